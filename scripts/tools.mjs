@@ -2,6 +2,7 @@
 // and python3-swift (an S3 server), and libraries of other languages for test/programs. Installed from Debian where
 // this process may do so; a test that misses its tool says that it was skipped.
 import { spawnSync } from 'node:child_process';
+import { ensureNewerServers } from './newer-servers.mjs';
 
 const TOOLS = [
   { name: 'redis-server', package: 'redis-server', check: ['redis-server', ['--version']] },
@@ -45,6 +46,7 @@ let hasUpdated = false;
 export function ensureTools() {
   ensure(TOOLS);
   ensure(LIBRARIES);
+  ensureNewerServers();
 }
 
 function ensure(tools) {

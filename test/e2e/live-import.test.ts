@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import os from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
+import { REDIS_8, VALKEY_9 } from '../../scripts/newer-servers.mjs';
 import { Prng } from '../../src/base/prng.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
 import { WRITES } from '../snapshots/any-command.ts';
@@ -12,7 +13,7 @@ import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
 import { DATA_SCRIPT } from './lib/same-data.ts';
 import { until, within } from './lib/until.ts';
 
-const OTHERS = ['/opt/redis8/bin/redis-server', '/opt/valkey9/bin/valkey-server'];
+const OTHERS = [REDIS_8.program, VALKEY_9.program];
 
 async function startSource(program: string, ...options: string[]): Promise<Oracle> {
   const source = await Oracle.startOf(program, '--repl-diskless-sync-delay', '0', ...options);

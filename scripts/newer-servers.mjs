@@ -1,0 +1,36 @@
+// Redis 8 and Valkey 9, which tests and benches run beside Holdfast. Debian has neither, so they come from conda-forge
+// where micromamba is installed. A test that misses one says that it was skipped.
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+
+function newerServer(name, version) {
+  const prefix = path.join(os.homedir(), '.cache', 'holdfast', `${name}-${version}`);
+  return { name, version, prefix, program: path.join(prefix, 'bin', name), cli: path.join(prefix, 'bin', 'redis-cli') };
+}
+
+export const REDIS_8 = newerServer('redis-server', '8.8.0');
+export const VALKEY_9 = newerServer('valkey-server', '9.1.0');
+
+/** Returns why a test must skip this server, or undefined if it is installed. */
+export function whyMissing({ name, version, program }) {
+  return fs.existsSync(program) ? undefined : `${name} ${version} is not installed (it needs micromamba)`;
+}
+
+export function ensureNewerServers() {
+  for (const server of [REDIS_8, VALKEY_9]) {
+    if (whyMissing(server) === undefined) continue;
+    const { name, version, prefix } = server;
+    console.error(`holdfast: installing ${name} ${version} from conda-forge into ${prefix}`);
+    const { error, stderr } = spawnSync(
+      'micromamba',
+      ['create', '--yes', '--quiet', '--prefix', prefix, '--channel', 'conda-forge', `${name}=${version}`],
+      { encoding: 'utf8' },
+    );
+    if (whyMissing(server) !== undefined)
+      console.error(
+        `holdfast: could not install ${name}, so its tests are skipped: ${error?.message ?? stderr.trim()}`,
+      );
+  }
+}
