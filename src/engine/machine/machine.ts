@@ -42,7 +42,7 @@ import { haveWatchedChanged } from './watches.ts';
 const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
 
 /** Newest version that this build can run; an entry that needs a later one stops the node. */
-export const MACHINE_VERSION = 4;
+export const MACHINE_VERSION = 5;
 
 export interface MachineReport {
   /** Reports a handler that threw: a bug, the same on every node. */
