@@ -53,6 +53,16 @@ export const NO_KEYS: KeyRange = { first: 0, last: 0, step: 0 };
 export const ONE_KEY: KeyRange = { first: 1, last: 1, step: 1 };
 export const ALL_KEYS: KeyRange = { first: 1, last: -1, step: 1 };
 
+/**
+ * Options that came with a later machine version than their command. The gate refuses them until the log has that
+ * version. Scripts and old logs pass no gate, so the handler checks `context.machineVersion` and keeps its old error.
+ */
+export interface LaterOptions {
+  readonly machineVersion: number;
+  /** Returns the name of such an option in the arguments, or undefined. Not called once the log has the version. */
+  readonly find: (args: Args) => string | undefined;
+}
+
 export interface CommandDeclaration {
   /** Lower case; for a subcommand its own word only ("getname"). */
   readonly name: string;
@@ -92,6 +102,7 @@ export interface CommandDeclaration {
   readonly essential?: boolean;
   /** Version that every member must run before the command is accepted, if not the first. */
   readonly machineVersion?: number;
+  readonly laterOptions?: LaterOptions;
   /** Session command that uses and changes nothing but the connection, so it does not wait for earlier replies. */
   readonly ahead?: boolean;
   /**

@@ -308,6 +308,12 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       return this.#loadingError;
     if ((spec.machineVersion ?? 0) > this.engine.machine.version)
       return this.engine.logVersion.refusal(spec.machineVersion!, this.table.fullName(spec));
+    const later = spec.laterOptions;
+    if (later !== undefined && later.machineVersion > this.engine.machine.version) {
+      const option = later.find(args);
+      if (option !== undefined)
+        return this.engine.logVersion.refusal(later.machineVersion, `${this.table.fullName(spec)} ${option}`);
+    }
     const { transaction } = session;
     if (spec.class !== 'write') {
       const runsWrites =

@@ -1,20 +1,30 @@
 // Streams of commands that go to this node and to a live redis-server: what the tests of all types share.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { type NewerServer, whyMissing } from '../../scripts/newer-servers.mjs';
 import { Oracle, oracleMissing } from './oracle.ts';
 
+type Tests = (oracle: () => Oracle) => void;
+
+function beside(title: string, missing: string | undefined, start: () => Promise<Oracle>, tests: Tests): void {
+  describe.skipIf(missing !== undefined)(missing === undefined ? title : `${title} (skipped: ${missing})`, () => {
+    let oracle: Oracle;
+    beforeAll(async () => {
+      oracle = await start();
+    });
+    afterAll(() => oracle.stop());
+    tests(() => oracle);
+  });
+}
+
 /** Tests with a redis-server of their own, started with these options; skipped, and said to be, where there is none. */
-export function besideRedis(what: string, options: readonly string[], tests: (oracle: () => Oracle) => void): void {
-  describe.skipIf(oracleMissing !== undefined)(
-    `${what}: the same replies as redis-server${oracleMissing === undefined ? '' : ` (skipped: ${oracleMissing})`}`,
-    () => {
-      let oracle: Oracle;
-      beforeAll(async () => {
-        oracle = await Oracle.start(...options);
-      });
-      afterAll(() => oracle.stop());
-      tests(() => oracle);
-    },
-  );
+export function besideRedis(what: string, options: readonly string[], tests: Tests): void {
+  beside(`${what}: the same replies as redis-server`, oracleMissing, () => Oracle.start(...options), tests);
+}
+
+/** Declares tests with a Redis 8 or Valkey 9 of their own; they are skipped, with the reason, where it is missing. */
+export function besideNewer(server: NewerServer, what: string, options: readonly string[], tests: Tests): void {
+  const start = (): Promise<Oracle> => Oracle.startOf(server.program, '--bind', '127.0.0.1', ...options);
+  beside(`${what}: the same replies as ${server.name} ${server.version}`, whyMissing(server), start, tests);
 }
 
 /** One test a seed: those that failed once, and `fresh` new ones. */

@@ -22,6 +22,14 @@ const NEWER: CommandSpec = {
   handler: ({ reply, machineVersion }) => reply.integer(machineVersion),
 };
 
+/** Is as old as the log, but its option NEW came with the newest version. */
+const OLDER: CommandSpec = {
+  ...NEWER,
+  name: 'older',
+  machineVersion: 1,
+  laterOptions: { machineVersion: MACHINE_VERSION, find: (args) => (args.is(1, 'NEW') ? 'NEW' : undefined) },
+};
+
 const running = (two: number, three: number): { type: 'versions'; others: MemberVersion[] } => ({
   type: 'versions',
   others: [
@@ -32,7 +40,7 @@ const running = (two: number, three: number): { type: 'versions'; others: Member
 
 /** A leader whose peers ran that when it began the cluster. */
 function leaderAmong(two: number, three: number): ManualNode {
-  ManualNode.moreCommands = [NEWER];
+  ManualNode.moreCommands = [NEWER, OLDER];
   const node = new ManualNode();
   ManualNode.moreCommands = [];
   node.tell(running(two, three));
@@ -66,6 +74,26 @@ test('a new cluster waits a moment for members that are not there yet, and no lo
   node.commitAll();
   expect(node.machine.bootstrapped).toBe(true);
   expect(node.machine.version).toBe(1);
+});
+
+test('a later option of an old command is refused with the name of the node that is behind, until that is upgraded', () => {
+  const node = leaderAmong(MACHINE_VERSION, 1);
+  const client = node.connect();
+  const refusal = `-ERR 'older NEW' needs machine version ${MACHINE_VERSION} and the cluster is at 1 until every member runs it: node n3 runs version 1 and has to be upgraded\r\n`;
+  client.send('OLDER new');
+  expect(client.take()).toBe(refusal);
+  client.send('MULTI');
+  client.send('OLDER new');
+  client.send('DISCARD');
+  expect(client.take()).toBe(`+OK\r\n${refusal}+OK\r\n`);
+  client.send('OLDER old');
+  node.commitAll();
+  expect(client.take()).toBe(':1\r\n');
+  node.tell(running(MACHINE_VERSION, MACHINE_VERSION));
+  node.commitAll();
+  client.send('OLDER new');
+  node.commitAll();
+  expect(client.take()).toBe(`:${MACHINE_VERSION}\r\n`);
 });
 
 test('an older build among the members keeps the log at its version: what needs a newer one is refused, with its name', () => {
