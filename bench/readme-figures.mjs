@@ -1,5 +1,5 @@
-// `node bench/readme-figures.mjs`: writes the newest run of each bench in bench/results.ndjson into the README, between
-// its figures markers. A bench that was never run has no table.
+// `node bench/readme-figures.mjs`: writes the newest run of each bench in bench/results.ndjson into docs/performance.md,
+// between its figures markers. A bench that was never run has no table.
 import fs from 'node:fs';
 import path from 'node:path';
 import { root } from '../scripts/prepare.mjs';
@@ -109,7 +109,7 @@ const parts = Object.entries({ throughput, cost, leaderboard, memory }).flatMap(
   const run = newest(runs, bench);
   return run === undefined ? [] : write(run);
 });
-const file = option('to', 'README.md');
+const file = option('to', 'docs/performance.md');
 const readme = fs.readFileSync(file, 'utf8');
 const marked = /<!-- figures:start -->[\s\S]*<!-- figures:end -->/;
 if (!marked.test(readme)) throw new Error(`${file} has no figures markers`);

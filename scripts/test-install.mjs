@@ -1,6 +1,6 @@
 // `npm run test:install`: what people install works where they install it. Takes the last commit, packed in a fresh
 // clone and as a git URL with npm 10 and 11, into empty folders; there each supported Node.js runs `holdfast local` for
-// a SET and a GET, and a test of its own with an embedded cluster; and vitest the example of docs/clients.md. Needs the
+// a SET and a GET, and a test of its own with an embedded cluster; and vitest the example of docs/getting-started.md. Needs the
 // registry: Node.js and npm come from the packages `node` and `npm`. Some minutes.
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -41,9 +41,9 @@ void nodes;
 
 /** The page's example, as a reader copies it. */
 function pageExample() {
-  const blocks = fs.readFileSync(path.join(root, 'docs/clients.md'), 'utf8').matchAll(/```js\n([^]*?)```/g);
+  const blocks = fs.readFileSync(path.join(root, 'docs/getting-started.md'), 'utf8').matchAll(/```js\n([^]*?)```/g);
   const code = Array.from(blocks, ([, text]) => text).find((text) => text.includes("from 'holdfast'"));
-  if (code === undefined) throw new Error('docs/clients.md has no example');
+  if (code === undefined) throw new Error('docs/getting-started.md has no example');
   return code;
 }
 
@@ -161,7 +161,7 @@ async function main() {
     if (way !== 'npm pack') continue;
     must('npm install', run('npm', ['install', 'vitest', 'redis'], dir));
     for (const [version, node] of nodes) {
-      await check(`${way}, Node ${version}: the example of docs/clients.md`, () =>
+      await check(`${way}, Node ${version}: the example of docs/getting-started.md`, () =>
         must('vitest', run(node, ['node_modules/vitest/vitest.mjs', 'run', 'page.spec.mjs'], dir)),
       );
     }

@@ -1,6 +1,6 @@
 // Decisions when a read may be served. Owns the tickets of waiting reads and the read-index rounds that answer them.
 //
-// What must hold (docs/consistency.md):
+// What must hold (docs/guarantees.md):
 // - A linearizable ticket's index is at least the commit index of the cluster at the moment when the ticket was taken:
 //   by the lease if this node holds it, else by a read-index round that began after that moment.
 // - A ticket is served exactly once, when applied ≥ its index, or failed.

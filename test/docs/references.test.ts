@@ -189,7 +189,8 @@ describe('what the documentation names is there', () => {
     expect(wrong(found, isThere)).toEqual([]);
     expect(wrong(all(matches(/\b(raft_\w+)/g)), (name) => info.includes(`'${name}'`))).toEqual([]);
     const declared = [...info.matchAll(/\['(raft_\w+)'/g)].map((match) => match[1] ?? '');
-    expect(declared.filter((name) => !page('docs/monitoring.md').includes(`\`${name}\``))).toEqual([]);
+    const explained = page('docs/monitoring.md') + page('docs/metrics.md');
+    expect(declared.filter((name) => !explained.includes(`\`${name}\``))).toEqual([]);
   });
 
   test('subcommands and read levels of HOLDFAST', () => {
@@ -211,14 +212,14 @@ describe('what the documentation names is there', () => {
 describe('the README', () => {
   const readme = page('README.md');
 
-  test('is short, and has the place for figures', () => {
+  test('is short, and leaves the figures to the page on performance', () => {
     expect(readme.split('\n').length).toBeLessThanOrEqual(151);
-    expect(readme).toMatch(/<!-- figures:start -->[\s\S]*<!-- figures:end -->/);
+    expect(page('docs/performance.md')).toMatch(/<!-- figures:start -->[\s\S]*<!-- figures:end -->/);
   });
 
-  test('has the two commands first, and its script is JavaScript that parses', () => {
+  test('has the two commands first, and the tour is JavaScript that parses', () => {
     expect(fences(readme, 'sh')[0]).toMatch(/^npm start .*\nnpm test /);
-    const script = fences(readme, 'js')[0] ?? '';
+    const script = fences(page('docs/getting-started.md'), 'js')[0] ?? '';
     expect(script).toContain("from 'ioredis'");
     const { diagnostics } = ts.transpileModule(script, {
       reportDiagnostics: true,
@@ -234,6 +235,12 @@ describe('the README', () => {
     expect(used.length).toBeGreaterThan(4);
     expect(used.filter((name) => commands.lookupName(name) === undefined)).toEqual([]);
   });
+});
+
+test('the index of the manual leads to every page', () => {
+  const listed = links(page('docs/README.md')).map((target) => path.join('docs', target));
+  const manual = pages.map(({ file }) => file).filter((file) => !file.endsWith('README.md'));
+  expect(manual.filter((file) => !listed.includes(file))).toEqual([]);
 });
 
 test('the checks themselves find what they look for', () => {

@@ -20,9 +20,9 @@ import { bare, codeSpans, page, read, root, table } from './markdown.ts';
 
 const architecture = page('docs/architecture.md');
 const formats = page('docs/data-formats.md');
-const operations = page('docs/operations.md');
+const limitsPage = page('docs/limits.md');
 const deployment = page('docs/deployment.md');
-const monitoring = page('docs/monitoring.md');
+const logLines = page('docs/log-lines.md');
 const consistency = page('docs/consistency.md');
 const { MiB, KiB, GiB } = limits;
 
@@ -136,7 +136,7 @@ describe('docs/data-formats.md', () => {
   });
 });
 
-describe('docs/operations.md', () => {
+describe('the pages for operators', () => {
   function bytesOf(text: string): number {
     const [, number = '', unit] = /^(\d+)(?: (KiB|MiB|GiB))?$/.exec(text) ?? [];
     return Number(number) * (unit === 'KiB' ? KiB : unit === 'MiB' ? MiB : unit === 'GiB' ? GiB : 1);
@@ -144,19 +144,19 @@ describe('docs/operations.md', () => {
 
   test('limits are those of src/base/limits.ts, all of them', () => {
     const written = Object.fromEntries(
-      table(operations, 'Limit', 'Value', 'Of what').map(([name, value = '']) => [bare(name), bytesOf(value)]),
+      table(limitsPage, 'Limit', 'Value', 'Of what').map(([name, value = '']) => [bare(name), bytesOf(value)]),
     );
     const declared = Object.fromEntries(
       Object.entries(limits).filter(([name]) => !['KiB', 'MiB', 'GiB'].includes(name)),
     );
     expect(written).toEqual(declared);
-    expect(operations).toContain(`a key is ${KEY_BYTES_MAX / MiB} MiB at most`);
-    expect(operations).toContain(
+    expect(limitsPage).toContain(`a key is ${KEY_BYTES_MAX / MiB} MiB at most`);
+    expect(limitsPage).toContain(
       `values up to ${BIG_BYTES / MiB} MiB share ${(SEGMENTS_MAX * SEGMENT_BYTES) / GiB} GiB`,
     );
   });
 
-  test('log lines of docs/monitoring.md are in the source, at the level that is named', () => {
+  test('log lines of docs/log-lines.md are in the source, at the level that is named', () => {
     const files = fs
       .readdirSync(path.join(root, 'src'), { recursive: true, encoding: 'utf8' })
       .filter((file) => file.endsWith('.ts'));
@@ -171,7 +171,7 @@ describe('docs/operations.md', () => {
       'connection refused on the peer port',
     ]);
     const wrong: string[] = [];
-    for (const [cell, level] of table(monitoring, 'Message', 'Level', 'Meaning')) {
+    for (const [cell, level] of table(logLines, 'Message', 'Level', 'Meaning')) {
       const message = bare(cell);
       const places = [...source.matchAll(new RegExp(message.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'), 'g'))].map(
         (match) => match.index,

@@ -1,5 +1,5 @@
 // Workload of keys with a time to live: none disappears much too early, and none that was seen expired comes back
-// (docs/consistency.md, "Time and expiry").
+// (docs/guarantees.md, "Time and expiry").
 import type { Prng } from '../../base/prng.ts';
 import type { Caller, Outcome } from './client.ts';
 import { ask, insist, type Notes, type Workload } from './workload.ts';

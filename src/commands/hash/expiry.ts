@@ -1,5 +1,5 @@
 // Deadlines of fields: HEXPIRE, HTTL, HPERSIST and variants. Commands ignore a field past its deadline; the log deletes
-// it (docs/consistency.md). Setting a deadline converts a packed hash to a table.
+// it (docs/guarantees.md). Setting a deadline converts a packed hash to a table.
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import { ONE_KEY, type CommandSpec } from '../spec.ts';

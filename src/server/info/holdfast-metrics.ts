@@ -7,7 +7,7 @@ import type { CommandLatency, MetricsSource } from './metrics-source.ts';
 import { histogramSamples, type MetricsText, type Sample } from './metrics-text.ts';
 import { LATENCY_STEPS_US } from './stats.ts';
 
-/** Data that a node can hold, unless maxmemory is lower: docs/operations.md, limits. */
+/** Data that a node can hold, unless maxmemory is lower: docs/limits.md. */
 const MEMORY_BYTES_MAX = 24 * GiB;
 const flag = (value: boolean): number => (value ? 1 : 0);
 
