@@ -1,5 +1,5 @@
 // Configuration of a Raft group, as the log, snapshots and the log store hold it: the voters, the learners, and every
-// member's address. src/log/raft/configuration.ts gives it its meaning.
+// member's address. src/log/raft/membership.ts gives it its meaning.
 //
 // Payload of a membership entry that holds one: JSON
 //   {op: 'configure', lastId, members: [{id, name, host, peerPort, clientPort, moved?}], voters: [id], outgoing: [id],

@@ -6,7 +6,7 @@ import net from 'node:net';
 import path from 'node:path';
 import type { MemberAddress } from '../base/configuration.ts';
 import { errorText } from '../base/errors.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { ObserverConnection, type ConnectionFailure, type FeedMember } from '../log/peers/observer-connection.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { RespClient, textOf, type RespAddress } from '../node/resp-client.ts';

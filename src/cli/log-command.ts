@@ -3,12 +3,12 @@
 import os from 'node:os';
 import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { allCommands } from '../commands/all.ts';
 import { CommandTable } from '../commands/table.ts';
 import { type ApplySink, NO_CLIENTS } from '../engine/machine/apply-sink.ts';
 import type { Machine } from '../engine/machine/machine.ts';
-import type { WaitingClient } from '../engine/machine/waiters.ts';
+import type { WaitingSession } from '../engine/machine/waiters.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
 import { momentOf, takeOption } from '../platform/options.ts';
@@ -159,7 +159,7 @@ class Teller implements Onlooker {
     if (machine === this.#machine) return this.#sink;
     this.#toldIndex = Math.max(this.#toldIndex, this.#machine?.appliedIndex ?? 0);
     this.#machine = machine;
-    let sender: Pick<WaitingClient, 'node' | 'session'> = { node: 0, session: 0 };
+    let sender: Pick<WaitingSession, 'node' | 'session'> = { node: 0, session: 0 };
     const isWanted = (): boolean => {
       const { from } = this;
       const isReached =
@@ -180,7 +180,7 @@ class Teller implements Onlooker {
     return this.#sink;
   }
 
-  #changed(machine: Machine, change: KeyChange, { node, session }: Pick<WaitingClient, 'node' | 'session'>): void {
+  #changed(machine: Machine, change: KeyChange, { node, session }: Pick<WaitingSession, 'node' | 'session'>): void {
     const index = machine.seenIndex;
     const isAsked = this.#name === undefined || change.name === undefined || change.name === this.#name;
     if (index <= this.#toldIndex || !isAsked) return;

@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { allCommands } from '../commands/all.ts';
 import { CommandTable } from '../commands/table.ts';
 import { Machine } from '../engine/machine/machine.ts';

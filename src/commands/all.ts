@@ -1,5 +1,5 @@
 // Lists all value types and commands. New ones are added only here.
-import type { ValueTypeHome } from '../store/keyspace/value-type.ts';
+import type { ValueTypeDefinition } from '../store/keyspace/value-type.ts';
 import { aclCommand } from './acl/commands.ts';
 import { clientCommands } from './client.ts';
 import { clusterCommands } from './cluster.ts';
@@ -10,7 +10,7 @@ import { databaseCommands } from './databases.ts';
 import { debugCommands } from './debug.ts';
 import { dumpCommands } from './dump/commands.ts';
 import { geoCommands } from './geo/commands.ts';
-import { fieldsTogetherCommands } from './hash/combined-commands.ts';
+import { combinedFieldCommands } from './hash/combined-commands.ts';
 import { hashWriteCommands } from './hash/commands.ts';
 import { fieldExpiryCommands } from './hash/expiry.ts';
 import { hashReadCommands } from './hash/reads.ts';
@@ -62,7 +62,14 @@ import { zsetRangeCommands } from './zset/ranges.ts';
 import { zsetType } from './zset/type.ts';
 import { zsetWalkCommands } from './zset/walk.ts';
 
-export const valueTypes: readonly ValueTypeHome[] = [stringType, hashType, listType, setType, streamType, zsetType];
+export const valueTypes: readonly ValueTypeDefinition[] = [
+  stringType,
+  hashType,
+  listType,
+  setType,
+  streamType,
+  zsetType,
+];
 
 export const allCommands: readonly CommandSpec[] = [
   ...stringCommands,
@@ -102,7 +109,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...hashWriteCommands,
   ...hashWalkCommands,
   ...fieldExpiryCommands,
-  ...fieldsTogetherCommands,
+  ...combinedFieldCommands,
   ...zsetMemberCommands,
   ...blockingZsetCommands,
   ...zsetRangeCommands,

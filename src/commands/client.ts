@@ -10,7 +10,7 @@ import {
 } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import type { ClientFilter, ClientInfo, SessionPort } from './ports.ts';
+import type { ClientFilter, ClientInfo, SessionApi } from './api.ts';
 import type { CommandFlag, CommandSpec } from './spec.ts';
 import { NO_KEYS } from './spec.ts';
 import { trackingCommands } from './tracking.ts';
@@ -275,7 +275,7 @@ function setInfo({ args, reply, session }: CommandContext): void {
   reply.ok();
 }
 
-function setSwitch(set: (session: SessionPort, on: boolean) => void): (context: CommandContext) => void {
+function setSwitch(set: (session: SessionApi, on: boolean) => void): (context: CommandContext) => void {
   return (context) => {
     const on = switchOrReply(context, 2);
     if (on === undefined) return;

@@ -8,7 +8,7 @@ import type { CommandContext } from './context.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import { Errors } from './errors.ts';
 import { globMatchText } from './glob.ts';
-import type { ServerPort } from './ports.ts';
+import type { ServerApi } from './api.ts';
 import type { CommandFlag, CommandSpec } from './spec.ts';
 import { NO_KEYS } from './spec.ts';
 import { aclCategoriesOf, keyFlagsOf, keySpecCount, pushKeyPositions } from './table.ts';
@@ -62,14 +62,14 @@ function* subcommandsOf({ name, spec }: Named): Iterable<Named> {
   for (const sub of spec.subcommands ?? []) yield { name: `${name}|${sub.name}`, spec: sub };
 }
 
-function allCommands(server: ServerPort): Named[] {
+function namedCommands(server: ServerApi): Named[] {
   const commands: Named[] = [];
   for (const spec of server.commandSpecs()) commands.push({ name: spec.name, spec });
   return commands;
 }
 
 /** Takes "get" or "config|get", in upper or lower case. */
-function findByName(server: ServerPort, name: string): Named | undefined {
+function findByName(server: ServerApi, name: string): Named | undefined {
   const [container = '', sub, ...more] = name.toLowerCase().split('|');
   const spec = server.findCommand(container);
   if (spec === undefined || more.length > 0) return undefined;
@@ -198,7 +198,7 @@ function replyDocs(reply: Reply, command: Named): void {
 }
 
 function replyInfoOfAll({ reply, server }: CommandContext): void {
-  const commands = allCommands(server);
+  const commands = namedCommands(server);
   reply.array(commands.length);
   for (const command of commands) replyInfo(reply, command);
 }
@@ -216,7 +216,7 @@ function info(context: CommandContext): void {
 }
 
 function docs({ args, reply, server }: CommandContext): void {
-  const commands = args.count === 2 ? allCommands(server) : [];
+  const commands = args.count === 2 ? namedCommands(server) : [];
   for (let i = 2; i < args.count; i++) {
     const found = findByName(server, args.latin1(i));
     if (found !== undefined) commands.push(found);
@@ -228,7 +228,7 @@ function docs({ args, reply, server }: CommandContext): void {
   }
 }
 
-function resolve(server: ServerPort, args: Args, first: number): CommandDeclaration | undefined {
+function resolve(server: ServerApi, args: Args, first: number): CommandDeclaration | undefined {
   const spec = server.findCommand(args.latin1(first).toLowerCase());
   if (spec?.subcommands === undefined || spec.subcommands.length === 0 || args.count === first + 1) return spec;
   const sub = args.latin1(first + 1).toLowerCase();
@@ -275,7 +275,7 @@ function list({ args, reply, server }: CommandContext): void {
     else return reply.error(Errors.syntax);
   }
   const names: string[] = [];
-  for (const found of allCommands(server)) {
+  for (const found of namedCommands(server)) {
     if (keep === undefined || keep(found)) names.push(found.name);
     for (const sub of subcommandsOf(found)) if (keep === undefined || keep(sub)) names.push(sub.name);
   }
@@ -311,7 +311,7 @@ export const commandInfoCommands = [
         since: '2.8.13',
         summary: 'The number of commands',
         complexity: 'O(1)',
-        handler: ({ reply, server }) => reply.integer(allCommands(server).length),
+        handler: ({ reply, server }) => reply.integer(namedCommands(server).length),
       },
       {
         ...common,

@@ -16,7 +16,7 @@ import type { ValueType } from '../store/keyspace/types.ts';
 import type { User } from './acl/user.ts';
 import type { Users } from './acl/users.ts';
 import type { CommandDeclaration } from './declaration.ts';
-import type { PublicationKind, ServerPort, SessionPort } from './ports.ts';
+import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
 import { Publishing } from './publishing.ts';
 import type { Scripting } from './scripting.ts';
 
@@ -141,8 +141,8 @@ export class CommandContext {
   /** read: lookups update access clocks. False for OBJECT, TTL and the like, and with CLIENT NO-TOUCH. */
   touch = true;
   /** Set for session and read commands. In apply mode only the client's own node has it. */
-  #session: SessionPort | undefined = undefined;
-  #server: ServerPort | undefined = undefined;
+  #session: SessionApi | undefined = undefined;
+  #server: ServerApi | undefined = undefined;
   /** read: called with a key that has expired by `nowMs` but not by the log. */
   onExpired: ((database: Database, key: Handle) => void) | undefined = undefined;
   /** read: called with a key that has expired by the log too, but is not deleted yet. */
@@ -162,15 +162,15 @@ export class CommandContext {
     this.random = random;
   }
 
-  get session(): SessionPort {
+  get session(): SessionApi {
     return must(this.#session, 'only session and read commands look at the session');
   }
 
-  get server(): ServerPort {
+  get server(): ServerApi {
     return must(this.#server, 'only session and read commands look at the server');
   }
 
-  attach(session: SessionPort | undefined, server: ServerPort | undefined): void {
+  attach(session: SessionApi | undefined, server: ServerApi | undefined): void {
     this.#session = session;
     this.#server = server;
   }

@@ -5,7 +5,7 @@ import { replyHelp } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { DatasetDigest } from './debug-digest.ts';
 import { Errors } from './errors.ts';
-import type { ServerPort, SessionPort } from './ports.ts';
+import type { ServerApi, SessionApi } from './api.ts';
 import type { CommandSpec } from './spec.ts';
 import { NO_KEYS } from './spec.ts';
 
@@ -70,7 +70,7 @@ const record = {
   },
 } satisfies CommandSpec;
 
-function isAllowed(server: ServerPort, session: SessionPort): boolean {
+function isAllowed(server: ServerApi, session: SessionApi): boolean {
   const [directive] = server.configGet(['enable-debug-command']);
   const value = directive?.[1] ?? 'no';
   if (value === 'yes') return true;

@@ -4,7 +4,7 @@ import type { CommandContext } from './context.ts';
 import { Errors, wrongArity } from './errors.ts';
 import { importSubcommands } from './importing.ts';
 import { MEMBERS_HELP, memberSubcommands } from './members.ts';
-import type { ReadConsistency } from './ports.ts';
+import type { ReadConsistency } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
 import { snapshotSubcommands } from './snapshots.ts';
 import type { CommandFlag, CommandSpec } from './spec.ts';

@@ -1,7 +1,7 @@
 // HOLDFAST MEMBERS, ADDNODE, MOVENODE and REMOVENODE; and REFUSE, for a record that no member can apply.
 import type { CommandContext } from './context.ts';
 import { Errors, wrongArity } from './errors.ts';
-import type { MemberChange } from './ports.ts';
+import type { MemberChange } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
 import type { CommandSpec } from './spec.ts';
 import { NO_KEYS } from './spec.ts';

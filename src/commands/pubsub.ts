@@ -1,11 +1,11 @@
-// Publish and subscribe. Subscriptions belong to the node (PubSubPort), not to the machine's state.
+// Publish and subscribe. Subscriptions belong to the node (PubSubApi), not to the machine's state.
 //
 // PUBLISH outside a transaction bypasses the log, but follows the earlier writes of its connection. In a transaction it
 // is a write: each node tells its own subscribers when it applies it.
 import type { Reply } from '../resp/reply.ts';
 import { replyHelp, replyUnknownSubcommand, replyWrongForm } from './connection.ts';
 import type { CommandContext } from './context.ts';
-import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from './ports.ts';
+import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from './api.ts';
 import { replyLatin1 } from './reply-forms.ts';
 import type { CommandFlag, CommandSpec } from './spec.ts';
 import { ALL_KEYS, NO_KEYS, ONE_KEY } from './spec.ts';

@@ -31,7 +31,7 @@ export interface StockReplica {
   readonly behindBytes: number;
 }
 
-export interface ReplicaPort<S> {
+export interface ReplicaApi<S> {
   say(session: S, traits: ReplicaTraits): void;
   acknowledged(session: S, offset: number): void;
   /** Sends all data, and then every change. The replica counts the bytes of the changes from `offset` on. */

@@ -3,7 +3,7 @@
 import { integerOrReply } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import type { RaftStatus, SessionPort } from './ports.ts';
+import type { RaftStatus, SessionApi } from './api.ts';
 import type { CommandSpec } from './spec.ts';
 import { NO_KEYS } from './spec.ts';
 
@@ -109,7 +109,7 @@ export function acknowledged(
 
 function waitReplicas(context: CommandContext): void {
   const { reply, server } = context;
-  const session: SessionPort = context.session;
+  const session: SessionApi = context.session;
   const replicas = integerOrReply(context, 1);
   if (replicas === undefined) return;
   const timeoutMs = integerOrReply(context, 2, 'ERR timeout is not an integer or out of range');

@@ -23,7 +23,7 @@ export interface ShardNode {
 
 export interface Shard {
   readonly epoch: number;
-  /** False while there is no leader: `master` is then a substitute (ShardPort.look). */
+  /** False while there is no leader: `master` is then a substitute (ShardApi.look). */
   readonly isLed: boolean;
   readonly master: ShardNode;
   readonly replicas: readonly ShardNode[];
@@ -32,7 +32,7 @@ export interface Shard {
 /** Values of `redis_mode` in INFO. */
 export type ServerMode = 'standalone' | 'cluster' | 'sentinel';
 
-export interface RolePort {
+export interface RoleApi {
   /** True if this node names itself a master: it leads, or follower-role is master. */
   readonly isMaster: boolean;
   /** Returns `isMaster` to a session that may rely on it: one that is told false is closed once this node leads. */
@@ -41,7 +41,7 @@ export interface RolePort {
   modeOf(session: { readonly id: number }): ServerMode;
 }
 
-export interface ShardPort {
+export interface ShardApi {
   readonly clusterEnabled: boolean;
   readonly masterName: string;
   readonly ownId: string;

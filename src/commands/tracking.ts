@@ -2,7 +2,7 @@
 import { integerOrReply } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import type { TrackingChoice } from './ports.ts';
+import type { TrackingChoice } from './api.ts';
 import type { CommandFlag, CommandSpec } from './spec.ts';
 import { NO_KEYS } from './spec.ts';
 

@@ -10,7 +10,7 @@ export interface SlowEntry {
   readonly name: string;
 }
 
-export interface SlowLogPort {
+export interface SlowLogApi {
   readonly length: number;
   /** Returns them newest first. */
   newest(count: number): readonly SlowEntry[];
@@ -37,7 +37,7 @@ export interface CommandHistogram {
   readonly steps: ReadonlyArray<readonly [us: number, calls: number]>;
 }
 
-export interface LatencyPort {
+export interface LatencyApi {
   readonly isOn: boolean;
   readonly events: readonly LatencyEvent[];
   /** Forgets these events, or all; returns their number. */

@@ -10,8 +10,8 @@
 //   that may see the state then (reads at levels that ask for no index, INFO, maintenance) see the log up to a record;
 //   `Machine.seenIndex` says so.
 import { KiB } from '../base/limits.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { CommittedEntry, ConsensusMessage } from '../base/ports/link.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { CommittedEntry, ConsensusMessage } from '../base/interfaces/link.ts';
 import type { ClientBacklog } from './client-backlog.ts';
 import type { ApplySink } from './machine/apply-sink.ts';
 import type { Machine } from './machine/machine.ts';
@@ -55,7 +55,7 @@ export interface ApplyHost {
   /** Called when nothing is left from an earlier turn. */
   resumed(): void;
   /** Measure of how long apply takes. */
-  readonly runAhead: ClientBacklog;
+  readonly backlog: ClientBacklog;
 }
 
 export class ApplyLoop {
@@ -112,7 +112,7 @@ export class ApplyLoop {
     this.#isRunning = false;
     const ranMs = this.#clock.monotonicMs() - this.#sinceMs;
     this.#spentMs += ranMs;
-    this.#host.runAhead.ran(ranMs);
+    this.#host.backlog.ran(ranMs);
     if (!isDone) this.#host.paused();
     this.#isPaused = !isDone || this.#pace.isOver(this.#spentMs);
     if (this.#turnEnds) return;
@@ -159,7 +159,7 @@ export class ApplyLoop {
         machine.begin(this.#host.beginEntry(committed), committed.index, committed.term, committed.timeMs);
       while (!machine.proceed(this.#host.sink, this.#stepBytes)) if (this.#isOver) return false;
       this.#done++;
-      if (committed.proposal !== 0) this.#host.runAhead.committed(committed.committedMs - committed.takenMs);
+      if (committed.proposal !== 0) this.#host.backlog.committed(committed.committedMs - committed.takenMs);
       this.#host.endEntry(committed);
       if (this.#done < entries.length && this.#isOver) return false;
     }

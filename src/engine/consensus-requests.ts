@@ -1,6 +1,6 @@
 // Occasional requests to consensus: status, handover of leadership, changes of members. Owns the callbacks.
 import type { LogPlace } from '../base/log-place.ts';
-import type { ConsensusMessage, EngineLink, MemberChange } from '../base/ports/link.ts';
+import type { ConsensusMessage, EngineLink, MemberChange } from '../base/interfaces/link.ts';
 import type { EngineHost } from './engine-options.ts';
 
 export type ConsensusStatus = Extract<ConsensusMessage, { type: 'status' }>;

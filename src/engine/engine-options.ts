@@ -1,12 +1,12 @@
 // Options of the engine, and what it asks of the server.
 import type { MemberAddress } from '../base/configuration.ts';
 import type { LogBase } from '../base/log-base.ts';
-import type { ApplyMarker } from '../base/ports/apply-marks.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { LeaseCellReader } from '../base/ports/lease-cell.ts';
-import type { EngineLink, MemberVersion } from '../base/ports/link.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { ServerPort, SessionPort } from '../commands/ports.ts';
+import type { ApplyMarker } from '../base/interfaces/apply-marks.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
+import type { EngineLink, MemberVersion } from '../base/interfaces/link.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { ServerApi, SessionApi } from '../commands/api.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { ApplyPace } from './apply-loop.ts';
 import type { Bootstrap } from './machine/bootstrap.ts';
@@ -25,8 +25,8 @@ export interface EngineHost {
   waits(session: number, sequence: number, timeoutMs: number): void;
   /** Answers a record with this error. Does nothing if the record was answered. */
   fail(session: number, sequence: number, error: string): void;
-  session(session: number): SessionPort | undefined;
-  server(): ServerPort | undefined;
+  session(session: number): SessionApi | undefined;
+  server(): ServerApi | undefined;
   /** Sends the replies written so far. */
   flush(): void;
   /** Called when role, leader or readiness changed. */

@@ -12,7 +12,7 @@ import { assert } from '../base/assert.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, makeEntry, writeEntryHeader } from '../base/entry.ts';
 import { APPLY_WINDOW_BYTES, BATCH_RECORDS_MAX, BATCH_TARGET_BYTES, MiB } from '../base/limits.ts';
 import { LogClock } from '../base/log-clock.ts';
-import { LEADER_GONE, type CommittedEntry, type LogFailure, type RaftRole } from '../base/ports/link.ts';
+import { LEADER_GONE, type CommittedEntry, type LogFailure, type RaftRole } from '../base/interfaces/link.ts';
 import { describeRecord } from '../base/record-envelope.ts';
 import { readUint32 } from '../base/uint.ts';
 import { Errors } from '../commands/errors.ts';
@@ -71,20 +71,20 @@ export class Engine implements ApplyHost {
   readonly #outbox: Outbox;
   readonly #forwards = new OutboundForwards();
   readonly #forwarded = new ForwardDeduplicator();
-  readonly room: LogQuota;
+  readonly logQuota: LogQuota;
   /**
    * Number of the next proposal or forward. Each boot has its own range, as answers to earlier forwards may still come.
    */
   #nextProposal: number;
   readonly timings = new WriteTimings();
   readonly #repliesSent = (): void => this.timings.sent(this.#options.clock.monotonicMs());
-  readonly #gathering: GroupCommitDelay;
+  readonly #groupCommit: GroupCommitDelay;
   readonly requests: ConsensusRequests;
-  readonly congestion = new Backpressure(
+  readonly backpressure = new Backpressure(
     () => this.congested,
     () => this.#options.host.uncongested(),
   );
-  readonly runAhead = new ClientBacklog(() =>
+  readonly backlog = new ClientBacklog(() =>
     this.leader === 0 ? 0 : this.#proposals.records + this.#forwards.records + this.#batch.count,
   );
   /** Returns the bytes of records that this node has taken and not applied. */
@@ -93,10 +93,10 @@ export class Engine implements ApplyHost {
   isOutOfMemory = (): boolean => false;
   /** Returns true when fewer members are connected than min-replicas-to-write asks for. Set by the server. */
   isShortOfReplicas = (): boolean => false;
-  readonly #installation: SnapshotInstall;
-  readonly #applying: ApplyLoop;
-  readonly leaving: GracefulStop;
-  readonly #outcomes: ProposalResolver;
+  readonly #snapshotInstall: SnapshotInstall;
+  readonly #applyLoop: ApplyLoop;
+  readonly gracefulStop: GracefulStop;
+  readonly #resolver: ProposalResolver;
   readonly #readiness: Readiness;
   role: RaftRole = 'follower';
   leader = 0;
@@ -116,13 +116,13 @@ export class Engine implements ApplyHost {
     this.machine.marker = options.marker;
     this.logClock = new LogClock(options.clock);
     this.logVersion = new LogVersion(options, this.logClock, (entry) => this.#send(entry, options.clock.monotonicMs()));
-    this.room = new LogQuota(options.clock, () => this.role === 'leader');
-    this.#gathering = new GroupCommitDelay(options.clock, () => this.flush());
+    this.logQuota = new LogQuota(options.clock, () => this.role === 'leader');
+    this.#groupCommit = new GroupCommitDelay(options.clock, () => this.flush());
     this.requests = new ConsensusRequests(options.link, options.host);
-    this.#installation = new SnapshotInstall(options.link, options.logger, options.installer);
+    this.#snapshotInstall = new SnapshotInstall(options.link, options.logger, options.installer);
     this.#outbox = new Outbox(options.link, options.clock);
     const machine = options.machine;
-    this.#outcomes = new ProposalResolver(
+    this.#resolver = new ProposalResolver(
       machine,
       options.clock,
       this.#proposals,
@@ -131,22 +131,22 @@ export class Engine implements ApplyHost {
       (waiters, error) => this.sink.fail(waiters, error),
       (lost) => this.#repeat(lost),
     );
-    this.sink = new RecordReplies(options, this.runAhead, this.#forwards, this.#internal);
-    this.leaving = new GracefulStop(
+    this.sink = new RecordReplies(options, this.backlog, this.#forwards, this.#internal);
+    this.gracefulStop = new GracefulStop(
       options,
       this.#outbox,
       this,
       () => this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty,
     );
-    this.#applying = new ApplyLoop(machine, options.clock, this, options.pace);
+    this.#applyLoop = new ApplyLoop(machine, options.clock, this, options.pace);
     this.reads = makeReads(options, this.logClock);
     this.#readiness = new Readiness(options);
   }
 
   start(): void {
     const { link, startsBehind } = this.#options;
-    link.onMessage((message) => this.#applying.receive(message));
-    if (startsBehind !== undefined && startsBehind.index > 0) this.#installation.start(startsBehind);
+    link.onMessage((message) => this.#applyLoop.receive(message));
+    if (startsBehind !== undefined && startsBehind.index > 0) this.#snapshotInstall.start(startsBehind);
     this.#scheduleCron();
   }
 
@@ -193,7 +193,7 @@ export class Engine implements ApplyHost {
    * Applies what is committed before a connection's input is read, so that it does not wait for the whole turn's input.
    */
   catchUp(): void {
-    if (this.#proposals.size === 0 || this.#applying.isPaused) return;
+    if (this.#proposals.size === 0 || this.#applyLoop.isPaused) return;
     const { cell, link } = this.#options;
     cell.load();
     if (cell.commit > this.machine.appliedIndex) link.poll();
@@ -296,7 +296,7 @@ export class Engine implements ApplyHost {
       return;
     } else if (this.role === 'leader') {
       const full = batch.recordBytes >= BATCH_TARGET_BYTES || batch.count >= BATCH_RECORDS_MAX;
-      if (!full && (this.#isBusy || this.#gathering.holds(batch.count))) return;
+      if (!full && (this.#isBusy || this.#groupCommit.holds(batch.count))) return;
       this.flushNow();
     } else if (this.leader !== 0) {
       this.#forward();
@@ -307,7 +307,7 @@ export class Engine implements ApplyHost {
    * True while a batch that is not full must wait for proposals under way, or for entries applied over several turns.
    */
   get #isBusy(): boolean {
-    return this.#proposals.size >= PROPOSALS_IN_FLIGHT_MAX || this.#applying.isPaused;
+    return this.#proposals.size >= PROPOSALS_IN_FLIGHT_MAX || this.#applyLoop.isPaused;
   }
 
   #propose(): void {
@@ -423,7 +423,7 @@ export class Engine implements ApplyHost {
         this.#refuseFromNowOn(message.records);
         return;
       case 'log-room':
-        this.room.setFull(message.isFull);
+        this.logQuota.setFull(message.isFull);
         return;
       case 'versions':
         this.logVersion.met(message.others);
@@ -437,7 +437,7 @@ export class Engine implements ApplyHost {
         return;
       case 'restore':
       case 'piece-asked':
-        this.#installation.asked(message);
+        this.#snapshotInstall.asked(message);
         return;
       case 'installed':
         this.#installed(message.accepted);
@@ -460,8 +460,8 @@ export class Engine implements ApplyHost {
     // Peers sent their records to this node as leader of a term that is over, and count them as lost once they see an
     // entry of a later term.
     if (led && (role !== 'leader' || term !== this.term)) keepOwn(this.#batch, this.#options.origin, BATCH_KEEP_BYTES);
-    this.#gathering.stop();
-    this.room.leaderChanged();
+    this.#groupCommit.stop();
+    this.logQuota.leaderChanged();
     this.role = role;
     this.leader = leader;
     this.term = term;
@@ -475,7 +475,7 @@ export class Engine implements ApplyHost {
 
   #forwardFailed(id: number, reason: string): void {
     const isFull = reason === LOG_FULL;
-    if (isFull) this.room.refusedByLeader();
+    if (isFull) this.logQuota.refusedByLeader();
     if (reason === LEADER_GONE) this.#repeat(this.#forwards.unsent(id));
     else
       for (const { waiters } of this.#forwards.refused(id, this.isSettling || reason === NOT_LEADER))
@@ -489,7 +489,7 @@ export class Engine implements ApplyHost {
     const verdict = this.#forwarded.judge(from, id, count, records);
     if (verdict === 'old') return;
     const takes = this.role === 'leader' && this.term === term && this.machine.bootstrapped && verdict === 'new';
-    if (!takes || (this.room.isFull && !isEssential(records, count, this.machine.table))) {
+    if (!takes || (this.logQuota.isFull && !isEssential(records, count, this.machine.table))) {
       this.#options.link.send({ type: 'forward-refused', to: from, id, term, reason: takes ? LOG_FULL : NOT_LEADER });
       return;
     }
@@ -510,7 +510,7 @@ export class Engine implements ApplyHost {
   // --- apply
 
   beginEntries(entries: readonly CommittedEntry[]): void {
-    this.#outcomes.ownRecords = 0;
+    this.#resolver.ownRecords = 0;
     // A batch that fills an entry by itself goes to disk while these entries are applied.
     const inFlight = this.#proposals.size - entries.filter(({ proposal }) => proposal !== 0).length;
     if (this.role === 'leader' && inFlight < PROPOSALS_IN_FLIGHT_MAX && this.#batch.count >= FULL_RECORDS)
@@ -519,7 +519,7 @@ export class Engine implements ApplyHost {
 
   beginEntry(committed: CommittedEntry): Uint8Array {
     this.logClock.observe(committed.timeMs);
-    const bytes = this.#outcomes.begin(committed);
+    const bytes = this.#resolver.begin(committed);
     // Entries from consensus may share a buffer; those of this node have their own.
     this.machine.ownsEntry =
       this.#options.discard !== undefined && (bytes !== committed.bytes || bytes.buffer.byteLength === bytes.length);
@@ -527,25 +527,25 @@ export class Engine implements ApplyHost {
   }
 
   endEntry(committed: CommittedEntry): void {
-    const own = this.#outcomes.end(committed, this.#options.origin);
+    const own = this.#resolver.end(committed, this.#options.origin);
     if (own !== undefined && !this.#batch.giveBack(own)) this.discard(own);
     this.reads.onApplied();
   }
 
   endEntries(): void {
-    const { ownRecords } = this.#outcomes;
+    const { ownRecords } = this.#resolver;
     this.#noteShown();
     this.#options.host.applied();
     this.#options.host.flush();
     // Runs after the server's own end of turn, in which the replies leave.
     if (ownRecords > 0) this.#options.clock.endOfTurn(this.#repliesSent);
-    const bytes = this.#outcomes.takeBytes(APPLIED_BYTES_TOLD);
+    const bytes = this.#resolver.takeBytes(APPLIED_BYTES_TOLD);
     if (bytes > 0) this.#options.link.send({ type: 'applied', index: this.machine.appliedIndex, bytes });
-    this.#installation.tellPublished(this.machine);
+    this.#snapshotInstall.tellPublished(this.machine);
     this.logVersion.applied();
-    if (ownRecords > 0 && this.#proposals.size === 0) this.#gathering.begin(ownRecords, this.#batch.count);
+    if (ownRecords > 0 && this.#proposals.size === 0) this.#groupCommit.begin(ownRecords, this.#batch.count);
     this.flush();
-    this.congestion.check();
+    this.backpressure.check();
   }
 
   /** Records how far apply has got, before replies and reads tell clients of it. */
@@ -568,7 +568,7 @@ export class Engine implements ApplyHost {
    * them or not.
    */
   #installed(accepted: boolean): void {
-    const machine = this.#installation.installed(accepted);
+    const machine = this.#snapshotInstall.installed(accepted);
     if (machine === undefined) return;
     this.machine.adopt(machine);
     this.#noteShown();
@@ -576,7 +576,7 @@ export class Engine implements ApplyHost {
     for (const forward of this.#forwards.takeLate(Infinity)) this.sink.fail(forward.waiters, Errors.uncertain);
     for (const proposal of this.#proposals.takeUpTo(machine.appliedIndex))
       this.#failProposal(proposal, Errors.uncertain);
-    this.#installation.tellPublished(this.machine);
+    this.#snapshotInstall.tellPublished(this.machine);
     this.logVersion.applied();
     this.reads.onApplied();
     this.#options.host.applied();
@@ -584,7 +584,7 @@ export class Engine implements ApplyHost {
     this.#options.host.stateChanged();
     // Batches may have waited for proposals that are gone now.
     this.flush();
-    this.congestion.check();
+    this.backpressure.check();
   }
 
   // --- time
@@ -611,14 +611,14 @@ export class Engine implements ApplyHost {
     this.#options.link.poll();
     this.#readiness.look(this.loading, now);
     const isBehind = !this.#readiness.isReady && !this.isLeader;
-    if (isBehind || !this.#applying.isPaused) this.reads.expire(isBehind);
+    if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind);
     this.#failLate(now);
     // The open batch is in no log, so its records can be refused with certainty.
     const hasNoMajority = this.leader === 0 || this.#proposals.areStuck;
     const waitMs = hasNoMajority ? this.#options.leaderWaitMs : patienceMs(this.#options);
     if (this.#batch.count > 0 && now - this.#batchOpenedMs > waitMs) this.#refuseBatch(Errors.clusterDown);
     this.logVersion.look();
-    this.congestion.check();
+    this.backpressure.check();
     this.#options.host.flush();
   }
 }

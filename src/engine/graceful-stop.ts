@@ -3,8 +3,8 @@
 //
 // What must hold: a write that this node took is answered with its outcome before the node is gone. shutdown-timeout
 // limits the whole stop, outside this file.
-import type { Clock } from '../base/ports/clock.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import type { ConsensusRequests } from './consensus-requests.ts';
 import type { EngineOptions } from './engine-options.ts';
 import type { Outbox } from './outbox.ts';

@@ -6,7 +6,7 @@
 //   never waits, nor does any client of an idle server.
 // - After a wait in vain there is none for a while, twice as long each time.
 
-import type { Clock } from '../base/ports/clock.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
 
 /** Time to wait for the next writes of answered clients. */
 const GATHER_MS = 1;

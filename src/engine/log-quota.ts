@@ -3,7 +3,7 @@
 //
 // What must hold: after refusals by the leader, writes are tried again without an operator; a follower has no other way
 // to learn that there is room.
-import type { Clock } from '../base/ports/clock.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { Args } from '../resp/args.ts';
 import { parseRequestInto } from '../resp/multibulk.ts';

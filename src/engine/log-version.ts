@@ -10,8 +10,8 @@
 import { ENTRY_HEADER_BYTES, EntryKind, writeEntryHeader } from '../base/entry.ts';
 import { least } from '../base/extremes.ts';
 import type { LogClock } from '../base/log-clock.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { EngineLink, MemberVersion, RaftRole } from '../base/ports/link.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { EngineLink, MemberVersion, RaftRole } from '../base/interfaces/link.ts';
 import { isReplicatedSetting, settingMachineVersion } from '../base/replicated-settings.ts';
 import { makeBootstrapEntry, type Bootstrap } from './machine/bootstrap.ts';
 import { MACHINE_VERSION, type Machine } from './machine/machine.ts';

@@ -3,8 +3,8 @@
 // one in each turn of the event loop. Owns the waiting messages.
 import { arbitraryBytes, copyBytes } from '../base/bytes.ts';
 import { MiB } from '../base/limits.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { EngineLink, EngineMessage } from '../base/ports/link.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { EngineLink, EngineMessage } from '../base/interfaces/link.ts';
 
 const SLICE_BYTES = 1 * MiB;
 

@@ -1,8 +1,8 @@
 // Outcome of this node's proposals and forwards: finds those that an applied entry contains, and those that it proves
 // to be lost. Owns the count of applied bytes that consensus has not been told.
 import { EntryKind, entryKind, entryRecordCount } from '../base/entry.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { CommittedEntry } from '../base/ports/link.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { CommittedEntry } from '../base/interfaces/link.ts';
 import { waitersOfEntry } from './batches.ts';
 import type { Machine } from './machine/machine.ts';
 import type { Origin } from './machine/record-codec.ts';

@@ -1,7 +1,7 @@
 // Readiness of this node: it could serve at once as leader, having applied nearly everything that it knows to be
 // committed. Consensus is told of each change, and prefers ready members as leaders.
-import type { LeaseCellReader } from '../base/ports/lease-cell.ts';
-import type { EngineLink } from '../base/ports/link.ts';
+import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
+import type { EngineLink } from '../base/interfaces/link.ts';
 import type { Machine } from './machine/machine.ts';
 
 /** Largest lag of apply behind the commit index to become ready (NEAR_MS), and to stay so (FAR_MS). */

@@ -5,11 +5,11 @@
 //   by the lease if this node holds it, else by a read-index round that began after that moment.
 // - A ticket is served exactly once, when applied ≥ its index, or failed.
 import type { LogClock } from '../base/log-clock.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { LeaseCellReader } from '../base/ports/lease-cell.ts';
-import type { EngineLink } from '../base/ports/link.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
+import type { EngineLink } from '../base/interfaces/link.ts';
 import { Errors } from '../commands/errors.ts';
-import type { ReadConsistency } from '../commands/ports.ts';
+import type { ReadConsistency } from '../commands/api.ts';
 import type { EngineOptions } from './engine-options.ts';
 
 /** Right of a read to be served once `index` is applied. `index` is −1 while a round is under way. */

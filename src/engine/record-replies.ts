@@ -1,7 +1,7 @@
 // Destination of the replies that apply writes: the host, for this node's clients. Replies to records of other nodes
 // are dropped.
 import { Errors } from '../commands/errors.ts';
-import type { ServerPort, SessionPort } from '../commands/ports.ts';
+import type { ServerApi, SessionApi } from '../commands/api.ts';
 import { NullReply } from '../resp/null-reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { ClientBacklog } from './client-backlog.ts';
@@ -9,12 +9,12 @@ import type { EngineOptions } from './engine-options.ts';
 import type { InternalRecords } from './internal-records.ts';
 import type { ApplySink } from './machine/apply-sink.ts';
 import type { RecordView } from './machine/record-codec.ts';
-import type { Waiter, WaitingClient } from './machine/waiters.ts';
+import type { Waiter, WaitingSession } from './machine/waiters.ts';
 import type { OutboundForwards } from './outbound-forwards.ts';
 
 export class RecordReplies implements ApplySink {
   readonly #options: Pick<EngineOptions, 'host' | 'origin'>;
-  readonly #runAhead: ClientBacklog;
+  readonly #backlog: ClientBacklog;
   readonly #forwards: OutboundForwards;
   readonly #internal: InternalRecords;
   /** Writer for the node's own records, so that `end` is called for them. Keeps nothing. */
@@ -23,23 +23,23 @@ export class RecordReplies implements ApplySink {
 
   constructor(
     options: Pick<EngineOptions, 'host' | 'origin'>,
-    runAhead: ClientBacklog,
+    backlog: ClientBacklog,
     forwards: OutboundForwards,
     internal: InternalRecords,
   ) {
     this.#options = options;
-    this.#runAhead = runAhead;
+    this.#backlog = backlog;
     this.#forwards = forwards;
     this.#internal = internal;
   }
 
-  #isOurs({ node, boot }: Pick<WaitingClient, 'node' | 'boot'>): boolean {
+  #isOurs({ node, boot }: Pick<WaitingSession, 'node' | 'boot'>): boolean {
     const { origin } = this.#options;
     return node === origin.node && boot === origin.boot;
   }
 
   begin(record: RecordView): Reply | undefined {
-    this.#runAhead.records++;
+    this.#backlog.records++;
     if (!this.#isOurs(record)) return undefined;
     this.#session = record.session;
     if (!this.#forwards.isEmpty)
@@ -77,11 +77,11 @@ export class RecordReplies implements ApplySink {
     this.#options.host.endReply(session, sequence);
   }
 
-  session(): SessionPort | undefined {
+  session(): SessionApi | undefined {
     return this.#options.host.session(this.#session);
   }
 
-  server(): ServerPort | undefined {
+  server(): ServerApi | undefined {
     return this.#options.host.server();
   }
 }

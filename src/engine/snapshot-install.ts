@@ -8,9 +8,9 @@
 // - Consensus, which cuts the log after published snapshots, is told of one only once this node has found it where the
 //   record says: anyone who may write can log such a record, and another node's object store may not be ours.
 import type { LogBase } from '../base/log-base.ts';
-import type { ConsensusMessage, EngineLink, SnapshotReference } from '../base/ports/link.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { PieceAnswer, PieceRequest } from '../base/ports/snapshot-pieces.ts';
+import type { ConsensusMessage, EngineLink, SnapshotReference } from '../base/interfaces/link.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { PieceAnswer, PieceRequest } from '../base/interfaces/snapshot-pieces.ts';
 import type { Machine } from './machine/machine.ts';
 import { encodeReference } from './snapshot-reference.ts';
 

@@ -3,7 +3,7 @@
 // "index" and "term" of the last entry.
 import { isCount } from '../base/checks.ts';
 import { OperationalError } from '../base/errors.ts';
-import type { SnapshotReference } from '../base/ports/link.ts';
+import type { SnapshotReference } from '../base/interfaces/link.ts';
 import type { PublishedRecord } from '../commands/publishing.ts';
 
 export interface ManifestReference {

@@ -1,8 +1,8 @@
 // Keeps the files for logins by token and for the audit log up to date: at the start, after CONFIG SET, and when they
 // change.
 import { OperationalError } from '../base/errors.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import type { ConfigMistake, ConfigValues, DirectiveName } from '../server/config/directives.ts';
 import { AuditFile, auditFileFault } from '../server/sockets/audit-file.ts';
 import { TokenKeys } from './token-keys.ts';

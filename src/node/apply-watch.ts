@@ -3,8 +3,8 @@
 //
 // Counts only processor time, not the clock: a paused or starved node does not hang.
 import * as fs from 'node:fs';
-import type { ApplyHistory } from '../base/ports/apply-marks.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { ApplyHistory } from '../base/interfaces/apply-marks.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import { currentPlace, nameCurrent, type SharedMarks } from '../log/disk/apply-marks.ts';
 
 const LOOK_MS = 500;

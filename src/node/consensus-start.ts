@@ -6,7 +6,7 @@ import { OperationalError } from '../base/errors.ts';
 import type { DataDirInit } from '../log/disk/data-dir.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
-import type { TlsIdentity } from '../platform/tls-door.ts';
+import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { clientPortOf, peerPortOf, type ConfigValues } from '../server/config/directives.ts';
 import type { ConsensusThreadData, ConsensusThreadMessage } from './consensus-thread.ts';
 

@@ -7,7 +7,7 @@ import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { LogBase } from '../base/log-base.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import { MACHINE_VERSION } from '../engine/machine/machine.ts';
 import type { ConsensusOptions } from '../log/consensus/consensus-options.ts';
 import { Consensus } from '../log/consensus/consensus.ts';
@@ -28,7 +28,7 @@ import { delaySyncs, failAfterSyncs, openWalLog, type WalLog } from '../log/disk
 import { noPeers } from '../log/peers/no-peers.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { TcpPeers } from '../log/peers/tcp-peers.ts';
-import { initialConfiguration, seedConfiguration } from '../log/raft/configuration.ts';
+import { initialConfiguration, seedConfiguration } from '../log/raft/membership.ts';
 import { discard } from '../platform/discard.ts';
 import { PinoLogger, type LoggerOptions } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
@@ -36,7 +36,7 @@ import { NodeEntropy } from '../platform/node-entropy.ts';
 import { SharedCellWriter } from '../platform/shared-cell.ts';
 import { watchStalls } from '../platform/stall-watch.ts';
 import { PortConsensusLink } from '../platform/thread-link.ts';
-import type { TlsIdentity } from '../platform/tls-door.ts';
+import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import type { Peer } from '../server/config/config-kinds.ts';
 import { watchApply } from './apply-watch.ts';
 

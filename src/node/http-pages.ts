@@ -1,6 +1,6 @@
 // Serves the pages of a node's HTTP port. Keeps the text of the metrics for a moment, so that many requests cost no
 // more than one.
-import type { Clock } from '../base/ports/clock.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { metricsSource, whyNotReady } from '../server/info/metrics-source.ts';
 import { metricsText } from '../server/info/metrics.ts';

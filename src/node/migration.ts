@@ -11,7 +11,7 @@ import type { RespValue } from '../resp/reply-parser.ts';
 import { errorOf, RespClient, type RespAddress, type Word } from './resp-client.ts';
 
 /** Keys moved together. If one changes, all must be sent again, each alone. */
-const KEYS_TOGETHER = 64;
+const KEYS_PER_BATCH = 64;
 /** Times that a constantly written key is sent before it stays here. */
 const TRIES_MAX = 100;
 const TOO_BUSY =
@@ -62,8 +62,8 @@ class Mover {
     const found = keys.length === 0 ? undefined : await this.#here(['EXISTS', ...keys]);
     if (found === undefined || (found.kind === 'integer' && found.value === 0n)) return 'NOKEY';
     this.#target = await this.#connect();
-    for (let from = 0; from < keys.length; from += KEYS_TOGETHER)
-      await this.#move(keys.slice(from, from + KEYS_TOGETHER));
+    for (let from = 0; from < keys.length; from += KEYS_PER_BATCH)
+      await this.#move(keys.slice(from, from + KEYS_PER_BATCH));
     return this.#refusal ?? 'OK';
   }
 

@@ -5,10 +5,10 @@
 // and the log says why, once for each change.
 import { readdir } from 'node:fs/promises';
 import path from 'node:path';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
-import type { TlsIdentity } from '../platform/tls-door.ts';
+import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
 import type { TlsFacts } from '../server/info/process-facts.ts';
 import { peerTlsOf, readTlsIdentity, tlsIdentityOf } from './tls-identity.ts';

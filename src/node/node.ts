@@ -5,8 +5,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { errorText } from '../base/errors.ts';
-import type { ClientListener } from '../base/ports/client-listener.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { ClientListener } from '../base/interfaces/client-listener.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import { REPLICATED_SETTING_NAMES } from '../base/replicated-settings.ts';
 import { allCommands } from '../commands/all.ts';
 import { CommandTable } from '../commands/table.ts';
@@ -377,7 +377,7 @@ export class Node {
     this.#logger.info({ why }, 'stopping');
     void this.#listener?.stopAccepting();
     this.#server?.blocked.leave();
-    this.#engine?.leaving.begin();
+    this.#engine?.gracefulStop.begin();
     this.#clock.after(this.#loaded.values['shutdown-timeout'] * 1000, () =>
       this.#finish('the clean stop took too long'),
     );

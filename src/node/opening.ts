@@ -3,8 +3,8 @@
 //
 // What must hold: if no member can serve, the ports open anyway. Clients then learn why, as from a redis-server that is
 // loading.
-import type { Clock } from '../base/ports/clock.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { ReadTicket } from '../engine/reads.ts';
 

@@ -2,8 +2,13 @@
 // another member. Reports to all, so that INFO is right everywhere and any member can take BGSAVE.
 import { OperationalError, errorText } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { PublishedSnapshot, Publisher, SnapshotterOrders, SnapshotterProgress } from '../base/ports/publisher.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type {
+  PublishedSnapshot,
+  Publisher,
+  SnapshotterOrders,
+  SnapshotterProgress,
+} from '../base/interfaces/publisher.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import { errorOf, type RespAddress, RespClient, textOf, type Word } from './resp-client.ts';
 

@@ -2,7 +2,7 @@
 // standard input is a pipe that closes when this process ends for any reason, which ends the snapshotter too. Lines of
 // JSON on it carry logins and TLS directives changed by CONFIG SET: on a command line, everyone could read a password.
 import { spawn, type ChildProcess } from 'node:child_process';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { MAIN } from './parent.ts';
 import { isOfLogin } from './snapshotter-members.ts';

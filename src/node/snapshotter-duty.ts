@@ -3,8 +3,8 @@
 //
 // What must hold: such a cluster always gets a snapshotter again, whichever node is lost. If a network partition leaves
 // two, one ends. Two do no harm meanwhile: the log decides which snapshot counts.
-import type { Clock, Timer } from '../base/ports/clock.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Clock, Timer } from '../base/interfaces/clock.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import type { Snapshots } from '../server/snapshots.ts';
 
 const LOOK_MS = 1000;

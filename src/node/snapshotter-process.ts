@@ -7,7 +7,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
-import type { SnapshotterProgress } from '../base/ports/publisher.ts';
+import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import { allCommands } from '../commands/all.ts';
 import { CommandTable } from '../commands/table.ts';
 import { DataFiles } from '../log/disk/data-files.ts';

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
 import { GiB } from '../base/limits.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { takeOption } from '../platform/options.ts';
 import { hasOwnStore, loadConfig, type LoadedConfig } from '../server/config/config-file.ts';

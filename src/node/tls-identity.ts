@@ -9,7 +9,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import { greatest, least } from '../base/extremes.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { savedText } from '../platform/text-file.ts';
-import type { TlsIdentity } from '../platform/tls-door.ts';
+import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import type { ConfigMistake, ConfigValues, DirectiveName } from '../server/config/directives.ts';
 
 const VERSIONS: ReadonlyArray<readonly [SecureVersion, number]> = [

@@ -7,9 +7,9 @@
 import { readFileSync } from 'node:fs';
 import type { JWTPayload, JWTVerifyOptions, ProtectedHeaderParameters } from 'jose';
 import { errorText, OperationalError } from '../base/errors.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { TokenPort, TokenVerdict } from '../base/ports/tokens.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { TokenVerifier, TokenVerdict } from '../base/interfaces/tokens.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
 import { KeyFileFault, readTokenKeys, type TokenKey } from './token-key-file.ts';
 import { lookEverySoOften, WatchedFiles } from './watched-files.ts';
@@ -35,7 +35,7 @@ export function tokenKeysOf({ 'token-key-file': file }: Readonly<ConfigValues>):
   }
 }
 
-export class TokenKeys implements TokenPort {
+export class TokenKeys implements TokenVerifier {
   readonly #clock: Clock;
   #values: Readonly<ConfigValues>;
   #keys: readonly TokenKey[];

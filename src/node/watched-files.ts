@@ -3,7 +3,7 @@
 // What must hold: a change counts once two checks in a row agree, since files are replaced one after the other.
 import { stat } from 'node:fs/promises';
 import { errorText } from '../base/errors.ts';
-import type { Clock } from '../base/ports/clock.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
 
 const LOOK_MS = 5000;
 

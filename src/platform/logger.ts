@@ -7,7 +7,7 @@
 // Each record is one line, whatever it contains: in text, control characters and quotes are escaped as in JSON.
 import { pino } from 'pino';
 import { OperationalError, errorText } from '../base/errors.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 
 /** Redis's names for `loglevel`. We have fewer levels, so verbose equals notice. */
 export const LOG_LEVELS = { debug: 'debug', verbose: 'info', notice: 'info', warning: 'warn' } as const;

@@ -3,7 +3,7 @@
 // monotonic clock (process.hrtime) once.
 import { performance } from 'node:perf_hooks';
 import { assert } from '../base/assert.ts';
-import type { Clock, Timer } from '../base/ports/clock.ts';
+import type { Clock, Timer } from '../base/interfaces/clock.ts';
 
 /** Longest delay of setTimeout, which treats longer ones as 1 ms. */
 const DELAY_MS_MAX = 0x7fff_ffff;

@@ -1,6 +1,6 @@
 // Entropy of a real node: the system's generator, read 1 KiB at a time to save system calls.
 import { randomFillSync } from 'node:crypto';
-import type { Entropy } from '../base/ports/entropy.ts';
+import type { Entropy } from '../base/interfaces/entropy.ts';
 
 export class NodeEntropy implements Entropy {
   readonly #pool = new Uint32Array(256);

@@ -1,7 +1,7 @@
 // Tells systemd that this node serves, if it waits for that (Type=notify). Node.js can't write to such a socket, so
 // systemd's own program does.
 import { spawn } from 'node:child_process';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 
 export function tellServiceManager(logger: Logger): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return;

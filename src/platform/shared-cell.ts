@@ -13,7 +13,7 @@
 //
 // Only one writer is allowed. Hot: indexes typed arrays directly.
 import { assert } from '../base/assert.ts';
-import type { LeaseCellReader, LeaseCellWriter } from '../base/ports/lease-cell.ts';
+import type { LeaseCellReader, LeaseCellWriter } from '../base/interfaces/lease-cell.ts';
 
 const SLOT_WORDS = 8;
 const SLOTS_AT = 2;

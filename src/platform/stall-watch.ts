@@ -7,7 +7,7 @@
 // is missed, since the first firing only starts the measurement. At 5 ms the timer costs 0.4 % of a core per thread,
 // and wakes idle machines.
 import { monitorEventLoopDelay, type Histogram } from 'node:perf_hooks';
-import type { StallMeter } from '../base/ports/stall-meter.ts';
+import type { StallMeter } from '../base/interfaces/stall-meter.ts';
 
 const NS_PER_MS = 1e6;
 

@@ -2,7 +2,7 @@
 // times.
 import { greatest } from '../base/extremes.ts';
 import { KiB, MiB } from '../base/limits.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 
 const REDRAW_MS = 100;
 

@@ -1,10 +1,16 @@
-// Link between the two threads over a MessagePort (src/base/ports/link.ts). Owns only the port.
+// Link between the two threads over a MessagePort (src/base/interfaces/link.ts). Owns only the port.
 //
 // postMessage clones the whole buffer behind a view. So every Uint8Array is brought into a buffer of its own, which is
 // moved. Entries for the engine stay in consensus's cache: they are copied together, into one buffer per message.
 import { receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
 import { arbitraryBytes, copyBytes } from '../base/bytes.ts';
-import type { CommittedEntry, ConsensusLink, ConsensusMessage, EngineLink, EngineMessage } from '../base/ports/link.ts';
+import type {
+  CommittedEntry,
+  ConsensusLink,
+  ConsensusMessage,
+  EngineLink,
+  EngineMessage,
+} from '../base/interfaces/link.ts';
 
 export class PortEngineLink implements EngineLink {
   readonly #port: MessagePort;

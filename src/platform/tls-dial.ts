@@ -3,7 +3,7 @@
 // What must hold: as in Redis, a node is trusted by who signed its certificate, whatever its name and address. Without
 // tls-ca-cert-file its name must match too.
 import type { ConnectionOptions, SecureContextOptions, TLSSocket } from 'node:tls';
-import type { TlsIdentity } from './tls-door.ts';
+import type { TlsIdentity } from './tls-acceptor.ts';
 
 /** TLS settings of this node. `certificate`: nodes that show the same one are trusted. */
 export type TlsCredentials = Pick<TlsIdentity, 'options'> & Partial<Pick<TlsIdentity, 'certificate'>>;

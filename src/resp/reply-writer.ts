@@ -64,7 +64,7 @@ const MARK_TAKES = 2 ** 3;
 /** Size of the pieces in which `raw` copies. */
 const RAW_PIECE_BYTES = 64 * MiB;
 
-/** Part of a connection that `sendTo` needs; see src/base/ports/client-listener.ts. */
+/** Part of a connection that `sendTo` needs; see src/base/interfaces/client-listener.ts. */
 export interface ReplySocket {
   writeShort(bytes: Uint8Array, end: number): void;
   write(buffers: readonly Uint8Array[], done: () => void): void;

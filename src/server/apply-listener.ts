@@ -7,7 +7,7 @@
 import { LocalFault } from '../base/assert.ts';
 import type { ApplyListener, CommandContext } from '../commands/context.ts';
 import { pushKeyPositions } from '../commands/table.ts';
-import type { Connection, ServerHost } from './host.ts';
+import type { SessionView, ServerHost } from './host.ts';
 import { KeyEvents } from './pubsub/key-events.ts';
 
 /**
@@ -39,15 +39,15 @@ class ReadNotes {
 }
 
 /** Closes the connections of clients that may have missed something after a fault in this file. */
-export interface Losers {
+export interface ListenerFaults {
   readonly ofChanges: (thrown: unknown) => void;
   readonly ofWatch: (thrown: unknown) => void;
   readonly caller: (context: CommandContext, thrown: unknown) => void;
 }
 
-export function losersOf(server: ServerHost): Losers {
+export function listenerFaultsOf(server: ServerHost): ListenerFaults {
   const { pubsub, sessions, tracking, watch } = server;
-  const close = (isLost: (session: Connection) => boolean, thrown: unknown): void => {
+  const close = (isLost: (session: SessionView) => boolean, thrown: unknown): void => {
     if (thrown instanceof LocalFault) throw thrown;
     for (const session of sessions.values()) if (isLost(session)) server.failed(session, thrown);
   };
@@ -82,15 +82,15 @@ export function guarded(run: () => void, failed: (thrown: unknown) => void): voi
   }
 }
 
-export function applyListener(server: ServerHost, losers: Losers): ApplyListener {
+export function applyListener(server: ServerHost, faults: ListenerFaults): ApplyListener {
   const { pubsub, replicas, tracking, watch } = server;
   const { stream } = replicas;
   const reads = new ReadNotes(server);
-  const events = keyEvents(server, losers.ofChanges);
+  const events = keyEvents(server, faults.ofChanges);
   const repeat: NonNullable<ApplyListener['repeat']> = (words) => guarded(() => stream.repeat(words), replicas.failed);
   return {
     watch: (keyspace) => {
-      guarded(() => events.watch(keyspace), losers.ofChanges);
+      guarded(() => events.watch(keyspace), faults.ofChanges);
       guarded(() => replicas.watch(keyspace), replicas.failed);
     },
     starts: (context) => {
@@ -98,14 +98,14 @@ export function applyListener(server: ServerHost, losers: Losers): ApplyListener
       try {
         watch.starts(context);
       } catch (thrown) {
-        losers.caller(context, thrown);
+        faults.caller(context, thrown);
       }
     },
     publish: (kind, channel, message) => {
       if (stream.size > 0) guarded(() => stream.publish(kind, channel, message), replicas.failed);
       let hearers = 0;
       if (server.engine.loading) return hearers;
-      guarded(() => (hearers = pubsub.tellOwn(kind, channel, message)), losers.ofChanges);
+      guarded(() => (hearers = pubsub.tellOwn(kind, channel, message)), faults.ofChanges);
       return hearers;
     },
     get repeat() {
@@ -116,36 +116,36 @@ export function applyListener(server: ServerHost, losers: Losers): ApplyListener
         events.ran(context, cause);
       } catch (thrown) {
         events.forget();
-        losers.ofChanges(thrown);
+        faults.ofChanges(thrown);
       }
       if (stream.size > 0) guarded(() => stream.ran(context, cause), replicas.failed);
       if (tracking.clients > 0 && context.client !== 0)
         guarded(
           () => reads.ran(context),
-          (thrown) => losers.caller(context, thrown),
+          (thrown) => faults.caller(context, thrown),
         );
       try {
         watch.ran(context);
       } catch (thrown) {
-        losers.caller(context, thrown);
-        losers.ofWatch(thrown);
+        faults.caller(context, thrown);
+        faults.ofWatch(thrown);
       }
     },
     recordEnded: () => {
       try {
         tracking.recordEnded();
       } catch (thrown) {
-        losers.ofChanges(thrown);
+        faults.ofChanges(thrown);
       }
       if (stream.size > 0) guarded(() => stream.recordEnded(), replicas.failed);
     },
     also: (letter, event, context, key) =>
-      guarded(() => events.also(context.db.number, key, letter, event), losers.ofChanges),
+      guarded(() => events.also(context.db.number, key, letter, event), faults.ofChanges),
     missed: (context, bytes, start, end) => {
       try {
         events.missed(context, bytes, start, end);
       } catch (thrown) {
-        losers.ofChanges(thrown);
+        faults.ofChanges(thrown);
       }
     },
   };

@@ -8,8 +8,8 @@
 // - A write is refused only where Redis refuses it: above the limit, if the policy finds no key to evict.
 import { copyBytes } from '../base/bytes.ts';
 import { BATCH_TARGET_BYTES, KiB } from '../base/limits.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Entropy } from '../base/ports/entropy.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Entropy } from '../base/interfaces/entropy.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
@@ -37,7 +37,7 @@ const LIMIT_BYTES_MIN = 1024;
 const KEYS_PER_LOOK = 16;
 /** Best candidates kept, from which victims are taken, like Redis's EVPOOL_SIZE. */
 const CANDIDATES_MAX = 16;
-/** Consecutive picks of keys already chosen, after which none is left to evict. */
+/** Consecutive draws of keys already chosen, after which none is left to evict. */
 const MISSES_MAX = 64;
 /** Size from which a command counts before it is applied: Redis would have it in its query buffer. */
 const LARGE_COMMAND_BYTES = 32 * KiB;
@@ -158,7 +158,7 @@ export class Eviction {
     const heldBytes = this.#heldBytes;
     this.#ceilingBytes = Math.max(bytes, Math.min(this.#ceilingBytes, heldBytes));
     const excess = heldBytes + this.#wantedBytes - bytes;
-    const may = engine.isLeader && !engine.congested && !engine.room.isFull && bytes > 0 && policy !== 'noeviction';
+    const may = engine.isLeader && !engine.congested && !engine.logQuota.isFull && bytes > 0 && policy !== 'noeviction';
     if (may && excess > 0) {
       if (this.#slice(excess)) {
         this.#schedule();

@@ -8,8 +8,8 @@
 //   sets.
 import { copyBytes } from '../base/bytes.ts';
 import { BATCH_TARGET_BYTES } from '../base/limits.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Entropy } from '../base/ports/entropy.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Entropy } from '../base/interfaces/entropy.ts';
 import { isImporting } from '../commands/importing.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
@@ -74,7 +74,7 @@ export class Expiry {
   look(): void {
     const engine = this.#engine;
     if (!this.active || this.#rests || this.#leaving.size >= LEAVING_MAX) return;
-    if (!engine.isLeader || engine.congested || engine.room.isFull) return;
+    if (!engine.isLeader || engine.congested || engine.logQuota.isFull) return;
     const startedMs = this.#clock.monotonicMs();
     const nowMs = engine.logClock.nowMs();
     const handles: Handle[] = [];
@@ -162,7 +162,12 @@ export class Expiry {
   meet(keyspace: Keyspace, number: number, key: Handle): void {
     const engine = this.#engine;
     if (this.#leaving.has(key) || this.#leaving.size >= LEAVING_MAX || this.#met.length >= SLICE_KEYS_MAX) return;
-    if (!engine.isLeader || engine.congested || engine.room.isFull || isImporting(keyspace, engine.logClock.nowMs()))
+    if (
+      !engine.isLeader ||
+      engine.congested ||
+      engine.logQuota.isFull ||
+      isImporting(keyspace, engine.logClock.nowMs())
+    )
       return;
     this.#leaving.add(key);
     this.#met.push({ handle: key, key: expiredKey(keyspace, number, key) });

@@ -1,20 +1,20 @@
 // Interfaces through which the server's parts see it and its connections. server.ts and session.ts implement them; the
 // parts import neither.
 import type { MemberAddress } from '../base/configuration.ts';
-import type { ClientSocket } from '../base/ports/client-listener.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Entropy } from '../base/ports/entropy.ts';
-import type { HeldState } from '../base/ports/link.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { TokenPort } from '../base/ports/tokens.ts';
+import type { ClientSocket } from '../base/interfaces/client-listener.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Entropy } from '../base/interfaces/entropy.ts';
+import type { HeldState } from '../base/interfaces/link.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { TokenVerifier } from '../base/interfaces/tokens.ts';
 import type { Audit } from '../commands/acl/audited.ts';
-import type { AccountPort } from '../commands/acl/port.ts';
+import type { AccountApi } from '../commands/acl/api.ts';
 import type { User } from '../commands/acl/user.ts';
 import type { CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
 import type { Migration } from '../commands/migrate.ts';
-import type { ServerPort, SessionPort, WatchPort } from '../commands/ports.ts';
-import type { ReplicaPort, StockReplica } from '../commands/replication.ts';
+import type { ServerApi, SessionApi, WatchApi } from '../commands/api.ts';
+import type { ReplicaApi, StockReplica } from '../commands/replication.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -52,7 +52,7 @@ export interface ServerOptions {
   readonly machineBytes?: number;
   readonly tls?: (() => TlsFacts) | undefined;
   readonly audit?: Audit;
-  readonly tokens?: TokenPort;
+  readonly tokens?: TokenVerifier;
   /** Runs MIGRATE and passes on its reply. A simulated node reaches no other servers. */
   readonly migrate?: (migration: Migration, done: (text: string) => void) => void;
   /** A client asks for a clean stop. */
@@ -66,7 +66,7 @@ export interface UsersLook {
   isOver: boolean;
 }
 
-export interface Connection extends SessionPort {
+export interface SessionView extends SessionApi {
   readonly socket: ClientSocket;
   readonly decoder: RequestDecoder;
   readonly order: ReplyOrder;
@@ -107,29 +107,29 @@ export interface Connection extends SessionPort {
 /** Runs commands that bypass the log. */
 export interface LocalRunner {
   readonly runningArgs: Args;
-  readonly runningSession: Connection | undefined;
+  readonly runningSession: SessionView | undefined;
   readonly hits: { readonly hits: number; readonly misses: number };
   resetHits(): void;
-  runRead(session: Connection, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean;
-  runSession(session: Connection, spec: CommandSpec, args: Args, reply: Reply): void;
+  runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean;
+  runSession(session: SessionView, spec: CommandSpec, args: Args, reply: Reply): void;
   /** Runs a session command after the replies before it. The commands behind it go on meanwhile. */
-  runInTurn(session: Connection, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void;
+  runInTurn(session: SessionView, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void;
   /** Shows a waiting read the present state. Returns the result of `look`. */
-  look(session: Connection, reply: Reply, db: number, look: (context: CommandContext) => boolean): boolean;
-  runReadOnlyExec(session: Connection, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean;
+  look(session: SessionView, reply: Reply, db: number, look: (context: CommandContext) => boolean): boolean;
+  runReadOnlyExec(session: SessionView, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean;
   deleteExpired(done: (error: string | undefined) => void): void;
 }
 
 /** Statistics for operators about the commands that run. */
-export interface CommandWatcher extends WatchPort {
+export interface CommandWatcher extends WatchApi {
   /** Shortest duration worth reporting; Infinity: none is. */
   readonly leastMs: number;
   readonly monitors: {
     readonly size: number;
-    has(session: Connection): boolean;
-    remove(session: Connection): void;
+    has(session: SessionView): boolean;
+    remove(session: SessionView): void;
     /** Shows a session command that has run. */
-    tellInTurn(session: Connection, command: CommandDeclaration, args: Args): void;
+    tellInTurn(session: SessionView, command: CommandDeclaration, args: Args): void;
     /** Position for `takeBack`. */
     readonly mark: number;
     takeBack(mark: number): void;
@@ -154,18 +154,18 @@ export interface ServerHost {
   readonly engine: Engine;
   readonly keyspace: Keyspace;
   readonly expiry: Expiry;
-  readonly accounts: AccountPort<SessionPort> & {
+  readonly accounts: AccountApi<SessionApi> & {
     /** Returns whether a login must wait until this node knows the current users. */
-    holds(session: Connection, args: Args): boolean;
-    loggedOut(session: Connection): void;
+    holds(session: SessionView, args: Args): boolean;
+    loggedOut(session: SessionView): void;
     /** Changes the password on all nodes; '': none is needed. */
     setDefaultPassword(password: string, done: (error: string | undefined) => void): void;
     /** Reads requirepass again. */
     configured(): void;
   };
-  readonly sessions: ReadonlyMap<number, Connection> & { readonly heldBack: HeldBack };
+  readonly sessions: ReadonlyMap<number, SessionView> & { readonly heldBack: HeldBack };
   readonly local: LocalRunner;
-  readonly node: ServerPort & {
+  readonly node: ServerApi & {
     readonly group: {
       readonly held: HeldState;
       readonly log: { readonly bytes: number };
@@ -176,30 +176,30 @@ export interface ServerHost {
     readonly pause: {
       readonly size: number;
       has(session: number): boolean;
-      holds(session: Connection, spec: CommandSpec, args: Args): boolean;
+      holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
     };
   };
   readonly blocked: {
     readonly size: number;
     has(session: number): boolean;
-    whenSettled(session: Connection | undefined, then: () => void): void;
+    whenSettled(session: SessionView | undefined, then: () => void): void;
     unblock(session: number, withError: boolean): boolean;
     closed(session: number): void;
-    readonly reads: { begin(session: Connection, db: number, wait: LocalWait, writer: () => Reply): void };
+    readonly reads: { begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void };
   };
   readonly clientMemory: {
-    hold(session: Connection): void;
+    hold(session: SessionView): void;
     grew(bytes: number): void;
-    closesForOutput(session: Connection, gathering?: number): boolean;
+    closesForOutput(session: SessionView, gathering?: number): boolean;
   };
-  readonly memory: { holds(session: Connection, spec: CommandSpec, args: Args): boolean };
-  readonly pubsub: PubSub<Connection>;
+  readonly memory: { holds(session: SessionView, spec: CommandSpec, args: Args): boolean };
+  readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
-  readonly tracking: Tracking<Connection>;
+  readonly tracking: Tracking<SessionView>;
   readonly watch: CommandWatcher;
-  readonly replicas: ReplicaPort<Connection> & {
-    has(session: Connection): boolean;
-    heldBytes(session: Connection): number;
+  readonly replicas: ReplicaApi<SessionView> & {
+    has(session: SessionView): boolean;
+    heldBytes(session: SessionView): number;
     offsetAt(lastIndex: number): number;
     readonly stream: ReplicaStream;
     readonly followers: readonly StockReplica[];
@@ -208,21 +208,21 @@ export interface ServerHost {
   };
   /** Set by DEBUG PAUSE-CRON. */
   isCronPaused: boolean;
-  readonly turns: { isOver(nowMs: number): boolean; leave(session: Connection): void };
+  readonly inputScheduler: { isOver(nowMs: number): boolean; leave(session: SessionView): void };
   monotonicMs(): number;
   newDecoder(): RequestDecoder;
   /** Returns the error of a command that must not run. */
-  refusal(session: Connection, spec: CommandSpec | undefined, args: Args): string | undefined;
-  isOverOutputLimit(session: Connection, bytes: number): boolean;
+  refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined;
+  isOverOutputLimit(session: SessionView, bytes: number): boolean;
   /** Closes a connection after a fault that concerns only its client. */
-  failed(session: Connection, thrown: unknown): void;
+  failed(session: SessionView, thrown: unknown): void;
   /** Runs `run`. If it throws, closes only this client's connection. */
-  guard(session: Connection, run: () => void): void;
+  guard(session: SessionView, run: () => void): void;
   /** Answers the write with this error and nothing else. */
   fail(session: number, sequence: number, error: string): void;
-  markDirty(session: Connection): void;
+  markDirty(session: SessionView): void;
   /** Tries waiting commands at the next flush, never inside apply. */
-  resumeSoon(session: Connection): void;
+  resumeSoon(session: SessionView): void;
   /** Resumes waiting sessions, then sends all replies. */
   flush(): void;
 }

@@ -2,7 +2,7 @@
 // makes checkpoints, through the log. Each node frees and moves memory in its own time: no replicated state depends on
 // that.
 import { KiB, MiB } from '../base/limits.ts';
-import type { Clock } from '../base/ports/clock.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind } from '../engine/machine/record-codec.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
@@ -69,7 +69,7 @@ export class Maintenance {
     // Freeing comes first: it may make moving unnecessary.
     if (!this.#freeing) this.#defragment(machine.keyspace);
     if (!this.#engine.isLeader || this.#engine.isSettling || this.#engine.congested) return;
-    const { isFull } = this.#engine.room;
+    const { isFull } = this.#engine.logQuota;
     this.#expiry.look();
     this.#eviction.look();
     // A full log gets checkpoints too, since only a snapshot lets it be cut. The interval limits snapshotters that keep

@@ -8,7 +8,7 @@ import type { Args } from '../resp/args.ts';
 import type { Eviction } from './eviction.ts';
 import type { Transaction } from './sessions/transaction.ts';
 
-export interface Writer {
+export interface WritingSession {
   readonly transaction: Transaction;
 }
 
@@ -27,7 +27,7 @@ function growingBytes({ mayGrow, bytes }: Transaction, spec: CommandSpec, args: 
   return spec.flags.includes('denyoom') ? sizeOf(args) : 0;
 }
 
-export class MemoryGate<W extends Writer> {
+export class MemoryGate<W extends WritingSession> {
   readonly #eviction: Eviction;
   readonly #resume: (writer: W) => void;
   #waiting: Waiter<W>[] = [];

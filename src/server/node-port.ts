@@ -1,8 +1,8 @@
-// Serves commands that concern the whole node (ServerPort): clients, CONFIG, INFO, WAIT, CLIENT PAUSE, leadership.
+// Serves commands that concern the whole node (ServerApi): clients, CONFIG, INFO, WAIT, CLIENT PAUSE, leadership.
 import type { LogPlace } from '../base/log-place.ts';
-import type { NodeStalls } from '../base/ports/stall-meter.ts';
+import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import { settingMachineVersion } from '../base/replicated-settings.ts';
-import type { AccountPort } from '../commands/acl/port.ts';
+import type { AccountApi } from '../commands/acl/api.ts';
 import { valuesFault } from '../commands/dump/check.ts';
 import type { MemoryFigures } from '../commands/memory.ts';
 import type { Migration } from '../commands/migrate.ts';
@@ -11,20 +11,20 @@ import type {
   ClientInfo,
   GroupMember,
   MemberChange,
-  PubSubPort,
-  TrackingPort,
+  PubSubApi,
+  TrackingApi,
   RaftStatus,
-  ServerPort,
-  SessionPort,
-  WatchPort,
-} from '../commands/ports.ts';
-import type { ReplicaPort } from '../commands/replication.ts';
+  ServerApi,
+  SessionApi,
+  WatchApi,
+} from '../commands/api.ts';
+import type { ReplicaApi } from '../commands/replication.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { putSettings, RecordKind } from '../engine/machine/record-codec.ts';
 import { NullReply } from '../resp/null-reply.ts';
 import type { Reply } from '../resp/reply.ts';
-import type { Connection, ServerHost } from './host.ts';
+import type { SessionView, ServerHost } from './host.ts';
 import { ClusterStatus } from './info/cluster-status.ts';
 import { infoSource, memoryOf } from './info/info-source.ts';
 import { buildInfo } from './info/info.ts';
@@ -35,7 +35,7 @@ import { Snapshots } from './snapshots.ts';
 
 const nullReply = new NullReply();
 
-export class NodePort implements ServerPort {
+export class NodePort implements ServerApi {
   readonly #server: ServerHost;
   #shutdownAborts: (() => void)[] | undefined;
   /** Machine version at which the cluster's settings were last compared with this node's. */
@@ -66,19 +66,19 @@ export class NodePort implements ServerPort {
     });
   }
 
-  get pubsub(): PubSubPort {
+  get pubsub(): PubSubApi {
     return this.#server.pubsub;
   }
 
-  get watching(): WatchPort {
+  get watching(): WatchApi {
     return this.#server.watch;
   }
 
-  get replicas(): ReplicaPort<SessionPort> {
+  get replicas(): ReplicaApi<SessionApi> {
     return this.#server.replicas;
   }
 
-  get tracking(): TrackingPort {
+  get tracking(): TrackingApi {
     return this.#server.tracking;
   }
 
@@ -93,7 +93,7 @@ export class NodePort implements ServerPort {
   readonly wallMs = (): number => this.#server.options.clock.wallMs();
   readonly monotonicMs = (): number => this.#server.options.clock.monotonicMs();
 
-  get accounts(): AccountPort<SessionPort> {
+  get accounts(): AccountApi<SessionApi> {
     return this.#server.accounts;
   }
 
@@ -105,7 +105,7 @@ export class NodePort implements ServerPort {
     for (const session of this.#server.sessions.values()) yield session.info;
   }
 
-  clientById(id: number): SessionPort | undefined {
+  clientById(id: number): SessionApi | undefined {
     return this.#server.sessions.get(id);
   }
 
@@ -130,7 +130,7 @@ export class NodePort implements ServerPort {
     return killed;
   }
 
-  get #running(): Connection | undefined {
+  get #running(): SessionView | undefined {
     return this.#server.local.runningSession;
   }
 
@@ -244,7 +244,7 @@ export class NodePort implements ServerPort {
     return true;
   }
 
-  waitReplicas(session: SessionPort, replicas: number, timeoutMs: number, done: (count: number) => void): void {
+  waitReplicas(session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void {
     this.group.wait(session, replicas, timeoutMs, done);
   }
 
@@ -256,13 +256,13 @@ export class NodePort implements ServerPort {
     return this.#server.blocked.unblock(id, withError);
   }
 
-  defer(session: SessionPort, start: (finish: () => void) => void): void {
+  defer(session: SessionApi, start: (finish: () => void) => void): void {
     const found = this.#server.sessions.get(session.id);
     if (found !== undefined) found.defer(start);
     else start(() => undefined);
   }
 
-  deferredReply(session: SessionPort): Reply {
+  deferredReply(session: SessionApi): Reply {
     const found = this.#server.sessions.get(session.id);
     return found === undefined || found.closing ? nullReply : found.deferredReply;
   }
@@ -359,7 +359,7 @@ export class NodePort implements ServerPort {
     return memoryOf(this.#server, this, this.#server.options.process());
   }
 
-  info(session: SessionPort | undefined, sections: readonly string[]): string {
+  info(session: SessionApi | undefined, sections: readonly string[]): string {
     return buildInfo(infoSource(this.#server, this, session), sections);
   }
 }

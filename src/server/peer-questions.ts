@@ -4,7 +4,7 @@
 //   ["answer", id, answer]           a text; empty: this node has no answer
 // The peer is authenticated but may run another release: it ignores what it doesn't know, and nobody waits for it
 // longer than ANSWER_MS_MAX.
-import type { Clock } from '../base/ports/clock.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
 
 export const ANSWER_MS_MAX = 1000;
 

@@ -5,16 +5,16 @@
 // libraries connect again, and ask. What must hold:
 // - A connection that has not asked stays: its writes are forwarded wherever the leader is.
 // - None is closed that waits for a reply, or is within a command or a transaction.
-import type { RolePort, ServerMode } from '../commands/shard.ts';
-import type { Connection, ServerHost } from './host.ts';
+import type { RoleApi, ServerMode } from '../commands/shard.ts';
+import type { SessionView, ServerHost } from './host.ts';
 
-type SessionId = Pick<Connection, 'id'>;
+type SessionId = Pick<SessionView, 'id'>;
 
-export class Roles implements RolePort {
+export class Roles implements RoleApi {
   readonly #server: ServerHost;
   readonly #toldReplica = new WeakSet<SessionId>();
   /** Connections still to be closed: this node leads, and they were told that it is a replica. */
-  #misled: Connection[] = [];
+  #misled: SessionView[] = [];
   #led = false;
 
   constructor(server: ServerHost) {

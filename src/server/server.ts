@@ -6,12 +6,12 @@
 // - A read runs only after `engine.reads` has admitted it, with the time given then.
 import type { MemberAddress } from '../base/configuration.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_COUNT_MAX } from '../base/limits.ts';
-import type { ClientEvents, ClientSocket } from '../base/ports/client-listener.ts';
-import type { MemberVersion } from '../base/ports/link.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { ClientEvents, ClientSocket } from '../base/interfaces/client-listener.ts';
+import type { MemberVersion } from '../base/interfaces/link.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import { refusalOf } from '../commands/acl/refusals.ts';
 import { Errors } from '../commands/errors.ts';
-import type { ServerPort, SessionPort } from '../commands/ports.ts';
+import type { ServerApi, SessionApi } from '../commands/api.ts';
 import { otherDatabaseFault, slotOf } from '../commands/slots.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
@@ -23,11 +23,11 @@ import { GuardedReply } from '../resp/guarded-reply.ts';
 import { ReplyPool, ReplyTooLong } from '../resp/reply-pool.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
-import { applyListener, guarded, losersOf, type Losers } from './apply-listener.ts';
+import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from './apply-listener.ts';
 import { tlsPortOf } from './config/directives.ts';
 import { Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
-import type { Connection, ServerHost, ServerOptions } from './host.ts';
+import type { SessionView, ServerHost, ServerOptions } from './host.ts';
 import { CommandWatch } from './info/command-watch.ts';
 import { holdsBefore } from './info/metrics-source.ts';
 import { Stats } from './info/stats.ts';
@@ -42,7 +42,7 @@ import { Replicas } from './replicas/replicas.ts';
 import { Accounts } from './sessions/accounts.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
 import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
-import { ConnectionGate } from './sessions/connection-gate.ts';
+import { Admission } from './sessions/admission.ts';
 import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
 import { Session } from './sessions/session.ts';
@@ -58,17 +58,17 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly replyPool = new ReplyPool(() => this.clientMemory.replyBytesMax);
   readonly log: Logger;
   readonly sessions = new Sessions();
-  readonly #door: ConnectionGate = new ConnectionGate(this);
+  readonly #admission: Admission = new Admission(this);
   readonly clientMemory: ClientMemory;
   readonly blocked: BlockedClients = new BlockedClients(this);
-  readonly pubsub: PubSub<Connection>;
+  readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
-  readonly tracking: Tracking<Connection>;
+  readonly tracking: Tracking<SessionView>;
   readonly #bySocket = new Map<ClientSocket, Session>();
   #engine: Engine | undefined;
   #maintenance: Maintenance | undefined;
   /** Set by `attach`. */
-  #losers!: Losers;
+  #faults!: ListenerFaults;
   /** Set by `attach`. */
   expiry!: Expiry;
   memory!: MemoryGate<Session>;
@@ -85,7 +85,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   #resuming: Session[] = [];
   #lastCronMs = 0;
   isCronPaused = false;
-  readonly turns: InputScheduler<Session>;
+  readonly inputScheduler: InputScheduler<Session>;
   #stopped = false;
 
   constructor(options: ServerOptions) {
@@ -101,7 +101,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.node = new NodePort(this);
     this.accounts = new Accounts(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
-    this.turns = new InputScheduler(
+    this.inputScheduler = new InputScheduler(
       options.clock,
       (session) => this.guard(session, () => session.resume()),
       () => this.flush(),
@@ -114,8 +114,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     engine.machine.scripting.stats = this.stats;
     engine.isShortOfReplicas = () => !this.node.group.hasReplicasToWrite;
     const { clock, config, entropy } = this.options;
-    this.#losers = losersOf(this);
-    engine.machine.listener = applyListener(this, this.#losers);
+    this.#faults = listenerFaultsOf(this);
+    engine.machine.listener = applyListener(this, this.#faults);
     this.accounts.attached();
     const eviction = new Eviction(engine, entropy, clock, config, () => this.flush());
     this.expiry = new Expiry(engine, entropy, clock, () => config.values['active-expire-effort']);
@@ -151,9 +151,9 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   // --- clients (ClientEvents)
 
   connected(socket: ClientSocket): void {
-    if (!this.#door.admits(socket)) return;
+    if (!this.#admission.admits(socket)) return;
     const session = new Session(this, this.#nextSession++, socket);
-    this.#door.entering(session);
+    this.#admission.entering(session);
     this.sessions.set(session.id, session);
     this.#bySocket.set(socket, session);
   }
@@ -162,13 +162,13 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.engine.catchUp();
     this.stats.inputBytes += chunk.length;
     this.stats.reads++;
-    this.turns.open();
+    this.inputScheduler.open();
     const session = this.#bySocket.get(socket);
     if (session) this.guard(session, () => session.data(chunk));
   }
 
   /** Runs `run`. If it throws, closes only this client's connection. */
-  guard(session: Connection, run: () => void): void {
+  guard(session: SessionView, run: () => void): void {
     try {
       run();
     } catch (thrown) {
@@ -176,7 +176,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     }
   }
 
-  failed(session: Connection, thrown: unknown): void {
+  failed(session: SessionView, thrown: unknown): void {
     if (session.closing) return;
     this.#silence(session);
     const client = { client: session.socket.remoteAddr, id: session.id };
@@ -218,12 +218,12 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.blocked.closed(session.id);
     this.#silence(session);
     this.accounts.loggedOut(session);
-    this.#door.left(session);
+    this.#admission.left(session);
     this.clientMemory.left(session);
   }
 
   /** Ends subscriptions, tracking, MONITOR and replication. */
-  #silence(session: Connection): void {
+  #silence(session: SessionView): void {
     this.pubsub.local.removeAll(session);
     this.tracking.stop(session);
     this.watch.monitors.remove(session);
@@ -267,10 +267,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Returns the error of a command that must not run. */
   refusal(session: Session, spec: CommandSpec | undefined, args: Args): string | undefined {
     if (session.isGuest || spec?.group === 'holdfast') {
-      const turnedAway = this.#door.look(session, spec);
+      const turnedAway = this.#admission.look(session, spec);
       if (turnedAway !== undefined) return turnedAway;
     }
-    if (spec === undefined) return this.#door.closesForHttp(session, args) ? '' : this.table.unknownFault(args);
+    if (spec === undefined) return this.#admission.closesForHttp(session, args) ? '' : this.table.unknownFault(args);
     const arity = this.table.argumentsFault(spec, args);
     if (arity !== undefined) return arity;
     const { account, authenticated } = session;
@@ -360,12 +360,12 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
         return "READONLY You can't write against a read only replica.";
       return `MOVED ${slotOf(spec, args)} ${leader.host}:${session.socket.isTls ? tlsPortOf(values, leader.clientPort) : leader.clientPort}`;
     }
-    if (engine.leaving.refusesWrites) return Errors.stopping;
+    if (engine.gracefulStop.refusesWrites) return Errors.stopping;
     if (spec.essential !== true) {
       // Scripts lack the `write` flag: they may read, and learn of this when they write.
       if ((spec.name === 'exec' || spec.flags.includes('write')) && !this.node.group.hasReplicasToWrite)
         return Errors.noReplicas;
-      if (engine.room.isFull) return Errors.logFull;
+      if (engine.logQuota.isFull) return Errors.logFull;
     }
     return this.memory.refusal(session, spec, args);
   }
@@ -408,13 +408,13 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   /** Returns the session whose EXEC is running. */
-  session(session: number): SessionPort | undefined {
+  session(session: number): SessionApi | undefined {
     const found = this.sessions.get(session);
     if (found !== undefined) found.inExec = true;
     return found;
   }
 
-  server(): ServerPort {
+  server(): ServerApi {
     return this.node;
   }
 
@@ -429,14 +429,14 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   fromEngine(from: number, payload: Uint8Array): void {
-    guarded(() => this.questions.told(from, payload) || this.pubsub.told(from, payload), this.#losers.ofChanges);
+    guarded(() => this.questions.told(from, payload) || this.pubsub.told(from, payload), this.#faults.ofChanges);
     this.flush();
   }
 
   applied(): void {
     const { machine } = this.engine;
     if (machine.bootstrapped) machine.listener?.watch(machine.keyspace);
-    guarded(() => this.pubsub.applied(), this.#losers.ofChanges);
+    guarded(() => this.pubsub.applied(), this.#faults.ofChanges);
     this.accounts.cron();
   }
 
@@ -478,7 +478,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.memory.open();
     this.blocked.reads.serve();
     this.blocked.settle();
-    if (this.#resuming.length > 0) this.turns.open();
+    if (this.#resuming.length > 0) this.inputScheduler.open();
     while (this.#resuming.length > 0) {
       const resuming = this.#resuming;
       this.#resuming = [];
@@ -487,7 +487,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
         this.guard(session, () => session.process());
       }
     }
-    guarded(() => this.watch.monitors.send(), this.#losers.ofWatch);
+    guarded(() => this.watch.monitors.send(), this.#faults.ofWatch);
     const dirty = this.#dirty;
     if (dirty.length === 0) return;
     this.#dirty = [];
@@ -515,7 +515,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#maintenance!.cron(now);
     this.node.cron(now);
     this.accounts.cron();
-    this.#door.cron(now);
+    this.#admission.cron(now);
     this.clientMemory.cron();
     this.blocked.cron(now);
     this.pubsub.cron(now);

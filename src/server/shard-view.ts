@@ -7,10 +7,10 @@
 // - Members with loopback addresses run on this machine, so others reach them where they reached this node.
 import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
-import type { ClientSocket } from '../base/ports/client-listener.ts';
+import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import { Sha1, SHA1_BYTES } from '../base/sha1.ts';
-import type { GroupMember, SessionPort } from '../commands/ports.ts';
-import type { Shard, ShardNode, ShardPort } from '../commands/shard.ts';
+import type { GroupMember, SessionApi } from '../commands/api.ts';
+import type { Shard, ShardNode, ShardApi } from '../commands/shard.ts';
 import { tlsPortOf } from './config/directives.ts';
 import type { ServerHost } from './host.ts';
 
@@ -23,7 +23,7 @@ interface Waiter {
 const WAIT_ELECTIONS = 4;
 const LOOPBACK = /^(127\.|::1$|localhost$)/;
 
-export class ShardView implements ShardPort {
+export class ShardView implements ShardApi {
   readonly #server: ServerHost;
   readonly #ids = new Map<number, string>();
   #waiters: Waiter[] = [];
@@ -58,7 +58,7 @@ export class ShardView implements ShardPort {
     return id;
   }
 
-  look(session: SessionPort, leader: 'next' | 'last', done: (shard: Shard) => void): void {
+  look(session: SessionApi, leader: 'next' | 'last', done: (shard: Shard) => void): void {
     const { engine, node, options, sessions } = this.#server;
     const socket = sessions.get(session.id)?.socket;
     const tell = (): void =>

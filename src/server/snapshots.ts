@@ -1,10 +1,10 @@
-// Tracks what this node knows of snapshots (SnapshotPort): the published one, from the log; the last report of each
+// Tracks what this node knows of snapshots (SnapshotApi): the published one, from the log; the last report of each
 // snapshotter; clients that wait for a snapshot. The snapshotter makes them, in its own process.
 //
 // What must hold: a request is answered only by a published snapshot with everything that was applied here when it was
 // made.
-import type { SnapshotterOrders, SnapshotterProgress } from '../base/ports/publisher.ts';
-import type { SnapshotPort } from '../commands/ports.ts';
+import type { SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
+import type { SnapshotApi } from '../commands/api.ts';
 import type { PublishedRecord } from '../commands/publishing.ts';
 import { saveInProgress } from '../commands/snapshots.ts';
 import type { Machine } from '../engine/machine/machine.ts';
@@ -54,7 +54,7 @@ export interface SnapshotInfo {
   readonly archiveLagSeconds: number;
 }
 
-export class Snapshots implements SnapshotPort {
+export class Snapshots implements SnapshotApi {
   readonly #host: SnapshotsHost;
   /** Last reports by snapshotter. */
   readonly #heard = new Map<string, Heard>();

@@ -11,11 +11,11 @@ import { assert } from '../base/assert.ts';
 import { entryIndex, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import { SEGMENT_TARGET_BYTES } from '../base/limits.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { segmentKey } from './catalog.ts';
-import { backoffMs, isStoreTrouble, type Pulse, type Retries } from './change-signal.ts';
-import { encodeSegment, readSegment, segmentBytes } from './segments.ts';
+import { backoffMs, isStoreTrouble, type ChangeSignal, type Retries } from './change-signal.ts';
+import { encodeSegment, readSegment, segmentBytes } from './archive-segments.ts';
 
 /** Damaged or missing segment: its entries must be archived again from the log. */
 export class DamagedSegment extends OperationalError {
@@ -35,7 +35,7 @@ export interface ArchivedSegment {
 export interface ArchiverOptions {
   readonly clusterId: string;
   readonly store: ObjectStore;
-  readonly pulse: Pulse;
+  readonly signal: ChangeSignal;
   readonly retries: Retries;
   readonly logger: Logger;
   /** Longest time that an entry may wait before it is stored. */
@@ -83,14 +83,14 @@ export class Archiver {
   }
 
   get #nowMs(): number {
-    return this.#options.pulse.clock.monotonicMs();
+    return this.#options.signal.clock.monotonicMs();
   }
 
   /** Takes the next entries, which must not change any more. Resolves once there is room for more. */
   async add(entries: readonly Uint8Array[]): Promise<void> {
-    const { pulse } = this.#options;
+    const { signal } = this.#options;
     for (const entry of entries) {
-      while (this.#fillingBytes >= SEGMENT_TARGET_BYTES) await pulse.wait();
+      while (this.#fillingBytes >= SEGMENT_TARGET_BYTES) await signal.wait();
       assert(
         entryIndex(entry) === this.#receivedIndex + 1,
         () => `entry ${entryIndex(entry)} comes behind ${this.#receivedIndex}`,
@@ -101,20 +101,20 @@ export class Archiver {
       this.#fillingBytes += entry.length;
       this.#receivedIndex++;
     }
-    pulse.fire();
+    signal.fire();
   }
 
   /** Stores entries up to this index without waiting for the interval, also those still to come. */
   flush(toIndex: number): void {
     this.#flushTo = Math.max(this.#flushTo, toIndex);
-    this.#options.pulse.fire();
+    this.#options.signal.fire();
   }
 
   async run(): Promise<never> {
-    const { pulse } = this.#options;
+    const { signal } = this.#options;
     for (;;) {
       const waitMs = this.#waitMs();
-      if (waitMs > 0) await pulse.wait(waitMs);
+      if (waitMs > 0) await signal.wait(waitMs);
       else await this.#storeSegment();
     }
   }
@@ -129,12 +129,12 @@ export class Archiver {
   }
 
   async #storeSegment(): Promise<void> {
-    const { clusterId, store, retries, pulse, logger } = this.#options;
+    const { clusterId, store, retries, signal, logger } = this.#options;
     const entries = this.#filling;
     const sinceMs = this.#fillingSinceMs;
     this.#filling = [];
     this.#fillingBytes = 0;
-    pulse.fire();
+    signal.fire();
     const [firstIndex, lastIndex] = [this.#lastIndex + 1, this.#lastIndex + entries.length];
     const segment = { key: segmentKey(clusterId, firstIndex, lastIndex), firstIndex, lastIndex };
     const bytes = segmentBytes(entries);
@@ -150,7 +150,7 @@ export class Archiver {
     this.#lastIndex = lastIndex;
     this.#oldestMs = this.#filling.length === 0 ? undefined : this.#fillingSinceMs;
     logger.debug({ firstIndex, lastIndex, bytes, ms: Math.round(this.#lastPutMs) }, 'log archived');
-    pulse.fire();
+    signal.fire();
   }
 
   /** Log time of the newest stored entry; undefined if only the store knows it. */
@@ -177,7 +177,7 @@ export class Archiver {
 
   /** Opens the segment again if the store breaks off in the middle. */
   async *#readStored(segment: ArchivedSegment, from: number): AsyncGenerator<Uint8Array> {
-    const { store, retries, pulse } = this.#options;
+    const { store, retries, signal } = this.#options;
     let next = from;
     for (let failures = 1; next <= segment.lastIndex; failures++) {
       const entries = await retries.run(`reading ${segment.key}`, () => this.#open(store, segment));
@@ -191,7 +191,7 @@ export class Archiver {
         }
       } catch (thrown) {
         if (!isStoreTrouble(thrown)) throw damageOf(segment.key, thrown);
-        await pulse.sleep(backoffMs(failures));
+        await signal.sleep(backoffMs(failures));
       } finally {
         await entries.return?.();
       }

@@ -2,7 +2,7 @@
 //
 //   cluster-ID/snapshots/INDEX-ATTEMPT/manifest.json    makes the folder a snapshot (src/snapshots/manifest.ts)
 //   cluster-ID/snapshots/INDEX-ATTEMPT/…                the snapshot's parts
-//   cluster-ID/log/FIRST-LAST.segment                   entries FIRST to LAST (src/snapshots/segments.ts)
+//   cluster-ID/log/FIRST-LAST.segment                   entries FIRST to LAST (src/snapshots/archive-segments.ts)
 //
 // INDEX, FIRST and LAST have 16 digits, so that names sort in the order of the log. ATTEMPT is random: two
 // snapshotters, or one before and after a crash, never write to the same name, and nothing is ever overwritten.
@@ -15,8 +15,8 @@
 import { assert } from '../base/assert.ts';
 import { errorText } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
-import { listAll, readObject } from '../base/ports/object-store.ts';
-import type { ListedObject, ObjectStore } from '../base/ports/object-store.ts';
+import { listAll, readObject } from '../base/interfaces/object-store.ts';
+import type { ListedObject, ObjectStore } from '../base/interfaces/object-store.ts';
 import { MANIFEST_BYTES_MAX, decodeManifest } from './manifest.ts';
 import type { SnapshotManifest, SnapshotPart } from './manifest.ts';
 

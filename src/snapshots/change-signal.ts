@@ -1,11 +1,11 @@
-// Lets the tasks of a run wait for one another, and for a failing store. Every change fires the pulse, and each waiting
+// Lets the tasks of a run wait for one another, and for a failing store. Every change fires the signal, and each waiting
 // task checks its condition again.
 //
 // What must hold: once stopped, every wait rejects with Stopped, pending ones too. So no task outlives its run by more
 // than its current call.
 import { OperationalError, errorText } from '../base/errors.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 
 /** Signals that a run was stopped, which is no fault. */
 export class Stopped extends Error {
@@ -14,7 +14,7 @@ export class Stopped extends Error {
 
 const WAIT_MS_MAX = 60_000;
 
-export class Pulse {
+export class ChangeSignal {
   readonly clock: Clock;
   #stopped = false;
   #waiters = new Set<() => void>();
@@ -89,12 +89,12 @@ export function backoffMs(failures: number): number {
 
 /** Repeats operations while the store fails. Logs the first failure and the recovery. */
 export class Retries {
-  readonly #pulse: Pulse;
+  readonly #signal: ChangeSignal;
   readonly #logger: Logger;
   readonly #faults = new Map<symbol, string>();
 
-  constructor(pulse: Pulse, logger: Logger) {
-    this.#pulse = pulse;
+  constructor(signal: ChangeSignal, logger: Logger) {
+    this.#signal = signal;
     this.#logger = logger;
   }
 
@@ -108,7 +108,7 @@ export class Retries {
    */
   async run<T>(what: string, f: () => Promise<T>): Promise<T> {
     const own = Symbol(what);
-    const sinceMs = this.#pulse.clock.monotonicMs();
+    const sinceMs = this.#signal.clock.monotonicMs();
     try {
       for (let failures = 1; ; failures++) {
         try {
@@ -128,8 +128,8 @@ export class Retries {
               'the object store fails; serving goes on, this is tried again until it works',
             );
           this.#faults.set(own, reason);
-          this.#pulse.fire();
-          await this.#pulse.sleep(backoffMs(failures));
+          this.#signal.fire();
+          await this.#signal.sleep(backoffMs(failures));
         }
       }
     } finally {
@@ -138,6 +138,6 @@ export class Retries {
   }
 
   #secondsSince(ms: number): number {
-    return Math.round((this.#pulse.clock.monotonicMs() - ms) / 1000);
+    return Math.round((this.#signal.clock.monotonicMs() - ms) / 1000);
   }
 }

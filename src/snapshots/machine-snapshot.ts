@@ -8,7 +8,7 @@
 // from the records made of them: the snapshotter compared those before publishing.
 import { assert } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
-import type { Sums } from '../base/ports/byte-sums.ts';
+import type { Sums } from '../base/interfaces/byte-sums.ts';
 import { REDIS_VERSION } from '../commands/connection.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';

@@ -8,7 +8,7 @@
 import { isCount, isRecord } from '../base/checks.ts';
 import { crc32Hex } from '../base/crc32.ts';
 import { OperationalError, errorText } from '../base/errors.ts';
-import { objectKeyFault } from '../base/ports/object-store.ts';
+import { objectKeyFault } from '../base/interfaces/object-store.ts';
 import { assertNotSealed } from './sealed.ts';
 
 export const MANIFEST_FORMAT_VERSION = 2;

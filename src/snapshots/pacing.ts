@@ -3,7 +3,7 @@
 //
 // What must hold: chunks come whole and in order. After each there is a pause of REST_SHARE times the time that the
 // store took, a few milliseconds at most.
-import type { Pulse } from './change-signal.ts';
+import type { ChangeSignal } from './change-signal.ts';
 
 /** Ratio of pause to the store's time. Measured in bench/README.md. */
 const REST_SHARE = 3;
@@ -14,8 +14,8 @@ const REST_MS_MIN = 2;
  */
 const REST_MS_MAX = 5;
 
-export async function* atLeisure(chunks: Iterable<Uint8Array>, pulse: Pulse): AsyncGenerator<Uint8Array> {
-  const { clock } = pulse;
+export async function* paced(chunks: Iterable<Uint8Array>, signal: ChangeSignal): AsyncGenerator<Uint8Array> {
+  const { clock } = signal;
   let owedMs = 0;
   for (const chunk of chunks) {
     const givenMs = clock.monotonicMs();
@@ -23,7 +23,7 @@ export async function* atLeisure(chunks: Iterable<Uint8Array>, pulse: Pulse): As
     const takenMs = clock.monotonicMs();
     owedMs += Math.min(REST_MS_MAX, REST_SHARE * (takenMs - givenMs));
     if (owedMs < REST_MS_MIN) continue;
-    await pulse.sleep(owedMs);
+    await signal.sleep(owedMs);
     // Count a late timer as part of the pause.
     owedMs -= clock.monotonicMs() - takenMs;
   }

@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts';
 import { entryIndex, entryMachineVersion, entryTerm, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import { type ApplySink, NO_CLIENTS } from '../engine/machine/apply-sink.ts';
 import { type Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
 

@@ -10,14 +10,14 @@ import { assert } from '../base/assert.ts';
 import { type ConfigurationAt, decodeConfiguration } from '../base/configuration.ts';
 import { entryIndex, entryKind, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
 import { digestText, Machine, type MachineState } from '../engine/machine/machine.ts';
 import { DamagedSegment, damageOf, openSegment } from './archiver.ts';
 import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegment } from './catalog.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';
-import { readSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from './segments.ts';
+import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from './archive-segments.ts';
 import { decodeSidecar } from './sidecar.ts';
 import {
   isSnapshotFault,
@@ -269,7 +269,7 @@ export class Restore {
 
   async #header({ key }: StoredSegment): Promise<SegmentHeader> {
     try {
-      return await readSegmentHeader(await this.#store.get(key, { range: { from: 0, to: SEGMENT_HEADER_BYTES } }), key);
+      return await readSegmentHeader(await this.#store.get(key, { range: { from: 0, to: ARCHIVE_HEADER_BYTES } }), key);
     } catch (thrown) {
       throw damageOf(key, thrown);
     }

@@ -4,11 +4,11 @@
 // What must hold: failed deletions are logged, but disturb neither archive nor snapshots. Some stores don't let us
 // delete.
 import { errorText } from '../base/errors.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { deleteAll, planRetention, readCatalog, type RetentionRules } from './catalog.ts';
-import { isStoreTrouble, type Pulse } from './change-signal.ts';
+import { isStoreTrouble, type ChangeSignal } from './change-signal.ts';
 
 const EVERY_MS = 3_600_000;
 const RETRY_MS = 300_000;
@@ -20,7 +20,7 @@ export interface RetentionOptions {
   readonly clusterId: string;
   readonly logger: Logger;
   readonly clock: Clock;
-  readonly pulse: Pulse;
+  readonly signal: ChangeSignal;
   readonly rules: RetentionRules;
 }
 
@@ -33,9 +33,9 @@ export class Retention {
     this.#options = options;
   }
 
-  /** Runs until the pulse stops. `publishedIndex`: index of the newest published snapshot known, 0: none. */
+  /** Runs until the signal stops. `publishedIndex`: index of the newest published snapshot known, 0: none. */
   async run(publishedIndex: () => number): Promise<never> {
-    const { clock, pulse } = this.#options;
+    const { clock, signal } = this.#options;
     let doneIndex = 0;
     let nextMs = 0;
     for (;;) {
@@ -44,7 +44,7 @@ export class Retention {
         const isDone = await this.#tryOnce(index);
         doneIndex = index;
         nextMs = clock.monotonicMs() + (isDone ? EVERY_MS : RETRY_MS);
-      } else await pulse.wait();
+      } else await signal.wait();
     }
   }
 
@@ -68,7 +68,7 @@ export class Retention {
   }
 
   async once(publishedIndex: number): Promise<void> {
-    const { store, clusterId, logger, clock, pulse, rules } = this.#options;
+    const { store, clusterId, logger, clock, signal, rules } = this.#options;
     const catalog = await readCatalog(store, clusterId);
     const plan = planRetention(catalog, publishedIndex, rules, clock.wallMs());
     const warnings = plan.warnings.join('; ');
@@ -76,7 +76,7 @@ export class Retention {
       logger.warn({ warnings }, 'the object store is not as it should be');
     this.#warned = warnings;
     for (const key of plan.deletions) {
-      pulse.check();
+      signal.check();
       await deleteAll(store, [key]);
     }
     const leftovers = await store.removeLeftovers(LEFTOVER_MS);

@@ -7,11 +7,11 @@
 import { must } from '../base/assert.ts';
 import { entryIndex, entryTerm, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
-import type { FeedStatus, LogFeed } from '../base/ports/log-feed.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
+import type { FeedStatus, LogFeed } from '../base/interfaces/log-feed.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import { type ArchivedSegment, damageOf } from './archiver.ts';
-import { readSegmentHeader, SEGMENT_HEADER_BYTES } from './segments.ts';
+import { readSegmentHeader, ARCHIVE_HEADER_BYTES } from './archive-segments.ts';
 
 /** Time for which a log may end before the archive: a member that is merely behind has caught up by then. */
 const SHORT_LOG_MS = 30_000;
@@ -32,7 +32,7 @@ export async function lastPlace(
   if (last === undefined) return { index: machine.appliedIndex, term: machine.appliedTerm, timeMs: machine.timeMs };
   try {
     const header = await readSegmentHeader(
-      await store.get(last.key, { range: { from: 0, to: SEGMENT_HEADER_BYTES } }),
+      await store.get(last.key, { range: { from: 0, to: ARCHIVE_HEADER_BYTES } }),
       last.key,
     );
     return { index: header.lastIndex, term: header.lastTerm, timeMs: header.lastTimeMs };

@@ -1,6 +1,6 @@
 // Snapshots outside the object store, for a snapshotter whose store has none that the log continues.
 import { errorText } from '../base/errors.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import { type Catalog, segmentChain } from './catalog.ts';
 import type { Seed } from './snapshotter-options.ts';

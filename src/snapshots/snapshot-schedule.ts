@@ -1,5 +1,5 @@
 // Decides when the next snapshot is due: by the log since the last one, its age, and requests.
-import type { SnapshotterOrders } from '../base/ports/publisher.ts';
+import type { SnapshotterOrders } from '../base/interfaces/publisher.ts';
 
 export interface ScheduleRules {
   /** Bytes of log after which a snapshot is due. */

@@ -1,10 +1,10 @@
 import type { MemberAddress } from '../base/configuration.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import type { Entropy } from '../base/ports/entropy.ts';
-import type { LogFeed } from '../base/ports/log-feed.ts';
-import type { Logger } from '../base/ports/logger.ts';
-import type { ObjectStore } from '../base/ports/object-store.ts';
-import type { Publisher } from '../base/ports/publisher.ts';
+import type { Clock } from '../base/interfaces/clock.ts';
+import type { Entropy } from '../base/interfaces/entropy.ts';
+import type { LogFeed } from '../base/interfaces/log-feed.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import type { Publisher } from '../base/interfaces/publisher.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { RetentionRules } from './catalog.ts';
 import type { SnapshotFacts, SnapshotSource } from './stored-snapshot.ts';

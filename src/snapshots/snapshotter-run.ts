@@ -2,18 +2,18 @@
 import { must } from '../base/assert.ts';
 import { entryTimeMs } from '../base/entry.ts';
 import { OperationalError, errorText } from '../base/errors.ts';
-import { randomHex } from '../base/ports/entropy.ts';
-import type { LogFeed } from '../base/ports/log-feed.ts';
-import type { PublishedSnapshot, SnapshotterProgress, SnapshotterState } from '../base/ports/publisher.ts';
+import { randomHex } from '../base/interfaces/entropy.ts';
+import type { LogFeed } from '../base/interfaces/log-feed.ts';
+import type { PublishedSnapshot, SnapshotterProgress, SnapshotterState } from '../base/interfaces/publisher.ts';
 import { Machine } from '../engine/machine/machine.ts';
 import { Archiver } from './archiver.ts';
 import { type Catalog, hasManifest, manifestKey, readCatalog, segmentChain, snapshotFolder } from './catalog.ts';
-import { backoffMs, isStoreTrouble, Pulse, Retries, Stopped } from './change-signal.ts';
+import { backoffMs, isStoreTrouble, ChangeSignal, Retries, Stopped } from './change-signal.ts';
 import { AwaitedCheckpoint } from './checkpoints.ts';
 import { LogMembers } from './log-members.ts';
 import { dataOf, keysOf } from './machine-facts.ts';
 import { encodeManifest, type SnapshotManifest } from './manifest.ts';
-import { atLeisure } from './pacing.ts';
+import { paced } from './pacing.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';
 import { Retention } from './retention.ts';
 import { isCut, lastPlace, SameLog } from './same-log.ts';
@@ -65,7 +65,7 @@ export class VerificationFailed extends Error {
 export class SnapshotterRun {
   readonly #options: SnapshotterOptions;
   readonly #memory: RunMemory;
-  readonly #pulse: Pulse;
+  readonly #signal: ChangeSignal;
   readonly #retries: Retries;
   readonly #report: ReplayReport;
   readonly #schedule: SnapshotSchedule;
@@ -98,13 +98,13 @@ export class SnapshotterRun {
     const { store, clusterId, logger, clock, rules } = options;
     this.#options = options;
     this.#memory = memory;
-    this.#pulse = new Pulse(clock);
-    this.#retries = new Retries(this.#pulse, logger);
+    this.#signal = new ChangeSignal(clock);
+    this.#retries = new Retries(this.#signal, logger);
     this.#report = new ReplayReport(logger);
     this.#schedule = new SnapshotSchedule(rules);
     this.#schedule.notBeforeMs = memory.notBeforeMs;
     this.#members = new LogMembers(options.membersChanged ?? (() => {}));
-    this.#retention = new Retention({ store, clusterId, logger, clock, pulse: this.#pulse, rules: rules.retention });
+    this.#retention = new Retention({ store, clusterId, logger, clock, signal: this.#signal, rules: rules.retention });
   }
 
   /** Last archived index; -1 before the store was read. */
@@ -113,7 +113,7 @@ export class SnapshotterRun {
   }
 
   stop(): void {
-    this.#pulse.stop();
+    this.#signal.stop();
     this.#feed?.close();
   }
 
@@ -139,13 +139,13 @@ export class SnapshotterRun {
 
   /** Runs all tasks. Rejects with the error of the first that fails; with Stopped after `stop`. */
   async run(): Promise<void> {
-    await this.#together([() => this.#tell(), () => this.#main()]);
+    await this.#runAll([() => this.#tell(), () => this.#main()]);
   }
 
   async #main(): Promise<void> {
     await this.#begin();
     const archiver = must(this.#archiver);
-    await this.#together([
+    await this.#runAll([
       () => this.#pump(archiver),
       () => archiver.run(),
       () => this.#follow(archiver),
@@ -155,7 +155,7 @@ export class SnapshotterRun {
   }
 
   /** Runs tasks until one fails, stops and awaits the others, and throws the first error. */
-  async #together(tasks: ReadonlyArray<() => Promise<void>>): Promise<void> {
+  async #runAll(tasks: ReadonlyArray<() => Promise<void>>): Promise<void> {
     let first: { readonly thrown: unknown } | undefined;
     const guarded = tasks.map(async (task) => {
       try {
@@ -183,7 +183,7 @@ export class SnapshotterRun {
       {
         clusterId,
         store,
-        pulse: this.#pulse,
+        signal: this.#signal,
         retries: this.#retries,
         logger,
         intervalMs: rules.archiveIntervalMs,
@@ -275,12 +275,12 @@ export class SnapshotterRun {
   async #pump(archiver: Archiver): Promise<void> {
     const feed = this.#options.openFeed();
     this.#feed = feed;
-    this.#pulse.check();
+    this.#signal.check();
     const sameLog = must(this.#sameLog);
     await sameLog.prove(feed, `what ${this.#options.store.location} has of cluster ${this.#options.clusterId}`);
     if (!sameLog.proven) return;
     this.#members.prove();
-    this.#pulse.fire();
+    this.#signal.fire();
     try {
       for await (const { entries, commitIndex } of feed.entries(archiver.receivedIndex + 1)) {
         this.#commitIndex = Math.max(this.#commitIndex, commitIndex);
@@ -319,14 +319,14 @@ export class SnapshotterRun {
     if (this.#isDecided(machine)) await this.#decide(must(this.#unconfirmed), machine);
     else if (this.#isToBeCut(machine)) await this.#makeSnapshot(archiver);
     else if (archiver.lastIndex > this.#appliedIndex) await this.#apply(archiver);
-    else if (upkeep(machine)) await this.#pulse.turn();
-    else await this.#pulse.wait(LOOK_MS);
+    else if (upkeep(machine)) await this.#signal.turn();
+    else await this.#signal.wait(LOOK_MS);
   }
 
   /** Asks the leader for a checkpoint behind all known entries. */
   #await(archiver: Archiver): void {
     this.#awaited.ask(archiver.receivedIndex);
-    this.#pulse.fire();
+    this.#signal.fire();
   }
 
   /** Returns true if a snapshot is due and the machine is at a checkpoint, whose digest the next record will hold. */
@@ -366,10 +366,10 @@ export class SnapshotterRun {
       if (this.#isDecided(machine) || this.#isToBeCut(machine)) break;
       if (clock.monotonicMs() - sliceMs < SLICE_MS) continue;
       upkeep(machine);
-      await this.#pulse.turn();
+      await this.#signal.turn();
       sliceMs = clock.monotonicMs();
     }
-    this.#pulse.fire();
+    this.#signal.fire();
   }
 
   async #makeSnapshot(archiver: Archiver): Promise<void> {
@@ -414,9 +414,9 @@ export class SnapshotterRun {
         machine,
         origin,
         (bytes) => this.#counting(bytes, Math.max(bytes, total)),
-        (chunks) => atLeisure(chunks, this.#pulse),
+        (chunks) => paced(chunks, this.#signal),
       );
-      this.#pulse.check();
+      this.#signal.check();
       return written;
     } catch (thrown) {
       if (!isStoreTrouble(thrown)) throw thrown;
@@ -501,7 +501,7 @@ export class SnapshotterRun {
       await this.#discard(folder);
     }
     this.#state = 'following';
-    this.#pulse.fire();
+    this.#signal.fire();
   }
 
   async #publish(): Promise<void> {
@@ -509,7 +509,7 @@ export class SnapshotterRun {
     for (let failures = 0; ;) {
       const snapshot = this.#unpublished;
       if (snapshot === undefined || snapshot.index <= this.#publishedIndex || this.#sameLog?.proven !== true) {
-        await this.#pulse.wait();
+        await this.#signal.wait();
         continue;
       }
       this.#report.check();
@@ -520,7 +520,7 @@ export class SnapshotterRun {
         this.#publishedIndex = Math.max(this.#publishedIndex, snapshot.index);
         if (outcome === 'published')
           logger.info({ index: snapshot.index, manifest: snapshot.manifestKey }, 'snapshot published');
-        this.#pulse.fire();
+        this.#signal.fire();
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
         if (++failures === 1)
@@ -528,7 +528,7 @@ export class SnapshotterRun {
             { index: snapshot.index, reason: thrown.message },
             'a snapshot cannot be published now; it is tried again',
           );
-        await this.#pulse.sleep(backoffMs(failures));
+        await this.#signal.sleep(backoffMs(failures));
       }
     }
   }
@@ -558,7 +558,7 @@ export class SnapshotterRun {
         leftMs > 0 && this.#awaited.behind === progress.checkpointBehind;
         leftMs = beganMs + REPORT_MS - clock.monotonicMs()
       )
-        await this.#pulse.wait(leftMs);
+        await this.#signal.wait(leftMs);
     }
   }
 }

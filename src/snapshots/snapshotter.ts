@@ -18,7 +18,7 @@
 // - The archive is of this log (same-log.ts): otherwise nothing is archived, published or deleted.
 // - A failing store or unreachable cluster is tried again for ever, with bounded memory.
 import { OperationalError, errorText } from '../base/errors.ts';
-import type { SnapshotterProgress } from '../base/ports/publisher.ts';
+import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import { DamagedSegment } from './archiver.ts';
 import { backoffMs } from './change-signal.ts';
 import type { SnapshotterOptions } from './snapshotter-options.ts';

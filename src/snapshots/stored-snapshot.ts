@@ -4,7 +4,7 @@
 // - The machine applies nothing while it is written.
 // - Objects are used only if their length, SHA-256, CRCs and digest are those of the manifest.
 import { OperationalError } from '../base/errors.ts';
-import { type ByteSource, type ObjectStore, readObject } from '../base/ports/object-store.ts';
+import { type ByteSource, type ObjectStore, readObject } from '../base/interfaces/object-store.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { digestText, type Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
 import { type Catalog, snapshotFolder, type StoredSnapshot } from './catalog.ts';

@@ -10,7 +10,7 @@ import { type ConfigurationAt, decodeConfiguration } from '../base/configuration
 import { entryIndex, entryKind, entryTimeMs } from '../base/entry.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { LogBase } from '../base/log-base.ts';
-import type { Logger } from '../base/ports/logger.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import { digestText, Machine } from '../engine/machine/machine.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';
 import {

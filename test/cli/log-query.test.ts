@@ -11,7 +11,7 @@ import { findSqlite, NO_SQLITE } from '../../src/platform/sqlite.ts';
 import { KeyChangeListener } from '../../src/server/replicas/key-changes.ts';
 import { segmentKey } from '../../src/snapshots/catalog.ts';
 import { Restore } from '../../src/snapshots/restore.ts';
-import { encodeSegment } from '../../src/snapshots/segments.ts';
+import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { hex, holdfast, select, sqliteMissing } from '../lib/sqlite-node.ts';
 import { freshSeed, tempDir } from '../lib/temp-dir.ts';

@@ -7,7 +7,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { snapshotCommand } from '../../src/cli/snapshot-command.ts';
 import { readCatalog } from '../../src/snapshots/catalog.ts';
 import { Restore } from '../../src/snapshots/restore.ts';
-import { encodeSegment } from '../../src/snapshots/segments.ts';
+import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { flipBit, freshSeed, tempDir } from '../lib/temp-dir.ts';
 import { archived, type Archived } from '../snapshots/archived.ts';

@@ -1,13 +1,13 @@
 // DEBUG DIGEST and DIGEST-VALUE through the command. That they are Redis's own is shown in
 // test/snapshots/interop.test.ts.
 import { expect, test } from 'vitest';
-import type { ServerPort, SessionPort } from '../../src/commands/ports.ts';
+import type { ServerApi, SessionApi } from '../../src/commands/api.ts';
 import { Harness } from './harness.ts';
 
 function newNode(): Harness {
   const node = new Harness();
-  const server = { configGet: () => [['enable-debug-command', 'yes']] } as unknown as ServerPort;
-  node.context.attach({} as unknown as SessionPort, server);
+  const server = { configGet: () => [['enable-debug-command', 'yes']] } as unknown as ServerApi;
+  node.context.attach({} as unknown as SessionApi, server);
   return node;
 }
 

@@ -160,7 +160,7 @@ besideRedis('sets', ['--set-max-intset-entries', String(INTS_MAX)], (redis) => {
       expectSame(normalise(command, ours.wire(...command)), normalise(command, theirs[i]!), seed, commands, i);
     });
     expect(ours.keyspace.digest(), `seed ${seed}: digest`).toEqual(ours.keyspace.digestSlow());
-    // Random picks leave different members there.
+    // Random samples leave different members there.
     ours.run('DEL', 'pop');
     await oracle.one('DEL', 'pop');
     expect(ours.dirtyTotal, `seed ${seed}: changes counted`).toBe((await oracle.changes()) - changesBefore);

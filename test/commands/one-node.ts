@@ -1,10 +1,10 @@
 // A whole node in this process, without a network or a disk: the real server, sessions, engine and machine over a
 // consensus that commits whatever it is given. For tests of what a client sees.
 import { EntryKind, entryTimeMs, makeEntry, sealEntry } from '../../src/base/entry.ts';
-import type { ClientSocket } from '../../src/base/ports/client-listener.ts';
-import type { LeaseCellReader } from '../../src/base/ports/lease-cell.ts';
-import type { ConsensusMessage, EngineLink, EngineMessage } from '../../src/base/ports/link.ts';
-import type { Logger } from '../../src/base/ports/logger.ts';
+import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
+import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
+import type { ConsensusMessage, EngineLink, EngineMessage } from '../../src/base/interfaces/link.ts';
+import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
 import { allCommands } from '../../src/commands/all.ts';

@@ -2,7 +2,7 @@
 // replies are written when the test lets them come.
 import { Prng } from '../../src/base/prng.ts';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
-import type { AccountPort } from '../../src/commands/acl/port.ts';
+import type { AccountApi } from '../../src/commands/acl/api.ts';
 import { User, UserState } from '../../src/commands/acl/user.ts';
 import { Users } from '../../src/commands/acl/users.ts';
 import { clientCommands } from '../../src/commands/client.ts';
@@ -17,22 +17,22 @@ import { memoryCommands } from '../../src/commands/memory.ts';
 import type { MemoryFigures } from '../../src/commands/memory.ts';
 import type { Migration } from '../../src/commands/migrate.ts';
 import { moduleCommands } from '../../src/commands/modules.ts';
-import type { WatchPort } from '../../src/commands/ports.ts';
+import type { WatchApi } from '../../src/commands/api.ts';
 import type {
   ClientFilter,
   ClientInfo,
   RaftStatus,
   ReadConsistency,
   ReplyMode,
-  ServerPort,
-  SnapshotPort,
-  SessionPort,
+  ServerApi,
+  SnapshotApi,
+  SessionApi,
   GroupMember,
   MemberChange,
-} from '../../src/commands/ports.ts';
-import type { ReplicaPort } from '../../src/commands/replication.ts';
+} from '../../src/commands/api.ts';
+import type { ReplicaApi } from '../../src/commands/replication.ts';
 import { serverAdminCommands } from '../../src/commands/server-admin.ts';
-import type { RolePort, Shard, ShardNode } from '../../src/commands/shard.ts';
+import type { RoleApi, Shard, ShardNode } from '../../src/commands/shard.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { transactionCommands } from '../../src/commands/transactions.ts';
@@ -58,7 +58,7 @@ export const sessionCommands: readonly CommandSpec[] = [
   ...moduleCommands,
 ];
 
-export class FakeSession implements SessionPort {
+export class FakeSession implements SessionApi {
   readonly id: number;
   authenticated = true;
   name = '';
@@ -186,18 +186,18 @@ const THREE: RaftStatus = {
   ],
 };
 
-export class FakeServer implements ServerPort {
+export class FakeServer implements ServerApi {
   readonly version = '0.1.0';
   readonly runId = 'a'.repeat(40);
   readonly startedAtMs = 0;
   requirePass = '';
-  readonly tracking = new Tracking<SessionPort>({
+  readonly tracking = new Tracking<SessionApi>({
     client: (id) => this.sessions.find((session) => session.id === id),
     isSubscribed: () => false,
     push: () => undefined,
     keysMax: () => 0,
   });
-  readonly pubsub = new PubSub<SessionPort>({
+  readonly pubsub = new PubSub<SessionApi>({
     clock: {
       wallMs: () => 0,
       monotonicMs: () => 0,
@@ -212,12 +212,12 @@ export class FakeServer implements ServerPort {
     refuse: () => undefined,
     heard: () => undefined,
   });
-  readonly replicas: ReplicaPort<SessionPort> = {
+  readonly replicas: ReplicaApi<SessionApi> = {
     say: (_, traits) => void this.calls.push(`replica ${JSON.stringify(traits)}`),
     acknowledged: (_, offset) => void this.calls.push(`acknowledged ${offset}`),
     begin: ({ id }) => void this.calls.push(`sync ${id}`),
   };
-  readonly watching: WatchPort = {
+  readonly watching: WatchApi = {
     slowLog: new SlowLog(() => 128),
     latency: new LatencyEvents(
       () => 100,
@@ -252,7 +252,7 @@ export class FakeServer implements ServerPort {
 
   wallMs = (): number => 1_700_000_000_123;
   monotonicMs = (): number => 5000;
-  get accounts(): AccountPort<SessionPort> {
+  get accounts(): AccountApi<SessionApi> {
     const user = new User('default', 0, new UserState());
     return {
       userOf: () => user,
@@ -278,7 +278,7 @@ export class FakeServer implements ServerPort {
   clients(): Iterable<ClientInfo> {
     return this.sessions.map((session) => session.info);
   }
-  clientById(id: number): SessionPort | undefined {
+  clientById(id: number): SessionApi | undefined {
     return this.sessions.find((session) => session.id === id);
   }
   killClients(filter: ClientFilter): number {
@@ -309,7 +309,7 @@ export class FakeServer implements ServerPort {
     masterName: 'mymaster',
     clusterEnabled: false,
     ownId: '1'.repeat(40),
-    look: (_session: SessionPort, _leader: 'next' | 'last', done: (shard: Shard) => void): void => {
+    look: (_session: SessionApi, _leader: 'next' | 'last', done: (shard: Shard) => void): void => {
       const nodes = this.status.members.map((member, i): ShardNode => ({
         id: String(i + 1).repeat(40),
         name: member.name,
@@ -332,13 +332,13 @@ export class FakeServer implements ServerPort {
       });
     },
   };
-  get roles(): RolePort {
+  get roles(): RoleApi {
     const isMaster = this.status.role === 'leader';
     return { isMaster, tell: () => isMaster, modeOf: () => 'standalone' };
   }
   snapshotRefusal: string | undefined;
   onPublished: ((error: string | undefined) => void) | undefined;
-  readonly snapshots: SnapshotPort = {
+  readonly snapshots: SnapshotApi = {
     published: undefined,
     lastSaveMs: 1_600_000_000_999,
     facts: [['state', 'off']],
@@ -349,7 +349,7 @@ export class FakeServer implements ServerPort {
     whenPublished: (_session, done) => (this.onPublished = done),
     report: (json) => (json === '{}' ? '{"snapshotIndexMin":0}' : undefined),
   };
-  info(_session: SessionPort, sections: readonly string[]): string {
+  info(_session: SessionApi, sections: readonly string[]): string {
     return `# ${sections.join(',')}\r\n`;
   }
   memoryFigures(): MemoryFigures {
@@ -394,7 +394,7 @@ export class FakeServer implements ServerPort {
     this.onAborted?.();
     return was;
   }
-  waitReplicas(_session: SessionPort, replicas: number, timeoutMs: number, done: (count: number) => void): void {
+  waitReplicas(_session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void {
     this.calls.push(`wait ${replicas} ${timeoutMs}`);
     this.onWaited = done;
   }
@@ -405,7 +405,7 @@ export class FakeServer implements ServerPort {
     this.calls.push(`unblock ${id} ${withError}`);
     return id === 7;
   }
-  defer(_session: SessionPort, start: (finish: () => void) => void): void {
+  defer(_session: SessionApi, start: (finish: () => void) => void): void {
     this.deferring = true;
     start(() => (this.deferring = false));
   }

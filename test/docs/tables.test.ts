@@ -9,11 +9,11 @@ import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts'
 import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import { FRAME_HEADER_BYTES as WAL_FRAME_HEADER_BYTES } from '../../src/log/disk/wal-frame.ts';
-import { FRAME_HEADER_BYTES } from '../../src/log/peers/peer-frame.ts';
-import { RECORD_HEADER_BYTES as SEAL_BYTES } from '../../src/log/peers/peer-wire.ts';
+import { PEER_FRAME_HEADER_BYTES } from '../../src/log/peers/peer-frame.ts';
+import { MAC_RECORD_HEADER_BYTES as SEAL_BYTES } from '../../src/log/peers/peer-wire.ts';
 import { defaultValues } from '../../src/server/config/directives.ts';
 import { DIGEST_CHUNK_BYTES } from '../../src/store/keyspace/digest.ts';
-import { INLINE_BYTES_MAX, KEY_BYTES_MAX } from '../../src/store/keyspace/record.ts';
+import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX } from '../../src/store/keyspace/record.ts';
 import { BIG_BYTES } from '../../src/store/memory/allocator.ts';
 import { SEGMENT_BYTES, SEGMENTS_MAX } from '../../src/store/memory/segments.ts';
 import { bare, codeSpans, page, read, root, table } from './markdown.ts';
@@ -91,7 +91,7 @@ describe('docs/data-formats.md', () => {
       RECORD_HEADER_BYTES,
       44,
       WAL_FRAME_HEADER_BYTES,
-      FRAME_HEADER_BYTES,
+      PEER_FRAME_HEADER_BYTES,
       SEAL_BYTES,
     ]);
     const versions = Object.fromEntries(
@@ -109,7 +109,7 @@ describe('docs/data-formats.md', () => {
       /^const VERSION = (\d+)/m.exec(read('src/log/peers/peer-handshake.ts'))?.[1],
     );
     expect(formats).toContain(`${DIGEST_CHUNK_BYTES} bytes`);
-    expect(formats).toContain(`above ${INLINE_BYTES_MAX} bytes`);
+    expect(formats).toContain(`above ${INLINE_VALUE_BYTES_MAX} bytes`);
     expect(formats).toContain(`${SEGMENT_BYTES / MiB} MiB segments`);
     expect(REPLICATED_SETTING_NAMES[0]).toBe(/"settings": \[\["([\w-]+)"/.exec(formats)?.[1]);
   });

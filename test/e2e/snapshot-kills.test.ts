@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { readObject } from '../../src/base/ports/object-store.ts';
+import { readObject } from '../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { init } from '../../src/cli/init.ts';
 import { allCommands } from '../../src/commands/all.ts';

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { readCatalog } from '../../src/snapshots/catalog.ts';
-import { encodeSegment } from '../../src/snapshots/segments.ts';
+import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { archived } from '../snapshots/archived.ts';
 import { LogModel } from '../snapshots/log-model.ts';

@@ -1,7 +1,7 @@
 // The engine between its clients and consensus: what it hands over, and what it tells whom.
 import { describe, expect, test } from 'vitest';
 import { BATCH_RECORDS_MAX, BATCH_TARGET_BYTES, MiB } from '../../src/base/limits.ts';
-import { LEADER_GONE } from '../../src/base/ports/link.ts';
+import { LEADER_GONE } from '../../src/base/interfaces/link.ts';
 import { Errors } from '../../src/commands/errors.ts';
 import { NOT_LEADER } from '../../src/engine/outbound-forwards.ts';
 import { ManualNode, resp } from '../server/manual-node.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { entryMachineVersion } from '../../src/base/entry.ts';
-import type { MemberVersion } from '../../src/base/ports/link.ts';
+import type { MemberVersion } from '../../src/base/interfaces/link.ts';
 import { ONE_KEY, type CommandSpec } from '../../src/commands/spec.ts';
 import { digestText, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { ManualNode } from '../server/manual-node.ts';

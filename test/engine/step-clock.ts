@@ -1,5 +1,5 @@
 // Time that stands still until the test moves it.
-import type { Clock, Timer } from '../../src/base/ports/clock.ts';
+import type { Clock, Timer } from '../../src/base/interfaces/clock.ts';
 
 export class StepClock implements Clock {
   nowMs = 0;

@@ -8,7 +8,7 @@ import ts from 'typescript';
 import { afterAll } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
-const FOLDERS = ['src/base', 'src/base/ports', 'src/log/disk', 'src/platform', 'src/snapshots/stores'];
+const FOLDERS = ['src/base', 'src/base/interfaces', 'src/log/disk', 'src/platform', 'src/snapshots/stores'];
 const OPTIONS: ts.CompilerOptions = {
   module: ts.ModuleKind.ESNext,
   target: ts.ScriptTarget.ES2022,

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, type TestContext } from 'vitest';
 import { EntryKind, makeEntry, sealEntry } from '../../src/base/entry.ts';
-import type { LogAppend, LogStore } from '../../src/base/ports/log-store.ts';
+import type { LogAppend, LogStore } from '../../src/base/interfaces/log-store.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 
 const made: string[] = [];

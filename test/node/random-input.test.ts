@@ -9,7 +9,7 @@ import { SignJWT } from 'jose';
 import { expect, onTestFinished, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import { honestMsgpack } from '../../src/base/msgpack-claims.ts';
-import type { TokenVerdict } from '../../src/base/ports/tokens.ts';
+import type { TokenVerdict } from '../../src/base/interfaces/tokens.ts';
 import { Prng } from '../../src/base/prng.ts';
 import {
   decodePeerMessage,

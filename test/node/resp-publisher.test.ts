@@ -3,7 +3,7 @@ import net from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
-import type { SnapshotterProgress } from '../../src/base/ports/publisher.ts';
+import type { SnapshotterProgress } from '../../src/base/interfaces/publisher.ts';
 import { type RespAddress, RespClient } from '../../src/node/resp-client.ts';
 import { RespPublisher } from '../../src/node/resp-publisher.ts';
 import { silentLogger } from '../snapshots/log-model.ts';

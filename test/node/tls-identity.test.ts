@@ -3,7 +3,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } fro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import type { Logger } from '../../src/base/ports/logger.ts';
+import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { NodeTls } from '../../src/node/node-tls.ts';
 import { readTlsIdentity } from '../../src/node/tls-identity.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
 import { allCommands } from '../../src/commands/all.ts';
-import { PICKS_MAX } from '../../src/commands/random-picks.ts';
+import { SAMPLE_SIZE_MAX } from '../../src/commands/random-sample.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { MEMBER_BYTES_MAX } from '../../src/commands/zset/values.ts';
 import { DIRECTIVE_NAMES, directive } from '../../src/server/config/directives.ts';
@@ -137,7 +137,7 @@ describe('docs/compatibility.md', () => {
       expect.arrayContaining([FIELD_AND_VALUE_BYTES_MAX, MEMBER_BYTES_MAX, MEMBER_BYTES_MAX / MiB]),
     );
     expect(named('packed-size')).toContain(PACKED_BYTES_MAX / MiB);
-    expect(named('random-picks')).toContain(PICKS_MAX);
+    expect(named('random-picks')).toContain(SAMPLE_SIZE_MAX);
     expect(named('memory')).toContain(FREED_AT_ONCE_MAX);
   });
 

@@ -9,12 +9,12 @@ import {
   makeEntry,
   sealEntry,
 } from '../../src/base/entry.ts';
-import type { ClientSocket } from '../../src/base/ports/client-listener.ts';
-import type { Clock, Timer } from '../../src/base/ports/clock.ts';
-import type { LeaseCellReader } from '../../src/base/ports/lease-cell.ts';
-import type { ConsensusMessage, EngineLink, EngineMessage, SnapshotReference } from '../../src/base/ports/link.ts';
-import type { Logger } from '../../src/base/ports/logger.ts';
-import type { TokenPort } from '../../src/base/ports/tokens.ts';
+import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
+import type { Clock, Timer } from '../../src/base/interfaces/clock.ts';
+import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
+import type { ConsensusMessage, EngineLink, EngineMessage, SnapshotReference } from '../../src/base/interfaces/link.ts';
+import type { Logger } from '../../src/base/interfaces/logger.ts';
+import type { TokenVerifier } from '../../src/base/interfaces/tokens.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
 import { allCommands } from '../../src/commands/all.ts';
@@ -329,7 +329,7 @@ export class ManualNode {
   }
 
   /** Of nodes that are made next. */
-  static tokens: TokenPort | undefined;
+  static tokens: TokenVerifier | undefined;
   /** Theirs. */
   static moreCommands: readonly CommandSpec[] = [];
   /** What the nodes that are made next keep their data in. */

@@ -3,7 +3,7 @@
 // clocks.
 //
 // What must hold: a timer never fires before its delay has passed on the node's own monotonic clock.
-import type { Clock, Timer } from '../../src/base/ports/clock.ts';
+import type { Clock, Timer } from '../../src/base/interfaces/clock.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { Scheduler } from './scheduler.ts';
 

@@ -6,7 +6,7 @@
 import { assert } from '../../src/base/assert.ts';
 import { entryFault, entryIndex, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../src/base/log-base.ts';
-import type { HardState, LogAppend, LogStore } from '../../src/base/ports/log-store.ts';
+import type { HardState, LogAppend, LogStore } from '../../src/base/interfaces/log-store.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { SimThread } from './clock.ts';
 import type { Scheduler } from './scheduler.ts';

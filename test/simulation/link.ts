@@ -1,7 +1,7 @@
 // The link between a node's threads, and the cell that they share. Messages take a while and keep their order; a
 // publication is visible at once, as in shared memory.
-import type { LeaseCellReader, LeaseCellWriter } from '../../src/base/ports/lease-cell.ts';
-import type { ConsensusLink, ConsensusMessage, EngineLink, EngineMessage } from '../../src/base/ports/link.ts';
+import type { LeaseCellReader, LeaseCellWriter } from '../../src/base/interfaces/lease-cell.ts';
+import type { ConsensusLink, ConsensusMessage, EngineLink, EngineMessage } from '../../src/base/interfaces/link.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { SimThread } from './clock.ts';
 import type { Scheduler } from './scheduler.ts';

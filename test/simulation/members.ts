@@ -5,9 +5,9 @@
 // that there are three voters at least where disks are lost.
 import { decodeConfiguration, type Configuration, type MemberAddress } from '../../src/base/configuration.ts';
 import { entryKind } from '../../src/base/entry.ts';
-import type { MemberChange } from '../../src/base/ports/link.ts';
+import type { MemberChange } from '../../src/base/interfaces/link.ts';
 import type { Prng } from '../../src/base/prng.ts';
-import { initialConfiguration } from '../../src/log/raft/configuration.ts';
+import { initialConfiguration } from '../../src/log/raft/membership.ts';
 import type { Life, SimNode } from './node.ts';
 import type { RunOptions, Simulator } from './simulator.ts';
 

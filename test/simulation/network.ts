@@ -3,7 +3,7 @@
 //
 // What must hold here: a message is delivered whole or not at all, never altered, only to the life of the receiver that
 // is connected with the sender, and only while the sender's data directory is the one that it came from.
-import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../../src/base/ports/transport.ts';
+import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../../src/base/interfaces/transport.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { SimThread } from './clock.ts';
 import type { Scheduler } from './scheduler.ts';

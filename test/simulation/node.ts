@@ -2,10 +2,10 @@
 // threads: consensus, engine, machine and the real server with its sessions, on simulated ports.
 import { must } from '../../src/base/assert.ts';
 import type { MemberAddress } from '../../src/base/configuration.ts';
-import type { ApplyMarker } from '../../src/base/ports/apply-marks.ts';
-import type { LeaseCellReader } from '../../src/base/ports/lease-cell.ts';
-import type { ConsensusLink } from '../../src/base/ports/link.ts';
-import type { Logger } from '../../src/base/ports/logger.ts';
+import type { ApplyMarker } from '../../src/base/interfaces/apply-marks.ts';
+import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
+import type { ConsensusLink } from '../../src/base/interfaces/link.ts';
+import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { allCommands } from '../../src/commands/all.ts';
 import { publishedText } from '../../src/commands/publishing.ts';
@@ -16,7 +16,7 @@ import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/held-records.ts';
 import { ApplyMarks, EngineMarks, nameCurrent, type MarksStore } from '../../src/log/disk/apply-marks.ts';
-import { seedConfiguration } from '../../src/log/raft/configuration.ts';
+import { seedConfiguration } from '../../src/log/raft/membership.ts';
 import { loadConfig, type ConfigFiles } from '../../src/server/config/config-file.ts';
 import { Config } from '../../src/server/config/config.ts';
 import { Server } from '../../src/server/server.ts';
@@ -360,7 +360,7 @@ export class Life {
   shutdown(): void {
     if (this.stopping) return;
     this.stopping = true;
-    this.engineThread.post(0, () => this.engine.leaving.begin());
+    this.engineThread.post(0, () => this.engine.gracefulStop.begin());
   }
 
   #machine(): Machine {

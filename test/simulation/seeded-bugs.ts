@@ -1,10 +1,10 @@
 // Tests of the test: faults of the kind that the simulation is there to find, put in on purpose. Either the product's
-// ports and inputs are wrapped, or its source is edited in the copy that runs (scripts/simulation.mjs). `hunt` must
+// interfaces and inputs are wrapped, or its source is edited in the copy that runs (scripts/simulation.mjs). `hunt` must
 // find each within a minute, whatever the seed.
 import type { Edit } from '../../scripts/simulation.mjs';
 import { EntryKind, entryKind, entryRecordCount, ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
-import type { LeaseCellReader } from '../../src/base/ports/lease-cell.ts';
-import type { ConsensusLink } from '../../src/base/ports/link.ts';
+import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
+import type { ConsensusLink } from '../../src/base/interfaces/link.ts';
 import { writeUint32 } from '../../src/base/uint.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';

@@ -4,7 +4,7 @@
 //
 // What must hold here, so that a fault found is the product's: a stored snapshot is of a state that the log has had.
 import type { LogBase } from '../../src/base/log-base.ts';
-import type { SnapshotReference } from '../../src/base/ports/link.ts';
+import type { SnapshotReference } from '../../src/base/interfaces/link.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { publishedText, type PublishedRecord } from '../../src/commands/publishing.ts';
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';

@@ -1,7 +1,7 @@
 // The clients: each holds a connection to some node and sends it batches of commands as bytes, now and then in pieces,
 // and reads the replies from the bytes that come back. Everything sent and answered goes through the history checker.
 // Some of them listen to a channel as well, and hear what others publish.
-import type { ClientSocket } from '../../src/base/ports/client-listener.ts';
+import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { plain, ReplyParser } from '../../src/resp/reply-parser.ts';
 import type { Operation, SessionHistory } from './checkers/history.ts';

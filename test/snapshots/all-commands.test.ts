@@ -1,5 +1,5 @@
 // A node restored from a snapshot and one that never restarted run the same random stream on, of every command that
-// there is: equal replies and digests all the way, and equal encodings, orders, versions and random picks. And that
+// there is: equal replies and digests all the way, and equal encodings, orders, versions and random samples. And that
 // this can fail.
 import { describe, expect, test } from 'vitest';
 import type { Machine } from '../../src/engine/machine/machine.ts';

@@ -1,6 +1,6 @@
 // A store with what a snapshotter leaves in it: for tests of what is made of that.
 import { createHash } from 'node:crypto';
-import type { ObjectStore } from '../../src/base/ports/object-store.ts';
+import type { ObjectStore } from '../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { Snapshotter } from '../../src/snapshots/snapshotter.ts';
 import { FastClock } from './fast-clock.ts';

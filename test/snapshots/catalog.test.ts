@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import type { ObjectStore } from '../../src/base/ports/object-store.ts';
+import type { ObjectStore } from '../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { EncryptionKeys } from '../../src/platform/encryption-keys.ts';
 import {

@@ -1,6 +1,6 @@
 // A clock for tests of tasks that wait: time stands still while anything is running, and jumps to the next timer when
 // nothing is.
-import type { Clock, Timer } from '../../src/base/ports/clock.ts';
+import type { Clock, Timer } from '../../src/base/interfaces/clock.ts';
 
 interface Waiting {
   readonly atMs: number;

@@ -3,13 +3,13 @@
 import { encodeConfiguration } from '../../src/base/configuration.ts';
 import { EntryKind, makeEntry, sealEntry } from '../../src/base/entry.ts';
 import { OperationalError } from '../../src/base/errors.ts';
-import type { FeedBatch, FeedStatus, LogFeed } from '../../src/base/ports/log-feed.ts';
+import type { FeedBatch, FeedStatus, LogFeed } from '../../src/base/interfaces/log-feed.ts';
 import type {
   PublishedSnapshot,
   Publisher,
   SnapshotterOrders,
   SnapshotterProgress,
-} from '../../src/base/ports/publisher.ts';
+} from '../../src/base/interfaces/publisher.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { allCommands } from '../../src/commands/all.ts';
 import { CommandTable } from '../../src/commands/table.ts';

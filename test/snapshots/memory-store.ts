@@ -11,7 +11,7 @@ import type {
   ObjectStore,
   PutOptions,
   PutResult,
-} from '../../src/base/ports/object-store.ts';
+} from '../../src/base/interfaces/object-store.ts';
 import { ContentCheck } from '../../src/snapshots/stores/object-check.ts';
 
 interface Stored {

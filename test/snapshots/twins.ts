@@ -5,7 +5,7 @@ import { EntryKind, makeEntry } from '../../src/base/entry.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { allCommands } from '../../src/commands/all.ts';
 import { CommandContext } from '../../src/commands/context.ts';
-import type { SessionPort } from '../../src/commands/ports.ts';
+import type { SessionApi } from '../../src/commands/api.ts';
 import type { CommandClass } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { makeBootstrapEntry } from '../../src/engine/machine/bootstrap.ts';
@@ -53,7 +53,7 @@ export function newMachine(): Machine {
 export function sinkInto(replies: string[]): Parameters<Machine['apply']>[4] {
   const reply = new RecordedReply(2);
   // SELECT in a transaction sets it; nothing asks it here.
-  const session = { db: 0 } as unknown as SessionPort;
+  const session = { db: 0 } as unknown as SessionApi;
   return {
     begin: () => {
       reply.clear();
@@ -324,7 +324,7 @@ function picture(machine: Machine, seed: number): string[] {
   ];
 }
 
-/** Every read, random picks among them, with one and the same generator. */
+/** Every read, random samples among them, with one and the same generator. */
 function reads(machine: Machine, seed: number): string[] {
   const random = new Prng(seed);
   const args = new Args();

@@ -13,7 +13,7 @@ const src = fileURLToPath(new URL('../../src', import.meta.url));
  */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   base: [],
-  'base/ports': ['base'],
+  'base/interfaces': ['base'],
   platform: ['base'],
   resp: ['base'],
   'store/memory': ['base'],

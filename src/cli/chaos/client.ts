@@ -49,7 +49,7 @@ export interface Caller {
   /** Undefined: the run ended before a node took the command. */
   call(...words: readonly (string | number)[]): Promise<Outcome | undefined>;
   /** Runs the steps on one connection and leaves no MULTI or WATCH on it. Undefined: the run has ended. */
-  together<Result>(steps: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>): Promise<Result | undefined>;
+  onOneConnection<Result>(steps: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>): Promise<Result | undefined>;
 }
 
 export interface Member {
@@ -79,7 +79,9 @@ export class ChaosClient implements Caller {
     return connection === undefined ? undefined : this.#ask(connection, words);
   }
 
-  async together<Result>(steps: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>): Promise<Result | undefined> {
+  async onOneConnection<Result>(
+    steps: (caller: Pick<Caller, 'id' | 'call'>) => Promise<Result>,
+  ): Promise<Result | undefined> {
     const connection = await this.#connected();
     if (connection === undefined) return undefined;
     let isWhole = true;

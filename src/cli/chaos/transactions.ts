@@ -44,7 +44,7 @@ const oneAnswer = (done: Done | undefined): Done | undefined => withReply(done, 
 
 /** Writes the accounts unless another client has done so since they were read. */
 function watched(notes: Notes, client: Caller, from: string, to: string, amount: number): Promise<Done | undefined> {
-  return client.together(async (one) => {
+  return client.onOneConnection(async (one) => {
     const answered = async (...words: readonly string[]): Promise<Outcome | undefined> => {
       const outcome = await ask(notes, 'transactions', one, ...words);
       return outcome?.kind === 'answered' ? outcome : undefined;

@@ -6,12 +6,12 @@ import type { Reply } from '../../resp/reply.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import { unknownSubcommand, wrongArity } from '../errors.ts';
-import type { ServerPort } from '../ports.ts';
+import type { ServerApi } from '../api.ts';
 import { replyLatin1 as bulk, replyOutcome } from '../reply-forms.ts';
 import { NO_KEYS, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { ACL_CATEGORIES, type CommandTable } from '../table.ts';
 import { CommandNames } from './command-names.ts';
-import type { UserFilePort } from './port.ts';
+import type { UserFileApi } from './api.ts';
 import { tellingRules } from './rights.ts';
 import { channelRules, commandsText, hasSpaces, keyRules, RuleFault, type Selector } from './selector.ts';
 import { applyRules, DEFAULT_USER, hashOf, UserState } from './user.ts';
@@ -89,7 +89,7 @@ const withHashes = (rules: readonly string[]): string[] =>
   );
 
 /** Returns the command for the log, with this node's rules for new users written out. */
-function setUserForLog(args: Args, { accounts, table }: ServerPort, users: Users): readonly string[] | string {
+function setUserForLog(args: Args, { accounts, table }: ServerApi, users: Users): readonly string[] | string {
   const name = args.latin1(2);
   const fault = nameFault(name);
   if (fault !== undefined) return fault;
@@ -140,7 +140,7 @@ function load(context: CommandContext): void {
   replyOutcome(reply, users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine)));
 }
 
-function loadForLog(_: Args, { accounts }: ServerPort): readonly string[] | string {
+function loadForLog(_: Args, { accounts }: ServerApi): readonly string[] | string {
   const loaded = accounts.file?.load() ?? { error: NO_FILE };
   if ('error' in loaded) return loaded.error;
   return loaded.lines.reduce((sum, { length }) => sum + length, 0) > USERS_RULES_BYTES_MAX
@@ -149,7 +149,7 @@ function loadForLog(_: Args, { accounts }: ServerPort): readonly string[] | stri
 }
 
 function save({ reply, server }: CommandContext): void {
-  const file: UserFilePort | undefined = server.accounts.file;
+  const file: UserFileApi | undefined = server.accounts.file;
   replyOutcome(reply, file === undefined ? NO_FILE : file.save());
 }
 

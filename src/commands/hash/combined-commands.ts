@@ -144,7 +144,7 @@ const common = {
   complexity: 'O(N) where N is the number of fields given',
 } as const;
 
-export const fieldsTogetherCommands: readonly CommandSpec[] = [
+export const combinedFieldCommands: readonly CommandSpec[] = [
   {
     ...common,
     name: 'hgetdel',

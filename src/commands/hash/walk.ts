@@ -1,19 +1,19 @@
 // Commands HSCAN and HRANDFIELD. HSCAN's cursor is that of SCAN (commands/keys-scan.ts); a packed hash comes whole, as
-// in Redis. Random picks use the order of fields, whatever the hash's form.
+// in Redis. Random samples use the order of fields, whatever the hash's form.
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
 import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
-import { drawDistinct, selectInOrder, PICKS_MAX } from '../random-picks.ts';
+import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../random-sample.ts';
 import { ONE_KEY, type CommandSpec } from '../spec.ts';
 import { countFields, hashesOf, isHash, lookupHash, nextField, replyEmpty, replyNull } from './values.ts';
 
-/** Random picks of expired fields before trying the fields in order. */
+/** Random samples of expired fields before trying the fields in order. */
 const TRIES_MAX = 1000;
 const INT64_MAX = 9223372036854775807n;
-const picksRange = `ERR value is out of range, value must between -${INT64_MAX} and ${INT64_MAX}`;
+const countOutOfRange = `ERR value is out of range, value must between -${INT64_MAX} and ${INT64_MAX}`;
 
 function handleHscan(context: CommandContext): void {
   const { args, reply, keyspace } = context;
@@ -88,14 +88,14 @@ function handleHrandfield(context: CommandContext): void {
   const wanted = integerClamped(args, 2);
   if (Number.isNaN(wanted)) return reply.error(Errors.notInteger);
   const wide = args.integer64(2)!;
-  if (wide < -INT64_MAX) return reply.error(picksRange);
+  if (wide < -INT64_MAX) return reply.error(countOutOfRange);
   if (args.count > 4 || (args.count === 4 && !args.is(3, 'WITHVALUES'))) return reply.error(Errors.syntax);
   const withValues = args.count === 4;
   if (withValues && (wide < -INT64_MAX / 2n || wide > INT64_MAX / 2n)) return reply.error(Errors.outOfRange);
   const key = lookupHash(context, replyEmpty);
   if (key === 0) return;
   const size = countFields(context, key);
-  if (wanted < -PICKS_MAX) return reply.error(Errors.outOfRange);
+  if (wanted < -SAMPLE_SIZE_MAX) return reply.error(Errors.outOfRange);
   const count = wanted < 0 ? -wanted : Math.min(wanted, size);
   reply.array(withValues && reply.protocol === 2 ? count * 2 : count);
   if (wanted < 0) for (let left = count; left > 0; left--) pickAny(context, key, withValues);

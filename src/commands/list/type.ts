@@ -1,9 +1,9 @@
 import { ValueType } from '../../store/keyspace/types.ts';
-import type { ValueTypeHome } from '../../store/keyspace/value-type.ts';
+import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import { Lists, RdbList } from './lists.ts';
 import { ListReader } from './reader.ts';
 
-export const listType: ValueTypeHome<Lists> = {
+export const listType: ValueTypeDefinition<Lists> = {
   type: ValueType.list,
   name: 'list',
   rdbTypes: Object.values(RdbList),

@@ -1,4 +1,4 @@
-// Commands SPOP, SRANDMEMBER and SSCAN. Random picks use the order of members, the same on every node. SSCAN's cursor
+// Commands SPOP, SRANDMEMBER and SSCAN. Random samples use the order of members, the same on every node. SSCAN's cursor
 // is that of SCAN (commands/keys-scan.ts); a packed set comes whole, as in Redis.
 import { copyBytes } from '../../base/bytes.ts';
 import { Encoding } from '../../store/keyspace/types.ts';
@@ -7,7 +7,7 @@ import type { CommandContext, Repeated } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
 import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
-import { drawDistinct, PICKS_MAX, selectInOrder } from '../random-picks.ts';
+import { drawDistinct, SAMPLE_SIZE_MAX, selectInOrder } from '../random-sample.ts';
 import { ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isSet, lookupSet, replyEmptyArray, replyMember, replyMemberAt, replyNull, setsOf } from './values.ts';
 
@@ -20,7 +20,7 @@ function memberOf(sets: ReturnType<typeof setsOf>): Uint8Array {
 }
 
 /** Members that replicas get in one SREM. */
-const TOLD_TOGETHER = 1000;
+const MEMBERS_PER_SREM = 1000;
 
 /** Tells replicas what SPOP removed. */
 class TakenMembers {
@@ -37,7 +37,7 @@ class TakenMembers {
   add(sets: ReturnType<typeof setsOf>): void {
     if (!this.#isTold) return;
     this.#words.push(memberOf(sets));
-    if (this.#words.length === TOLD_TOGETHER) this.end();
+    if (this.#words.length === MEMBERS_PER_SREM) this.end();
   }
 
   end(): void {
@@ -97,7 +97,7 @@ function handleSrandmember(context: CommandContext): void {
   if (args.integer64(2) === -(2n ** 63n)) return reply.error(countRange);
   const key = lookupSet(context, replyEmptyArray);
   if (key === 0) return;
-  if (wanted < -PICKS_MAX) return reply.error(Errors.outOfRange);
+  if (wanted < -SAMPLE_SIZE_MAX) return reply.error(Errors.outOfRange);
   const size = sets.count(key);
   reply.array(wanted < 0 ? -wanted : Math.min(wanted, size));
   if (wanted > 0 && wanted * 3 < size)

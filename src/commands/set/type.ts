@@ -1,9 +1,9 @@
 import { ValueType } from '../../store/keyspace/types.ts';
-import type { ValueTypeHome } from '../../store/keyspace/value-type.ts';
+import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import { SetReader } from './reader.ts';
 import { Sets, RdbSet } from './sets.ts';
 
-export const setType: ValueTypeHome<Sets> = {
+export const setType: ValueTypeDefinition<Sets> = {
   type: ValueType.set,
   name: 'set',
   rdbTypes: Object.values(RdbSet),

@@ -19,7 +19,7 @@ import {
   setMilliseconds,
 } from './ids.ts';
 import { streamInfoCommands } from './info.ts';
-import { ADDED, DELETED_ID, ENTRY_BYTES_MAX, FIRST_ID, LAST_ID, LENGTH, setBigint } from './layout.ts';
+import { ADDED, DELETED_ID, STREAM_ENTRY_BYTES_MAX, FIRST_ID, LAST_ID, LENGTH, setBigint } from './layout.ts';
 import { streamReadCommands } from './read.ts';
 import { entryBytes, type Streams } from './streams.ts';
 import { parseTrimOptions, trimOf, type TrimOptions } from './trim-options.ts';
@@ -37,7 +37,7 @@ function parseAdd(args: Args): TrimOptions | string {
   const texts = args.count - options.at - 1;
   if (texts < 2 || texts % 2 === 1) return wrongArity('xadd');
   if (options.idForm === IdForm.whole && isZeroId(options.id, 0)) return zeroId;
-  return entryBytes(args, options.at + 1) > ENTRY_BYTES_MAX ? tooLarge : options;
+  return entryBytes(args, options.at + 1) > STREAM_ENTRY_BYTES_MAX ? tooLarge : options;
 }
 
 /** Completes a new entry's id. Returns false unless it is above `last`, the stream's last id. */

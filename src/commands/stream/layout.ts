@@ -30,7 +30,7 @@ export const BLOCK_SUM = ID_WORDS;
 export const BLOCK_HEAD_BYTES = (BLOCK_SUM + 2) * 4;
 
 /** Largest entry, and largest listpack read from RDB, that fits in a memory block. */
-export const ENTRY_BYTES_MAX = 31 * MiB;
+export const STREAM_ENTRY_BYTES_MAX = 31 * MiB;
 
 export const NAME_LENGTH = 0;
 export const GROUP_LAST_ID = 1;

@@ -11,7 +11,7 @@ import {
   ADDED,
   DELETED,
   DELETED_ID,
-  ENTRY_BYTES_MAX,
+  STREAM_ENTRY_BYTES_MAX,
   FIRST_ID,
   GROUP_LAST_ID,
   GROUP_READ,
@@ -167,8 +167,8 @@ export class StreamReader implements ValueReader {
     this.#takeId(span);
     input.string(packed);
     const { bytes, start, end } = packed;
-    if (end - start > ENTRY_BYTES_MAX)
-      throw new ValueFault(`a stream with a block of ${end - start} bytes; ${ENTRY_BYTES_MAX} are the most`);
+    if (end - start > STREAM_ENTRY_BYTES_MAX)
+      throw new ValueFault(`a stream with a block of ${end - start} bytes; ${STREAM_ENTRY_BYTES_MAX} are the most`);
     const entries = isListpack(bytes, start, end) ? this.#liveEntries(packed) : -1;
     if (entries < 0) throw new ValueFault('a stream in a damaged listpack');
     if (!this.#streams.load(this.#id, bytes, start, end, entries))

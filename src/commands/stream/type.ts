@@ -1,9 +1,9 @@
 import { ValueType } from '../../store/keyspace/types.ts';
-import type { ValueTypeHome } from '../../store/keyspace/value-type.ts';
+import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import { StreamReader } from './reader.ts';
 import { RdbStream, Streams } from './streams.ts';
 
-export const streamType: ValueTypeHome<Streams> = {
+export const streamType: ValueTypeDefinition<Streams> = {
   type: ValueType.stream,
   name: 'stream',
   rdbTypes: Object.values(RdbStream),

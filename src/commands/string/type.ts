@@ -1,10 +1,10 @@
 import { ValueType } from '../../store/keyspace/types.ts';
-import type { ValueTypeHome } from '../../store/keyspace/value-type.ts';
+import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import { RdbType } from '../../store/rdb/format.ts';
 import { StringLoader } from './loader.ts';
 import { Strings } from './strings.ts';
 
-export const stringType: ValueTypeHome<Strings> = {
+export const stringType: ValueTypeDefinition<Strings> = {
   type: ValueType.string,
   name: 'string',
   rdbTypes: [RdbType.string],

@@ -1,5 +1,5 @@
 // Commands on single members: ZADD, ZINCRBY, ZREM, ZSCORE, ZRANK and variants, pops. Ranges are in ranges.ts, unions
-// and the like in algebra.ts, random picks and ZSCAN in walk.ts.
+// and the like in algebra.ts, random samples and ZSCAN in walk.ts.
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';

@@ -6,7 +6,7 @@
 // double); [length, only if the descriptor has 0xfff for it]; the member.
 //
 // What must hold: tree and table have the same records, each in the tree under the score that its record has. No score
-// is NaN. A digest covers the member's bytes and its score's bits. Random picks go by rank, so they depend only on
+// is NaN. A digest covers the member's bytes and its score's bits. Random samples go by rank, so they depend only on
 // members and scores. Hot: indexes typed arrays directly.
 import type { ByteRanges } from '../../base/byte-ranges.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';

@@ -1,9 +1,9 @@
 import { ValueType } from '../../store/keyspace/types.ts';
-import type { ValueTypeHome } from '../../store/keyspace/value-type.ts';
+import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import { ZsetReader } from './reader.ts';
 import { Zsets, RdbZset } from './zsets.ts';
 
-export const zsetType: ValueTypeHome<Zsets> = {
+export const zsetType: ValueTypeDefinition<Zsets> = {
   type: ValueType.zset,
   name: 'zset',
   rdbTypes: Object.values(RdbZset),

@@ -6,7 +6,7 @@ import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
 import { invalidCursor, parseCursor, parseScanOptions } from '../keys-scan.ts';
-import { drawDistinct, selectInOrder, PICKS_MAX } from '../random-picks.ts';
+import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../random-sample.ts';
 import { ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ScoreText } from './score.ts';
 import { readZset, replyMember, replyPair, replyPairsHead } from './values.ts';
@@ -118,7 +118,7 @@ function handleZrandmember(context: CommandContext): void {
   if (view === undefined) return;
   const count = integerClamped(args, 2);
   if (view.size === 0 || count === 0) return reply.array(0);
-  if (count < -PICKS_MAX) return reply.error(outOfRange);
+  if (count < -SAMPLE_SIZE_MAX) return reply.error(outOfRange);
   if (count < 0) replyWithRepetition(context, view, -count, withScores);
   else replyDistinct(context, view, count, withScores);
 }

@@ -1,4 +1,4 @@
-import type { ServerPort, SessionPort } from '../../commands/ports.ts';
+import type { ServerApi, SessionApi } from '../../commands/api.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { RecordView } from './record-codec.ts';
 import type { WaitingSink } from './waiters.ts';
@@ -15,8 +15,8 @@ export interface ApplySink extends WaitingSink {
    */
   waits(record: RecordView, timeoutMs: number): void;
   /** Returns the session whose record runs, for session commands inside EXEC. */
-  session(): SessionPort | undefined;
-  server(): ServerPort | undefined;
+  session(): SessionApi | undefined;
+  server(): ServerApi | undefined;
 }
 
 /** Sink without clients. */

@@ -15,14 +15,14 @@ import { ValueType } from '../../store/keyspace/types.ts';
 import { PayloadReader, type RecordView, UnblockReason } from './record-codec.ts';
 
 /** Identity of a waiting command, as in the envelope of its record. */
-export interface WaitingClient {
+export interface WaitingSession {
   readonly node: number;
   readonly boot: number;
   readonly session: number;
   readonly sequence: number;
 }
 
-export interface Waiter extends WaitingClient {
+export interface Waiter extends WaitingSession {
   readonly protocol: 2 | 3;
   readonly db: number;
   /** Command as it stands in its record. */
@@ -160,7 +160,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
     if (waiter !== undefined) this.remove(waiter);
   }
 
-  #of({ node, boot, session }: Omit<WaitingClient, 'sequence'>): Waiter | undefined {
+  #of({ node, boot, session }: Omit<WaitingSession, 'sequence'>): Waiter | undefined {
     return this.#bySession.get(session)?.find((waiter) => waiter.node === node && waiter.boot === boot);
   }
 
@@ -168,7 +168,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
     const reader = new PayloadReader(record.bytes, record.payload, record.end);
     const reason = reader.uint32() as UnblockReason;
     for (let left = reader.uint32(); left > 0; left--) {
-      const client: WaitingClient = {
+      const client: WaitingSession = {
         node: reader.uint32(),
         boot: reader.uint32(),
         session: reader.uint32(),

@@ -11,7 +11,7 @@ import { EntryKind, entryIndex, entryKind, entryTerm } from '../../base/entry.ts
 import { LOG_CACHE_ALONE_BYTES, LOG_CACHE_BYTES } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import type { LogPlace } from '../../base/log-place.ts';
-import type { HardState, LogAppend, LogStore } from '../../base/ports/log-store.ts';
+import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { describeRecord, recordAt, type RecordDescription } from '../../base/record-envelope.ts';
 import type { Entry, RaftStorage } from '../raft/types.ts';
 import { Refusals } from './refusals.ts';

@@ -1,6 +1,6 @@
 // Commit news for followers, before entries carry the commit: at once for peers whose clients wait on it, for others
 // after a moment. Owns the times of forwarded writes, and the timer.
-import type { Clock } from '../../base/ports/clock.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
 /** Time that followers may wait for entries to carry a commit; no longer than an entry takes. */

@@ -1,13 +1,13 @@
-// Options of consensus: this node's identity, its ports, and the times.
+// Options of consensus: this node's identity, its interfaces, and the times.
 import type { Configuration, MemberAddress } from '../../base/configuration.ts';
-import type { ApplyHistory } from '../../base/ports/apply-marks.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { LeaseCellWriter } from '../../base/ports/lease-cell.ts';
-import type { ConsensusLink } from '../../base/ports/link.ts';
-import type { LogStore } from '../../base/ports/log-store.ts';
-import type { Logger } from '../../base/ports/logger.ts';
-import type { ObserverTransport } from '../../base/ports/observers.ts';
-import type { Transport } from '../../base/ports/transport.ts';
+import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { LeaseCellWriter } from '../../base/interfaces/lease-cell.ts';
+import type { ConsensusLink } from '../../base/interfaces/link.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import type { ObserverTransport } from '../../base/interfaces/observers.ts';
+import type { Transport } from '../../base/interfaces/transport.ts';
 
 export interface ConsensusOptions {
   readonly id: number;

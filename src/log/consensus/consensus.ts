@@ -12,9 +12,9 @@ import { errorText } from '../../base/errors.ts';
 import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
-import type { ApplyHistory } from '../../base/ports/apply-marks.ts';
-import type { CommittedEntry, EngineMessage, HeldState } from '../../base/ports/link.ts';
-import type { PeerIdentity } from '../../base/ports/transport.ts';
+import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
+import type { CommittedEntry, EngineMessage, HeldState } from '../../base/interfaces/link.ts';
+import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import type { RecordDescription } from '../../base/record-envelope.ts';
 import { RaftNode } from '../raft/raft.ts';
 import { MessageType, type Entry, type Message, type Ready } from '../raft/types.ts';
@@ -27,10 +27,10 @@ import { LeaderNotifier } from './leader-notifier.ts';
 import { LeadershipTransfer } from './leadership-transfer.ts';
 import { LogFeedServer } from './log-feed.ts';
 import { LogMaintenance } from './log-maintenance.ts';
-import { refuseWithoutLog } from './log-unavailable.ts';
-import { Roster } from './member-news.ts';
+import { refuseIfLogIsNeeded } from './log-unavailable.ts';
+import { MemberNews } from './member-news.ts';
 import { MembershipChanges } from './membership-changes.ts';
-import { Members } from './peer-admission.ts';
+import { PeerAdmission } from './peer-admission.ts';
 import {
   decodePeerMessage,
   encodeEngineMessage,
@@ -52,17 +52,17 @@ export class Consensus {
   readonly #options: ConsensusOptions;
   readonly #raft: RaftNode;
   readonly #log: CachedLog;
-  readonly #members: Members;
+  readonly #peers: PeerAdmission;
   readonly #handover: LeadershipTransfer;
-  readonly #roster: Roster;
+  readonly #memberNews: MemberNews;
   readonly #changes: MembershipChanges;
-  readonly #commitNews: CommitNotifier;
-  readonly #stateNews: LeaderNotifier;
+  readonly #commitNotifier: CommitNotifier;
+  readonly #leaderNotifier: LeaderNotifier;
   readonly #feed: LogFeedServer | undefined;
   readonly #proposals: ProposalIndex;
   readonly #queue: ProposalQueue;
   readonly #reads: ReadRequests;
-  readonly #upkeep: LogMaintenance;
+  readonly #maintenance: LogMaintenance;
   readonly #held: HeldRecords | undefined;
   /** Held record with its description, which is cached. */
   #described: { readonly at: LogPlace; readonly command: RecordDescription | undefined } | undefined;
@@ -91,25 +91,25 @@ export class Consensus {
     this.#raft = new RaftNode(raftConfig(options, this.#log));
     this.#log.refusals.settledIndex = () => Math.min(this.#raft.commit, this.#raft.persistedIndex);
     this.#departures = new Departures(options.store, this.#raft.configuration);
-    this.#roster = new Roster({ localAddress: (member) => member, ...options, raft: this.#raft });
-    this.#members = new Members(options, {
+    this.#memberNews = new MemberNews({ localAddress: (member) => member, ...options, raft: this.#raft });
+    this.#peers = new PeerAdmission(options, {
       raft: this.#raft,
-      roster: this.#roster,
+      memberNews: this.#memberNews,
       persist: (meta, then) => this.#append([], undefined, meta, then),
       remember: (meta) => {
         for (const [name, value] of meta) this.#meta.set(name, value);
       },
     });
     const { id, observers, link, clock, logger } = options;
-    const isConnected = (node: number): boolean => this.#members.isConnected(node);
+    const isConnected = (node: number): boolean => this.#peers.isConnected(node);
     this.#proposals = new ProposalIndex(link);
     this.#queue = new ProposalQueue(this.#raft, link, this.#proposals);
     this.#reads = new ReadRequests(this.#raft, link, () => this.#logTimeMs());
-    this.#upkeep = new LogMaintenance(options, {
+    this.#maintenance = new LogMaintenance(options, {
       log: this.#log,
       raft: this.#raft,
       isConnected,
-      memberName: (node) => this.#members.name(node),
+      memberName: (node) => this.#peers.name(node),
     });
     this.#changes = new MembershipChanges({
       id,
@@ -119,11 +119,11 @@ export class Consensus {
       isConnected,
       unreachable: options.unreachable,
       electionMs: options.electionTicks * options.tickMs,
-      isPinned: (node) => this.#members.isPinned(node),
+      isPinned: (node) => this.#peers.isPinned(node),
       done: (request, error) => link.send({ type: 'members-changed', id: request, error }),
     });
-    this.#stateNews = new LeaderNotifier({ id, raft: this.#raft, link, isConnected, isAway: () => this.#isAway });
-    this.#commitNews = new CommitNotifier(this.#raft, clock, (input) => this.#guard(input));
+    this.#leaderNotifier = new LeaderNotifier({ id, raft: this.#raft, link, isConnected, isAway: () => this.#isAway });
+    this.#commitNotifier = new CommitNotifier(this.#raft, clock, (input) => this.#guard(input));
     this.#feed =
       observers === undefined
         ? undefined
@@ -172,11 +172,11 @@ export class Consensus {
       refusals: this.#log.refusals,
       clock,
       logger,
-      memberName: (node) => this.#members.name(node),
-      canAsk: (node) => this.#members.isPinned(node) && this.#members.versionOf(node) >= HELD_MACHINE_VERSION,
+      memberName: (node) => this.#peers.name(node),
+      canAsk: (node) => this.#peers.isPinned(node) && this.#peers.versionOf(node) >= HELD_MACHINE_VERSION,
       hasLostMember: (since) => this.#departures.since(since),
       send: (to, message) => {
-        if (this.#members.versionOf(to) >= HELD_MACHINE_VERSION) transport.send(to, encodeHeld(message), []);
+        if (this.#peers.versionOf(to) >= HELD_MACHINE_VERSION) transport.send(to, encodeHeld(message), []);
       },
       delivered: () => this.#delivered,
       released: () => this.#deliver(),
@@ -186,19 +186,19 @@ export class Consensus {
   start(): void {
     const { link, transport } = this.#options;
     link.onMessage((message) => {
-      if ((this.#failed !== undefined || this.#isAway) && refuseWithoutLog(link, message)) return;
+      if ((this.#failed !== undefined || this.#isAway) && refuseIfLogIsNeeded(link, message)) return;
       if (this.#failed === undefined) this.#guard(() => this.#fromEngine(message));
       else if (message.type === 'shutdown' || message.type === 'status') this.#fromEngine(message);
     });
     this.#feed?.start();
     transport.start({
       admit: (peer) => this.#admit(peer),
-      connected: (peer) => this.#connections(() => this.#members.connected(peer)),
-      disconnected: (nodeId) => this.#connections(() => this.#members.disconnected(nodeId)),
+      connected: (peer) => this.#connections(() => this.#peers.connected(peer)),
+      disconnected: (nodeId) => this.#connections(() => this.#peers.disconnected(nodeId)),
       message: (from, head, body) => this.#guard(() => this.#fromPeer(from, head, body)),
-      refused: (nodeId, reason) => this.#guard(() => this.#members.refused(nodeId, reason)),
+      refused: (nodeId, reason) => this.#guard(() => this.#peers.refused(nodeId, reason)),
     });
-    this.#roster.start();
+    this.#memberNews.start();
     if (!this.#log.refusals.isEmpty) this.#tellRefused();
     this.#publish();
     this.#drain();
@@ -224,10 +224,10 @@ export class Consensus {
       if (!this.#isAway)
         this.#guard(() => {
           this.#raft.tick(this.#now());
-          this.#members.tick();
-          this.#roster.tick();
+          this.#peers.tick();
+          this.#memberNews.tick();
           this.#changes.tick();
-          this.#upkeep.tick();
+          this.#maintenance.tick();
           this.#held?.tick();
           this.#feed?.committed();
         });
@@ -256,7 +256,7 @@ export class Consensus {
   #connections(change: () => void): void {
     this.#guard(() => {
       change();
-      this.#stateNews.tell();
+      this.#leaderNotifier.tell();
     });
   }
 
@@ -267,7 +267,7 @@ export class Consensus {
         this.#queue.add(message, this.#now());
         return;
       case 'forward': {
-        const reason = this.#members.forwardRefusal(message.leader, message.term);
+        const reason = this.#peers.forwardRefusal(message.leader, message.term);
         if (reason !== undefined) link.send({ type: 'forward-failed', id: message.id, reason });
         else transport.send(message.leader, encodeForward(message.id, message.term, message.count), [message.records]);
         return;
@@ -280,17 +280,17 @@ export class Consensus {
         this.#reads.ask(message.id, this.#now());
         return;
       case 'published':
-        this.#upkeep.published(message.snapshot);
+        this.#maintenance.published(message.snapshot);
         return;
       case 'piece':
         this.#feed?.pieceRead(message.id, message.answer);
         return;
       case 'limit-log':
-        this.#upkeep.limit(message.bytes);
+        this.#maintenance.limit(message.bytes);
         return;
       case 'log-version':
       case 'readiness':
-        this.#members.fromEngine(message);
+        this.#peers.fromEngine(message);
         return;
       case 'restored':
         this.#restored(message.base, message.configuration);
@@ -313,7 +313,7 @@ export class Consensus {
         link.send({ type: 'members-changed', id: message.id, error: this.#held?.refuseByOperator(message.at) });
         return;
       case 'status':
-        link.send(this.#members.status(message.id, this.#commit, this.#upkeep.state(), this.#heldState));
+        link.send(this.#peers.status(message.id, this.#commit, this.#maintenance.state(), this.#heldState));
         return;
       case 'shutdown':
         this.#shutdown();
@@ -322,25 +322,25 @@ export class Consensus {
   }
 
   #fromPeer(from: number, head: Uint8Array, body: readonly Uint8Array[]): void {
-    if (this.#members.isPinning(from)) return;
+    if (this.#peers.isPinning(from)) return;
     const { id, link, logger } = this.#options;
     const decoded = decodePeerMessage(from, id, head, body);
     if (typeof decoded === 'string') {
       logger.warn(
-        { peer: this.#members.name(from), fault: decoded },
+        { peer: this.#peers.name(from), fault: decoded },
         'a peer sent a message that cannot be read; it is ignored',
       );
       return;
     }
-    this.#members.markActive(from);
+    this.#peers.markActive(from);
     switch (decoded.kind) {
       case 'raft':
         if (this.#isAway) return;
         this.#raft.step(decoded.message, this.#now());
-        if (decoded.message.type === MessageType.preVote) this.#members.tellMembers(from);
+        if (decoded.message.type === MessageType.preVote) this.#peers.tellMembers(from);
         return;
       case 'forward':
-        this.#commitNews.forwarded(from);
+        this.#commitNotifier.forwarded(from);
         link.send({
           type: 'forwarded',
           from,
@@ -354,11 +354,11 @@ export class Consensus {
         link.send(decoded.message);
         return;
       case 'configuration':
-        this.#roster.update(decoded.at);
+        this.#memberNews.update(decoded.at);
         return;
       case 'member':
       case 'self':
-        this.#members.told(from, decoded);
+        this.#peers.told(from, decoded);
         return;
       case 'held':
         this.#held?.receive(from, decoded.message);
@@ -368,8 +368,8 @@ export class Consensus {
 
   #admit(peer: PeerIdentity): string | undefined {
     if (this.#halted) return 'this node is stopping';
-    const refusal = this.#members.refusal(peer);
-    if (refusal === undefined) this.#guard(() => this.#members.welcome(peer));
+    const refusal = this.#peers.refusal(peer);
+    if (refusal === undefined) this.#guard(() => this.#peers.welcome(peer));
     return refusal;
   }
 
@@ -382,7 +382,7 @@ export class Consensus {
       while (!this.#halted && this.#raft.hasReady()) this.#handleReady(this.#raft.ready());
       if (!this.#halted && this.#meta.size > 0) this.#append([], undefined, undefined, undefined);
       if (!this.#halted) this.#publish();
-      if (this.#raft.holdsCommit && !this.#halted && this.#commitNews.held()) {
+      if (this.#raft.holdsCommit && !this.#halted && this.#commitNotifier.held()) {
         while (!this.#halted && this.#raft.hasReady()) this.#handleReady(this.#raft.ready());
       }
       this.#feed?.committed();
@@ -395,9 +395,9 @@ export class Consensus {
   /** Acts on newly committed configurations. A node that was removed stops, once its last messages are sent. */
   #membersMoved(): void {
     if (this.#halted) return;
-    this.#roster.committed();
+    this.#memberNews.committed();
     this.#changes.settle();
-    const { removal } = this.#roster;
+    const { removal } = this.#memberNews;
     if (removal === undefined || this.#stopping) return;
     this.#stopping = true;
     this.#options.logger.warn(
@@ -410,9 +410,9 @@ export class Consensus {
   #handleReady(ready: Ready): void {
     // A lease given up must be out of the cell before anything else happens.
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
-    for (const member of ready.forgetful ?? []) this.#members.forgot(member);
+    for (const member of ready.forgetful ?? []) this.#peers.forgot(member);
     if (ready.commit > this.#commit) this.#commit = ready.commit;
-    if (ready.configurations !== undefined) this.#meta.set(...this.#roster.changed(ready.configurations)); // at most 2: name and value
+    if (ready.configurations !== undefined) this.#meta.set(...this.#memberNews.changed(ready.configurations)); // at most 2: name and value
     this.#publish();
     for (const message of ready.messages) this.#send(message);
     if (ready.restore !== undefined) this.#options.link.send({ type: 'restore', snapshot: ready.restore });
@@ -457,7 +457,7 @@ export class Consensus {
     if (meta !== undefined) for (const [name, value] of meta) all.set(name, value);
     for (const entry of entries) {
       if (entry.kind !== EntryKind.membership) continue;
-      for (const [name, value] of this.#members.appended(entry)) all.set(name, value);
+      for (const [name, value] of this.#peers.appended(entry)) all.set(name, value);
       for (const [name, value] of this.#departures.appended(entry)) all.set(name, value);
     }
     const refusals = [...this.#log.refusals.appended(entries, this.#log.base.index)];
@@ -504,7 +504,7 @@ export class Consensus {
     const wasLoading = this.#raft.loading;
     const accepted = base.index > this.#delivered || (wasLoading && base.index === this.#delivered);
     this.#raft.restored(base, configuration);
-    this.#members.caughtUp(base.index);
+    this.#peers.caughtUp(base.index);
     if (base.index > this.#commit) this.#commit = base.index;
     this.#publish();
     if (accepted) {
@@ -523,7 +523,7 @@ export class Consensus {
       return;
     }
     // The snapshot stands for membership entries that the log after it lacks.
-    if (message.type === MessageType.snapshot) this.#members.tellMembers(message.to);
+    if (message.type === MessageType.snapshot) this.#peers.tellMembers(message.to);
     // The follower's read waits until the commit index reaches it.
     if (message.type === MessageType.readIndexResponse) this.#raft.tellCommit(message.to);
     const filled = message.type === MessageType.readIndexResponse ? { ...message, timeMs: this.#logTimeMs() } : message;
@@ -532,7 +532,7 @@ export class Consensus {
 
   /** Returns the leader's time for judging expiry: never behind the log. */
   #logTimeMs(): number {
-    return Math.max(this.#members.clocks.logClock.nowMs(), this.#raft.status().lastTimeMs);
+    return Math.max(this.#peers.clocks.logClock.nowMs(), this.#raft.status().lastTimeMs);
   }
 
   #publish(): void {
@@ -555,14 +555,14 @@ export class Consensus {
     term: number;
   }): void {
     this.#publish();
-    this.#members.roleChanged();
+    this.#peers.roleChanged();
     this.#proposals.tellPlaces();
     this.#options.logger.info(
-      { role: state.role, term: state.term, leader: state.leader === 0 ? 'none' : this.#members.name(state.leader) },
+      { role: state.role, term: state.term, leader: state.leader === 0 ? 'none' : this.#peers.name(state.leader) },
       'raft state changed',
     );
-    this.#stateNews.tell();
-    if (state.role === 'leader') this.#members.lead();
+    this.#leaderNotifier.tell();
+    if (state.role === 'leader') this.#peers.lead();
   }
 
   /**
@@ -587,7 +587,7 @@ export class Consensus {
         this.#unappliedBytes += entry.bytes.length;
         const own = this.#proposals.committed(entry);
         const proposal = own?.id ?? 0;
-        if (entry.kind === EntryKind.membership) this.#members.committed(entry);
+        if (entry.kind === EntryKind.membership) this.#peers.committed(entry);
         out.push({
           index: entry.index,
           term: entry.term,
@@ -624,7 +624,7 @@ export class Consensus {
         'the disk is full: this node acknowledges nothing and leaves the cluster to the others until there is room for the log',
       );
     }
-    this.#stateNews.tell();
+    this.#leaderNotifier.tell();
     if (reason !== undefined) link.send({ type: 'log-failed', reason, isLasting: false });
   }
 

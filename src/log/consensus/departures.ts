@@ -2,9 +2,9 @@
 // It can't be asked what it told clients, so no earlier record is refused without an operator (held-records.ts). An
 // entry that is later truncated still counts, which errs on the safe side.
 import { decodeConfiguration, type Configuration } from '../../base/configuration.ts';
-import type { LogStore } from '../../base/ports/log-store.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Entry } from '../raft/types.ts';
-import { decodeMembership } from './incarnations.ts';
+import { decodeIncarnationChange } from './incarnations.ts';
 
 /** Name in the log store of #gone and #index, as JSON. */
 const DEPARTURES = 'departures';
@@ -34,7 +34,7 @@ export class Departures {
   appended({ index, kind, bytes }: Entry): Iterable<readonly [string, Uint8Array]> {
     const configuration = decodeConfiguration(kind, bytes);
     const gone = configuration === undefined ? this.#gone : goneOf(configuration);
-    if (gone <= this.#gone && decodeMembership(bytes)?.op !== 'replace') return [];
+    if (gone <= this.#gone && decodeIncarnationChange(bytes)?.op !== 'replace') return [];
     this.#gone = Math.max(gone, this.#gone);
     this.#index = Math.max(index, this.#index);
     return [[DEPARTURES, new TextEncoder().encode(JSON.stringify([this.#gone, this.#index]))]];

@@ -18,11 +18,11 @@
 // - A node that holds at an entry gives its engine nothing from that entry on.
 import type { LogBase } from '../../base/log-base.ts';
 import { firstOf, isSamePlace, type LogPlace } from '../../base/log-place.ts';
-import type { ApplyHistory } from '../../base/ports/apply-marks.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { HeldState } from '../../base/ports/link.ts';
-import type { LogStore } from '../../base/ports/log-store.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { HeldState } from '../../base/interfaces/link.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import { encodeRefusal, type Refusals } from './refusals.ts';
 

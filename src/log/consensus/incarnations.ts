@@ -16,11 +16,11 @@
 // never sees the entry. So peers tell it what their committed membership entries say: when they connect, before they
 // send it a snapshot, and when it asks for a pre-vote (`known`, `attested`).
 import { EntryKind, ENTRY_HEADER_BYTES, entryIndex, makeEntry } from '../../base/entry.ts';
-import type { LogStore } from '../../base/ports/log-store.ts';
-import type { PeerIdentity } from '../../base/ports/transport.ts';
-import type { KnownMembers } from './peer-addresses.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
+import type { PeerIdentity } from '../../base/interfaces/transport.ts';
+import type { PeerAddresses } from './peer-addresses.ts';
 
-export interface MembershipChange {
+export interface IncarnationChange {
   readonly op: 'pin' | 'replace';
   readonly node: number;
   readonly incarnation: string;
@@ -36,9 +36,9 @@ const pinnedAtName = (node: number): string => `pinned-at:${node}`;
 const loggedName = (node: number): string => `logged:${node}`;
 const loggedAtName = (node: number): string => `logged-at:${node}`;
 
-export type MemberLookup = Pick<KnownMembers, 'all' | 'find' | 'standing' | 'newest'>;
+export type MemberLookup = Pick<PeerAddresses, 'all' | 'find' | 'standing' | 'newest'>;
 
-export class Membership {
+export class Incarnations {
   #self: { readonly id: number; readonly incarnation: string };
   /** Incarnations pinned at first contact or by a committed entry; on disk. */
   readonly #pins = new Map<number, string>();
@@ -51,16 +51,16 @@ export class Membership {
   readonly #logged = new Map<number, string>();
   /** Indexes of these entries; absent in old data directories. */
   readonly #loggedAt = new Map<number, number>();
-  readonly #book: MemberLookup;
+  readonly #addresses: MemberLookup;
   readonly #store: LogStore;
   /** Nodes whose values were read from the store. */
   readonly #loaded = new Set<number>();
 
-  constructor(self: { id: number; incarnation: string }, book: MemberLookup, store: LogStore) {
+  constructor(self: { id: number; incarnation: string }, addresses: MemberLookup, store: LogStore) {
     this.#self = self;
-    this.#book = book;
+    this.#addresses = addresses;
     this.#store = store;
-    for (const { id } of book.all) this.#load(id);
+    for (const { id } of addresses.all) this.#load(id);
   }
 
   /** Gives this node's data directory a new incarnation. */
@@ -103,9 +103,9 @@ export class Membership {
   }
 
   admit(peer: PeerIdentity, logVersion: number): Admission {
-    const name = this.#book.find(peer.nodeId)?.name ?? `with id ${peer.nodeId}`;
-    if (this.#book.standing(peer.nodeId) === 'removed') {
-      return { admit: false, reason: removalText(name, this.#book.newest.index) };
+    const name = this.#addresses.find(peer.nodeId)?.name ?? `with id ${peer.nodeId}`;
+    if (this.#addresses.standing(peer.nodeId) === 'removed') {
+      return { admit: false, reason: removalText(name, this.#addresses.newest.index) };
     }
     if (peer.machineVersion < logVersion) {
       return {
@@ -140,7 +140,7 @@ export class Membership {
 
   /** Records a membership entry that is being appended; returns the values to store with it. */
   appended(entry: Uint8Array): ReadonlyMap<string, Uint8Array> | undefined {
-    const change = decodeMembership(entry);
+    const change = decodeIncarnationChange(entry);
     if (change === undefined) return undefined;
     this.#load(change.node);
     return this.#setLogged(change.node, change.incarnation, entryIndex(entry));
@@ -160,8 +160,8 @@ export class Membership {
    */
   committed(
     entry: Uint8Array,
-  ): { change: MembershipChange; meta: ReadonlyMap<string, Uint8Array>; self: boolean } | undefined {
-    const change = decodeMembership(entry);
+  ): { change: IncarnationChange; meta: ReadonlyMap<string, Uint8Array>; self: boolean } | undefined {
+    const change = decodeIncarnationChange(entry);
     if (change === undefined) return undefined;
     return {
       change,
@@ -212,12 +212,12 @@ export function saysRemoved(reason: string): boolean {
   return reason.startsWith(REMOVED);
 }
 
-export function encodeMembership(change: MembershipChange): Uint8Array {
+export function encodeIncarnationChange(change: IncarnationChange): Uint8Array {
   return makeEntry(EntryKind.membership, 0, 1, 0, encoder.encode(JSON.stringify(change)));
 }
 
-export function decodeMembership(entry: Uint8Array): MembershipChange | undefined {
-  const parsed = JSON.parse(decoder.decode(entry.subarray(ENTRY_HEADER_BYTES))) as Partial<MembershipChange>;
+export function decodeIncarnationChange(entry: Uint8Array): IncarnationChange | undefined {
+  const parsed = JSON.parse(decoder.decode(entry.subarray(ENTRY_HEADER_BYTES))) as Partial<IncarnationChange>;
   const { op, node, incarnation } = parsed;
   if ((op !== 'pin' && op !== 'replace') || typeof node !== 'number' || typeof incarnation !== 'string')
     return undefined;

@@ -1,6 +1,6 @@
 // News for the engine about the leader, each change once. What must hold: a leader that this node can't reach counts as
 // none, so writes wait instead of being refused.
-import type { ConsensusLink, RaftRole } from '../../base/ports/link.ts';
+import type { ConsensusLink, RaftRole } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
 export interface LeaderNotifierOptions {

@@ -1,6 +1,6 @@
 // Handover of leadership, for the operator and for a graceful stop. Owns nothing; watches the Raft core until it is
 // done.
-import type { Clock } from '../../base/ports/clock.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { PeerStatus } from '../raft/types.ts';
 

@@ -8,8 +8,8 @@
 // - Entries kept for followers must not leave the log at its limit on disk after a snapshot is published: writes would
 //   stay refused.
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
-import type { LogState } from '../../base/ports/link.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { LogState } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { PeerStatus, SnapshotOffer } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';

@@ -8,11 +8,11 @@
 // - An observer that does not read costs no more than one answer; the transport ends its connection.
 import { errorText } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
-import type { Clock, Timer } from '../../base/ports/clock.ts';
-import type { ConsensusLink } from '../../base/ports/link.ts';
-import type { Logger } from '../../base/ports/logger.ts';
-import type { ObserverTransport } from '../../base/ports/observers.ts';
-import type { PieceAnswer } from '../../base/ports/snapshot-pieces.ts';
+import type { Clock, Timer } from '../../base/interfaces/clock.ts';
+import type { ConsensusLink } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import type { ObserverTransport } from '../../base/interfaces/observers.ts';
+import type { PieceAnswer } from '../../base/interfaces/snapshot-pieces.ts';
 import type { Entry } from '../raft/types.ts';
 import { PieceServer } from './piece-server.ts';
 

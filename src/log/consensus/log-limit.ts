@@ -7,8 +7,8 @@
 // - A follower takes whatever its leader sends, limit or not: a refused entry could be one that the leader has
 //   acknowledged.
 import { MiB } from '../../base/limits.ts';
-import type { ConsensusLink, LogState } from '../../base/ports/link.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { ConsensusLink, LogState } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 
 /**
  * Share of the limit that triggers the warning. The log grows by whole segments, at most a quarter of the limit each:

@@ -1,5 +1,5 @@
 // Upkeep of the log: cuts it (log-compactor.ts) and watches its size (log-limit.ts).
-import type { LogState } from '../../base/ports/link.ts';
+import type { LogState } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { SnapshotOffer } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
@@ -15,7 +15,7 @@ export interface LogMaintenanceHost {
 }
 
 export class LogMaintenance {
-  readonly #keeper: LogCompactor;
+  readonly #compactor: LogCompactor;
   readonly #limit: LogLimit;
 
   constructor(
@@ -24,7 +24,7 @@ export class LogMaintenance {
   ) {
     const { link, logger } = options;
     const { log, raft, memberName } = host;
-    this.#keeper = new LogCompactor({
+    this.#compactor = new LogCompactor({
       ...host,
       logger,
       keepBytes: options.logKeepBytes ?? LOG_KEEP_BYTES,
@@ -38,13 +38,13 @@ export class LogMaintenance {
       bytesMax: options.logDiskBytesMax ?? 0,
       sizeBytes: () => log.sizeBytes(),
       leads: () => raft.role === 'leader',
-      held: () => this.#keeper.held(),
+      held: () => this.#compactor.held(),
     });
   }
 
   /** Handles a published snapshot whose record is applied here and which this node has found. */
   published(offer: SnapshotOffer): void {
-    this.#keeper.published(offer);
+    this.#compactor.published(offer);
   }
 
   limit(bytesMax: number): void {
@@ -56,7 +56,7 @@ export class LogMaintenance {
   }
 
   tick(): void {
-    this.#keeper.tick();
+    this.#compactor.tick();
     this.#limit.look();
   }
 }

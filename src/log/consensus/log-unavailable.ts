@@ -1,10 +1,10 @@
 // Answers to the engine while the log can't be written: everything that needs it is refused, so no client waits.
-import type { ConsensusLink, EngineMessage } from '../../base/ports/link.ts';
+import type { ConsensusLink, EngineMessage } from '../../base/interfaces/link.ts';
 
 const REASON = 'the log of this node cannot be written';
 
 /** Refuses a message that needs the log; returns false for others. */
-export function refuseWithoutLog(link: ConsensusLink, message: EngineMessage): boolean {
+export function refuseIfLogIsNeeded(link: ConsensusLink, message: EngineMessage): boolean {
   switch (message.type) {
     case 'propose':
       link.send({ type: 'refused', id: message.id, reason: REASON });

@@ -9,13 +9,13 @@ import {
   type ConfigurationAt,
   type MemberAddress,
 } from '../../base/configuration.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { ConsensusLink } from '../../base/ports/link.ts';
-import type { Logger } from '../../base/ports/logger.ts';
-import type { Transport } from '../../base/ports/transport.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { ConsensusLink } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import type { Transport } from '../../base/interfaces/transport.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import { saysRemoved } from './incarnations.ts';
-import { KnownMembers } from './peer-addresses.ts';
+import { PeerAddresses } from './peer-addresses.ts';
 import { encodeConfigurationNews } from './peer-message.ts';
 
 /** Name in the log store of the configurations that the log may fall back to. */
@@ -24,7 +24,7 @@ export const CONFIGURATIONS = 'configurations';
 const PARTING_MS = 3000;
 const NO_BODY: readonly Uint8Array[] = [];
 
-export interface RosterOptions {
+export interface MemberNewsOptions {
   readonly id: number;
   readonly raft: RaftNode;
   readonly transport: Transport;
@@ -36,20 +36,20 @@ export interface RosterOptions {
   readonly onMembers?: (configuration: Configuration) => void;
 }
 
-export class Roster {
-  readonly book: KnownMembers;
-  readonly #options: RosterOptions;
+export class MemberNews {
+  readonly addresses: PeerAddresses;
+  readonly #options: MemberNewsOptions;
   #committedIndex: number;
   #removal: string | undefined;
 
-  constructor(options: RosterOptions) {
+  constructor(options: MemberNewsOptions) {
     this.#options = options;
-    this.book = new KnownMembers(options.raft);
-    this.#committedIndex = this.book.newest.index;
+    this.addresses = new PeerAddresses(options.raft);
+    this.#committedIndex = this.addresses.newest.index;
   }
 
   name(id: number): string {
-    return this.book.find(id)?.name ?? String(id);
+    return this.addresses.find(id)?.name ?? String(id);
   }
 
   /** Members of the configuration in force. */
@@ -75,17 +75,17 @@ export class Roster {
 
   /** Handles a new commit index. */
   committed(): void {
-    if (this.book.newest.index !== this.#committedIndex) this.#newest();
+    if (this.addresses.newest.index !== this.#committedIndex) this.#newest();
   }
 
   /** Handles a peer's message that this configuration is committed. */
   update(at: ConfigurationAt): void {
-    if (this.book.update(at)) this.#newest();
+    if (this.addresses.update(at)) this.#newest();
   }
 
   /** Tells a peer the newest committed configuration, which it may have missed. */
   meet(peer: number): void {
-    const { newest } = this.book;
+    const { newest } = this.addresses;
     if (newest.index > 0) this.#options.transport.send(peer, encodeConfigurationNews(newest), NO_BODY);
   }
 
@@ -94,13 +94,13 @@ export class Roster {
   }
 
   tick(): void {
-    if (this.book.forget(this.#options.clock.monotonicMs())) this.#tell();
+    if (this.addresses.forget(this.#options.clock.monotonicMs())) this.#tell();
   }
 
   /** Handles a newer committed configuration. */
   #newest(): void {
     const { clock, logger, id } = this.#options;
-    const { index, configuration } = this.book.newest;
+    const { index, configuration } = this.addresses.newest;
     this.#committedIndex = index;
     const { voters, outgoing, learners } = configuration;
     const names = (ids: readonly number[]): string => ids.map((one) => this.name(one)).join(' ');
@@ -109,9 +109,9 @@ export class Roster {
       'the members of the cluster changed',
     );
     for (const member of this.#known) {
-      if (member.id === id || isMemberOf(configuration, member.id) || this.book.standing(member.id) !== 'removed')
+      if (member.id === id || isMemberOf(configuration, member.id) || this.addresses.standing(member.id) !== 'removed')
         continue;
-      this.book.parts(member, clock.monotonicMs() + PARTING_MS);
+      this.addresses.parts(member, clock.monotonicMs() + PARTING_MS);
       this.meet(member.id);
     }
     this.#tell();
@@ -124,7 +124,7 @@ export class Roster {
 
   #tell(): void {
     const { transport, link, id, localAddress } = this.#options;
-    this.#known = this.book.all.map(localAddress);
+    this.#known = this.addresses.all.map(localAddress);
     transport.setPeers(
       new Map(
         this.#known
@@ -136,7 +136,7 @@ export class Roster {
   }
 
   #checkSelf(): void {
-    const index = this.book.removedAt(this.#options.id);
+    const index = this.addresses.removedAt(this.#options.id);
     if (index > 0)
       this.#removal ??= `entry ${index} of the log says that this node is no member of the cluster any more`;
   }

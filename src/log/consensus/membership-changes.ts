@@ -4,9 +4,9 @@
 // A learner gets its vote once it has caught up (Raft thesis 4.2.1): within an election timeout it has received
 // everything that was in the log at the start of that time. It then delays entries no longer than a follower may.
 import type { MemberAddress } from '../../base/configuration.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { MemberChange } from '../../base/ports/link.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { MemberChange } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { ConfigurationChange, PeerStatus } from '../raft/types.ts';
 

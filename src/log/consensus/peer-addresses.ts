@@ -8,7 +8,7 @@ import type { RaftNode } from '../raft/raft.ts';
 
 export type Standing = 'member' | 'removed' | 'unknown';
 
-export class KnownMembers {
+export class PeerAddresses {
   readonly #raft: RaftNode;
   /** Committed configuration from a peer that was news here. */
   #told: ConfigurationAt | undefined;

@@ -1,11 +1,11 @@
 // Other members as this node sees them: who is let in, who is connected, whose votes count, and which membership
-// entries the leader proposes. Owns the connections' state, the pins (rules in membership.ts) and this node's own
+// entries the leader proposes. Owns the connections' state, the pins (rules in incarnations.ts) and this node's own
 // rejoining.
 //
 // What must hold: nothing that a peer says is used before its data directory is pinned on disk (`isPinning`).
 import { least } from '../../base/extremes.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
-import type { Clock } from '../../base/ports/clock.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
 import {
   LEADER_GONE,
   type ConsensusLink,
@@ -15,18 +15,18 @@ import {
   type LogState,
   type MemberState,
   type MemberVersion,
-} from '../../base/ports/link.ts';
-import type { LogStore } from '../../base/ports/log-store.ts';
-import type { Logger } from '../../base/ports/logger.ts';
-import type { PeerIdentity, Transport } from '../../base/ports/transport.ts';
+} from '../../base/interfaces/link.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import type { PeerIdentity, Transport } from '../../base/interfaces/transport.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { Entry } from '../raft/types.ts';
-import { encodeMembership, Membership } from './incarnations.ts';
-import type { Roster } from './member-news.ts';
+import { encodeIncarnationChange, Incarnations } from './incarnations.ts';
+import type { MemberNews } from './member-news.ts';
 import { ClockWatch } from './peer-clocks.ts';
 import { encodeMember, encodeSelfReport, type MemberWord, type SelfReport } from './peer-message.ts';
 
-export interface MembersOptions {
+export interface PeerAdmissionOptions {
   readonly id: number;
   readonly incarnation: string;
   readonly rejoining: boolean;
@@ -41,9 +41,9 @@ export interface MembersOptions {
   readonly rejoin: (reason: string) => string;
 }
 
-export interface MembersHost {
+export interface PeerAdmissionHost {
   readonly raft: RaftNode;
-  readonly roster: Roster;
+  readonly memberNews: MemberNews;
   /** Writes these values beside the log; calls `then` when they are on disk. */
   persist(meta: ReadonlyMap<string, Uint8Array>, then: () => void): void;
   /** Writes these values with the next write to disk. */
@@ -63,10 +63,10 @@ const NO_BODY: readonly Uint8Array[] = [];
 /** First machine version whose members report whether they are ready; others count as ready. */
 const TELLS_READINESS_SINCE = 4;
 
-export class Members {
-  readonly #options: MembersOptions;
-  readonly #host: MembersHost;
-  readonly #membership: Membership;
+export class PeerAdmission {
+  readonly #options: PeerAdmissionOptions;
+  readonly #host: PeerAdmissionHost;
+  readonly #incarnations: Incarnations;
   readonly clocks: ClockWatch;
   #rejoining: boolean;
   readonly #connected = new Map<number, PeerIdentity>();
@@ -88,12 +88,12 @@ export class Members {
   /** Member versions that the engine was last told, as JSON. */
   #versionsTold = '';
 
-  constructor(options: MembersOptions, host: MembersHost) {
+  constructor(options: PeerAdmissionOptions, host: PeerAdmissionHost) {
     this.#options = options;
     this.#host = host;
     this.#rejoining = options.rejoining;
     this.clocks = new ClockWatch({ ...options, raft: host.raft });
-    this.#membership = new Membership(options, host.roster.book, options.store);
+    this.#incarnations = new Incarnations(options, host.memberNews.addresses, options.store);
     host.raft.setReady(options.id, false);
   }
 
@@ -131,20 +131,20 @@ export class Members {
   }
 
   name(id: number): string {
-    return this.#host.roster.name(id);
+    return this.#host.memberNews.name(id);
   }
 
   status(id: number, commitIndex: number, log: LogState, held: HeldState): ConsensusMessage {
     const { store, id: self } = this.#options;
-    const incarnation = this.#membership.ownIncarnation;
-    const { raft, roster } = this.#host;
+    const incarnation = this.#incarnations.ownIncarnation;
+    const { raft, memberNews } = this.#host;
     const {
       role,
       lastIndex,
       peers,
       configuration: { voters, learners },
     } = raft.status();
-    const members = roster.members.map((member): MemberState => {
+    const members = memberNews.members.map((member): MemberState => {
       const part = voters.includes(member.id) ? 'voter' : learners.includes(member.id) ? 'learner' : 'leaving';
       if (member.id === self)
         return {
@@ -162,7 +162,7 @@ export class Members {
       return {
         ...member,
         role: part,
-        incarnation: this.#membership.pin(member.id) ?? '',
+        incarnation: this.#incarnations.pin(member.id) ?? '',
         // The peer's own report counts too: until it hears that it was readmitted, it does not vote.
         match,
         rejoining: (peer?.muted ?? false) || this.#connected.get(member.id)?.rejoining === true,
@@ -187,7 +187,7 @@ export class Members {
   /** Returns true when the log names the node's data directory, so its acknowledgements stand for that one. */
   isPinned(node: number): boolean {
     const peer = this.#connected.get(node);
-    return peer !== undefined && !peer.rejoining && this.#membership.logged(node) === peer.incarnation;
+    return peer !== undefined && !peer.rejoining && this.#incarnations.logged(node) === peer.incarnation;
   }
 
   #now(): number {
@@ -238,7 +238,7 @@ export class Members {
 
   /** Tells the engine which machine versions the other members run, if that changed. */
   #tellVersions(): void {
-    const members = this.#host.roster.members.filter(({ id }) => id !== this.#options.id);
+    const members = this.#host.memberNews.members.filter(({ id }) => id !== this.#options.id);
     const others = members.map(({ id, name }): MemberVersion => ({
       id,
       name,
@@ -252,13 +252,13 @@ export class Members {
 
   /** Returns the values to write to disk with this membership entry. */
   appended(entry: Entry): Iterable<readonly [string, Uint8Array]> {
-    return this.#membership.appended(entry.bytes) ?? [];
+    return this.#incarnations.appended(entry.bytes) ?? [];
   }
 
   /** Handles a peer's message that the committed entry `index` names this data directory for `node`. */
   attested(node: number, incarnation: string, index: number): void {
-    this.#host.remember(this.#membership.attested(node, incarnation, index) ?? []);
-    if (node === this.#options.id && incarnation === this.#membership.ownIncarnation) this.#ownEntryAt = index;
+    this.#host.remember(this.#incarnations.attested(node, incarnation, index) ?? []);
+    if (node === this.#options.id && incarnation === this.#incarnations.ownIncarnation) this.#ownEntryAt = index;
     this.caughtUp(this.#host.raft.commit);
   }
 
@@ -275,21 +275,21 @@ export class Members {
    * member, even as its leader.
    */
   tellMembers(to: number): void {
-    for (const member of this.#membership.known()) {
+    for (const member of this.#incarnations.known()) {
       this.#options.transport.send(to, encodeMember(member.node, member.incarnation, member.index), NO_BODY);
     }
   }
 
   /** Returns why this peer is refused. undefined lets it in; `welcome` must follow. */
   refusal(peer: PeerIdentity): string | undefined {
-    const admission = this.#membership.admit(peer, this.logVersion);
+    const admission = this.#incarnations.admit(peer, this.logVersion);
     if (admission.admit) return undefined;
     this.logRefusal(peer.nodeId, admission.reason, true);
     return admission.reason;
   }
 
   refused(nodeId: number, reason: string): void {
-    this.#host.roster.refused(reason);
+    this.#host.memberNews.refused(reason);
     this.logRefusal(nodeId, reason, false);
   }
 
@@ -307,10 +307,10 @@ export class Members {
 
   /** Pins the peer's data directory on disk before any of its messages is used, and decides whether its votes count. */
   welcome(peer: PeerIdentity): void {
-    const meta = this.#membership.pinMeta(peer);
-    if (meta !== undefined && this.#membership.pin(peer.nodeId) === undefined && !this.#pinning.has(peer.nodeId)) {
+    const meta = this.#incarnations.pinMeta(peer);
+    if (meta !== undefined && this.#incarnations.pin(peer.nodeId) === undefined && !this.#pinning.has(peer.nodeId)) {
       this.#pinning.add(peer.nodeId);
-      this.#membership.pinned(peer.nodeId, peer.incarnation);
+      this.#incarnations.pinned(peer.nodeId, peer.incarnation);
       this.#host.persist(meta, () => this.#pinning.delete(peer.nodeId));
     }
     const before = this.#welcomed.get(peer.nodeId);
@@ -359,7 +359,7 @@ export class Members {
 
   /** Tells a peer the members, their data directories, and the state of this node. */
   #tell(peer: PeerIdentity): void {
-    this.#host.roster.meet(peer.nodeId);
+    this.#host.memberNews.meet(peer.nodeId);
     this.tellMembers(peer.nodeId);
     this.#report(peer);
   }
@@ -384,10 +384,15 @@ export class Members {
    */
   #tellTakenIn({ nodeId, incarnation }: PeerIdentity): void {
     const { raft } = this.#host;
-    const index = this.#membership.loggedAt(nodeId);
-    if (raft.role !== 'leader' || this.#membership.logged(nodeId) !== incarnation || index === 0 || index > raft.commit)
+    const index = this.#incarnations.loggedAt(nodeId);
+    if (
+      raft.role !== 'leader' ||
+      this.#incarnations.logged(nodeId) !== incarnation ||
+      index === 0 ||
+      index > raft.commit
+    )
       return;
-    this.#host.remember(this.#membership.attested(nodeId, incarnation, index) ?? []);
+    this.#host.remember(this.#incarnations.attested(nodeId, incarnation, index) ?? []);
     raft.unmute(nodeId);
     this.#options.transport.send(nodeId, encodeMember(nodeId, incarnation, index), NO_BODY);
   }
@@ -395,7 +400,7 @@ export class Members {
   /** Mutes a rejoining peer, and has the log name every peer's data directory, if this node leads. */
   #reconcile(peer: PeerIdentity): void {
     if (this.#host.raft.status().role !== 'leader') return;
-    const logged = this.#membership.logged(peer.nodeId);
+    const logged = this.#incarnations.logged(peer.nodeId);
     if (peer.rejoining) {
       if (!this.#changesProposed.has(peer.nodeId) || logged !== peer.incarnation) {
         this.#host.raft.mute(peer.nodeId);
@@ -408,7 +413,7 @@ export class Members {
   }
 
   #proposeMembership(change: { op: 'pin' | 'replace'; node: number; incarnation: string }): void {
-    const result = this.#host.raft.propose(encodeMembership(change), this.#now());
+    const result = this.#host.raft.propose(encodeIncarnationChange(change), this.#now());
     if (!result.ok) return;
     this.#changesProposed.add(change.node);
     if (change.op === 'replace') {
@@ -420,7 +425,7 @@ export class Members {
   }
 
   committed(entry: Entry): void {
-    const result = this.#membership.committed(entry.bytes);
+    const result = this.#incarnations.committed(entry.bytes);
     if (result === undefined) return;
     const { change, meta, self } = result;
     this.#host.remember(meta);
@@ -448,7 +453,7 @@ export class Members {
     );
     this.#rejoining = true;
     this.#ownEntryAt = Infinity;
-    this.#membership.renew(this.#options.rejoin(reason));
+    this.#incarnations.renew(this.#options.rejoin(reason));
   }
 
   #rejoined(): void {
@@ -460,9 +465,9 @@ export class Members {
 
   #pinSelf(): void {
     const { id } = this.#options;
-    const incarnation = this.#membership.ownIncarnation;
+    const incarnation = this.#incarnations.ownIncarnation;
     if (
-      this.#membership.logged(id) === incarnation ||
+      this.#incarnations.logged(id) === incarnation ||
       this.#changesProposed.has(id) ||
       this.#host.raft.configuration.members.length === 1
     )

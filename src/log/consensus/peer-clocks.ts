@@ -3,9 +3,9 @@
 // What must hold: a clock counts only while its member is connected. Delay of a message makes the member's clock look
 // behind, never ahead.
 import { CLOCK_AHEAD_MS_MAX, LogClock, type MajorityClocks } from '../../base/log-clock.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { ConsensusLink } from '../../base/ports/link.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { ConsensusLink } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
 export class PeerClocks {

@@ -25,7 +25,7 @@ import { configurationAtFrom, type ConfigurationAt } from '../../base/configurat
 import { entryFault, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
 import { greatest } from '../../base/extremes.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
-import type { ConsensusMessage, EngineMessage } from '../../base/ports/link.ts';
+import type { ConsensusMessage, EngineMessage } from '../../base/interfaces/link.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';

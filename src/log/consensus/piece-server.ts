@@ -3,10 +3,10 @@
 // What must hold: all observers together get PIECE_BYTES_PER_SECOND_MAX, and each has one request under way, so that
 // they overload neither disk, network nor threads. Raft does not wait for them: they have connections of their own.
 import { MiB } from '../../base/limits.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { ConsensusLink } from '../../base/ports/link.ts';
-import type { ObserverTransport } from '../../base/ports/observers.ts';
-import type { PieceAnswer, PieceRequest } from '../../base/ports/snapshot-pieces.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { ConsensusLink } from '../../base/interfaces/link.ts';
+import type { ObserverTransport } from '../../base/interfaces/observers.ts';
+import type { PieceAnswer, PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
 
 export const PIECE_BYTES_PER_SECOND_MAX = 64 * MiB;
 

@@ -1,6 +1,6 @@
 // Engine's proposals that are in the log and not yet committed, with the times for INFO. What must hold: the engine is
 // told the place of each before it may be lost, or hears that it is committed.
-import type { ConsensusLink } from '../../base/ports/link.ts';
+import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { Entry } from '../raft/types.ts';
 
 export interface OwnProposal {

@@ -3,7 +3,7 @@
 //
 // What must hold: a proposal is refused only if it can never be in the log of its term. It may hold records forwarded
 // by peers, which take them for lost only once another term has begun; a failed handover begins none.
-import type { ConsensusLink, EngineMessage } from '../../base/ports/link.ts';
+import type { ConsensusLink, EngineMessage } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { ProposalIndex } from './proposal-index.ts';
 

@@ -7,7 +7,7 @@ import {
   INFLIGHT_MESSAGES_MAX,
   UNCOMMITTED_BYTES_MAX,
 } from '../../base/limits.ts';
-import type { LogStore } from '../../base/ports/log-store.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { RaftConfig } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
 import type { ConsensusOptions } from './consensus-options.ts';

@@ -1,6 +1,6 @@
 // Engine's requests for a read index, on their way through the Raft core. What must hold: each is answered at most
 // once.
-import type { ConsensusLink } from '../../base/ports/link.ts';
+import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
 export class ReadRequests {

@@ -10,7 +10,7 @@
 import { isCount } from '../../base/checks.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, makeEntry } from '../../base/entry.ts';
 import { firstOf, type LogPlace } from '../../base/log-place.ts';
-import type { LogStore } from '../../base/ports/log-store.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { effectiveEntry, REFUSALS, refusalsFrom, type Refusal } from '../../base/refusals.ts';
 import type { Entry } from '../raft/types.ts';

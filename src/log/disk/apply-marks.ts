@@ -24,7 +24,7 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { isBefore, type LogPlace } from '../../base/log-place.ts';
-import type { ApplyHistory, ApplyMarker, ApplyPromise, EndedRecord } from '../../base/ports/apply-marks.ts';
+import type { ApplyHistory, ApplyMarker, ApplyPromise, EndedRecord } from '../../base/interfaces/apply-marks.ts';
 import { syncPath } from '../../platform/fsync.ts';
 
 const FILE = 'applying';

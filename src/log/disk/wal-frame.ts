@@ -24,7 +24,7 @@
 // the table, and has the index of its place.
 import { crc32 } from '../../base/crc32.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import type { HardState } from '../../base/ports/log-store.ts';
+import type { HardState } from '../../base/interfaces/log-store.ts';
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
 
 export const FRAME_HEADER_BYTES = 120;

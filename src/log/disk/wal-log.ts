@@ -1,4 +1,4 @@
-// Log store in segments of its own format (interface: src/base/ports/log-store.ts). Owns the directory log/ while it is
+// Log store in segments of its own format (interface: src/base/interfaces/log-store.ts). Owns the directory log/ while it is
 // open. Formats: wal-frame.ts and wal-segment.ts; checks at opening: wal-recovery.ts; making and removing segments:
 // segment-pool.ts.
 //
@@ -25,7 +25,7 @@ import { OperationalError, errorText } from '../../base/errors.ts';
 import { ENTRY_BYTES_MAX, KiB, MiB } from '../../base/limits.ts';
 import { LOG_START, type LogBase } from '../../base/log-base.ts';
 import { LogShape } from '../../base/log-shape.ts';
-import type { HardState, LogAppend, LogStore } from '../../base/ports/log-store.ts';
+import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { isOutOfDescriptors } from '../../platform/open-files.ts';
 import { encoded, type EntryForm } from './entry-form.ts';
 import type { EntryPlaces } from './entry-places.ts';
@@ -129,7 +129,7 @@ class SegmentedLog implements WalLog {
   readonly #onTrouble: ((text: string) => void) | undefined;
   readonly #failpoints: LogFailpoints;
   readonly #keys: LogKeys;
-  readonly #stock: SegmentPool;
+  readonly #pool: SegmentPool;
   readonly #sealed: SealedFile;
   /** Hard state, shape and values of the log, including appends handed over after a failure. */
   #hardState: HardState;
@@ -172,7 +172,7 @@ class SegmentedLog implements WalLog {
     this.#written = found.state;
     this.#writtenValues = new Map(found.values);
     this.#direct = DirectWriter.open(this.#active.path);
-    this.#stock = new SegmentPool(options, options.segmentBytes ?? SEGMENT_BYTES, found);
+    this.#pool = new SegmentPool(options, options.segmentBytes ?? SEGMENT_BYTES, found);
     this.#trim();
   }
 
@@ -189,7 +189,7 @@ class SegmentedLog implements WalLog {
     return this.#shape.lastIndex;
   }
   get isTrimmed(): boolean {
-    return this.#stock.isTrimmed;
+    return this.#pool.isTrimmed;
   }
   get waitsForRoom(): string | undefined {
     return this.#waitsForRoom;
@@ -395,14 +395,14 @@ class SegmentedLog implements WalLog {
 
   /** Seals the active segment and switches to the next. */
   #roll(): void {
-    const next = this.#stock.next();
+    const next = this.#pool.next();
     const { fd, end } = this.#active;
     try {
       this.#failpoints.beforeSeal?.();
       writeAll(fd, this.#headOf({ flags: FrameFlag.seal, state: this.#written, values: NO_VALUES }, []), end);
       fs.fdatasyncSync(fd);
     } catch (thrown) {
-      this.#stock.halt();
+      this.#pool.halt();
       // The next segment exists already, so this can't be tried again: the new error has no code that would allow it.
       throw new Error(errorText(thrown), { cause: thrown });
     }
@@ -426,17 +426,17 @@ class SegmentedLog implements WalLog {
       this.#places.add(entryIndex(job.entries[i]!), active, offset);
       offset += length;
     }
-    this.#stock.used(active);
+    this.#pool.used(active);
     this.#trim();
   }
 
   /** Removes segments without entries after the base. */
   #trim(): void {
-    for (let oldest = this.#stock.oldest; oldest !== this.#active; oldest = this.#stock.oldest) {
+    for (let oldest = this.#pool.oldest; oldest !== this.#active; oldest = this.#pool.oldest) {
       const last = this.#places.lastIn(oldest);
       if (last !== undefined && last > this.#written.base.index) return;
       this.#places.drop(oldest);
-      this.#stock.removeOldest();
+      this.#pool.removeOldest();
     }
   }
 
@@ -463,7 +463,7 @@ class SegmentedLog implements WalLog {
     }
     const jobs = this.#queue.splice(0);
     if (this.#closed) {
-      this.#stock.close();
+      this.#pool.close();
       return;
     }
     if (this.#failure === undefined) return;
@@ -504,7 +504,7 @@ class SegmentedLog implements WalLog {
   }
 
   sizeBytes(): number {
-    return this.#stock.sizeBytes();
+    return this.#pool.sizeBytes();
   }
 
   /** Closes the log. A job being written in slices is finished first, without a call of its `done`. */
@@ -512,7 +512,7 @@ class SegmentedLog implements WalLog {
     if (this.#closed) return;
     this.#closed = true;
     this.#direct?.close();
-    if (this.#queue.length === 0) this.#stock.close();
+    if (this.#queue.length === 0) this.#pool.close();
   }
 }
 

@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.ts';
 import { isCount } from '../../base/checks.ts';
 import { entryFault, entryIndex, entryTerm, entryTimeMs } from '../../base/entry.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
-import type { FeedAnswer } from '../../base/ports/observers.ts';
+import type { FeedAnswer } from '../../base/interfaces/observers.ts';
 
 const FETCH = 5;
 const ANSWER = 6;

@@ -2,7 +2,7 @@
 // observers ask and get answers. The host decides whether it may stay (tcp-peers.ts).
 import type { Socket } from 'node:net';
 import { KiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
-import type { PeerIdentity } from '../../base/ports/transport.ts';
+import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import type { ObserverConnection } from './observer-book.ts';
 import { BulkEncoder, FrameDecoder, PONG_FRAME, encodeMessage } from './peer-frame.ts';
 import { Handshake, type HandshakeOptions, type HandshakeOutcome } from './peer-handshake.ts';

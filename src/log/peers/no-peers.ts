@@ -1,5 +1,5 @@
 // Transport of a cluster with one node: opens no port and sends nothing.
-import type { Transport } from '../../base/ports/transport.ts';
+import type { Transport } from '../../base/interfaces/transport.ts';
 
 export const noPeers: Transport = {
   start: () => undefined,

@@ -1,8 +1,8 @@
 // Observers on this node's peer port, by number, with their requests and answers. Knows nothing of sockets;
-// tcp-peers.ts owns the connections. The guarantees are in src/base/ports/observers.ts.
+// tcp-peers.ts owns the connections. The guarantees are in src/base/interfaces/observers.ts.
 import { assert } from '../../base/assert.ts';
-import type { FeedAnswer, ObserverEvents } from '../../base/ports/observers.ts';
-import type { PieceAnswer, PieceRequest } from '../../base/ports/snapshot-pieces.ts';
+import type { FeedAnswer, ObserverEvents } from '../../base/interfaces/observers.ts';
+import type { PieceAnswer, PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
 import { decodeFetch, encodeAnswer, headFields } from './feed-messages.ts';
 import { decodePieceRequest, encodePieceAnswer, PIECE_REQUEST } from './piece-messages.ts';
 

@@ -3,7 +3,7 @@
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { credentialsOf, distrustOf } from '../../platform/tls-dial.ts';
-import type { TlsIdentity } from '../../platform/tls-door.ts';
+import type { TlsIdentity } from '../../platform/tls-acceptor.ts';
 
 /** TLS settings between nodes (tls-cluster). */
 export interface PeerTls {

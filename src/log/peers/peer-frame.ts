@@ -30,7 +30,7 @@ import { crc32 } from '../../base/crc32.ts';
 import { KiB, PEER_CHUNK_BYTES_MAX, PEER_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
 import { readUint32, writeUint32 } from '../../base/uint.ts';
 
-export const FRAME_HEADER_BYTES = 16;
+export const PEER_FRAME_HEADER_BYTES = 16;
 /** Largest head of a message. */
 export const PEER_HEAD_BYTES_MAX = 64 * KiB;
 /** Most body parts of a message. */
@@ -57,11 +57,11 @@ function sealFrame(frame: Uint8Array, kind: number, metaBytes: number, dataBytes
   writeUint32(frame, 4, kind);
   writeUint32(frame, 8, metaBytes);
   writeUint32(frame, 12, dataBytes);
-  writeUint32(frame, 0, crc32(frame, 4, FRAME_HEADER_BYTES + metaBytes));
+  writeUint32(frame, 0, crc32(frame, 4, PEER_FRAME_HEADER_BYTES + metaBytes));
 }
 
 function emptyFrame(kind: number): Uint8Array {
-  const frame = new Uint8Array(FRAME_HEADER_BYTES);
+  const frame = new Uint8Array(PEER_FRAME_HEADER_BYTES);
   sealFrame(frame, kind, 0, 0);
   return frame;
 }
@@ -81,8 +81,8 @@ export function peerMessageFault(head: Uint8Array, body: readonly Uint8Array[]):
 
 /** Returns the only frame of a message without a body. */
 export function encodeMessage(head: Uint8Array): Uint8Array {
-  const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + head.length);
-  frame.set(head, FRAME_HEADER_BYTES);
+  const frame = Buffer.allocUnsafe(PEER_FRAME_HEADER_BYTES + head.length);
+  frame.set(head, PEER_FRAME_HEADER_BYTES);
   sealFrame(frame, KIND_MESSAGE, head.length, 0);
   return frame;
 }
@@ -129,7 +129,7 @@ export class BulkEncoder {
     const dataBytes = Math.min(this.#bodyBytesLeft, PEER_CHUNK_BYTES_MAX - metaBytes);
     const pieces = this.#take(dataBytes);
     const gather = dataBytes < pieces.length * GATHER_BELOW_BYTES;
-    const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + metaBytes + (gather ? dataBytes : 0));
+    const frame = Buffer.allocUnsafe(PEER_FRAME_HEADER_BYTES + metaBytes + (gather ? dataBytes : 0));
     if (first) this.#writeMeta(frame);
     sealFrame(frame, first ? KIND_BULK_FIRST : KIND_BULK_MORE, metaBytes, dataBytes);
     this.#started = true;
@@ -137,7 +137,7 @@ export class BulkEncoder {
       pieces.unshift(frame);
       return pieces;
     }
-    let at = FRAME_HEADER_BYTES + metaBytes;
+    let at = PEER_FRAME_HEADER_BYTES + metaBytes;
     for (const piece of pieces) {
       frame.set(piece, at);
       at += piece.length;
@@ -146,7 +146,7 @@ export class BulkEncoder {
   }
 
   #writeMeta(frame: Uint8Array): void {
-    let at = FRAME_HEADER_BYTES;
+    let at = PEER_FRAME_HEADER_BYTES;
     writeUint32(frame, at, this.#head.length);
     writeUint32(frame, at + 4, this.#body.length);
     at += 8;
@@ -193,7 +193,7 @@ export class FrameDecoder {
   readonly #sink: FrameSink;
   /** Largest bulk message that is accepted. */
   bulkBytesMax = PEER_MESSAGE_BYTES_MAX;
-  readonly #scratch = new Uint8Array(FRAME_HEADER_BYTES);
+  readonly #scratch = new Uint8Array(PEER_FRAME_HEADER_BYTES);
   #stopped = false;
 
   // Frame being read. In order: header, meta, data; #metaFill and #dataLeft say how far it has come.
@@ -233,9 +233,9 @@ export class FrameDecoder {
         at = this.#pushData(chunk, at);
         continue;
       }
-      if (this.#headerFill < FRAME_HEADER_BYTES) {
+      if (this.#headerFill < PEER_FRAME_HEADER_BYTES) {
         at = this.#pushHeader(chunk, at);
-        if (this.#headerFill < FRAME_HEADER_BYTES) break;
+        if (this.#headerFill < PEER_FRAME_HEADER_BYTES) break;
         const fault = this.#readHeader();
         if (fault !== undefined) return this.#fail(fault);
         if (this.#metaBytes > 0) continue;
@@ -256,7 +256,7 @@ export class FrameDecoder {
 
   #pushHeader(chunk: Uint8Array, at: number): number {
     const scratch = this.#scratch;
-    while (this.#headerFill < FRAME_HEADER_BYTES && at < chunk.length) scratch[this.#headerFill++] = chunk[at++]!;
+    while (this.#headerFill < PEER_FRAME_HEADER_BYTES && at < chunk.length) scratch[this.#headerFill++] = chunk[at++]!;
     return at;
   }
 
@@ -278,7 +278,7 @@ export class FrameDecoder {
     this.#metaBytes = metaBytes;
     this.#dataLeft = dataBytes;
     this.#crc = readUint32(header, 0);
-    this.#crcOfHeader = crc32(header, 4, FRAME_HEADER_BYTES);
+    this.#crcOfHeader = crc32(header, 4, PEER_FRAME_HEADER_BYTES);
     this.#metaFill = 0;
     this.#meta = undefined;
     return undefined;

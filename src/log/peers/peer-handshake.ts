@@ -33,7 +33,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { KiB } from '../../base/limits.ts';
-import type { PeerIdentity } from '../../base/ports/transport.ts';
+import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import type { WireKeys } from './peer-wire.ts';
 
 export const HANDSHAKE_BYTES_MAX = 1 * KiB;

@@ -10,10 +10,10 @@
 import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { MiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
-import type { Entropy } from '../../base/ports/entropy.ts';
-import type { PeerAddress, PeerIdentity } from '../../base/ports/transport.ts';
+import type { Entropy } from '../../base/interfaces/entropy.ts';
+import type { PeerAddress, PeerIdentity } from '../../base/interfaces/transport.ts';
 import { dialPeer, UNHEARD, type PeerTls } from './peer-dial.ts';
-import { BulkEncoder, FRAME_HEADER_BYTES, FrameDecoder, PING_FRAME, encodeMessage } from './peer-frame.ts';
+import { BulkEncoder, PEER_FRAME_HEADER_BYTES, FrameDecoder, PING_FRAME, encodeMessage } from './peer-frame.ts';
 import { Handshake, type HandshakeOptions, type HandshakeOutcome } from './peer-handshake.ts';
 import { PeerWire } from './peer-wire.ts';
 
@@ -112,7 +112,7 @@ export class PeerLink {
     if (this.#queueBytes > queueBytesMax) return;
     const bulk = new BulkEncoder(head, body);
     this.#queue.push(bulk);
-    this.#queueBytes += bulk.bytesLeft + FRAME_HEADER_BYTES;
+    this.#queueBytes += bulk.bytesLeft + PEER_FRAME_HEADER_BYTES;
     this.#pump();
     bulk.ownHead();
   }
@@ -315,7 +315,7 @@ export class PeerLink {
   }
 
   #dequeue(): void {
-    this.#queueBytes -= FRAME_HEADER_BYTES;
+    this.#queueBytes -= PEER_FRAME_HEADER_BYTES;
     this.#queueAt++;
     if (this.#queueAt === this.#queue.length) this.#queue.length = 0;
     else if (this.#queueAt >= 1024) this.#queue.splice(0, this.#queueAt);

@@ -9,9 +9,9 @@
 //   of them gave a reason that does not pass (the log is cut, another secret, another cluster, not a log).
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
-import type { Entropy } from '../../base/ports/entropy.ts';
-import type { FeedBatch, FeedStatus, LogFeed } from '../../base/ports/log-feed.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { Entropy } from '../../base/interfaces/entropy.ts';
+import type { FeedBatch, FeedStatus, LogFeed } from '../../base/interfaces/log-feed.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import { decodeAnswer, encodeFetch, FeedOrder, type NamedAnswer } from './feed-messages.ts';
 import {
   ObserverConnection,

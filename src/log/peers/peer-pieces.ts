@@ -4,8 +4,8 @@
 // What must hold: each returned piece has the CRC and lengths that its sender states. One read at a time.
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
-import type { Logger } from '../../base/ports/logger.ts';
-import type { Piece, PieceReader, PieceRequest } from '../../base/ports/snapshot-pieces.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import type { Piece, PieceReader, PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
 import { ObserverConnection, type FeedMember, type ObserverTimings } from './observer-connection.ts';
 import type { PeerTls } from './peer-dial.ts';
 import { decodePieceAnswer, encodePieceRequest } from './piece-messages.ts';

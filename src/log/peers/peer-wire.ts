@@ -3,7 +3,7 @@
 // Without keys, for older releases and over TLS, frames are sent as they are.
 //
 //  offset size
-//   0     4   bytes of frames, 1 to RECORD_BYTES_MAX
+//   0     4   bytes of frames, 1 to MAC_RECORD_BYTES_MAX
 //   4    16   MAC
 //  20     …   whole frames
 //
@@ -16,12 +16,12 @@ import { createCipheriv, createSecretKey, timingSafeEqual, type KeyObject } from
 import type { Socket } from 'node:net';
 import { KiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import { readUint32, writeUint32 } from '../../base/uint.ts';
-import { FRAME_HEADER_BYTES, type FrameDecoder } from './peer-frame.ts';
+import { PEER_FRAME_HEADER_BYTES, type FrameDecoder } from './peer-frame.ts';
 
 const MAC_BYTES = 16;
-export const RECORD_HEADER_BYTES = 4 + MAC_BYTES;
+export const MAC_RECORD_HEADER_BYTES = 4 + MAC_BYTES;
 /** Size of the largest frame. */
-export const RECORD_BYTES_MAX = FRAME_HEADER_BYTES + PEER_CHUNK_BYTES_MAX;
+export const MAC_RECORD_BYTES_MAX = PEER_FRAME_HEADER_BYTES + PEER_CHUNK_BYTES_MAX;
 const NONCE_BYTES = 12;
 /** Size below which a record's frames are copied behind its header: one buffer is cheaper to write than two. */
 const GATHER_BELOW_BYTES = 4 * KiB;
@@ -60,7 +60,7 @@ export class PeerWire {
   readonly #receiving: RecordMac | undefined;
 
   // Record being read: its header, then its frames if they span several chunks.
-  readonly #header = Buffer.alloc(RECORD_HEADER_BYTES);
+  readonly #header = Buffer.alloc(MAC_RECORD_HEADER_BYTES);
   #headerFill = 0;
   #record: Uint8Array | undefined;
   #recordFill = 0;
@@ -92,12 +92,12 @@ export class PeerWire {
     if (this.#receiving === undefined) return this.#decoder.push(chunk);
     let at = 0;
     while (at < chunk.length) {
-      if (this.#headerFill < RECORD_HEADER_BYTES) {
-        while (this.#headerFill < RECORD_HEADER_BYTES && at < chunk.length)
+      if (this.#headerFill < MAC_RECORD_HEADER_BYTES) {
+        while (this.#headerFill < MAC_RECORD_HEADER_BYTES && at < chunk.length)
           this.#header[this.#headerFill++] = chunk[at++]!;
-        if (this.#headerFill < RECORD_HEADER_BYTES) break;
+        if (this.#headerFill < MAC_RECORD_HEADER_BYTES) break;
         const claimed = readUint32(this.#header, 0);
-        if (claimed < 1 || claimed > RECORD_BYTES_MAX) return this.#fail(`a record claims ${claimed} bytes`);
+        if (claimed < 1 || claimed > MAC_RECORD_BYTES_MAX) return this.#fail(`a record claims ${claimed} bytes`);
         continue;
       }
       const bytes = readUint32(this.#header, 0);
@@ -132,11 +132,11 @@ function sealed(mac: RecordMac, frames: readonly Uint8Array[]): readonly Uint8Ar
   let bytes = 0;
   for (const { length } of frames) bytes += length;
   const gather = bytes < GATHER_BELOW_BYTES;
-  const header = Buffer.allocUnsafe(RECORD_HEADER_BYTES + (gather ? bytes : 0));
+  const header = Buffer.allocUnsafe(MAC_RECORD_HEADER_BYTES + (gather ? bytes : 0));
   writeUint32(header, 0, bytes);
   mac.next(frames).copy(header, 4);
   if (!gather) return [header, ...frames];
-  let at = RECORD_HEADER_BYTES;
+  let at = MAC_RECORD_HEADER_BYTES;
   for (const frame of frames) {
     header.set(frame, at);
     at += frame.length;

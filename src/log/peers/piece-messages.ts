@@ -9,8 +9,13 @@
 import { Packr } from 'msgpackr';
 import { isCount } from '../../base/checks.ts';
 import { crc32 } from '../../base/crc32.ts';
-import { objectKeyFault } from '../../base/ports/object-store.ts';
-import { PIECE_BYTES_MAX, PIECE_PARTS, type PieceAnswer, type PieceRequest } from '../../base/ports/snapshot-pieces.ts';
+import { objectKeyFault } from '../../base/interfaces/object-store.ts';
+import {
+  PIECE_BYTES_MAX,
+  PIECE_PARTS,
+  type PieceAnswer,
+  type PieceRequest,
+} from '../../base/interfaces/snapshot-pieces.ts';
 import { headFields } from './feed-messages.ts';
 
 export const PIECE_REQUEST = 8;

@@ -16,13 +16,13 @@ import { performance } from 'node:perf_hooks';
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
-import type { Entropy } from '../../base/ports/entropy.ts';
-import type { Logger } from '../../base/ports/logger.ts';
-import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../base/ports/observers.ts';
-import type { PieceAnswer } from '../../base/ports/snapshot-pieces.ts';
-import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../../base/ports/transport.ts';
+import type { Entropy } from '../../base/interfaces/entropy.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../base/interfaces/observers.ts';
+import type { PieceAnswer } from '../../base/interfaces/snapshot-pieces.ts';
+import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../../base/interfaces/transport.ts';
 import { LogLimiter } from '../../platform/logger.ts';
-import { TlsDoor } from '../../platform/tls-door.ts';
+import { TlsAcceptor } from '../../platform/tls-acceptor.ts';
 import { InboundConnection } from './inbound-connection.ts';
 import { ObserverBook } from './observer-book.ts';
 import type { PeerTls } from './peer-dial.ts';
@@ -97,7 +97,7 @@ export class TcpPeers implements Transport, ObserverTransport {
   readonly #inbound = new Map<number, InboundConnection>();
   readonly #observers: ObserverBook;
   readonly #server: Server;
-  readonly #door: TlsDoor | undefined;
+  readonly #acceptor: TlsAcceptor | undefined;
   #self: HandshakeSelf;
   #events: TransportEvents | undefined;
 
@@ -118,12 +118,12 @@ export class TcpPeers implements Transport, ObserverTransport {
     this.setPeers(options.peers);
     this.#server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: this.#timings.idleTimeoutMs });
     const { tls } = options;
-    this.#door = tls && this.#makeDoor(tls);
+    this.#acceptor = tls && this.#makeAcceptor(tls);
     this.#server.on('connection', (socket) => {
       if (this.#events === undefined) {
         socket.on('error', () => {});
         socket.destroy();
-      } else if (tls?.isOptional === false) this.#door?.take(socket);
+      } else if (tls?.isOptional === false) this.#acceptor?.take(socket);
       else this.#accept(socket, false);
     });
   }
@@ -229,7 +229,7 @@ export class TcpPeers implements Transport, ObserverTransport {
   close(): void {
     this.#events = undefined;
     this.#server.close();
-    this.#door?.close();
+    this.#acceptor?.close();
     this.#observers.closeAll('shutdown');
     for (const connection of [...this.#pending, ...this.#inbound.values()]) connection.drop('shutdown');
     for (const link of this.#links.values()) link.close();
@@ -246,8 +246,8 @@ export class TcpPeers implements Transport, ObserverTransport {
    * Creates the TLS side of the port. Peers without a certificate from tls-ca-cert-file get no answer, and the log has
    * the reason.
    */
-  #makeDoor({ identity }: PeerTls): TlsDoor {
-    return new TlsDoor({
+  #makeAcceptor({ identity }: PeerTls): TlsAcceptor {
+    return new TlsAcceptor({
       directive: 'tls-cluster',
       identity,
       room: () => PENDING_MAX,
@@ -318,7 +318,7 @@ export class TcpPeers implements Transport, ObserverTransport {
       observerMessage: (head, body) => this.#observers.message(connection, head, body),
       message: (from, head, body) => this.#events?.message(from, head, body),
       refused: (nodeId, reason) => this.#events?.refused(nodeId, reason),
-      ...(isTls || this.#door === undefined ? {} : { secure: (raw: Socket) => this.#door?.take(raw) }),
+      ...(isTls || this.#acceptor === undefined ? {} : { secure: (raw: Socket) => this.#acceptor?.take(raw) }),
       closed: (peer) => {
         this.#pending.delete(connection);
         this.#observers.closed(connection);

@@ -7,7 +7,7 @@
 //   single-server change.
 // - A leader that is no longer a voter leads until the entry that says so is committed, and counts itself in no quorum.
 import { encodeConfiguration } from '../../base/configuration.ts';
-import { entering, isJoint, leaving } from './configuration.ts';
+import { entering, isJoint, leaving } from './membership.ts';
 import type { RaftCore } from './core.ts';
 import type { Leadership } from './leadership.ts';
 import { committedInTerm } from './reads.ts';

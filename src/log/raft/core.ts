@@ -10,7 +10,7 @@
 //   since.
 import { assert } from '../../base/assert.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import { ConfigurationHistory } from './configuration.ts';
+import { ConfigurationHistory } from './membership.ts';
 import type { Leadership } from './leadership.ts';
 import { RaftLog } from './log.ts';
 import { makeMessage } from './message.ts';

@@ -3,8 +3,8 @@
 //
 // What must hold: without a login, the console tells only whether one needs a password. A write runs only if the page
 // says that it wants one.
-import type { ClientEvents } from '../../base/ports/client-listener.ts';
-import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/ports/http.ts';
+import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
+import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import { requestFault, SAFE_HEADERS } from './guards.ts';

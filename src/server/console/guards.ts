@@ -1,5 +1,5 @@
 // Tells requests of this node's page from those that another page sends through the user's browser.
-import type { HttpRequest } from '../../base/ports/http.ts';
+import type { HttpRequest } from '../../base/interfaces/http.ts';
 
 /** Headers that forbid foreign content, inline scripts, and frames in other pages. */
 export const SAFE_HEADERS: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 // Finds the most used keys: counts the next commands of this node's clients, as MONITOR shows them to the user who
 // asks. Stops after a while, to spare a busy node.
-import type { Clock } from '../../base/ports/clock.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
 import { pushKeyPositions, type CommandTable } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';

@@ -1,11 +1,11 @@
 // Client of this node inside its process. The console's commands pass the same decoder, permission checks, limits and
 // order as those from sockets, and CLIENT LIST shows it.
 //
-// What must hold (src/base/ports/client-listener.ts): no call on the socket calls back before it returns.
+// What must hold (src/base/interfaces/client-listener.ts): no call on the socket calls back before it returns.
 import { assert } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
-import type { ClientEvents, ClientSocket } from '../../base/ports/client-listener.ts';
-import type { Clock } from '../../base/ports/clock.ts';
+import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { ReplyParser, type RespValue } from '../../resp/reply-parser.ts';
 

@@ -1,9 +1,9 @@
 // Manages logins to the console. A login is a cookie that can't be guessed, and a client of the node, logged in as the
 // user: so the node decides what the user may do, and when the login ends. Also counts failed attempts.
-import type { ClientEvents } from '../../base/ports/client-listener.ts';
-import type { HttpRequest } from '../../base/ports/http.ts';
+import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
+import type { HttpRequest } from '../../base/interfaces/http.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import { LocalClient, type Words } from './local-client.ts';
 
 /** Limit of logins. One more ends the one unused for longest. */
@@ -25,13 +25,13 @@ export class Login {
   /** Connection for questions, replaced after an answer that was too long. */
   #client: LocalClient;
   readonly #logins: Logins;
-  readonly #account: Connection['account'];
+  readonly #account: SessionView['account'];
   /** Database selected on `#client`. */
   #db = 0;
   /** Settles after the last question: each needs the connection alone, and two pages may ask at once. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(logins: Logins, token: string, client: LocalClient, account: Connection['account'], nowMs: number) {
+  constructor(logins: Logins, token: string, client: LocalClient, account: SessionView['account'], nowMs: number) {
     this.#logins = logins;
     this.token = token;
     this.#own = client;
@@ -131,7 +131,7 @@ export class Logins {
 
   open(
     { remoteAddr, localAddr, isLoopback }: Place,
-    account?: Connection['account'],
+    account?: SessionView['account'],
     pushed?: (reply: RespValue) => void,
   ): LocalClient {
     const client = new LocalClient({
@@ -155,7 +155,7 @@ export class Logins {
     this.#connectionOf(client)?.transaction.discard();
   }
 
-  #connectionOf(client: LocalClient): Connection | undefined {
+  #connectionOf(client: LocalClient): SessionView | undefined {
     for (const connection of this.#server.sessions.values()) if (connection.socket === client) return connection;
     return undefined;
   }

@@ -1,7 +1,7 @@
 // Writes clients' actions to the audit log. Names and rules are bytes, shown as text of limited length.
 import { escapedBytes } from '../../base/quoted.ts';
 import type { Audit, AuditedEvent } from '../../commands/acl/audited.ts';
-import type { SessionPort } from '../../commands/ports.ts';
+import type { SessionApi } from '../../commands/api.ts';
 
 const SHOWN_BYTES_MAX = 1024;
 const SHOWN_COUNT_MAX = 1000;
@@ -34,7 +34,7 @@ export class Auditor {
     this.#audit = audit;
   }
 
-  tell(session: SessionPort, user: string, event: AuditedEvent): void {
+  tell(session: SessionApi, user: string, event: AuditedEvent): void {
     if (this.#audit === undefined) return;
     const {
       id,
@@ -43,7 +43,7 @@ export class Auditor {
     this.#audit({ ...event, user: shownText(user), address: addr, client: id });
   }
 
-  tellUsers(session: SessionPort, user: string, [, subcommand = '', ...words]: readonly string[]): void {
+  tellUsers(session: SessionApi, user: string, [, subcommand = '', ...words]: readonly string[]): void {
     const command = `ACL ${subcommand.toUpperCase()}`;
     const names =
       command === 'ACL LOAD'

@@ -2,8 +2,8 @@
 // leadership transfers, changes of members). Owns the last status from consensus, and the clients in WAIT.
 import type { MemberAddress } from '../../base/configuration.ts';
 import type { LogPlace } from '../../base/log-place.ts';
-import type { HeldState, LogState, MemberChange, MemberState } from '../../base/ports/link.ts';
-import type { GroupMember, RaftStatus, SessionPort } from '../../commands/ports.ts';
+import type { HeldState, LogState, MemberChange, MemberState } from '../../base/interfaces/link.ts';
+import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts';
 import { acknowledged } from '../../commands/server-admin.ts';
 import type { ServerHost } from '../host.ts';
 
@@ -165,7 +165,7 @@ export class ClusterStatus {
     this.#server.flush();
   }
 
-  wait(session: SessionPort, replicas: number, timeoutMs: number, done: (count: number) => void): void {
+  wait(session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void {
     this.#waiters.push({
       session: session.id,
       index: session.lastIndex,

@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
-import type { SessionPort, WatchPort } from '../../commands/ports.ts';
+import type { SessionApi, WatchApi } from '../../commands/api.ts';
 import type { CommandHistogram } from '../../commands/watching.ts';
 import type { Args } from '../../resp/args.ts';
 import { secretsOf } from '../config/secrets.ts';
@@ -33,7 +33,7 @@ export class CommandWatch implements CommandWatcher {
   #command: CommandDeclaration | undefined;
   #stat: CommandStat | undefined;
   /** Connections whose command continues after its handler has returned. */
-  readonly #heldUp = new Set<SessionPort>();
+  readonly #heldUp = new Set<SessionApi>();
 
   constructor(server: ServerHost) {
     const { clock, config } = server.options;
@@ -91,7 +91,7 @@ export class CommandWatch implements CommandWatcher {
       this.#note(session, command, () => keptWords(args, secretsOf(command, args)), elapsedMs);
   }
 
-  #note(session: SessionPort, { flags }: CommandDeclaration, words: () => readonly string[], elapsedMs: number): void {
+  #note(session: SessionApi, { flags }: CommandDeclaration, words: () => readonly string[], elapsedMs: number): void {
     this.latency.took(flags.includes('fast') ? 'fast-command' : 'command', elapsedMs);
     const { clock, config } = this.#server.options;
     const slowerThanUs = config.values['slowlog-log-slower-than'];
@@ -104,9 +104,9 @@ export class CommandWatch implements CommandWatcher {
     this.slowLog.add({ atSeconds: Math.floor(clock.wallMs() / 1000), tookUs, words: words(), addr, name });
   }
 
-  // --- WatchPort
+  // --- WatchApi
 
-  holdsUp({ args, command, session }: Parameters<WatchPort['holdsUp']>[0]): () => void {
+  holdsUp({ args, command, session }: Parameters<WatchApi['holdsUp']>[0]): () => void {
     assert(command !== undefined, 'a command runs');
     const words = keptWords(args, secretsOf(command, args));
     const startMs = this.#server.monotonicMs();
@@ -117,7 +117,7 @@ export class CommandWatch implements CommandWatcher {
     };
   }
 
-  monitor(session: SessionPort): void {
+  monitor(session: SessionApi): void {
     const found = this.#server.sessions.get(session.id);
     if (found !== undefined) this.monitors.add(found);
   }

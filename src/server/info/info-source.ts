@@ -1,9 +1,9 @@
 // Gathers the values of INFO. info.ts puts them into Redis's words.
-import type { HeldState } from '../../base/ports/link.ts';
-import type { NodeStalls } from '../../base/ports/stall-meter.ts';
+import type { HeldState } from '../../base/interfaces/link.ts';
+import type { NodeStalls } from '../../base/interfaces/stall-meter.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { MemoryFigures } from '../../commands/memory.ts';
-import type { SessionPort } from '../../commands/ports.ts';
+import type { SessionApi } from '../../commands/api.ts';
 import type { StockReplica } from '../../commands/replication.ts';
 import type { ServerMode } from '../../commands/shard.ts';
 import { clientPortOf } from '../config/directives.ts';
@@ -214,7 +214,7 @@ export interface InfoNode {
 }
 
 /** Gathers the figures. `session`: the client that asks; undefined for metrics. */
-export function infoSource(server: ServerHost, node: InfoNode, session?: SessionPort): InfoSource {
+export function infoSource(server: ServerHost, node: InfoNode, session?: SessionApi): InfoSource {
   const { options, engine, stats, sessions } = server;
   const { values } = options.config;
   const facts = options.process();

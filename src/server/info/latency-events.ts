@@ -1,5 +1,5 @@
 // Keeps the latency monitor's samples: events longer than latency-monitor-threshold, one a second of each kind.
-import type { LatencyEvent, LatencyPort, LatencySample } from '../../commands/watching.ts';
+import type { LatencyEvent, LatencyApi, LatencySample } from '../../commands/watching.ts';
 
 /** Samples of a kind, as in Redis. */
 const SAMPLES_MAX = 160;
@@ -11,7 +11,7 @@ interface Series {
   highestMs: number;
 }
 
-export class LatencyEvents implements LatencyPort {
+export class LatencyEvents implements LatencyApi {
   readonly #series = new Map<LatencyKind, Series>();
   readonly #thresholdMs: () => number;
   readonly #wallMs: () => number;

@@ -1,5 +1,5 @@
 // Gathers the metrics that INFO lacks.
-import type { HeldState } from '../../base/ports/link.ts';
+import type { HeldState } from '../../base/interfaces/link.ts';
 import type { ServerHost } from '../host.ts';
 import { infoSource, type InfoNode, type InfoSource } from './info-source.ts';
 

@@ -1,12 +1,12 @@
 // Keeps SLOWLOG: the newest slow commands of this node's clients, each limited in size.
-import type { SlowEntry, SlowLogPort } from '../../commands/watching.ts';
+import type { SlowEntry, SlowLogApi } from '../../commands/watching.ts';
 import type { Args } from '../../resp/args.ts';
 
 /** Limits as in Redis. */
 const ARGUMENTS_MAX = 32;
 const ARGUMENT_BYTES_MAX = 128;
 
-export class SlowLog implements SlowLogPort {
+export class SlowLog implements SlowLogApi {
   /** Newest last. */
   #entries: SlowEntry[] = [];
   #next = 0;

@@ -1,5 +1,5 @@
 // Connects Pub/Sub and client-side caching to this server's connections.
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import { PubSub } from './pubsub.ts';
 import { Tracking } from './tracking.ts';
 
@@ -18,7 +18,7 @@ const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
 /** Bytes behind unknown replies above which the output limit is checked at once. */
 const HELD_BYTES_MAX = 1024 * 1024;
 
-export function push(server: ServerHost, session: Connection, frame: Uint8Array): void {
+export function push(server: ServerHost, session: SessionView, frame: Uint8Array): void {
   if (session.closing) return;
   try {
     session.order.push(frame);
@@ -30,8 +30,8 @@ export function push(server: ServerHost, session: Connection, frame: Uint8Array)
   }
 }
 
-export function makePubSub(server: ServerHost): PubSub<Connection> {
-  return new PubSub<Connection>({
+export function makePubSub(server: ServerHost): PubSub<SessionView> {
+  return new PubSub<SessionView>({
     clock: server.options.clock,
     boot: () => server.engine.origin.boot,
     seenIndex: () => server.engine.machine.seenIndex,
@@ -51,8 +51,8 @@ export function makePubSub(server: ServerHost): PubSub<Connection> {
   });
 }
 
-export function makeTracking(server: ServerHost): Tracking<Connection> {
-  return new Tracking<Connection>({
+export function makeTracking(server: ServerHost): Tracking<SessionView> {
+  return new Tracking<SessionView>({
     client: (id) => server.sessions.get(id),
     isSubscribed: (session) => server.pubsub.isSubscribed(session),
     push: (session, frame) => push(server, session, frame),
@@ -61,7 +61,7 @@ export function makeTracking(server: ServerHost): Tracking<Connection> {
 }
 
 /** Returns why a subscriber may not send this command, if so. */
-export function subscribedFault(session: Connection, name: string): string | undefined {
+export function subscribedFault(session: SessionView, name: string): string | undefined {
   if (session.protocol === 3 || WHILE_SUBSCRIBED.has(name)) return undefined;
   return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
 }

@@ -10,7 +10,7 @@
 import { Packr } from 'msgpackr';
 import { isCount } from '../../base/checks.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
-import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/ports.ts';
+import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/api.ts';
 
 export interface Publication {
   /** Log index up to which, or into which, the sender had applied the log. */

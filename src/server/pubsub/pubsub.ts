@@ -1,14 +1,14 @@
 // Publish and subscribe over all nodes.
 //
 // What must hold: no node delivers a client's publication before it has applied what that client had written before.
-import type { Clock } from '../../base/ports/clock.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
 import type {
   PublicationKind,
-  PubSubPort,
-  SessionPort,
+  PubSubApi,
+  SessionApi,
   SubscriptionKind,
   SubscriptionQuery,
-} from '../../commands/ports.ts';
+} from '../../commands/api.ts';
 import { InboundPublications } from './inbound-publications.ts';
 import { decodePubSubMessage, encodeCount, encodeCounted, encodeReceived } from './messages.ts';
 import { OutboundPublications } from './outbound-publications.ts';
@@ -35,7 +35,7 @@ interface Question {
   readonly done: (counts: ReadonlyMap<string, number>) => void;
 }
 
-export class PubSub<S extends SessionPort> implements PubSubPort {
+export class PubSub<S extends SessionApi> implements PubSubApi {
   readonly #options: PubSubOptions<S>;
   readonly local = new Subscriptions<S>();
   readonly #inbound = new InboundPublications();

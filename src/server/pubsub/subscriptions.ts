@@ -3,7 +3,7 @@
 //
 // What must hold: both tables agree; neither has names without clients or clients without names.
 import { globMatch } from '../../commands/glob.ts';
-import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/ports.ts';
+import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/api.ts';
 import { messageFrames } from './frames.ts';
 
 export interface Subscriber {

@@ -9,10 +9,10 @@
 //   clients have read them.
 // Names of keys are latin1 and without their database, as in Redis.
 import { MiB, TRACKING_TABLE_BYTES_MAX } from '../../base/limits.ts';
-import type { Tracked, TrackingChoice, TrackingPort } from '../../commands/ports.ts';
+import type { Tracked, TrackingChoice, TrackingApi } from '../../commands/api.ts';
 import type { Frames } from './frames.ts';
 
-export interface TrackingClient {
+export interface TrackingSession {
   readonly id: number;
   readonly protocol: 2 | 3;
 }
@@ -49,7 +49,7 @@ const CHANGED_BYTES_MAX = 16 * MiB;
 const PREFIX_BYTES = 500;
 const CHANGED_BYTES = 64;
 
-export class Tracking<S extends TrackingClient> implements TrackingPort<S> {
+export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
   readonly #host: TrackingHost<S>;
   readonly #states = new Map<S, State>();
   /** Ids of the clients that have read each key, oldest key first. */

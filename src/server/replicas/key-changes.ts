@@ -7,7 +7,7 @@ import { stringsOf } from '../../commands/string/values.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { type ChangedKey, CommandChanges } from './changes.ts';
-import { find, retell, wordsOf } from './replica-commands.ts';
+import { find, commandForReplica, wordsOf } from './replica-commands.ts';
 
 export interface KeyChange {
   /** Undefined: all databases. */
@@ -91,7 +91,8 @@ export class KeyChangeListener implements ApplyListener {
     const changed = [...keys.values()];
     const isOfMany = ownCause !== undefined || OF_MANY_KEYS.has(context.args.latin1(0).toUpperCase());
     const isRepeated = this.#repeated.length > 0;
-    const retold = isOfMany || isRepeated || changed.length === 0 ? undefined : retell(context, changed)?.words;
+    const forReplica =
+      isOfMany || isRepeated || changed.length === 0 ? undefined : commandForReplica(context, changed)?.words;
     for (const key of changed) {
       const after = find(context.keyspace, key);
       const tell = (words: KeyChange['words']): void =>
@@ -99,7 +100,7 @@ export class KeyChangeListener implements ApplyListener {
       if (isOfMany)
         tell(after === 0 ? ['DEL', key.name] : ownCause === undefined ? this.#setTo(key, after) : undefined);
       else if (isRepeated) this.#repeatedOf(key, changed.length === 1).forEach(tell);
-      else tell(retold ?? (after === 0 ? ['DEL', key.name] : wordsOf(context.args)));
+      else tell(forReplica ?? (after === 0 ? ['DEL', key.name] : wordsOf(context.args)));
     }
   }
 

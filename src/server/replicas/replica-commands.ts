@@ -151,14 +151,14 @@ function outcome(context: CommandContext, name: string, h: Handle): Words | unde
   }
 }
 
-export interface Retold {
+export interface ReplicaCommand {
   readonly words: Words;
   /** The command needs no other key than the changed one. */
   readonly isOfOneKey: boolean;
 }
 
 /** Returns what repeats the command that has changed these keys; undefined without a rule. */
-export function retell(context: CommandContext, keys: readonly ChangedKey[]): Retold | undefined {
+export function commandForReplica(context: CommandContext, keys: readonly ChangedKey[]): ReplicaCommand | undefined {
   const { args, keyspace } = context;
   const name = args.latin1(0).toLowerCase();
   if (OF_SEVERAL_KEYS.has(name)) return { words: wordsOf(args), isOfOneKey: false };

@@ -9,12 +9,12 @@
 //   `master_repl_offset`.
 import { LocalFault } from '../../base/assert.ts';
 import { KiB, MiB } from '../../base/limits.ts';
-import { randomHex } from '../../base/ports/entropy.ts';
+import { randomHex } from '../../base/interfaces/entropy.ts';
 import { REDIS_VERSION } from '../../commands/connection.ts';
-import type { ReplicaPort, ReplicaTraits, StockReplica } from '../../commands/replication.ts';
+import type { ReplicaApi, ReplicaTraits, StockReplica } from '../../commands/replication.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import { push } from '../pubsub/client-feeds.ts';
 import { Dump } from './dump.ts';
 import { type Follower, ReplicaStream } from './stream.ts';
@@ -33,7 +33,7 @@ const FILLER_BYTES_MIN = 64;
 const FILLER_BYTES_MAX = 1 * MiB;
 
 interface Replica extends Follower {
-  readonly session: Connection;
+  readonly session: SessionView;
   readonly traits: ReplicaTraits;
   /** End of a dump without announced length. */
   readonly mark: Uint8Array | undefined;
@@ -52,10 +52,10 @@ interface Replica extends Follower {
   heardMs: number;
 }
 
-export class Replicas implements ReplicaPort<Connection> {
+export class Replicas implements ReplicaApi<SessionView> {
   readonly #server: ServerHost;
-  readonly #traits = new WeakMap<Connection, ReplicaTraits>();
-  readonly #all = new Map<Connection, Replica>();
+  readonly #traits = new WeakMap<SessionView, ReplicaTraits>();
+  readonly #all = new Map<SessionView, Replica>();
   readonly stream: ReplicaStream;
   /** Stream offset of the replicas that have all data, while there are any. */
   #offset = 0;
@@ -77,12 +77,12 @@ export class Replicas implements ReplicaPort<Connection> {
     }
   };
 
-  has(session: Connection): boolean {
+  has(session: SessionView): boolean {
     return this.#all.size > 0 && this.#all.has(session);
   }
 
   /** Returns the bytes waiting outside the connection's output buffer. */
-  heldBytes(session: Connection): number {
+  heldBytes(session: SessionView): number {
     return this.#all.size === 0 ? 0 : (this.#all.get(session)?.heldBytes ?? 0);
   }
 
@@ -93,11 +93,11 @@ export class Replicas implements ReplicaPort<Connection> {
     return this.#all.size > 0 ? this.#offset : lastIndex + this.#beyondIndex;
   }
 
-  say(session: Connection, traits: ReplicaTraits): void {
+  say(session: SessionView, traits: ReplicaTraits): void {
     this.#traits.set(session, { ...this.#traits.get(session), ...traits });
   }
 
-  acknowledged(session: Connection, offset: number): void {
+  acknowledged(session: SessionView, offset: number): void {
     const replica = this.#all.get(session);
     if (replica === undefined || Number.isNaN(offset)) return;
     replica.heardMs = this.#server.monotonicMs();
@@ -105,7 +105,7 @@ export class Replicas implements ReplicaPort<Connection> {
     if (replica.dump === undefined) this.#release(replica);
   }
 
-  begin(session: Connection, offset: number): void {
+  begin(session: SessionView, offset: number): void {
     if (this.#all.has(session)) return;
     const server = this.#server;
     const { keyspace } = server;
@@ -148,7 +148,7 @@ export class Replicas implements ReplicaPort<Connection> {
     this.#goOn(replica, dump);
   }
 
-  left(session: Connection): void {
+  left(session: SessionView): void {
     const replica = this.#all.get(session);
     if (replica === undefined) return;
     this.#all.delete(session);

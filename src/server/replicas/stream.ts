@@ -4,14 +4,14 @@
 // What must hold: nothing here influences the state. Without followers the keyspace reports no changes.
 import { BULK_BYTES_DEFAULT, MiB } from '../../base/limits.ts';
 import type { CommandContext, Repeated } from '../../commands/context.ts';
-import type { PublicationKind } from '../../commands/ports.ts';
+import type { PublicationKind } from '../../commands/api.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { CommandChanges, type ChangedKey } from './changes.ts';
 import type { Dump } from './dump.ts';
-import { find, retell, wholeKey, wordsOf } from './replica-commands.ts';
+import { find, commandForReplica, wholeKey, wordsOf } from './replica-commands.ts';
 
 interface Told {
   /** Undefined: any database. */
@@ -185,9 +185,9 @@ export class ReplicaStream {
       exact = [{ db: context.args.is(0, 'SWAPDB') ? undefined : db, frame: commandFrame(wordsOf(context.args)) }];
     else if (this.#repeated.length > 0) exact = this.#repeated.map((frame) => ({ db, frame }));
     else if (changed.length > 0) {
-      const retold = retell(context, changed);
-      if (retold !== undefined) exact = [{ db, frame: commandFrame(retold.words) }];
-      isOfOneKey &&= retold?.isOfOneKey !== false;
+      const forReplica = commandForReplica(context, changed);
+      if (forReplica !== undefined) exact = [{ db, frame: commandFrame(forReplica.words) }];
+      isOfOneKey &&= forReplica?.isOfOneKey !== false;
     }
     exact ??= this.#whole(changed);
     for (const hearer of this.#hearers.values()) {

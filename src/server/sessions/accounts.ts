@@ -7,21 +7,21 @@
 // - Files give users only to a cluster without any, so a starting node never brings back a deleted user. Until then, a
 //   node with users in its files serves nobody.
 import { errorText } from '../../base/errors.ts';
-import { randomHex } from '../../base/ports/entropy.ts';
+import { randomHex } from '../../base/interfaces/entropy.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
-import type { AccountPort, RefusedEntry, UserFilePort } from '../../commands/acl/port.ts';
+import type { AccountApi, RefusedEntry, UserFileApi } from '../../commands/acl/api.ts';
 import type { Refused, Where } from '../../commands/acl/refusals.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
 import { DEFAULT_USER, hashOf, type User, type UserState } from '../../commands/acl/user.ts';
 import type { Users, UsersWatcher } from '../../commands/acl/users.ts';
 import { clientLine } from '../../commands/client.ts';
 import { Errors } from '../../commands/errors.ts';
-import type { SessionPort } from '../../commands/ports.ts';
+import type { SessionApi } from '../../commands/api.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import type { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { firstRulesOf, readUserFile } from '../config/user-lines.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import { Auditor } from '../info/auditor.ts';
 import { RefusedLog } from './refused-log.ts';
 import { TokenLogins } from './token-logins.ts';
@@ -47,13 +47,13 @@ interface Refusal {
   readonly username?: string;
 }
 
-export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
+export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   readonly #server: ServerHost;
   readonly #refused: RefusedLog;
   readonly #tokens: TokenLogins;
   readonly #auditor: Auditor;
   /** Logins that wait for the current users (false) or have them (true). */
-  readonly #loggingIn = new WeakMap<Connection, boolean>();
+  readonly #loggingIn = new WeakMap<SessionView, boolean>();
   #isSeeding = false;
   #hasCompared = false;
 
@@ -105,12 +105,12 @@ export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
     return !this.#server.engine.loading && !this.mustSeed;
   }
 
-  userOf(session: SessionPort): User {
+  userOf(session: SessionApi): User {
     return this.#server.sessions.get(session.id)?.account ?? this.#users.default;
   }
 
   /** Returns whether a login must wait until this node knows the current users. */
-  holds(session: Connection, args: Args): boolean {
+  holds(session: SessionView, args: Args): boolean {
     const { engine } = this.#server;
     if (args.is(0, 'HELLO') && args.count < 5) return false;
     // Earlier commands must finish under the user who sent them.
@@ -134,7 +134,7 @@ export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
     return this.#tokens.isToken(password);
   }
 
-  logIn(session: SessionPort, name: string, password: string, command: string): string | undefined {
+  logIn(session: SessionApi, name: string, password: string, command: string): string | undefined {
     const connection = this.#server.sessions.get(session.id);
     if (connection === undefined) return Errors.wrongPass;
     const by = this.isToken(password) ? 'token' : 'password';
@@ -169,7 +169,7 @@ export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
   }
 
   /** Logs in by token. Clients without a user name send `default` or the token's user. */
-  #byToken(connection: Connection, name: string, token: string): Login | Refusal {
+  #byToken(connection: SessionView, name: string, token: string): Login | Refusal {
     const verdict = this.#tokens.take(connection, token);
     if ('fault' in verdict) return { reason: verdict.fault };
     if (name !== DEFAULT_USER && name !== verdict.user) return { reason: "it is another user's" };
@@ -181,15 +181,15 @@ export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
 
   // --- audit log
 
-  audit(session: SessionPort, event: AuditedEvent): void {
+  audit(session: SessionApi, event: AuditedEvent): void {
     this.#auditor.tell(session, this.userOf(session).name, event);
   }
 
-  changesUsers(session: SessionPort, words: readonly string[]): void {
+  changesUsers(session: SessionApi, words: readonly string[]): void {
     this.#auditor.tellUsers(session, this.userOf(session).name, words);
   }
 
-  loggedOut(session: Connection): void {
+  loggedOut(session: SessionView): void {
     this.#tokens.left(session);
   }
 
@@ -199,7 +199,7 @@ export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
    * Returns whether a refusal must wait until this node has caught up: an answered ACL SETUSER may not be applied here
    * yet.
    */
-  looksAgain(session: Connection): boolean {
+  looksAgain(session: SessionView): boolean {
     const { engine } = this.#server;
     if (session.usersLook !== undefined) return !session.usersLook.isOver;
     if (engine.leader === 0 || engine.loading || engine.reads.admit(LINEARIZABLE)) return false;
@@ -221,7 +221,7 @@ export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
     return this.#refused.newest(count, this.#server.monotonicMs());
   }
 
-  #note(session: SessionPort, told: Omit<RefusedEntry, 'count' | 'ageSeconds' | 'client'>): void {
+  #note(session: SessionApi, told: Omit<RefusedEntry, 'count' | 'ageSeconds' | 'client'>): void {
     this.#refused.add({ ...told, client: clientLine(session.info) }, this.#server.monotonicMs());
   }
 
@@ -273,7 +273,7 @@ export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
   }
 
   /** Ends a connection after the reply to the command that caused this. */
-  #end(session: Connection): void {
+  #end(session: SessionView): void {
     if (session.order.idle || this.#server.blocked.has(session.id)) session.close();
     else session.closeAfterReply();
   }
@@ -288,7 +288,7 @@ export class Accounts implements AccountPort<SessionPort>, UsersWatcher {
     return randomHex(this.#server.options.entropy, digits);
   }
 
-  get file(): UserFilePort | undefined {
+  get file(): UserFileApi | undefined {
     const { config, logger } = this.#server.options;
     const { aclfile } = config.values;
     if (aclfile === '') return undefined;

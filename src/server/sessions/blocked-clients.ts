@@ -3,11 +3,11 @@
 //
 // What must hold: a client whose wait is unknown to the machine is answered, and a wait without a client ends, whatever
 // messages were lost. So both sides are compared regularly, and after each change of leader or machine.
-import type { Timer } from '../../base/ports/clock.ts';
+import type { Timer } from '../../base/interfaces/clock.ts';
 import { Errors } from '../../commands/errors.ts';
 import { RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
-import type { WaitingClient } from '../../engine/machine/waiters.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { WaitingSession } from '../../engine/machine/waiters.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import { BlockedReads } from './blocked-reads.ts';
 
 const COMPARE_MS = 100;
@@ -31,7 +31,7 @@ export class BlockedClients {
   readonly reads: BlockedReads;
   readonly #slots = new Map<number, Slot>();
   /** Callbacks waiting to know whether a client is blocked. */
-  readonly #unsettled: { readonly session: Connection | undefined; readonly then: () => void }[] = [];
+  readonly #unsettled: { readonly session: SessionView | undefined; readonly then: () => void }[] = [];
   #comparedMs = 0;
   #isEndingLost = false;
   #isLeaving = false;
@@ -100,7 +100,7 @@ export class BlockedClients {
   /**
    * Runs `then` once it is known whether this client is blocked: its command may still be on its way through the log.
    */
-  whenSettled(session: Connection | undefined, then: () => void): void {
+  whenSettled(session: SessionView | undefined, then: () => void): void {
     this.#unsettled.push({ session, then });
     this.settle();
   }
@@ -113,7 +113,7 @@ export class BlockedClients {
     }
   }
 
-  #isSettled(session: Connection | undefined): boolean {
+  #isSettled(session: SessionView | undefined): boolean {
     return (
       session === undefined ||
       session.closing ||
@@ -146,7 +146,7 @@ export class BlockedClients {
     this.#server.fail(session, sequence, Errors.uncertain);
   }
 
-  #submit(clients: readonly WaitingClient[], reason: UnblockReason, done: (error: string | undefined) => void): void {
+  #submit(clients: readonly WaitingSession[], reason: UnblockReason, done: (error: string | undefined) => void): void {
     this.#server.engine.submitInternal(
       RecordKind.unblock,
       0,
@@ -171,7 +171,7 @@ export class BlockedClients {
     const { waiters } = engine.machine;
     if (waiters.size === 0 && this.#slots.size === 0) return;
     const { node: ownNode, boot: ownBoot } = engine.origin;
-    const lost: WaitingClient[] = [];
+    const lost: WaitingSession[] = [];
     const known = new Set<number>();
     for (const waiter of waiters) {
       const isOurs = waiter.node === ownNode;
@@ -196,7 +196,7 @@ export class BlockedClients {
     return this.#server.engine.isLeader && this.#server.node.group.isLost(node, LEASE_MS);
   }
 
-  #endLost(lost: readonly WaitingClient[]): void {
+  #endLost(lost: readonly WaitingSession[]): void {
     if (lost.length === 0) {
       this.#isEndingLost = false;
       return;

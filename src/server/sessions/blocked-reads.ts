@@ -4,7 +4,7 @@
 // What must hold: a waiting read has the only unanswered place in its client's replies. It gets one answer: the data,
 // or the reason why the wait ended.
 import { LocalFault } from '../../base/assert.ts';
-import type { Timer } from '../../base/ports/clock.ts';
+import type { Timer } from '../../base/interfaces/clock.ts';
 import type { CommandContext, LocalWait } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -12,13 +12,13 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 
 /** Longest delay that a timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 interface BlockedRead {
-  readonly session: Connection;
+  readonly session: SessionView;
   readonly db: number;
   readonly wait: LocalWait;
   /** Positions of changed keys. */
@@ -56,7 +56,7 @@ export class BlockedReads implements KeyChanges {
   }
 
   /** Blocks the session, whose read has found nothing. Its reply must be next. */
-  begin(session: Connection, db: number, wait: LocalWait, writer: () => Reply): void {
+  begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void {
     if (session.closing) return;
     if (session.inputHasEnded) return session.close();
     const read: BlockedRead = { session, db, wait, changed: new Set(), timer: undefined, end: undefined };

@@ -1,10 +1,10 @@
 // Describes connections for CLIENT LIST and CLIENT INFO.
-import type { ClientInfo, Tracked } from '../../commands/ports.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { ClientInfo, Tracked } from '../../commands/api.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 
 /** Returns the memory of a connection: commands, unread replies, watched keys, subscriptions. */
 export function memoryOf(
-  session: Connection,
+  session: SessionView,
   { pubsub, replicas, tracking }: Pick<ServerHost, 'pubsub' | 'replicas' | 'tracking'>,
 ): number {
   const { decoder, unsentBytes, socket, transaction } = session;
@@ -20,7 +20,7 @@ export function memoryOf(
   );
 }
 
-export function clientInfo(session: Connection, server: ServerHost): ClientInfo {
+export function clientInfo(session: SessionView, server: ServerHost): ClientInfo {
   const { transaction, decoder, socket, unsentBytes } = session;
   const nowMs = server.monotonicMs();
   // The running command still counts as buffered, as in Redis.
@@ -67,7 +67,7 @@ export function clientInfo(session: Connection, server: ServerHost): ClientInfo 
 }
 
 function flagsOf(
-  session: Connection,
+  session: SessionView,
   isBlocked: boolean,
   isSubscribed: boolean,
   role: 'O' | 'S' | '',

@@ -8,7 +8,7 @@
 // What must hold: only clients that don't read have more than OUTPUT_ALLOWANCE_BYTES of unsent replies. All connections
 // together use about maxmemory-clients at most.
 import { MiB, REPLY_BYTES_MAX, REPLY_BYTES_MIN } from '../../base/limits.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import { memoryOf } from './client-info.ts';
 
 /** Initial limit of unsent bytes above which a connection's input waits. */
@@ -26,18 +26,18 @@ export class ClientMemory {
   /**
    * Connections whose clients must read first, and the bytes being sent at the last check; undefined: not checked yet.
    */
-  readonly #held = new Map<Connection, number | undefined>();
+  readonly #held = new Map<SessionView, number | undefined>();
 
   constructor(server: ServerHost, machineBytes: number) {
     this.#server = server;
     this.#machineBytes = machineBytes;
   }
 
-  hold(session: Connection): void {
+  hold(session: SessionView): void {
     if (!this.#held.has(session)) this.#held.set(session, undefined);
   }
 
-  left(session: Connection): void {
+  left(session: SessionView): void {
     this.#held.delete(session);
   }
 
@@ -45,7 +45,7 @@ export class ClientMemory {
    * Closes the session and returns true if its unsent bytes exceed client-output-buffer-limit. `gathering`: bytes about
    * to be added.
    */
-  closesForOutput(session: Connection, gathering = 0): boolean {
+  closesForOutput(session: SessionView, gathering = 0): boolean {
     const { id, order, socket } = session;
     const bytes = socket.bufferedBytes + order.readyBytes + this.#server.replicas.heldBytes(session) + gathering;
     // Most connections have nothing unsent.

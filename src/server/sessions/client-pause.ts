@@ -2,7 +2,7 @@
 // replicas, as in Redis: also PFCOUNT, PUBLISH, and scripts not declared read-only.
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 
 /** Interval between checks for writes under way. */
 const LOOK_MS = 5;
@@ -56,7 +56,7 @@ export class ClientPause {
     if (this.#untilMs !== 0 && nowMs >= this.#untilMs) this.end();
   }
 
-  holds(session: Connection, spec: CommandSpec, args: Args): boolean {
+  holds(session: SessionView, spec: CommandSpec, args: Args): boolean {
     if (!this.#isInForce || !this.#concerns(session, spec, args)) return false;
     this.#waiting.add(session.id);
     return true;
@@ -71,7 +71,7 @@ export class ClientPause {
     return this.#waiting.size;
   }
 
-  #concerns({ transaction }: Connection, spec: CommandSpec, args: Args): boolean {
+  #concerns({ transaction }: SessionView, spec: CommandSpec, args: Args): boolean {
     if (!this.#isOfWrites) return spec.name !== 'unpause' && spec.name !== 'pause';
     if (spec.name === 'exec') return transaction.some((queued, queuedArgs) => this.#mayWrite(queued, queuedArgs));
     return !transaction.active && this.#mayWrite(spec, args);

@@ -8,11 +8,11 @@ export class HeldBack {
   /** Returns whether the client's next write must wait. Its answers or `uncongested` let it continue. */
   holds(engine: Engine, id: number, pendingWrites: number): boolean {
     if (engine.congested) {
-      engine.congestion.note();
+      engine.backpressure.note();
       return true;
     }
     if (this.#long.size > 0) this.#long.delete(id);
-    if (!engine.runAhead.holds(pendingWrites, this.#long.size)) return false;
+    if (!engine.backlog.holds(pendingWrites, this.#long.size)) return false;
     this.#long.add(id);
     return true;
   }

@@ -2,7 +2,7 @@
 // yet compiled, would hold up everyone else for tens of milliseconds. Owns the turn's time and the postponed sessions.
 //
 // What must hold: postponed sessions continue by themselves, once per turn, in order.
-import type { Clock } from '../../base/ports/clock.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
 
 /** Time for input. It may be used twice between two polls of the sockets: for new input, and for input left before. */
 const TURN_MS = 4;

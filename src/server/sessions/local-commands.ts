@@ -13,7 +13,7 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { expiredKey, type ExpiredKey } from '../expiry.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import type { QueuedCommands } from './transaction.ts';
 
 export class LocalCommands {
@@ -26,7 +26,7 @@ export class LocalCommands {
   #expiredAtMs = 0;
   /** Arguments and session of the running session command; WATCH reads them. */
   runningArgs = new Args();
-  runningSession: Connection | undefined;
+  runningSession: SessionView | undefined;
 
   constructor(server: ServerHost) {
     this.#server = server;
@@ -43,7 +43,7 @@ export class LocalCommands {
    * Runs a read. Returns true if it met expired keys that the log has not deleted yet. Then nothing was written; the
    * caller waits for `deleteExpired` and tries again.
    */
-  runRead(session: Connection, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean {
+  runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
     const mark = markOf(reply);
     const told = this.#server.watch.monitors.mark;
@@ -64,11 +64,11 @@ export class LocalCommands {
   }
 
   /** Shows a waiting read the present state. Returns the result of `look`. */
-  look(session: Connection, reply: Reply, db: number, look: (context: CommandContext) => boolean): boolean {
+  look(session: SessionView, reply: Reply, db: number, look: (context: CommandContext) => boolean): boolean {
     return look(this.#prepare(session, reply, this.#server.engine.machine.timeMs, db));
   }
 
-  runReadOnlyExec(session: Connection, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean {
+  runReadOnlyExec(session: SessionView, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
     const mark = markOf(reply);
     const changed = queued.watched.some(
@@ -105,7 +105,7 @@ export class LocalCommands {
     return false;
   }
 
-  runSession(session: Connection, spec: CommandSpec, args: Args, reply: Reply): void {
+  runSession(session: SessionView, spec: CommandSpec, args: Args, reply: Reply): void {
     this.runningArgs = args;
     this.runningSession = session;
     this.#runCounted(this.#prepare(session, reply, this.#server.engine.machine.timeMs, session.db), spec, args);
@@ -116,7 +116,7 @@ export class LocalCommands {
   }
 
   /** Runs a session command after the replies before it. The connection goes on meanwhile. */
-  runInTurn(session: Connection, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void {
+  runInTurn(session: SessionView, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void {
     const { order, protocol } = session;
     const run = (): boolean => {
       const args = new Args();
@@ -138,7 +138,7 @@ export class LocalCommands {
     this.#context.misses = 0;
   }
 
-  #prepare(session: Connection, reply: Reply, timeMs: number, db: number): CommandContext {
+  #prepare(session: SessionView, reply: Reply, timeMs: number, db: number): CommandContext {
     const { machine } = this.#server.engine;
     // Until the bootstrap entry is applied, PING, AUTH, INFO and the like see an empty keyspace.
     const keyspace = machine.bootstrapped ? machine.keyspace : this.#emptyKeyspace;

@@ -8,7 +8,7 @@ import type { CommandDeclaration } from '../../commands/declaration.ts';
 import { Args } from '../../resp/args.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import { secretsOf } from '../config/secrets.ts';
-import type { Connection } from '../host.ts';
+import type { SessionView } from '../host.ts';
 
 /** Bytes of a command's arguments that a line shows. */
 const SHOWN_BYTES_MAX = 1024 * 1024;
@@ -17,16 +17,16 @@ const SHOWN_BYTES_MAX = 1024 * 1024;
 const ASKED_BYTES = 1024 * 1024;
 
 export interface MonitorsHost {
-  readonly sessions: ReadonlyMap<number, Connection>;
+  readonly sessions: ReadonlyMap<number, SessionView>;
   wallMs(): number;
-  push(session: Connection, frame: Uint8Array): void;
+  push(session: SessionView, frame: Uint8Array): void;
   /** Returns whether the connection has room for more; if not, closes it. */
-  takes(session: Connection, bytes: number): boolean;
+  takes(session: SessionView, bytes: number): boolean;
 }
 
 export class Monitors {
   readonly #host: MonitorsHost;
-  readonly #connections = new Set<Connection>();
+  readonly #connections = new Set<SessionView>();
   #lines = new ReplyWriter();
   /** Lines of commands that the running script has called. They follow the script's own line. */
   #called = new ReplyWriter();
@@ -40,15 +40,15 @@ export class Monitors {
     return this.#connections.size;
   }
 
-  has(connection: Connection): boolean {
+  has(connection: SessionView): boolean {
     return this.#connections.has(connection);
   }
 
-  add(connection: Connection): void {
+  add(connection: SessionView): void {
     this.#connections.add(connection);
   }
 
-  remove(connection: Connection): void {
+  remove(connection: SessionView): void {
     this.#connections.delete(connection);
     if (this.size === 0) this.#forget();
   }
@@ -68,7 +68,7 @@ export class Monitors {
     this.#ask();
   }
 
-  tell(session: Connection, command: CommandDeclaration, args: Args, db: number): void {
+  tell(session: SessionView, command: CommandDeclaration, args: Args, db: number): void {
     const called = this.#called.take();
     if (!command.flags.includes('admin')) {
       const { isUnix, remoteAddr } = session.socket;
@@ -89,7 +89,7 @@ export class Monitors {
   }
 
   /** Shows a session command after earlier ones whose replies are not known yet. */
-  tellInTurn(session: Connection, command: CommandDeclaration, args: Args): void {
+  tellInTurn(session: SessionView, command: CommandDeclaration, args: Args): void {
     const { db, order } = session;
     if (order.idle) return this.tell(session, command, args, db);
     const copy = copyOf(args);

@@ -1,10 +1,10 @@
 // Keeps ACL LOG: the newest refusals of this node.
-import type { RefusedEntry } from '../../commands/acl/port.ts';
+import type { RefusedEntry } from '../../commands/acl/api.ts';
 
 type Told = Omit<RefusedEntry, 'count' | 'ageSeconds'>;
 
 /** Limits for counting repetitions, as in Redis: within a minute, among the newest ten. */
-const TOGETHER_MS = 60_000;
+const MERGE_WINDOW_MS = 60_000;
 const COMPARED = 10;
 /** Bytes shown of a key, channel or name: keys may have megabytes. */
 const SHOWN_BYTES_MAX = 1024;
@@ -32,7 +32,7 @@ export class RefusedLog {
           context === told.context &&
           object === told.object &&
           username === told.username &&
-          nowMs - atMs <= TOGETHER_MS,
+          nowMs - atMs <= MERGE_WINDOW_MS,
       );
     const rest = this.#entries.filter((entry) => entry !== same);
     this.#entries = [{ told, count: (same?.count ?? 0) + 1, atMs: nowMs }, ...rest].slice(0, this.#lengthMax());

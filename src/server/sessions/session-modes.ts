@@ -1,15 +1,15 @@
 // Modes that a connection has chosen, such as no replies, and the initial state, which RESET restores.
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
 
 /** Returns whether the client wants no reply to this command. Ends a mode that holds for one command. */
-export function takeSilence(session: Connection): boolean {
+export function takeSilence(session: SessionView): boolean {
   if (session.replyMode === 'on') return false;
   if (session.replyMode === 'skip-next' || session.replyMode === 'skip') session.replyMode = 'on';
   return true;
 }
 
-export function resetSession(session: Connection, server: ServerHost): void {
+export function resetSession(session: SessionView, server: ServerHost): void {
   server.pubsub.local.removeAll(session);
   server.tracking.stop(session);
   server.watch.monitors.remove(session);

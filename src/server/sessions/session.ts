@@ -9,9 +9,9 @@
 //   replies are missing.
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
-import type { ClientSocket } from '../../base/ports/client-listener.ts';
+import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { User } from '../../commands/acl/user.ts';
-import type { ClientInfo, ReadConsistency, ReplyMode, SessionPort } from '../../commands/ports.ts';
+import type { ClientInfo, ReadConsistency, ReplyMode, SessionApi } from '../../commands/api.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
@@ -40,7 +40,7 @@ const ARGUMENTS_KEPT = 1024;
 const NO_BYTES = new Uint8Array(0);
 const nullReply = new NullReply();
 
-export class Session implements SessionPort, ReplyOrderHost, WaitingReadsHost {
+export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   readonly id: number;
   readonly socket: ClientSocket;
   readonly writer: ReplyWriter;
@@ -62,7 +62,7 @@ export class Session implements SessionPort, ReplyOrderHost, WaitingReadsHost {
   lastSpec: CommandSpec | undefined;
   lastIndex = 0;
   closing = false;
-  /** Client admitted beyond maxclients until it identifies itself (connection-gate.ts). */
+  /** Client admitted beyond maxclients until it identifies itself (admission.ts). */
   isGuest = false;
   /** Set while a command waits because its refusal may rest on outdated users (accounts.ts). */
   usersLook: UsersLook | undefined;
@@ -130,9 +130,9 @@ export class Session implements SessionPort, ReplyOrderHost, WaitingReadsHost {
 
   /** Postpones the remaining input if this turn's time is over. */
   #look(nowMs: number): void {
-    if (this.#heldOver || !this.#server.turns.isOver(nowMs)) return;
+    if (this.#heldOver || !this.#server.inputScheduler.isOver(nowMs)) return;
     this.#heldOver = true;
-    this.#server.turns.leave(this);
+    this.#server.inputScheduler.leave(this);
   }
 
   resume(): void {
@@ -443,7 +443,7 @@ export class Session implements SessionPort, ReplyOrderHost, WaitingReadsHost {
     return this.writerFor(this.#silentDeferred);
   }
 
-  // --- transactions (SessionPort)
+  // --- transactions (SessionApi)
 
   get inMulti(): boolean {
     return this.transaction.active;

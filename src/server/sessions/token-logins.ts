@@ -3,10 +3,10 @@
 // Invariants:
 // - A token is checked asynchronously. The command that brings it waits, with all commands behind it.
 // - A connection ends with its token. A later token replaces the earlier one; a login by password has no end.
-import type { TokenPort, TokenVerdict } from '../../base/ports/tokens.ts';
+import type { TokenVerifier, TokenVerdict } from '../../base/interfaces/tokens.ts';
 import type { Args } from '../../resp/args.ts';
 import { secretsOf } from '../config/secrets.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 
 /** Three parts in base64url, the first of which is JSON. No password looks like this. */
 const FORM = /^eyJ[\w-]*\.[\w-]+\.[\w-]*$/;
@@ -18,10 +18,10 @@ interface Checked {
 
 export class TokenLogins {
   readonly #server: ServerHost;
-  readonly #tokens: TokenPort | undefined;
+  readonly #tokens: TokenVerifier | undefined;
   /** Last token of each connection, until it is used. */
-  readonly #checked = new WeakMap<Connection, Checked>();
-  readonly #endsMs = new Map<Connection, number>();
+  readonly #checked = new WeakMap<SessionView, Checked>();
+  readonly #endsMs = new Map<SessionView, number>();
   #nextEndMs = Infinity;
 
   constructor(server: ServerHost) {
@@ -34,7 +34,7 @@ export class TokenLogins {
   }
 
   /** Returns whether the command must wait for the check of its token. HELLO may have several: the first counts. */
-  holds(session: Connection, args: Args): boolean {
+  holds(session: SessionView, args: Args): boolean {
     if (this.#tokens?.isOn !== true) return false;
     const token = this.#tokenIn(args);
     if (token === undefined) return false;
@@ -60,7 +60,7 @@ export class TokenLogins {
   }
 
   /** Returns the verdict on this token and forgets it. */
-  take(session: Connection, token: string): TokenVerdict {
+  take(session: SessionView, token: string): TokenVerdict {
     const checked = this.#checked.get(session);
     this.#checked.delete(session);
     if (checked?.token !== token || checked.verdict === undefined) return { fault: 'one command takes one token' };
@@ -72,17 +72,17 @@ export class TokenLogins {
   }
 
   /** `endsMs`: Infinity without a token. */
-  loggedIn(session: Connection, endsMs: number): void {
+  loggedIn(session: SessionView, endsMs: number): void {
     if (endsMs === Infinity) return this.left(session);
     this.#endsMs.set(session, endsMs);
     this.#nextEndMs = Math.min(this.#nextEndMs, endsMs);
   }
 
-  left(session: Connection): void {
+  left(session: SessionView): void {
     this.#endsMs.delete(session);
   }
 
-  *over(): Iterable<Connection> {
+  *over(): Iterable<SessionView> {
     if (this.#endsMs.size === 0) return;
     const nowMs = this.#server.options.clock.wallMs();
     if (nowMs < this.#nextEndMs) return;

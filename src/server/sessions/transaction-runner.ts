@@ -7,7 +7,7 @@ import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 import type { ReplyOrder } from './reply-order.ts';
 import { recordFault } from './transaction.ts';
 import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
@@ -16,7 +16,7 @@ import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
 const AFTER_WATCH: readonly string[] = ['exec', 'discard', 'unwatch'];
 
 export class TransactionRunner {
-  readonly #session: Connection;
+  readonly #session: SessionView;
   readonly #server: ServerHost;
   readonly #order: ReplyOrder;
   readonly #reads: WaitingReads;
@@ -24,7 +24,7 @@ export class TransactionRunner {
   #watching = 0;
   #waitsForAll = false;
 
-  constructor(session: Connection, server: ServerHost, order: ReplyOrder, reads: WaitingReads) {
+  constructor(session: SessionView, server: ServerHost, order: ReplyOrder, reads: WaitingReads) {
     this.#session = session;
     this.#server = server;
     this.#order = order;

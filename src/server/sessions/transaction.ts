@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { RECORD_HEADER_BYTES } from '../../base/record-envelope.ts';
 import type { Users } from '../../commands/acl/users.ts';
-import type { ServerPort, SessionPort } from '../../commands/ports.ts';
+import type { ServerApi, SessionApi } from '../../commands/api.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { NO_WATCH, type RecordBuilder, type WatchedKey } from '../../engine/machine/record-codec.ts';
 import { Args } from '../../resp/args.ts';
@@ -38,8 +38,8 @@ export function recordFault(bytes: number): string | undefined {
 export function loggedForm(
   { forLog, name }: CommandSpec,
   args: Args,
-  node: ServerPort,
-  session: SessionPort,
+  node: ServerApi,
+  session: SessionApi,
   users: Users,
 ): Args | string {
   const words = forLog!(args, node, users, session);

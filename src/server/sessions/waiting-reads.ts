@@ -1,7 +1,7 @@
 // Queues the reads of one connection that can't run at once: they wait for a ticket, for earlier writes, or for the
 // deletion of expired keys. While the log index of one is unknown (`unresolved`), the connection sends no write, so no
 // later write is applied before an earlier read.
-import type { ReadConsistency } from '../../commands/ports.ts';
+import type { ReadConsistency } from '../../commands/api.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { ReadTicket } from '../../engine/reads.ts';
 import type { Reply } from '../../resp/reply.ts';

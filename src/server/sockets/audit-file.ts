@@ -7,8 +7,8 @@
 // - If it can't be written, the node continues, and its own log says so, and how many lines are missing.
 import { appendFileSync, closeSync, openSync, statSync } from 'node:fs';
 import { errorText } from '../../base/errors.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 
 /** Mode for operators, and for log collectors in the file's group. */
 const MODE = 0o640;

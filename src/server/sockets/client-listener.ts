@@ -1,4 +1,4 @@
-// Listening sockets for clients, over node:net. Accepted connections are served by client-connections.ts or
+// Listening sockets for clients, over node:net. Accepted connections are served by client-sockets.ts or
 // io-threads.ts.
 //
 // net.Server can neither set `onread` nor give a connection to another thread. So this file replaces the accept
@@ -13,16 +13,11 @@ import { createServer } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { OperationalError } from '../../base/errors.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
-import type { ClientEvents, ClientListener, ClientListenerOptions } from '../../base/ports/client-listener.ts';
+import type { ClientEvents, ClientListener, ClientListenerOptions } from '../../base/interfaces/client-listener.ts';
 import { bindAddress, isMissingAddress } from '../../platform/bind-address.ts';
 import { openFilesMax } from '../../platform/open-files.ts';
-import { refuseInReplies, TlsDoor, type TlsIdentity } from '../../platform/tls-door.ts';
-import {
-  ClientConnections,
-  WRITE_HIGH_WATER_BYTES,
-  type ClientConnectionsOptions,
-  type Connections,
-} from './client-connections.ts';
+import { refuseInReplies, TlsAcceptor, type TlsIdentity } from '../../platform/tls-acceptor.ts';
+import { ClientSockets, WRITE_HIGH_WATER_BYTES, type ClientSocketsOptions, type Sockets } from './client-sockets.ts';
 import { noThreadsHere } from './handle-pipe.ts';
 import { IoThreads, type IoThreadsOptions } from './io-threads.ts';
 
@@ -37,13 +32,13 @@ class NodeClientListener implements ClientListener {
   readonly #options: ClientListenerOptions;
   readonly #events: ClientEvents;
   readonly #ways: Ways;
-  readonly #connectionOptions: ClientConnectionsOptions;
-  readonly #connections: ClientConnections;
+  readonly #connectionOptions: ClientSocketsOptions;
+  readonly #connections: ClientSockets;
   #threads: IoThreads | undefined;
   #servers: Server[] = [];
   #port: number | undefined;
   #tlsPort: number | undefined;
-  readonly #door: TlsDoor | undefined;
+  readonly #acceptor: TlsAcceptor | undefined;
   #troubles = 0;
   #troubleTimer: NodeJS.Timeout | undefined;
 
@@ -59,10 +54,10 @@ class NodeClientListener implements ClientListener {
       openFilesMax: openFilesMax(),
       trouble: (text) => this.#trouble(text),
     };
-    this.#connections = new ClientConnections(this.#connectionOptions, events);
+    this.#connections = new ClientSockets(this.#connectionOptions, events);
     if (ways.tls === undefined) return;
     const { identity, handshakeMsMax } = ways.tls;
-    this.#door = new TlsDoor({
+    this.#acceptor = new TlsAcceptor({
       directive: 'tls-auth-clients',
       identity,
       ...(handshakeMsMax === undefined ? {} : { handshakeMsMax }),
@@ -78,7 +73,7 @@ class NodeClientListener implements ClientListener {
     });
   }
 
-  get #taker(): Connections {
+  get #taker(): Sockets {
     return this.#threads ?? this.#connections;
   }
 
@@ -123,8 +118,8 @@ class NodeClientListener implements ClientListener {
     const { port, secondPort, unixSocket } = this.#options;
     try {
       if (port !== undefined) this.#port = await this.#bindPort(port);
-      if (this.#ways.tls !== undefined) this.#tlsPort = await this.#bindPort(this.#ways.tls.port, this.#door);
-      if (secondPort !== undefined) await this.#bindPort(secondPort, port === undefined ? this.#door : undefined);
+      if (this.#ways.tls !== undefined) this.#tlsPort = await this.#bindPort(this.#ways.tls.port, this.#acceptor);
+      if (secondPort !== undefined) await this.#bindPort(secondPort, port === undefined ? this.#acceptor : undefined);
       if (unixSocket !== undefined) await this.#bindUnix(unixSocket);
     } catch (thrown) {
       await this.close();
@@ -133,19 +128,23 @@ class NodeClientListener implements ClientListener {
   }
 
   /** Listens at all addresses, and returns the port: for 0 a free one, the same for all. */
-  async #bindPort(port: number, door?: TlsDoor): Promise<number | undefined> {
+  async #bindPort(port: number, acceptor?: TlsAcceptor): Promise<number | undefined> {
     const { bind } = this.#options;
     let bound: number | undefined;
-    for (const entry of bind) bound = (await this.#bindAddress(entry, bound ?? port, door)) ?? bound;
+    for (const entry of bind) bound = (await this.#bindAddress(entry, bound ?? port, acceptor)) ?? bound;
     if (bind.length > 0 && bound === undefined)
       throw new OperationalError('LISTEN', `none of the addresses ${bind.join(' ')} can be bound; check bind and port`);
     return bound;
   }
 
-  async #bindAddress(entry: string, port: number, door: TlsDoor | undefined): Promise<number | undefined> {
+  async #bindAddress(entry: string, port: number, acceptor: TlsAcceptor | undefined): Promise<number | undefined> {
     const { host, shown: address, isOptional } = bindAddress(entry);
     try {
-      const server = await this.#open({ host, port, backlog: this.#options.backlog, ipv6Only: true }, undefined, door);
+      const server = await this.#open(
+        { host, port, backlog: this.#options.backlog, ipv6Only: true },
+        undefined,
+        acceptor,
+      );
       return (server.address() as AddressInfo).port;
     } catch (thrown) {
       const error = thrown as NodeJS.ErrnoException;
@@ -175,14 +174,14 @@ class NodeClientListener implements ClientListener {
     }
   }
 
-  async #open(where: object, unixPath: string | undefined, door?: TlsDoor): Promise<Server> {
-    const server = createServer({ allowHalfOpen: door === undefined, highWaterMark: WRITE_HIGH_WATER_BYTES });
+  async #open(where: object, unixPath: string | undefined, acceptor?: TlsAcceptor): Promise<Server> {
+    const server = createServer({ allowHalfOpen: acceptor === undefined, highWaterMark: WRITE_HIGH_WATER_BYTES });
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
       server.listen(where, () => {
         server.off('error', reject);
-        if (door === undefined) this.#takeConnections(server, unixPath);
-        else this.#takeTls(server, door);
+        if (acceptor === undefined) this.#takeConnections(server, unixPath);
+        else this.#takeTls(server, acceptor);
         resolve();
       });
     });
@@ -204,9 +203,9 @@ class NodeClientListener implements ClientListener {
     };
   }
 
-  #takeTls(server: Server, door: TlsDoor): void {
+  #takeTls(server: Server, acceptor: TlsAcceptor): void {
     server.on('error', (error) => this.#trouble(error.message));
-    server.on('connection', (socket) => door.take(socket));
+    server.on('connection', (socket) => acceptor.take(socket));
   }
 
   #trouble(text: string): void {
@@ -232,7 +231,7 @@ class NodeClientListener implements ClientListener {
 
   async close(): Promise<void> {
     await this.stopAccepting();
-    this.#door?.close();
+    this.#acceptor?.close();
     await Promise.all([this.#connections.close(), this.#threads?.close()]);
   }
 }

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { OperationalError } from '../../base/errors.ts';
 
-export interface ConnectionHandle {
+export interface SocketHandle {
   close(): void;
 }
 
-interface PipeHandle extends ConnectionHandle {
+interface PipeHandle extends SocketHandle {
   readonly fd: number;
   pendingHandle?: object | null;
   onread: (chunk: ArrayBuffer | undefined) => void;

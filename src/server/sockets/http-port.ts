@@ -16,7 +16,7 @@ import {
   HTTP_PROBES_MAX,
   HTTP_REQUEST_MS_MAX,
 } from '../../base/limits.ts';
-import type { HttpApp } from '../../base/ports/http.ts';
+import type { HttpApp } from '../../base/interfaces/http.ts';
 import { bindAddress, isMissingAddress } from '../../platform/bind-address.ts';
 
 export interface HttpPage {

@@ -2,7 +2,7 @@
 
 /** Kinds of frames from the I/O thread. */
 export const Event = {
-  /** Connection taken. Bytes: ConnectionFacts as JSON. */
+  /** Connection taken. Bytes: SocketFacts as JSON. */
   connected: 1,
   data: 2,
   ended: 3,
@@ -26,7 +26,7 @@ export const Order = {
   destroy: 6,
 } as const;
 
-export interface ConnectionFacts {
+export interface SocketFacts {
   readonly remoteAddr: string;
   readonly localAddr: string;
   readonly fd: number;

@@ -5,11 +5,11 @@
 //   ignored.
 // - This thread blocks while the engine thread has not read its events, never the other way round.
 import { parentPort } from 'node:worker_threads';
-import type { ClientEvents, ClientSocket } from '../../base/ports/client-listener.ts';
+import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
 import { FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../platform/frame-ring.ts';
-import { ClientConnections } from './client-connections.ts';
+import { ClientSockets } from './client-sockets.ts';
 import { receiveHandles } from './handle-pipe.ts';
-import { Event, KEEP_ALIVE_AT, Order, type ConnectionFacts, type IoThreadData } from './io-frames.ts';
+import { Event, KEEP_ALIVE_AT, Order, type SocketFacts, type IoThreadData } from './io-frames.ts';
 
 const ROOM_WAIT_MS = 10;
 const NO_BYTES = new Uint8Array(0);
@@ -26,7 +26,7 @@ export class IoThread implements ClientEvents {
   readonly #events: FrameWriter;
   readonly #orders: FrameReader;
   readonly #taken: Int32Array;
-  readonly #connections: ClientConnections;
+  readonly #connections: ClientSockets;
   readonly #byNumber = new Map<number, Served>();
   readonly #bySocket = new Map<ClientSocket, Served>();
   /** Connection whose handle was taken last, for the call of `connected` that follows at once. */
@@ -38,7 +38,7 @@ export class IoThread implements ClientEvents {
     this.#events = new FrameWriter(events);
     this.#orders = new FrameReader(orders);
     this.#taken = new Int32Array(taken);
-    this.#connections = new ClientConnections(
+    this.#connections = new ClientSockets(
       { keepAliveSeconds: 0, openFilesMax, nextId: () => this.#next.number, trouble: (text) => this.trouble(text) },
       this,
     );
@@ -64,7 +64,7 @@ export class IoThread implements ClientEvents {
     this.#tellText(
       Event.connected,
       served.number,
-      JSON.stringify({ remoteAddr, localAddr, fd, isUnix, isLoopback } satisfies ConnectionFacts),
+      JSON.stringify({ remoteAddr, localAddr, fd, isUnix, isLoopback } satisfies SocketFacts),
     );
   }
 

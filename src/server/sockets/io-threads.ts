@@ -7,11 +7,11 @@
 // - One message wakes a sleeping thread for all orders of an event-loop turn.
 import type { Worker } from 'node:worker_threads';
 import { must } from '../../base/assert.ts';
-import type { ClientEvents, ClientSocket } from '../../base/ports/client-listener.ts';
+import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
 import { createRing, FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../platform/frame-ring.ts';
-import { WRITE_HIGH_WATER_BYTES, type ClientConnectionsOptions, type Connections } from './client-connections.ts';
-import { HandleSender, type ConnectionHandle } from './handle-pipe.ts';
-import { Event, KEEP_ALIVE_AT, Order, SLOTS, type ConnectionFacts, type IoThreadData } from './io-frames.ts';
+import { WRITE_HIGH_WATER_BYTES, type ClientSocketsOptions, type Sockets } from './client-sockets.ts';
+import { HandleSender, type SocketHandle } from './handle-pipe.ts';
+import { Event, KEEP_ALIVE_AT, Order, SLOTS, type SocketFacts, type IoThreadData } from './io-frames.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
 /** Most output of a connection, in bytes, that its thread may have. */
@@ -32,7 +32,7 @@ export interface IoThreadsOptions {
   readonly start: (data: IoThreadData) => Worker;
 }
 
-export class IoThreads implements Connections {
+export class IoThreads implements Sockets {
   readonly #threads: readonly Thread[];
   #keepAliveSeconds = 0;
 
@@ -43,7 +43,7 @@ export class IoThreads implements Connections {
 
   /** Resolves once all threads can take connections. */
   static async start(
-    ways: ClientConnectionsOptions,
+    ways: ClientSocketsOptions,
     events: ClientEvents,
     { count, start }: IoThreadsOptions,
   ): Promise<IoThreads> {
@@ -70,7 +70,7 @@ export class IoThreads implements Connections {
   take(handle: object, unixPath: string | undefined): void {
     this.#threads
       .reduce((least, thread) => (thread.size < least.size ? thread : least))
-      .take(handle as ConnectionHandle, unixPath);
+      .take(handle as SocketHandle, unixPath);
   }
 
   async close(): Promise<void> {
@@ -86,7 +86,7 @@ interface Shared {
 
 /** I/O thread, as the engine thread sees it. */
 class Thread {
-  readonly #ways: ClientConnectionsOptions;
+  readonly #ways: ClientSocketsOptions;
   readonly #client: ClientEvents;
   readonly #events: FrameReader;
   readonly #orders: FrameWriter;
@@ -94,21 +94,21 @@ class Thread {
   readonly #worker: Worker;
   readonly #pipe: HandleSender;
   readonly #connections = new Map<number, Connection>();
-  /** Connections that the thread has yet to take; their handles are still open here too. */
-  readonly #leaving = new Map<number, { readonly handle: ConnectionHandle; readonly slot: number }>();
+  /** Sockets that the thread has yet to take; their handles are still open here too. */
+  readonly #leaving = new Map<number, { readonly handle: SocketHandle; readonly slot: number }>();
   /** Functions that send the connections beyond HANDOVERS_MAX. */
   readonly #handovers: (() => void)[] = [];
   #lastNumber = 0;
   readonly #freeSlots: number[] = [];
   #usedSlots = 0;
-  /** Connections with orders that found no room in the ring. */
+  /** Sockets with orders that found no room in the ring. */
   readonly #waiting = new Set<Connection>();
   #wakes = false;
   readonly #read = new ReadBuffer();
   #whenEmpty: (() => void) | undefined;
 
   private constructor(
-    ways: ClientConnectionsOptions,
+    ways: ClientSocketsOptions,
     client: ClientEvents,
     { events, orders, taken }: Shared,
     worker: Worker,
@@ -126,7 +126,7 @@ class Thread {
   }
 
   static async start(
-    ways: ClientConnectionsOptions,
+    ways: ClientSocketsOptions,
     client: ClientEvents,
     start: IoThreadsOptions['start'],
   ): Promise<Thread> {
@@ -154,7 +154,7 @@ class Thread {
     this.#taken[KEEP_ALIVE_AT] = seconds;
   }
 
-  take(handle: ConnectionHandle, unixPath: string | undefined): void {
+  take(handle: SocketHandle, unixPath: string | undefined): void {
     const slot = this.#freeSlots.pop() ?? (this.#usedSlots < SLOTS ? this.#usedSlots++ : undefined);
     if (slot === undefined) {
       handle.close();
@@ -210,7 +210,7 @@ class Thread {
         if (connection?.closing === false) this.#client.data(connection, this.#read.first(length));
         return;
       case Event.connected:
-        return this.#connected(number, JSON.parse(this.#text(length)) as ConnectionFacts);
+        return this.#connected(number, JSON.parse(this.#text(length)) as SocketFacts);
       case Event.refused:
         this.#gone(this.#hasLeft(number));
         return this.#ways.trouble(
@@ -241,7 +241,7 @@ class Thread {
     return slot;
   }
 
-  #connected(number: number, facts: ConnectionFacts): void {
+  #connected(number: number, facts: SocketFacts): void {
     const connection = new Connection(this, number, this.#hasLeft(number), this.#ways.nextId(), facts);
     this.#connections.set(number, connection);
     this.#client.connected(connection);
@@ -339,7 +339,7 @@ class Connection implements ClientSocket {
     number: number,
     slot: number,
     id: number,
-    { remoteAddr, localAddr, fd, isUnix, isLoopback }: ConnectionFacts,
+    { remoteAddr, localAddr, fd, isUnix, isLoopback }: SocketFacts,
   ) {
     this.#thread = thread;
     this.number = number;

@@ -1,7 +1,7 @@
 // Computes ByteSums on the caller's own thread.
 import { createHash } from 'node:crypto';
 import { Crc64 } from '../../base/crc64.ts';
-import type { ByteSums, FileStrings, Sums } from '../../base/ports/byte-sums.ts';
+import type { ByteSums, FileStrings, Sums } from '../../base/interfaces/byte-sums.ts';
 
 /** Length of the CRC at the end of an RDB file, which does not cover itself. */
 const TRAILER_BYTES = 8;

@@ -19,16 +19,16 @@ import path from 'node:path';
 import { must } from '../../base/assert.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { SnapshotReference } from '../../base/ports/link.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { SnapshotReference } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import {
   NEWEST_SNAPSHOT,
   PIECE_BYTES_MAX,
   type Piece,
   type PiecePart,
   type PieceReader,
-} from '../../base/ports/snapshot-pieces.ts';
+} from '../../base/interfaces/snapshot-pieces.ts';
 import { decodeNewest, namedManifest, type ManifestReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { syncPathAside } from '../../platform/fsync.ts';

@@ -4,9 +4,9 @@
 // checked before anything is read.
 import { copyBytes } from '../../base/bytes.ts';
 import { OperationalError } from '../../base/errors.ts';
-import type { SnapshotReference } from '../../base/ports/link.ts';
-import type { ObjectStore } from '../../base/ports/object-store.ts';
-import { NEWEST_SNAPSHOT, type PieceAnswer, type PieceRequest } from '../../base/ports/snapshot-pieces.ts';
+import type { SnapshotReference } from '../../base/interfaces/link.ts';
+import type { ObjectStore } from '../../base/interfaces/object-store.ts';
+import { NEWEST_SNAPSHOT, type PieceAnswer, type PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
 import { decodeReference, encodeNewest } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import type { SnapshotManifest } from '../manifest.ts';

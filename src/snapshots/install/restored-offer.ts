@@ -2,7 +2,7 @@
 // restore` has published none yet, so a member whose copy is damaged has no other source.
 import { createHash } from 'node:crypto';
 import path from 'node:path';
-import type { SnapshotReference } from '../../base/ports/link.ts';
+import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { PublishedRecord } from '../../commands/publishing.ts';
 import { encodeReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';

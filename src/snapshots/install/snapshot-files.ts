@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
-import type { Logger } from '../../base/ports/logger.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { decodeRestoreMeta, type RestoreMeta } from '../restore-files.ts';
 import { RestoreFile } from '../restore-files.ts';

@@ -8,17 +8,17 @@ import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import type { ByteSums } from '../../base/ports/byte-sums.ts';
-import type { Clock } from '../../base/ports/clock.ts';
-import type { SnapshotReference } from '../../base/ports/link.ts';
-import type { Logger } from '../../base/ports/logger.ts';
-import { readObject, type ObjectStore } from '../../base/ports/object-store.ts';
+import type { ByteSums } from '../../base/interfaces/byte-sums.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { SnapshotReference } from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import { readObject, type ObjectStore } from '../../base/interfaces/object-store.ts';
 import {
   NEWEST_SNAPSHOT,
   type PieceAnswer,
   type PieceReader,
   type PieceRequest,
-} from '../../base/ports/snapshot-pieces.ts';
+} from '../../base/interfaces/snapshot-pieces.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import { digestText, type Machine, type MachineReport } from '../../engine/machine/machine.ts';
 import type { SnapshotInstaller } from '../../engine/snapshot-install.ts';

@@ -5,7 +5,7 @@
 import type { MessagePort, Worker } from 'node:worker_threads';
 import { assert, must } from '../../base/assert.ts';
 import { KiB } from '../../base/limits.ts';
-import type { ByteSums, Sums } from '../../base/ports/byte-sums.ts';
+import type { ByteSums, Sums } from '../../base/interfaces/byte-sums.ts';
 import type { LocalSums } from './byte-sums.ts';
 
 const SLOT_BYTES = 256 * KiB;

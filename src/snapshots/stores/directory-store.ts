@@ -4,7 +4,7 @@
 // all directories up to the root. So a file with a key's name is complete, whenever the machine stops.
 //
 // What must hold:
-// - Names that begin with a dot are no keys (src/base/ports/object-store.ts), so unfinished puts are never listed, and
+// - Names that begin with a dot are no keys (src/base/interfaces/object-store.ts), so unfinished puts are never listed, and
 //   no key leads out of the root.
 // - The root is created only when the store is opened: an unmounted volume gets no objects.
 // - Processes may share a root. Unfinished puts of a living process stay.
@@ -29,7 +29,7 @@ import type {
   ObjectStore,
   PutOptions,
   PutResult,
-} from '../../base/ports/object-store.ts';
+} from '../../base/interfaces/object-store.ts';
 import { SlicedFile, syncPathAside } from '../../platform/fsync.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, assertKey } from './object-check.ts';
 

@@ -32,7 +32,7 @@ import type {
   ObjectStore,
   PutOptions,
   PutResult,
-} from '../../base/ports/object-store.ts';
+} from '../../base/interfaces/object-store.ts';
 import type { EncryptionKeys } from '../../platform/encryption-keys.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, checked } from './object-check.ts';
 

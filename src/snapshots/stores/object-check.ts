@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
-import { objectKeyFault } from '../../base/ports/object-store.ts';
-import type { ByteRange, GetOptions } from '../../base/ports/object-store.ts';
+import { objectKeyFault } from '../../base/interfaces/object-store.ts';
+import type { ByteRange, GetOptions } from '../../base/interfaces/object-store.ts';
 
 export interface KnownContent {
   readonly bytes?: number;

@@ -19,7 +19,7 @@ import { assert, must } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { greatest } from '../../base/extremes.ts';
 import { MiB } from '../../base/limits.ts';
-import { objectKeyFault } from '../../base/ports/object-store.ts';
+import { objectKeyFault } from '../../base/interfaces/object-store.ts';
 import type {
   ByteSource,
   GetOptions,
@@ -30,7 +30,7 @@ import type {
   ObjectStore,
   PutOptions,
   PutResult,
-} from '../../base/ports/object-store.ts';
+} from '../../base/interfaces/object-store.ts';
 import { ContentCheck, SOURCE_ADVICE, assertGet, assertKey, checked } from './object-check.ts';
 import { isGone, refusesHeaders, s3Error, statusOf } from './s3-errors.ts';
 

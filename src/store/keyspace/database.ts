@@ -4,11 +4,11 @@
 // must not lie in a segment.
 import { BULK_BYTES_DEFAULT, MiB } from '../../base/limits.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
-import { copyBytes } from '../memory/bytes.ts';
+import { copyInto } from '../memory/bytes.ts';
 import { Int64 } from '../memory/integer.ts';
 import { DIGEST_CHUNK_BYTES, digestChunks } from './digest.ts';
 import { assertExpiry, assertKey, KeyTable } from './key-table.ts';
-import { INLINE_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
+import { INLINE_VALUE_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
 import { stringEncoding } from './string-encoding.ts';
 import { Encoding, type Handle, ValueType } from './types.ts';
 
@@ -121,7 +121,7 @@ export class Database extends KeyTable {
     this.subtractPart(h, firstChunk, digestChunks(length));
     const next = this.#grow(h, length, nextLength);
     records.locate(next);
-    copyBytes(value, vStart, vEnd, records.valueBytes, records.valueAt + length);
+    copyInto(value, vStart, vEnd, records.valueBytes, records.valueAt + length);
     this.addPart(next, firstChunk, digestChunks(nextLength));
     this.stamp(next);
     return next;
@@ -144,7 +144,7 @@ export class Database extends KeyTable {
     records.locate(next);
     const { valueBytes, valueAt } = records;
     if (offset > length) valueBytes.fill(0, valueAt + length, valueAt + offset);
-    copyBytes(value, vStart, vEnd, valueBytes, valueAt + offset);
+    copyInto(value, vStart, vEnd, valueBytes, valueAt + offset);
     this.addPart(next, firstChunk, lastChunk);
     this.stamp(next);
     return next;
@@ -184,7 +184,7 @@ export class Database extends KeyTable {
       this.internals.freeSomeDiscarded();
     } else {
       this.subtract(old);
-      const isExternal = length > INLINE_BYTES_MAX;
+      const isExternal = length > INLINE_VALUE_BYTES_MAX;
       const bytes = recordBytes(kEnd - kStart, isVolatile, isExternal ? 4 : length);
       const clock = access.touched(records.clock(old));
       const block = isExternal ? this.#exchangeExternal(old, length) : this.#dropExternal(old);
@@ -223,7 +223,7 @@ export class Database extends KeyTable {
     vEnd: number,
   ): boolean {
     const { memory, records, access } = this.internals;
-    if (length > INLINE_BYTES_MAX || records.isExternal(h) || records.isVolatile(h)) return false;
+    if (length > INLINE_VALUE_BYTES_MAX || records.isExternal(h) || records.isVolatile(h)) return false;
     if (memory.usableBytes(h) !== memory.roundUp(recordBytes(keyLength, false, length))) return false;
     records.overwrite(h, encoding, access.touched(records.clock(h)), length, value, vStart, vEnd, this.#int);
     this.addSum();
@@ -242,7 +242,7 @@ export class Database extends KeyTable {
     length: number,
   ): Handle {
     const { memory, records, access } = this.internals;
-    const isExternal = length > INLINE_BYTES_MAX;
+    const isExternal = length > INLINE_VALUE_BYTES_MAX;
     const block = isExternal ? records.allocateExternal(length, length > BIG_BYTES) : 0;
     const h = memory.allocate(recordBytes(kEnd - kStart, isVolatile, isExternal ? 4 : length));
     records.writeKey(h, hash, key, kStart, kEnd, isVolatile);
@@ -318,13 +318,13 @@ export class Database extends KeyTable {
       from = records.valueAt;
     }
     const room = roomFor(nextLength);
-    const isExternal = room > INLINE_BYTES_MAX;
+    const isExternal = room > INLINE_VALUE_BYTES_MAX;
     const isBig = nextLength > BIG_BYTES;
     const block = isExternal ? records.allocateExternal(room, isBig) : 0;
     const next = isExternal && records.isExternal(h) ? h : this.outline(h, isExternal ? 4 : room, block);
     if (isExternal) records.locateExternal(block, isBig);
     else records.locateInline(next);
-    copyBytes(source, from, from + length, records.valueBytes, records.valueAt);
+    copyInto(source, from, from + length, records.valueBytes, records.valueAt);
     if (isBig) memory.growBig(block, nextLength);
     if (next === h) {
       records.freeValue(h);

@@ -7,7 +7,7 @@
 import { assert } from '../../base/assert.ts';
 import { KiB } from '../../base/limits.ts';
 import { BLOCK_BYTES_MAX, type Memory } from '../memory/allocator.ts';
-import { copyBytes, copyIn, copyWords } from '../memory/bytes.ts';
+import { copyInto, copyIn, copyWords } from '../memory/bytes.ts';
 import { type Dictionary, DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import type { KeyedHash } from '../memory/hash.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
@@ -287,7 +287,7 @@ export class FieldTable implements ValueKind {
     const length = fEnd - fStart;
     const at = writeHead(words, word, hash, length, vEnd - vStart, hasDeadline) << 2;
     copyIn(field, fStart, fEnd, bytes, words, at);
-    copyBytes(value, vStart, vEnd, bytes, at + length);
+    copyInto(value, vStart, vEnd, bytes, at + length);
   }
 
   /** Adds the record's digest to the root's, or subtracts it. */

@@ -15,7 +15,7 @@ import { SEGMENT_SHIFT } from '../memory/segments.ts';
 import { digestChunks, type Lanes } from './digest.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
 import { LongDigests } from './long-digests.ts';
-import { INLINE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
+import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
 import type { Encoding, Handle, ValueType } from './types.ts';
 import { PACKED_BYTES_MAX } from './value-kinds.ts';
 
@@ -196,7 +196,7 @@ export class KeyTable {
     const { memory, records, access } = this.internals;
     const kind = records.kinds.find(type, encoding);
     const bytes = kind === undefined ? room : kind.rootBytes;
-    const isExternal = kind === undefined && room > INLINE_BYTES_MAX;
+    const isExternal = kind === undefined && room > INLINE_VALUE_BYTES_MAX;
     const block = isExternal ? records.allocateExternal(room, false) : 0;
     const h = memory.allocate(recordBytes(kEnd - kStart, false, isExternal ? 4 : bytes));
     records.writeKey(h, hash, key, kStart, kEnd, false);
@@ -283,7 +283,7 @@ export class KeyTable {
    */
   repack(h: Handle, encoding: Encoding, room: number, fill: (h: Handle, next: Handle) => void): Handle {
     const { memory, records } = this.internals;
-    const isExternal = room > INLINE_BYTES_MAX;
+    const isExternal = room > INLINE_VALUE_BYTES_MAX;
     const next = this.outline(h, isExternal ? 4 : room, isExternal ? memory.allocate(room) : 0);
     records.writeMeta(next, records.type(h), encoding, isExternal, records.clock(h), room);
     fill(h, next);
@@ -412,7 +412,7 @@ export class KeyTable {
   #movePacked(h: Handle, room: number): Handle {
     assert(room <= PACKED_BYTES_MAX, () => `a packed value of ${room} bytes is within ${PACKED_BYTES_MAX}`);
     const { memory, records } = this.internals;
-    const isExternal = room > INLINE_BYTES_MAX;
+    const isExternal = room > INLINE_VALUE_BYTES_MAX;
     const block = isExternal ? memory.allocate(room) : 0;
     const next = isExternal && records.isExternal(h) ? h : this.outline(h, isExternal ? 4 : room, block);
     records.locate(h);

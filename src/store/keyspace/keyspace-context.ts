@@ -4,7 +4,7 @@ import type { Memory } from '../memory/allocator.ts';
 import { Dictionary } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS, HandleArray } from '../memory/handle-array.ts';
 import { KeyedHash } from '../memory/hash.ts';
-import { TOGETHER_MAX } from '../memory/linear-hash-table.ts';
+import { INSERT_BATCH_MAX } from '../memory/linear-hash-table.ts';
 import type { Handle } from '../memory/segments.ts';
 import type { AccessClock } from './access.ts';
 import { FieldTable } from './field-table.ts';
@@ -13,7 +13,7 @@ import { FREED_AT_ONCE_MAX } from './value-kinds.ts';
 import { Versions } from './versions.ts';
 
 /** Most loaded keys that wait for KeyTable.settle. */
-export const ARRIVALS_MAX = TOGETHER_MAX;
+export const ARRIVALS_MAX = INSERT_BATCH_MAX;
 
 /** Budget for freeing removed data in each change, so that it is freed even without idle time. */
 const DISCARDED_PER_MUTATION = 4;

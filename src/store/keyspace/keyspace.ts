@@ -12,11 +12,11 @@ import { Lanes } from './digest.ts';
 import { AllChanges, KeyspaceContext, type KeyChanges } from './keyspace-context.ts';
 import type { ByteSpan, Digest, Encoding, Handle, ValueType } from './types.ts';
 import { EVACUATE_FROM_START } from './value-kinds.ts';
-import type { TypeValues, ValueTypeHome } from './value-type.ts';
+import type { TypeValues, ValueTypeDefinition } from './value-type.ts';
 
 export interface KeyspaceOptions {
   databases: number;
-  types: readonly ValueTypeHome[];
+  types: readonly ValueTypeDefinition[];
   /** Key of the keyed hash, 16 bytes; replicated. */
   hashKey: Uint8Array;
   /** Memory for all data, and for nothing else: it is reset when the last key is removed. */
@@ -36,7 +36,7 @@ export class Keyspace {
   /** Counters for INFO, increased by callers. */
   expiredKeys = 0;
   evictedKeys = 0;
-  readonly types: readonly ValueTypeHome[];
+  readonly types: readonly ValueTypeDefinition[];
   /** Values in this keyspace, by ValueType. */
   readonly #values: (TypeValues | undefined)[] = [];
   readonly #names: string[] = [];
@@ -60,9 +60,9 @@ export class Keyspace {
     this.#internals = new KeyspaceContext(options.memory ?? new Memory(), options.hashKey, access, this.#all);
     if (options.discard !== undefined) this.#internals.memory.discard = options.discard;
     this.types = options.types;
-    for (const home of this.types) {
-      this.#values[home.type] = home.open(this.#internals);
-      this.#names[home.type] = home.name;
+    for (const definition of this.types) {
+      this.#values[definition.type] = definition.open(this.#internals);
+      this.#names[definition.type] = definition.name;
     }
     for (let i = 0; i < options.databases; i++) this.#all.push(new Database(i, this.#internals));
   }

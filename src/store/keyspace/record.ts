@@ -46,7 +46,7 @@ const TWO_32 = 0x1_0000_0000;
 
 export const NO_EXPIRY = -1;
 /** Length above which a value has a block of its own. */
-export const INLINE_BYTES_MAX = 1024;
+export const INLINE_VALUE_BYTES_MAX = 1024;
 /** Longest key: key and record must fit in one block. Callers check it before the command goes to the log. */
 export const KEY_BYTES_MAX = BLOCK_BYTES_MAX - 1 * MiB;
 /** Elements freed per call of `freeSome` when a whole value is freed. */

@@ -6,7 +6,7 @@ import type { Database } from './database.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
 import type { ByteSpan, Handle, ValueType } from './types.ts';
 
-export interface ValueTypeHome<Values extends TypeValues = TypeValues> {
+export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
   readonly type: ValueType;
   /** Name for TYPE. */
   readonly name: string;

@@ -55,7 +55,7 @@ export function copyIn(
 }
 
 /** Copies source[start, end) to byte offset `at`, of any alignment. */
-export function copyBytes(source: Uint8Array, start: number, end: number, bytes: Uint8Array, at: number): void {
+export function copyInto(source: Uint8Array, start: number, end: number, bytes: Uint8Array, at: number): void {
   if (end - start > LOOP_BYTES_MAX) {
     bytes.set(source.subarray(start, end), at);
     return;

@@ -51,7 +51,7 @@ const AHEAD_PAGES_MAX = 512;
 const AHEAD_ROOM_SHARE = 0.8;
 const AHEAD_ROOM_MAX = 31;
 /** Most records in one `insertAll`: enough for their cache misses to overlap, few enough to stay in the cache. */
-export const TOGETHER_MAX = 256;
+export const INSERT_BATCH_MAX = 256;
 /** Words of a cache line. */
 const LINE_WORDS = 16;
 const SEGMENT_WORDS_MASK = 2 * UNIT_MASK + 1;
@@ -66,7 +66,7 @@ export class LinearHashTable {
   readonly #pages: HandleArray;
   readonly #descriptor: number;
   /** Pages that `insertAll` is about to read. */
-  readonly #touched = new Uint32Array(TOGETHER_MAX);
+  readonly #touched = new Uint32Array(INSERT_BATCH_MAX);
 
   /** `descriptor`: word of a record that locates its key. */
   constructor(memory: Memory, descriptor: number) {

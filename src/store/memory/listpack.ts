@@ -15,7 +15,7 @@
 // What must hold: bytes that are opened are a whole listpack, as `isListpack` checks. Hot: indexes typed arrays
 // directly.
 import { assertLocal as assert } from '../../base/assert.ts';
-import { copyBytes } from './bytes.ts';
+import { copyInto } from './bytes.ts';
 import { Int64, INTEGER_TEXT_BYTES_MAX } from './integer.ts';
 
 const HEADER_BYTES = 6;
@@ -368,7 +368,7 @@ export class Listpack {
         writeUint32(bytes, p + 1, length);
         at = p + 5;
       }
-      copyBytes(source, start, end, bytes, at);
+      copyInto(source, start, end, bytes, at);
     }
     writeBacklen(bytes, p + content, content);
   }

@@ -1,7 +1,7 @@
 // Fills chunks with the bytes of an RDB file, and adds each full one to the CRC. A chunk that was taken belongs to the
 // taker. Hot: indexes typed arrays directly.
 import { Crc64 } from '../../base/crc64.ts';
-import { copyBytes } from '../memory/bytes.ts';
+import { copyInto } from '../memory/bytes.ts';
 import { CHECKSUM_BYTES, CHUNK_BYTES, PIECE_BYTES, StringForm } from './format.ts';
 
 const LENGTH_BYTES_MAX = 9;
@@ -57,7 +57,7 @@ export class RdbOutput {
   /** Writes at most PIECE_BYTES, without a length. */
   bytes(source: Uint8Array, start: number, end: number): void {
     this.#reserve(end - start);
-    copyBytes(source, start, end, this.#chunk, this.#at);
+    copyInto(source, start, end, this.#chunk, this.#at);
     this.#at += end - start;
   }
 

@@ -89,16 +89,16 @@ export class RdbReader {
     this.#input = new RdbInput(!this.#isSummedElsewhere);
     const settings = options.settings ?? new ReplicatedSettings();
     const isExact = options.settings === undefined;
-    for (const home of keyspace.types) {
+    for (const definition of keyspace.types) {
       let made: ValueReader | ValueLoader | undefined;
       const reader = (): ValueReader | ValueLoader =>
-        (made ??= home.reader(keyspace.values(home.type), {
+        (made ??= definition.reader(keyspace.values(definition.type), {
           isExact,
           settings,
           nowMs: options.nowMs,
           templates: this.#templates,
         }));
-      for (const rdbType of home.rdbTypes) this.#readers.set(rdbType, reader);
+      for (const rdbType of definition.rdbTypes) this.#readers.set(rdbType, reader);
     }
     this.#leavesOut = options.leavesOut === true;
     this.#mayBeFollowed = options.mayBeFollowed === true;

@@ -2,7 +2,7 @@
 // loads the file (reader.ts). Reads what writer.ts writes, and skips everything but strings.
 import { errorText } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
-import type { FileStrings, StringsSum } from '../../base/ports/byte-sums.ts';
+import type { FileStrings, StringsSum } from '../../base/interfaces/byte-sums.ts';
 import { StringSpan } from '../../base/string-span.ts';
 import { DIGEST_CHUNK_BYTES } from '../keyspace/digest.ts';
 import { StringDigest } from '../keyspace/string-digest.ts';

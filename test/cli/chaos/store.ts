@@ -25,7 +25,7 @@ export class Store {
         error: undefined,
       });
     },
-    together: (steps) => steps(this.caller),
+    onOneConnection: (steps) => steps(this.caller),
   };
 
   #answer(words: readonly string[]): Answer {

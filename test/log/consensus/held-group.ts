@@ -7,7 +7,7 @@ import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import { HeldRecords, type HeldMessage } from '../../../src/log/consensus/held-records.ts';
 import { Refusals } from '../../../src/log/consensus/refusals.ts';
 import { ApplyMarks, EngineMarks, nameCurrent } from '../../../src/log/disk/apply-marks.ts';
-import { initialConfiguration } from '../../../src/log/raft/configuration.ts';
+import { initialConfiguration } from '../../../src/log/raft/membership.ts';
 import type { Entry } from '../../../src/log/raft/types.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 

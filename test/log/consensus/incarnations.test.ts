@@ -2,16 +2,20 @@
 // what a snapshot stands for.
 import { describe, expect, test } from 'vitest';
 import { sealEntry } from '../../../src/base/entry.ts';
-import type { PeerIdentity } from '../../../src/base/ports/transport.ts';
+import type { PeerIdentity } from '../../../src/base/interfaces/transport.ts';
 import {
-  encodeMembership,
-  Membership,
+  encodeIncarnationChange,
+  Incarnations,
   saysRemoved,
   type MemberLookup,
 } from '../../../src/log/consensus/incarnations.ts';
-import { Members, type MembersHost, type MembersOptions } from '../../../src/log/consensus/peer-admission.ts';
+import {
+  PeerAdmission,
+  type PeerAdmissionHost,
+  type PeerAdmissionOptions,
+} from '../../../src/log/consensus/peer-admission.ts';
 import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
-import { initialConfiguration } from '../../../src/log/raft/configuration.ts';
+import { initialConfiguration } from '../../../src/log/raft/membership.ts';
 
 const OLD = '0a'.repeat(16);
 const NEW = '0b'.repeat(16);
@@ -33,7 +37,7 @@ const identity = (nodeId: number, incarnation: string): PeerIdentity => ({
 });
 
 function entry(node: number, incarnation: string, index: number): Uint8Array {
-  const bytes = encodeMembership({ op: 'replace', node, incarnation });
+  const bytes = encodeIncarnationChange({ op: 'replace', node, incarnation });
   sealEntry(bytes, 1, index, 0);
   return bytes;
 }
@@ -41,21 +45,21 @@ function entry(node: number, incarnation: string, index: number): Uint8Array {
 class Disk {
   readonly values = new Map<string, Uint8Array>();
 
-  store(): MembersOptions['store'] {
-    return { meta: (name: string) => this.values.get(name) } as MembersOptions['store'];
+  store(): PeerAdmissionOptions['store'] {
+    return { meta: (name: string) => this.values.get(name) } as PeerAdmissionOptions['store'];
   }
 
   keep(meta: Iterable<readonly [string, Uint8Array]> | undefined): void {
     for (const [name, value] of meta ?? []) this.values.set(name, value);
   }
 
-  membership(): Membership {
-    return new Membership({ id: 1, incarnation: OWN }, BOOK, this.store());
+  membership(): Incarnations {
+    return new Incarnations({ id: 1, incarnation: OWN }, BOOK, this.store());
   }
 }
 
 describe('what peers say that committed entries say', () => {
-  function replacedUnseen(): { disk: Disk; membership: Membership } {
+  function replacedUnseen(): { disk: Disk; membership: Incarnations } {
     const disk = new Disk();
     const membership = disk.membership();
     disk.keep(membership.appended(entry(2, OLD, 7)));
@@ -102,10 +106,10 @@ test('whoever connects is told what committed entries say of the members', () =>
   const sent: { to: number; head: Uint8Array }[] = [];
   const host = {
     raft: { status: () => ({ role: 'follower' }), commit: 50, setReady: silent },
-    roster: { book: BOOK, members: [], meet: silent },
+    memberNews: { addresses: BOOK, members: [], meet: silent },
     persist: silent,
     remember: silent,
-  } as unknown as MembersHost;
+  } as unknown as PeerAdmissionHost;
   const options = {
     id: 1,
     incarnation: OWN,
@@ -116,8 +120,8 @@ test('whoever connects is told what committed entries say of the members', () =>
     clock: { monotonicMs: () => 0 },
     logger: { debug: silent, info: silent, warn: silent, error: silent },
     onRejoined: silent,
-  } as unknown as MembersOptions;
-  const members = new Members(options, host);
+  } as unknown as PeerAdmissionOptions;
+  const members = new PeerAdmission(options, host);
   members.attested(2, NEW, 30);
   members.connected(identity(3, OLD));
   expect(sent.map(({ to, head }) => ({ to, message: decodePeerMessage(1, to, head, []) }))).toEqual([

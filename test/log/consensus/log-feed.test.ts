@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { entryIndex } from '../../../src/base/entry.ts';
 import { MiB } from '../../../src/base/limits.ts';
-import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../../src/base/ports/observers.ts';
+import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../../src/base/interfaces/observers.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import {
   FEED_ANSWER_BYTES_MAX,

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { encodeHistory } from '../../../src/base/configuration.ts';
 import { CONFIGURATIONS } from '../../../src/log/consensus/member-news.ts';
-import { initialConfiguration } from '../../../src/log/raft/configuration.ts';
+import { initialConfiguration } from '../../../src/log/raft/membership.ts';
 import { addressOf } from '../raft/sim-node.ts';
 import { entry, Follower } from './one-consensus.ts';
 

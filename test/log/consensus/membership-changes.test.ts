@@ -9,7 +9,7 @@ import {
 } from '../../../src/base/configuration.ts';
 import { EntryKind } from '../../../src/base/entry.ts';
 import { MembershipChanges } from '../../../src/log/consensus/membership-changes.ts';
-import { entering, initialConfiguration } from '../../../src/log/raft/configuration.ts';
+import { entering, initialConfiguration } from '../../../src/log/raft/membership.ts';
 import type { RaftNode } from '../../../src/log/raft/raft.ts';
 import type { ConfigurationChange, PeerStatus } from '../../../src/log/raft/types.ts';
 

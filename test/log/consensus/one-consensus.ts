@@ -2,10 +2,10 @@
 import { expect } from 'vitest';
 import { EntryKind, entryIndex, entryTerm, makeEntry, sealEntry } from '../../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../../src/base/log-base.ts';
-import type { ConsensusMessage, EngineMessage } from '../../../src/base/ports/link.ts';
-import type { HardState, LogAppend, LogStore } from '../../../src/base/ports/log-store.ts';
-import type { FeedAnswer, ObserverEvents } from '../../../src/base/ports/observers.ts';
-import type { TransportEvents } from '../../../src/base/ports/transport.ts';
+import type { ConsensusMessage, EngineMessage } from '../../../src/base/interfaces/link.ts';
+import type { HardState, LogAppend, LogStore } from '../../../src/base/interfaces/log-store.ts';
+import type { FeedAnswer, ObserverEvents } from '../../../src/base/interfaces/observers.ts';
+import type { TransportEvents } from '../../../src/base/interfaces/transport.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import type { ConsensusOptions } from '../../../src/log/consensus/consensus-options.ts';
 import { Consensus } from '../../../src/log/consensus/consensus.ts';
@@ -15,7 +15,7 @@ import {
   raftBody,
   type PeerMessage,
 } from '../../../src/log/consensus/peer-message.ts';
-import { initialConfiguration } from '../../../src/log/raft/configuration.ts';
+import { initialConfiguration } from '../../../src/log/raft/membership.ts';
 import { makeMessage } from '../../../src/log/raft/message.ts';
 import { MessageType, type Entry, type Message } from '../../../src/log/raft/types.ts';
 import { StepClock } from '../../engine/step-clock.ts';

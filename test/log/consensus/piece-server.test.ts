@@ -1,8 +1,8 @@
 // The pace at which pieces of snapshots are given out, on manual time.
 import { expect, test } from 'vitest';
-import type { ConsensusMessage } from '../../../src/base/ports/link.ts';
-import type { PieceAnswer, PieceRequest } from '../../../src/base/ports/snapshot-pieces.ts';
-import { PIECE_BYTES_MAX } from '../../../src/base/ports/snapshot-pieces.ts';
+import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
+import type { PieceAnswer, PieceRequest } from '../../../src/base/interfaces/snapshot-pieces.ts';
+import { PIECE_BYTES_MAX } from '../../../src/base/interfaces/snapshot-pieces.ts';
 import { PIECE_BYTES_PER_SECOND_MAX, PieceServer } from '../../../src/log/consensus/piece-server.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { entryIndex } from '../../../src/base/entry.ts';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import type { LogBase } from '../../../src/base/log-base.ts';
-import type { HardState } from '../../../src/base/ports/log-store.ts';
+import type { HardState } from '../../../src/base/interfaces/log-store.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { createWalLog, openWalLog } from '../../../src/log/disk/wal-log.ts';
 import type { LogFailpoints, WalLog } from '../../../src/log/disk/wal-log.ts';

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ENTRY_HEADER_BYTES, entryIndex } from '../../../src/base/entry.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { KiB, MiB } from '../../../src/base/limits.ts';
-import type { HardState } from '../../../src/base/ports/log-store.ts';
+import type { HardState } from '../../../src/base/interfaces/log-store.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { readUint53 } from '../../../src/base/uint.ts';
 import { LogKeys } from '../../../src/log/disk/log-keys.ts';

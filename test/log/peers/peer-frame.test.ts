@@ -4,7 +4,7 @@ import { MiB, PEER_CHUNK_BYTES_MAX, PEER_MESSAGE_BYTES_MAX } from '../../../src/
 import { Prng } from '../../../src/base/prng.ts';
 import {
   BulkEncoder,
-  FRAME_HEADER_BYTES,
+  PEER_FRAME_HEADER_BYTES,
   FrameDecoder,
   PEER_HEAD_BYTES_MAX,
   PEER_PARTS_MAX,
@@ -53,11 +53,11 @@ function randomBytes(prng: Prng, length: number): Uint8Array {
 
 /** A frame made by hand; its CRC is right whatever the rest is. */
 function forge(kind: number, meta: Uint8Array, dataBytes: number, data: Uint8Array = new Uint8Array(0)): Buffer {
-  const frame = Buffer.alloc(FRAME_HEADER_BYTES + meta.length);
+  const frame = Buffer.alloc(PEER_FRAME_HEADER_BYTES + meta.length);
   frame.writeUInt32LE(kind, 4);
   frame.writeUInt32LE(meta.length, 8);
   frame.writeUInt32LE(dataBytes, 12);
-  frame.set(meta, FRAME_HEADER_BYTES);
+  frame.set(meta, PEER_FRAME_HEADER_BYTES);
   frame.writeUInt32LE(crc32(frame, 4), 0);
   return Buffer.concat([frame, data]);
 }
@@ -126,7 +126,7 @@ describe('frames', () => {
     const body = [Buffer.alloc(2.5 * MiB, 'a'), Buffer.alloc(100, 'b')];
     const bulk = frames(ascii('big'), body);
     expect(bulk.length).toBe(3);
-    for (const frame of bulk) expect(frame.length).toBeLessThanOrEqual(PEER_CHUNK_BYTES_MAX + FRAME_HEADER_BYTES);
+    for (const frame of bulk) expect(frame.length).toBeLessThanOrEqual(PEER_CHUNK_BYTES_MAX + PEER_FRAME_HEADER_BYTES);
     const chunks = bulk.flatMap((frame) => [frame, Buffer.from(PING_FRAME), Buffer.from(encodeMessage(ascii('beat')))]);
     const { items, fault } = decode(chunks);
     expect(fault).toBeUndefined();

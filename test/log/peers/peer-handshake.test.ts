@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { PeerIdentity } from '../../../src/base/ports/transport.ts';
+import type { PeerIdentity } from '../../../src/base/interfaces/transport.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import {
   HANDSHAKE_BYTES_MAX,

@@ -1,8 +1,8 @@
 // Nodes that have nothing but a transport, on this machine, for tests of what connects them.
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { afterEach, expect } from 'vitest';
-import type { Logger } from '../../../src/base/ports/logger.ts';
-import type { PeerAddress, PeerIdentity, TransportEvents } from '../../../src/base/ports/transport.ts';
+import type { Logger } from '../../../src/base/interfaces/logger.ts';
+import type { PeerAddress, PeerIdentity, TransportEvents } from '../../../src/base/interfaces/transport.ts';
 import { TcpPeers, type TcpPeersOptions } from '../../../src/log/peers/tcp-peers.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
 

@@ -6,9 +6,9 @@ import { connect as connectPlain, type Socket } from 'node:net';
 import { connect, type ConnectionOptions } from 'node:tls';
 import { afterAll, describe, expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
-import type { PeerAddress } from '../../../src/base/ports/transport.ts';
+import type { PeerAddress } from '../../../src/base/interfaces/transport.ts';
 import type { PeerTls } from '../../../src/log/peers/peer-dial.ts';
-import type { TlsIdentity } from '../../../src/platform/tls-door.ts';
+import type { TlsIdentity } from '../../../src/platform/tls-acceptor.ts';
 import { ThrowawayCa, type Pair } from '../../lib/throwaway-ca.ts';
 import { addressBook, bothUp, closers, getsThrough, Node, pair, until } from './peer-node.ts';
 

@@ -3,7 +3,12 @@ import type { Socket } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
 import { BulkEncoder, encodeMessage, FrameDecoder, PING_FRAME } from '../../../src/log/peers/peer-frame.ts';
-import { PeerWire, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, type WireKeys } from '../../../src/log/peers/peer-wire.ts';
+import {
+  PeerWire,
+  MAC_RECORD_BYTES_MAX,
+  MAC_RECORD_HEADER_BYTES,
+  type WireKeys,
+} from '../../../src/log/peers/peer-wire.ts';
 
 /** One end: what it writes, a buffer for each write, and what it has understood. */
 class End {
@@ -50,7 +55,7 @@ const SAID = ['first', 'ping', `entries|${'a'.repeat(5000)}|${'b'.repeat(6000)}`
 describe('frames that are sealed', () => {
   test('arrive whole, in one chunk, byte by byte, and in chunks of any size', () => {
     const bytes = Buffer.concat(say(sender()));
-    for (const size of [bytes.length, 1, 7, RECORD_HEADER_BYTES, 1000]) {
+    for (const size of [bytes.length, 1, 7, MAC_RECORD_HEADER_BYTES, 1000]) {
       const to = receiver();
       for (let at = 0; at < bytes.length; at += size)
         expect(to.wire.push(Buffer.from(bytes.subarray(at, at + size)))).toBeUndefined();
@@ -62,7 +67,7 @@ describe('frames that are sealed', () => {
     const from = sender();
     const bulk = new BulkEncoder(Buffer.from('h'), [Buffer.alloc(3 * MiB, 'x')]);
     while (!bulk.done) from.wire.write(bulk.next());
-    expect(Math.max(...from.written.map(({ length }) => length))).toBe(RECORD_HEADER_BYTES + RECORD_BYTES_MAX);
+    expect(Math.max(...from.written.map(({ length }) => length))).toBe(MAC_RECORD_HEADER_BYTES + MAC_RECORD_BYTES_MAX);
     const to = receiver();
     for (const bytes of from.written) expect(to.wire.push(bytes)).toBeUndefined();
     expect(to.items[0]).toHaveLength(2 + 3 * MiB);
@@ -70,7 +75,7 @@ describe('frames that are sealed', () => {
 
   test('end the connection where any byte was changed, and nothing of that record is handed on', () => {
     const bytes = Buffer.concat(say(sender()).slice(0, 2));
-    const second = RECORD_HEADER_BYTES + PING_FRAME.length;
+    const second = MAC_RECORD_HEADER_BYTES + PING_FRAME.length;
     for (let at = 0; at < bytes.length; at++) {
       const changed = Buffer.from(bytes);
       changed[at]! ^= 1;

@@ -2,7 +2,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { INFLIGHT_BYTES_MAX, MiB } from '../../../src/base/limits.ts';
-import type { PeerAddress } from '../../../src/base/ports/transport.ts';
+import type { PeerAddress } from '../../../src/base/interfaces/transport.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { encodeMessage } from '../../../src/log/peers/peer-frame.ts';
 import { PENDING_MAX, clusterSecretWarning } from '../../../src/log/peers/tcp-peers.ts';

@@ -1,7 +1,7 @@
 // Ways to get changes of members wrong, put in from outside: what the history answers is another thing while one is in
 // force. For the tests of the random groups and of the simulation.
 import { must } from '../../../src/base/assert.ts';
-import { ConfigurationHistory } from '../../../src/log/raft/configuration.ts';
+import { ConfigurationHistory } from '../../../src/log/raft/membership.ts';
 import type { Quorum } from '../../../src/log/raft/quorum.ts';
 
 export interface MembershipBug {

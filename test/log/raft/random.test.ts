@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { assert, must } from '../../../src/base/assert.ts';
 import { decodeConfiguration, type ConfigurationAt } from '../../../src/base/configuration.ts';
 import { Prng } from '../../../src/base/prng.ts';
-import { quorumOf } from '../../../src/log/raft/configuration.ts';
+import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
 import type { Entry, Message, RaftConfig, Ready, SnapshotOffer } from '../../../src/log/raft/types.ts';
 import { MEMBERSHIP_BUGS } from './membership-bugs.ts';

@@ -9,7 +9,7 @@ import {
 } from '../../../src/base/configuration.ts';
 import { entryRecordBytes, entryTimeMs, ENTRY_HEADER_BYTES, EntryKind, makeEntry } from '../../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../../src/base/log-base.ts';
-import { initialConfiguration, seedConfiguration } from '../../../src/log/raft/configuration.ts';
+import { initialConfiguration, seedConfiguration } from '../../../src/log/raft/membership.ts';
 import { RaftNode } from '../../../src/log/raft/raft.ts';
 import type {
   Entry,

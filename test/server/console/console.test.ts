@@ -1,7 +1,7 @@
 // The console's questions and answers, on a real server whose time stands still: who is let in, what is refused, and
 // that all runs as the user.
 import { beforeEach, expect, test } from 'vitest';
-import type { HttpAnswer, HttpRequest } from '../../../src/base/ports/http.ts';
+import type { HttpAnswer, HttpRequest } from '../../../src/base/interfaces/http.ts';
 import { Console } from '../../../src/server/console/console.ts';
 import type { HistoryFile } from '../../../src/server/console/history.ts';
 import { commandOf } from '../../../src/server/console/hot-keys.ts';

@@ -1,7 +1,7 @@
 // Publish and subscribe on one node under the test's thumb, the others played by it: who hears what, when, and behind
 // which replies.
 import { afterEach, describe, expect, test } from 'vitest';
-import type { EngineMessage } from '../../../src/base/ports/link.ts';
+import type { EngineMessage } from '../../../src/base/interfaces/link.ts';
 import {
   decodePubSubMessage,
   encodeBatch,

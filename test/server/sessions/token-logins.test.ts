@@ -1,10 +1,10 @@
 // Logins by token on a whole node: in order with what the connection sends around them, and over when the token is.
 import { afterAll, expect, test } from 'vitest';
-import type { TokenPort, TokenVerdict } from '../../../src/base/ports/tokens.ts';
+import type { TokenVerifier, TokenVerdict } from '../../../src/base/interfaces/tokens.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
 
 /** Says what the test tells it to, when it is told to. */
-class Issuer implements TokenPort {
+class Issuer implements TokenVerifier {
   isOn = true;
   asked: { readonly token: string; readonly done: (verdict: TokenVerdict) => void }[] = [];
 

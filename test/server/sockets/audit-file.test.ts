@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { Logger } from '../../../src/base/ports/logger.ts';
+import type { Logger } from '../../../src/base/interfaces/logger.ts';
 import { removeWhole } from '../../../src/platform/remove-whole.ts';
 import { AuditFile, auditFileFault } from '../../../src/server/sockets/audit-file.ts';
 import { StepClock } from '../../engine/step-clock.ts';

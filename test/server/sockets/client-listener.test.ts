@@ -13,9 +13,9 @@ import type {
   ClientListener,
   ClientListenerOptions,
   ClientSocket,
-} from '../../../src/base/ports/client-listener.ts';
+} from '../../../src/base/interfaces/client-listener.ts';
 import { removeWhole } from '../../../src/platform/remove-whole.ts';
-import type { TlsIdentity } from '../../../src/platform/tls-door.ts';
+import type { TlsIdentity } from '../../../src/platform/tls-acceptor.ts';
 import { defaultValues } from '../../../src/server/config/directives.ts';
 import { createClientListener, type ListenerWays } from '../../../src/server/sockets/client-listener.ts';
 import type { IoThreadData } from '../../../src/server/sockets/io-frames.ts';
@@ -716,7 +716,7 @@ describe.each<[string, ListenerWays]>([
     expect([first.connections, second.connections]).toEqual([0, 1]);
   });
 
-  // Over TLS this is the door's, tls-door.test.ts.
+  // Over TLS this is the acceptor's, tls-acceptor.test.ts.
   test.runIf(process.platform === 'linux' && hasPrlimit() && ways.tls === undefined)(
     'a full file table is survived',
     async () => {

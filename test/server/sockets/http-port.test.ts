@@ -3,7 +3,7 @@ import { get } from 'node:http';
 import net from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { HTTP_CONNECTIONS_MAX, HTTP_HEAD_BYTES_MAX, HTTP_PROBES_MAX } from '../../../src/base/limits.ts';
-import type { HttpAnswer } from '../../../src/base/ports/http.ts';
+import type { HttpAnswer } from '../../../src/base/interfaces/http.ts';
 import { HttpPort, type HttpPage } from '../../../src/server/sockets/http-port.ts';
 import { until } from '../../e2e/lib/until.ts';
 

@@ -19,7 +19,7 @@ import { ENTRY_HEADER_BYTES } from '../../../src/base/entry.ts';
 import { recordsOf, REFUSED_KIND, SERVES_NOBODY, SERVING, withRefused } from '../../../src/base/record-envelope.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
-import { quorumOf } from '../../../src/log/raft/configuration.ts';
+import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
 import type { Publication } from '../link.ts';

@@ -17,7 +17,7 @@ import { CommandTable } from '../../../src/commands/table.ts';
 import type { ApplySink } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, Machine } from '../../../src/engine/machine/machine.ts';
 import { PayloadReader, RecordKind, type RecordView } from '../../../src/engine/machine/record-codec.ts';
-import type { WaitingClient } from '../../../src/engine/machine/waiters.ts';
+import type { WaitingSession } from '../../../src/engine/machine/waiters.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
@@ -218,12 +218,12 @@ export class History implements ApplySink {
     this.#tellWaiting();
   }
 
-  beginWaiting(waiter: WaitingClient & { readonly protocol: 2 | 3 }): ReplyWriter {
+  beginWaiting(waiter: WaitingSession & { readonly protocol: 2 | 3 }): ReplyWriter {
     this.#waitingWriter.protocol = waiter.protocol;
     return this.#waitingWriter;
   }
 
-  endWaiting(waiter: WaitingClient): void {
+  endWaiting(waiter: WaitingSession): void {
     this.#told.push({ origin: originOf(waiter), reply: replyOf(this.#waitingWriter)! });
   }
 
@@ -522,7 +522,7 @@ function describe(operation: Operation): string {
   return `${operation.kind} ${operation.id} (${commands}; session ${operation.session.origin}, sent at ${operation.invokedMs.toFixed(1)})`;
 }
 
-const originOf = ({ node, boot, session }: Omit<WaitingClient, 'sequence'>): string => `${node}:${boot}:${session}`;
+const originOf = ({ node, boot, session }: Omit<WaitingSession, 'sequence'>): string => `${node}:${boot}:${session}`;
 
 /**
  * What tells a payload from the others of its session. ACL SETUSER and DEBUG RECORD have more words in the log than

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, test } from 'vitest';
 import { Crc64 } from '../../../src/base/crc64.ts';
-import type { ByteSums, Sums } from '../../../src/base/ports/byte-sums.ts';
+import type { ByteSums, Sums } from '../../../src/base/interfaces/byte-sums.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { LocalSums } from '../../../src/snapshots/install/byte-sums.ts';
 import { type SumsThreadData, ThreadSums } from '../../../src/snapshots/install/sums-thread.ts';

@@ -5,8 +5,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
-import type { SnapshotReference } from '../../../src/base/ports/link.ts';
-import type { ObjectStore } from '../../../src/base/ports/object-store.ts';
+import type { SnapshotReference } from '../../../src/base/interfaces/link.ts';
+import type { ObjectStore } from '../../../src/base/interfaces/object-store.ts';
 import {
   NEWEST_SNAPSHOT,
   PIECE_BYTES_MAX,
@@ -14,7 +14,7 @@ import {
   type PieceAnswer,
   type PieceReader,
   type PieceRequest,
-} from '../../../src/base/ports/snapshot-pieces.ts';
+} from '../../../src/base/interfaces/snapshot-pieces.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { decodeNewest, encodeReference } from '../../../src/engine/snapshot-reference.ts';

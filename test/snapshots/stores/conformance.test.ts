@@ -1,9 +1,9 @@
-// What src/base/ports/object-store.ts promises, held against every store: a directory, S3 over HTTP, and either of them
+// What src/base/interfaces/object-store.ts promises, held against every store: a directory, S3 over HTTP, and either of them
 // encrypted.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.ts';
-import { listAll, readObject } from '../../../src/base/ports/object-store.ts';
-import type { GetOptions, ObjectStore } from '../../../src/base/ports/object-store.ts';
+import { listAll, readObject } from '../../../src/base/interfaces/object-store.ts';
+import type { GetOptions, ObjectStore } from '../../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { EncryptionKeys } from '../../../src/platform/encryption-keys.ts';
 import { openDirectoryStore } from '../../../src/snapshots/stores/directory-store.ts';

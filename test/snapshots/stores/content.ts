@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { expect } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { OperationalCode } from '../../../src/base/errors.ts';
-import type { ObjectStore } from '../../../src/base/ports/object-store.ts';
+import type { ObjectStore } from '../../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../../src/base/prng.ts';
 
 export const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');

@@ -4,7 +4,7 @@ import * as fs from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { readObject } from '../../../src/base/ports/object-store.ts';
+import { readObject } from '../../../src/base/interfaces/object-store.ts';
 import { openDirectoryStore } from '../../../src/snapshots/stores/directory-store.ts';
 import type { PutStep } from '../../../src/snapshots/stores/directory-store.ts';
 import { startScript } from '../../lib/child-script.ts';

@@ -3,7 +3,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
-import { readObject } from '../../../src/base/ports/object-store.ts';
+import { readObject } from '../../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { EncryptionKeys, readEncryptionKeys } from '../../../src/platform/encryption-keys.ts';
 import { openDirectoryStore } from '../../../src/snapshots/stores/directory-store.ts';

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
-import { readObject } from '../../../src/base/ports/object-store.ts';
+import { readObject } from '../../../src/base/interfaces/object-store.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../../../src/snapshots/stores/object-store-url.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 import { content, refusal } from './content.ts';

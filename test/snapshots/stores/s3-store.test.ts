@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { readObject } from '../../../src/base/ports/object-store.ts';
+import { readObject } from '../../../src/base/interfaces/object-store.ts';
 import { PART_BYTES_MIN, openS3Store } from '../../../src/snapshots/stores/s3-store.ts';
 import type { S3Store, S3StoreOptions } from '../../../src/snapshots/stores/s3-store.ts';
 import { content, inChunks, keysOf, refusal, sha256 } from './content.ts';

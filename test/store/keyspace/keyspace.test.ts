@@ -4,7 +4,7 @@ import { valueTypes } from '../../../src/commands/all.ts';
 import { stringsOf } from '../../../src/commands/string/values.ts';
 import type { Database } from '../../../src/store/keyspace/database.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
-import { INLINE_BYTES_MAX } from '../../../src/store/keyspace/record.ts';
+import { INLINE_VALUE_BYTES_MAX } from '../../../src/store/keyspace/record.ts';
 import { encodingName } from '../../../src/store/keyspace/types.ts';
 import { BIG_BYTES } from '../../../src/store/memory/allocator.ts';
 import { Int64 } from '../../../src/store/memory/integer.ts';
@@ -80,11 +80,11 @@ describe('encodings follow Redis', () => {
     const db = keyspace.database(0);
     const key = Buffer.from('k');
     const random = new Prng(8);
-    const source = Buffer.alloc(2 * INLINE_BYTES_MAX);
-    for (let length = 0; length <= INLINE_BYTES_MAX; length += length < 70 ? 1 : 53) {
+    const source = Buffer.alloc(2 * INLINE_VALUE_BYTES_MAX);
+    for (let length = 0; length <= INLINE_VALUE_BYTES_MAX; length += length < 70 ? 1 : 53) {
       for (const how of ['raw', 'set', 'set', 'raw', 'set']) {
         for (let i = 0; i < source.length; i++) source[i] = random.below(256);
-        const start = random.below(INLINE_BYTES_MAX);
+        const start = random.below(INLINE_VALUE_BYTES_MAX);
         const h =
           how === 'set'
             ? db.setString(key, 0, 1, source, start, start + length, -1)

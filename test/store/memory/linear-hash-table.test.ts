@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
-import { MEMBER_TABLE_WORDS, LinearHashTable, TOGETHER_MAX } from '../../../src/store/memory/linear-hash-table.ts';
+import { MEMBER_TABLE_WORDS, LinearHashTable, INSERT_BATCH_MAX } from '../../../src/store/memory/linear-hash-table.ts';
 import { goodHash, type Hash, makeRecord, poorHash } from './member-records.ts';
 
 const AT = 2;
@@ -256,10 +256,10 @@ describe('table of members', () => {
       const random = new Prng(seed);
       const table = new Table(hash);
       const model = new Map<string, number>();
-      const batch = new Uint32Array(TOGETHER_MAX);
+      const batch = new Uint32Array(INSERT_BATCH_MAX);
       while (table.size < count) {
         const names = Array.from(
-          { length: random.between(0, TOGETHER_MAX) },
+          { length: random.between(0, INSERT_BATCH_MAX) },
           () => `k${random.below(2 ** 32)}${random.below(2 ** 32)}`,
         );
         const twice = random.chance(0.2) && names.length > 1;

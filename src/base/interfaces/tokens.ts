@@ -9,7 +9,7 @@ export interface TokenClaims {
 
 export type TokenVerdict = TokenClaims | { readonly fault: string };
 
-export interface TokenPort {
+export interface TokenVerifier {
   /** True if there are keys to check tokens with. */
   readonly isOn: boolean;
   /** Checks a token. Calls `done` once, never from inside this call. */

@@ -3,12 +3,12 @@ import { EntryKind, makeEntry, sealEntry } from '../../src/base/entry.ts';
 import { OperationalError } from '../../src/base/errors.ts';
 import { Prng } from '../../src/base/prng.ts';
 import {
-  SEGMENT_HEADER_BYTES,
+  ARCHIVE_HEADER_BYTES,
   encodeSegment,
   readSegment,
   readSegmentHeader,
   segmentBytes,
-} from '../../src/snapshots/segments.ts';
+} from '../../src/snapshots/archive-segments.ts';
 
 const freshSeed = (): number => Math.floor(Math.random() * 0x1_0000_0000);
 
@@ -88,7 +88,7 @@ describe('a segment of the archived log', () => {
       const text = await refusal(changed);
       if (at !== 7) expect(text, `byte ${at}`).toMatch(/, byte \d+: /);
       // Entries are told of at the place where they begin.
-      const secondAt = SEGMENT_HEADER_BYTES + 4 + small[0]!.length;
+      const secondAt = ARCHIVE_HEADER_BYTES + 4 + small[0]!.length;
       if (at > secondAt + 4 && at < secondAt + 4 + small[1]!.length) expect(text).toContain(`byte ${secondAt}: entry `);
       expect(await refusal(bytes.subarray(0, at)), `cut at ${at}`).toContain(`byte ${at}: it ends in`);
     }
@@ -98,9 +98,9 @@ describe('a segment of the archived log', () => {
   test('good entries that do not belong are found', async () => {
     const bytes = encode();
     const at = (n: number): number =>
-      SEGMENT_HEADER_BYTES + entries.slice(0, n).reduce((sum, one) => sum + 4 + one.length, 0);
+      ARCHIVE_HEADER_BYTES + entries.slice(0, n).reduce((sum, one) => sum + 4 + one.length, 0);
     const piece = (n: number): Buffer => bytes.subarray(at(n), at(n + 1));
-    const head = bytes.subarray(0, SEGMENT_HEADER_BYTES);
+    const head = bytes.subarray(0, ARCHIVE_HEADER_BYTES);
     const end = bytes.subarray(at(4));
     expect(await refusal(Buffer.concat([head, piece(0), piece(2), piece(3), end]))).toContain('entry 7 where 6 is due');
     expect(await refusal(Buffer.concat([head, piece(1)]))).toContain('entry 6 where 5 is due');
@@ -113,7 +113,7 @@ describe('a segment of the archived log', () => {
       entry(7, 3, 1005, 70_000),
       entry(8, 3, 2000, 1),
     ]);
-    expect(await refusal(Buffer.concat([head, other.subarray(SEGMENT_HEADER_BYTES)]))).toMatch(
+    expect(await refusal(Buffer.concat([head, other.subarray(ARCHIVE_HEADER_BYTES)]))).toMatch(
       /checksum of the whole|last entry is not/,
     );
     const falling = Buffer.concat([...encodeSegment('c', [entry(1, 5, 10, 1), entry(2, 4, 10, 1)])]);
@@ -126,12 +126,12 @@ describe('a segment of the archived log', () => {
 
   test('a damaged length takes no memory', async () => {
     const bytes = encode([entry(1, 1, 10, 20)]);
-    bytes.writeUInt32LE(500_000_000, SEGMENT_HEADER_BYTES);
+    bytes.writeUInt32LE(500_000_000, ARCHIVE_HEADER_BYTES);
     const before = process.memoryUsage().arrayBuffers;
     expect(await refusal(bytes)).toContain('it ends in entry 1');
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(10_000_000);
-    bytes.writeUInt32LE(0xffff_ffff, SEGMENT_HEADER_BYTES);
-    expect(await refusal(bytes)).toContain(`byte ${SEGMENT_HEADER_BYTES}: an entry of 4294967295 bytes`);
+    bytes.writeUInt32LE(0xffff_ffff, ARCHIVE_HEADER_BYTES);
+    expect(await refusal(bytes)).toContain(`byte ${ARCHIVE_HEADER_BYTES}: an entry of 4294967295 bytes`);
   });
 
   test('a reader that leaves early lets the source go', async () => {

@@ -6,10 +6,10 @@
 // the refusal.
 import { assert } from '../../base/assert.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
-import type { ClientSocket } from '../../base/ports/client-listener.ts';
+import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
-import type { Connection, ServerHost } from '../host.ts';
+import type { SessionView, ServerHost } from '../host.ts';
 
 /**
  * Connections that may count as the snapshotter's. A snapshotter has two to each member, and each member may have one
@@ -34,10 +34,10 @@ const PROTECTED =
   'In this mode connections are only accepted from the loopback interface. Set requirepass on every node, or "protected-mode no" ' +
   'if the network is trusted, and connect again.';
 
-export class ConnectionGate {
+export class Admission {
   readonly #server: ServerHost;
-  readonly #guests = new Set<Connection>();
-  readonly #snapshotters = new Set<Connection>();
+  readonly #guests = new Set<SessionView>();
+  readonly #snapshotters = new Set<SessionView>();
   #attackToldUntilMs = -Infinity;
 
   constructor(server: ServerHost) {
@@ -78,7 +78,7 @@ export class ConnectionGate {
   }
 
   /** Counts an admitted connection, before the server adds it to its sessions. */
-  entering(session: Connection): void {
+  entering(session: SessionView): void {
     if (this.#hasRoom) {
       this.#server.stats.connections++;
       return;
@@ -87,13 +87,13 @@ export class ConnectionGate {
     session.isGuest = true;
   }
 
-  left(session: Connection): void {
+  left(session: SessionView): void {
     this.#guests.delete(session);
     this.#snapshotters.delete(session);
   }
 
   /** Checks the commands of guests, and HOLDFAST commands. Returns the refusal, if any. */
-  look(session: Connection, spec: CommandSpec | undefined): string | undefined {
+  look(session: SessionView, spec: CommandSpec | undefined): string | undefined {
     if (session.authenticated && isSnapshotters(spec) && this.#snapshotters.size < SNAPSHOTTER_CONNECTIONS_MAX) {
       this.#snapshotters.add(session);
       if (session.isGuest) this.#takeIn(session);
@@ -108,7 +108,7 @@ export class ConnectionGate {
     return MAX_CLIENTS;
   }
 
-  #takeIn(session: Connection): void {
+  #takeIn(session: SessionView): void {
     this.#guests.delete(session);
     session.isGuest = false;
     this.#server.stats.connections++;
@@ -118,7 +118,7 @@ export class ConnectionGate {
    * Closes the connection and returns true if the command begins a line of an HTTP request: a web page in a local
    * browser may send one, with commands as its body.
    */
-  closesForHttp(session: Connection, args: Args): boolean {
+  closesForHttp(session: SessionView, args: Args): boolean {
     if (!args.is(0, 'POST') && !args.is(0, 'HOST:')) return false;
     const now = this.#server.monotonicMs();
     if (now >= this.#attackToldUntilMs) {

@@ -3,15 +3,15 @@
 import type { LogPlace } from '../base/log-place.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
-import type { AccountPort } from './acl/port.ts';
+import type { AccountApi } from './acl/api.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { MemoryFigures } from './memory.ts';
 import type { Migration } from './migrate.ts';
 import type { PublishedRecord } from './publishing.ts';
-import type { ReplicaPort } from './replication.ts';
-import type { RolePort, ShardPort } from './shard.ts';
+import type { ReplicaApi } from './replication.ts';
+import type { RoleApi, ShardApi } from './shard.ts';
 import type { CommandTable } from './table.ts';
-import type { CommandHistogram, LatencyPort, SlowLogPort } from './watching.ts';
+import type { CommandHistogram, LatencyApi, SlowLogApi } from './watching.ts';
 
 export type ReadConsistency =
   | { readonly kind: 'linearizable' }
@@ -60,7 +60,7 @@ export interface ClientInfo {
   readonly redirect: number;
 }
 
-export interface SessionPort {
+export interface SessionApi {
   readonly id: number;
   readonly info: ClientInfo;
   authenticated: boolean;
@@ -115,7 +115,7 @@ export interface Tracked extends TrackingChoice {
   readonly isBroken: boolean;
 }
 
-export interface TrackingPort<S = SessionPort> {
+export interface TrackingApi<S = SessionApi> {
   /** Undefined while tracking is off. */
   of(session: S): Tracked | undefined;
   start(session: S, choice: TrackingChoice): void;
@@ -126,13 +126,13 @@ export interface TrackingPort<S = SessionPort> {
 /** shard: made by SSUBSCRIBE. */
 export type SubscriptionKind = 'channel' | 'pattern' | 'shard';
 
-export interface WatchPort {
-  readonly slowLog: SlowLogPort;
-  readonly latency: LatencyPort;
+export interface WatchApi {
+  readonly slowLog: SlowLogApi;
+  readonly latency: LatencyApi;
   /** Returns those of these commands and their subcommands, or of all called. */
   histograms(names?: readonly string[]): readonly CommandHistogram[];
   /** Sends the connection every command that this node's clients run. */
-  monitor(session: SessionPort): void;
+  monitor(session: SessionApi): void;
   /**
    * Starts to time a command that holds up its connection; the returned function ends this. The time counts as the
    * command's own.
@@ -140,18 +140,18 @@ export interface WatchPort {
   holdsUp(running: {
     readonly args: Args;
     readonly command: CommandDeclaration | undefined;
-    readonly session: SessionPort;
+    readonly session: SessionApi;
   }): () => void;
 }
 
 /** Publish and subscribe. Names are latin1, to hold any bytes. */
-export interface PubSubPort {
+export interface PubSubApi {
   /** Returns the connection's number of subscriptions: channels and patterns together, or shard channels. */
-  subscribe(session: SessionPort, kind: SubscriptionKind, name: string): number;
-  unsubscribe(session: SessionPort, kind: SubscriptionKind, name: string): number;
+  subscribe(session: SessionApi, kind: SubscriptionKind, name: string): number;
+  unsubscribe(session: SessionApi, kind: SubscriptionKind, name: string): number;
   /** Returns them oldest first. */
-  subscriptions(session: SessionPort, kind: SubscriptionKind): readonly string[];
-  isSubscribed(session: SessionPort): boolean;
+  subscriptions(session: SessionApi, kind: SubscriptionKind): readonly string[];
+  isSubscribed(session: SessionApi): boolean;
   /** Publishes on all nodes. Returns the number of subscribers on this one. */
   publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number;
   /** Returns this node's number of subscribers for each name. */
@@ -231,7 +231,7 @@ export interface RaftMemberStatus {
   readonly lagMs: number;
 }
 
-export interface SnapshotPort {
+export interface SnapshotApi {
   readonly published: PublishedRecord | undefined;
   /** Time of the newest published snapshot, or of this node's start if there is none. */
   readonly lastSaveMs: number;
@@ -248,16 +248,16 @@ export interface SnapshotPort {
   report(json: string): string | undefined;
 }
 
-export interface ServerPort {
+export interface ServerApi {
   readonly version: string;
   readonly runId: string;
   readonly startedAtMs: number;
   readonly wallMs: () => number;
   readonly monotonicMs: () => number;
-  readonly accounts: AccountPort<SessionPort>;
+  readonly accounts: AccountApi<SessionApi>;
   readonly table: CommandTable;
   clients(): Iterable<ClientInfo>;
-  clientById(id: number): SessionPort | undefined;
+  clientById(id: number): SessionApi | undefined;
   /** Returns the number of connections closed. */
   killClients(filter: ClientFilter): number;
   /**
@@ -267,19 +267,19 @@ export interface ServerPort {
   pauseClients(untilMonotonicMs: number, writesOnly: boolean, done: () => void): void;
   unpauseClients(): void;
   raft(): RaftStatus;
-  readonly shards: ShardPort;
-  readonly roles: RolePort;
+  readonly shards: ShardApi;
+  readonly roles: RoleApi;
   /** Calls back with OK, NOKEY or an error text. */
   migrate(migration: Migration, done: (text: string) => void): void;
-  readonly snapshots: SnapshotPort;
-  readonly pubsub: PubSubPort;
-  readonly tracking: TrackingPort;
-  readonly watching: WatchPort;
-  readonly replicas: ReplicaPort<SessionPort>;
+  readonly snapshots: SnapshotApi;
+  readonly pubsub: PubSubApi;
+  readonly tracking: TrackingApi;
+  readonly watching: WatchApi;
+  readonly replicas: ReplicaApi<SessionApi>;
   /**
    * Text for this session, or for another node where there is none. Sections: names, 'default', 'all' or 'everything'.
    */
-  info(session: SessionPort | undefined, sections: readonly string[]): string;
+  info(session: SessionApi | undefined, sections: readonly string[]): string;
   memoryFigures(): MemoryFigures;
   configGet(patterns: readonly string[]): ReadonlyArray<readonly [string, string]>;
   /**
@@ -302,12 +302,12 @@ export interface ServerPort {
    * Waits until `replicas` other members have this connection's writes on disk, or until the timeout (0: none). Calls
    * back with their number.
    */
-  waitReplicas(session: SessionPort, replicas: number, timeoutMs: number, done: (count: number) => void): void;
+  waitReplicas(session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void;
   /**
    * Runs `start` for a command that replies later. The connection's next commands wait for `finish`, which `start` may
    * call itself.
    */
-  defer(session: SessionPort, start: (finish: () => void) => void): void;
+  defer(session: SessionApi, start: (finish: () => void) => void): void;
   /** Calls `then` once this client's blocking command waits or has its reply; at once for any other client. */
   whenSettled(id: number, then: () => void): void;
   /** Ends the wait of a blocking command, as a timeout or with an error. Returns false if the client does not wait. */
@@ -315,7 +315,7 @@ export interface ServerPort {
   /**
    * Returns the writer for a deferred reply, for use before `finish`. Discards everything if the connection is closed.
    */
-  deferredReply(session: SessionPort): Reply;
+  deferredReply(session: SessionApi): Reply;
   after(delayMs: number, callback: () => void): void;
   commandSpecs(): Iterable<CommandDeclaration>;
   findCommand(name: string): CommandDeclaration | undefined;

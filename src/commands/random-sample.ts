@@ -1,18 +1,18 @@
-// Random picks for HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. Their heap memory does not grow with the data.
+// Random samples for HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. Their heap memory does not grow with the data.
 import type { Prng } from '../base/prng.ts';
 
 /** Limit with repetition: more would block the node. Redis has none. */
-export const PICKS_MAX = 10_000_000;
-/** Most picks that are remembered in a set; more are marked in a bitmap outside the heap. */
-const FEW_PICKS_MAX = 1024;
+export const SAMPLE_SIZE_MAX = 10_000_000;
+/** Most positions that are remembered in a set; more are marked in a bitmap outside the heap. */
+const SMALL_SAMPLE_MAX = 1024;
 
 /** Picks `count` different positions. `size` must be much larger, since repeated draws are thrown away. */
 export function drawDistinct(random: Prng, count: number, size: number, visit: (position: number) => void): void {
   const few = new Set<number>();
-  const many = new Uint8Array(count > FEW_PICKS_MAX ? Math.ceil(size / 8) : 0);
+  const many = new Uint8Array(count > SMALL_SAMPLE_MAX ? Math.ceil(size / 8) : 0);
   for (let left = count; left > 0;) {
     const position = random.below(size);
-    if (count <= FEW_PICKS_MAX) {
+    if (count <= SMALL_SAMPLE_MAX) {
       if (few.has(position)) continue;
       few.add(position);
     } else {

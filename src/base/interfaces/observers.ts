@@ -1,5 +1,5 @@
 // Observers of a node: clients on the peer port that follow its committed log without being members (their side is
-// src/base/ports/log-feed.ts), and members that fetch a snapshot (src/base/ports/snapshot-pieces.ts). Real:
+// src/base/interfaces/log-feed.ts), and members that fetch a snapshot (src/base/interfaces/snapshot-pieces.ts). Real:
 // src/log/peers/tcp-peers.ts. src/log/consensus/log-feed.ts answers them.
 //
 // What must hold:

@@ -1,5 +1,6 @@
-// Configurations: who votes, who only learns, and their addresses. A node uses the newest one in its log, committed or
-// not (Raft thesis 4.1): it is in force from the append on, and a truncated log falls back to the one before.
+// The truth about who is a member: the configuration, which lists voters, learners and their addresses. All that
+// src/log/consensus knows of members derives from it. A node uses the newest configuration in its log, committed or not
+// (Raft thesis 4.1): it is in force from the append on, and a truncated log falls back to the one before.
 //
 // Joint configurations (thesis 4.3) have outgoing voters: agreement then needs a majority of the voters and a majority
 // of the outgoing ones. Learners are sent everything and count in no quorum.

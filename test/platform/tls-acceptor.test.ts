@@ -5,7 +5,12 @@ import { readFileSync } from 'node:fs';
 import { connect as connectPlain, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { refuseInReplies, TlsDoor, type TlsDoorOptions, type TlsIdentity } from '../../src/platform/tls-door.ts';
+import {
+  refuseInReplies,
+  TlsAcceptor,
+  type TlsAcceptorOptions,
+  type TlsIdentity,
+} from '../../src/platform/tls-acceptor.ts';
 import { ThrowawayCa, type Pair } from '../lib/throwaway-ca.ts';
 
 const ca = new ThrowawayCa();
@@ -34,13 +39,13 @@ afterEach(() => {
   for (const end of cleanUp.splice(0)) end();
 });
 
-/** A door that lets in who may, and greets each. */
+/** An acceptor that lets in who may, and greets each. */
 async function open(
-  options: Partial<TlsDoorOptions>,
+  options: Partial<TlsAcceptorOptions>,
 ): Promise<{ port: number; admitted: TLSSocket[]; troubles: string[]; server: Server }> {
   const admitted: TLSSocket[] = [];
   const troubles: string[] = [];
-  const door = new TlsDoor({
+  const acceptor = new TlsAcceptor({
     directive: 'tls-auth-clients',
     identity: () => still,
     room: () => 10_000,
@@ -55,10 +60,10 @@ async function open(
     ...options,
   });
   const still = identityOf(first);
-  const server = createServer((socket) => door.take(socket));
+  const server = createServer((socket) => acceptor.take(socket));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   cleanUp.push(() => {
-    door.close();
+    acceptor.close();
     for (const socket of admitted) socket.destroy();
     server.close();
   });

@@ -16,14 +16,14 @@ export interface RefusedEntry {
   readonly client: string;
 }
 
-export interface UserFilePort {
+export interface UserFileApi {
   /** Returns a line for each user, with hashes for passwords; or an error, and nothing is loaded. */
   load(): { readonly lines: readonly string[] } | { readonly error: string };
   /** Returns an error text, or undefined once the file is written. */
   save(): string | undefined;
 }
 
-export interface AccountPort<S> {
+export interface AccountApi<S> {
   userOf(session: S): User;
   /** Returns an error text if the login is refused. Texts are latin1. */
   logIn(session: S, name: string, password: string, command: string): string | undefined;
@@ -46,5 +46,5 @@ export interface AccountPort<S> {
   forgetRefused(): void;
   secret(digits: number): string;
   /** Undefined without an aclfile. */
-  readonly file: UserFilePort | undefined;
+  readonly file: UserFileApi | undefined;
 }

@@ -1,4 +1,4 @@
-/** Randomness that is not replicated: for incarnation ids, random picks by reads, and seeds of election jitter. */
+/** Randomness that is not replicated: for incarnation ids, random samples by reads, and seeds of election jitter. */
 export interface Entropy {
   uint32(): number;
 }

@@ -8,7 +8,7 @@
 import { writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
-import type { ClientEvents, ClientSocket } from '../../base/ports/client-listener.ts';
+import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
 /** Buffered bytes above which `drained` follows. */
@@ -128,7 +128,7 @@ class Connection implements ClientSocket {
 }
 
 /** Owner of accepted connections: this thread, or I/O threads (io-threads.ts). */
-export interface Connections {
+export interface Sockets {
   /** Seconds of tcp-keepalive for new connections; 0: off. */
   keepAliveSeconds: number;
   readonly size: number;
@@ -138,7 +138,7 @@ export interface Connections {
   close(): Promise<void>;
 }
 
-export interface ClientConnectionsOptions {
+export interface ClientSocketsOptions {
   readonly keepAliveSeconds: number;
   readonly openFilesMax: number;
   readonly nextId: () => number;
@@ -146,15 +146,15 @@ export interface ClientConnectionsOptions {
   readonly trouble: (text: string) => void;
 }
 
-export class ClientConnections implements Connections {
+export class ClientSockets implements Sockets {
   keepAliveSeconds: number;
-  readonly #options: ClientConnectionsOptions;
+  readonly #options: ClientSocketsOptions;
   readonly #events: ClientEvents;
   readonly #shared = new ReadBuffer();
   readonly #sockets = new Set<Socket>();
   #whenEmpty: (() => void)[] = [];
 
-  constructor(options: ClientConnectionsOptions, events: ClientEvents) {
+  constructor(options: ClientSocketsOptions, events: ClientEvents) {
     this.#options = options;
     this.#events = events;
     this.keepAliveSeconds = options.keepAliveSeconds;

@@ -23,7 +23,7 @@ export interface TlsIdentity {
   readonly expiresMs: number;
 }
 
-export interface TlsDoorOptions {
+export interface TlsAcceptorOptions {
   /** Directive that requests certificates; tls-cluster always does. */
   readonly directive: 'tls-auth-clients' | 'tls-cluster';
   readonly identity: () => TlsIdentity;
@@ -41,14 +41,14 @@ export interface TlsDoorOptions {
 const REFUSAL_MS_MAX = 1000;
 const REFUSALS_MAX = 16;
 
-export class TlsDoor {
-  readonly #options: TlsDoorOptions;
+export class TlsAcceptor {
+  readonly #options: TlsAcceptorOptions;
   /** Connections in their handshake, the oldest first, by addressesOf. */
   readonly #entering = new Map<string, Entering>();
   #identity: TlsIdentity | undefined;
   #server: Server | undefined;
 
-  constructor(options: TlsDoorOptions) {
+  constructor(options: TlsAcceptorOptions) {
     this.#options = options;
   }
 

@@ -28,7 +28,7 @@ import { ENTRY_BYTES_MAX } from '../base/limits.ts';
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../base/uint.ts';
 import { assertNotSealed } from './sealed.ts';
 
-export const SEGMENT_HEADER_BYTES = 128;
+export const ARCHIVE_HEADER_BYTES = 128;
 const FOOTER_BYTES = 12;
 const PIECE_BYTES = 64 * 1024;
 const MAGIC = Uint8Array.of(0x48, 0x4f, 0x4c, 0x44, 0x53, 0x45, 0x47, 2);
@@ -47,7 +47,7 @@ export interface SegmentHeader {
 }
 
 export function segmentBytes(entries: readonly Uint8Array[]): number {
-  return entries.reduce((sum, entry) => sum + 4 + entry.length, SEGMENT_HEADER_BYTES + FOOTER_BYTES);
+  return entries.reduce((sum, entry) => sum + 4 + entry.length, ARCHIVE_HEADER_BYTES + FOOTER_BYTES);
 }
 
 /**
@@ -105,7 +105,7 @@ export function* encodeSegment(clusterId: string, entries: readonly Uint8Array[]
 const NUMBERS = ['firstIndex', 'lastIndex', 'firstTerm', 'lastTerm', 'firstTimeMs', 'lastTimeMs'] as const;
 
 function encodeHeader(header: SegmentHeader): Uint8Array {
-  const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
+  const bytes = new Uint8Array(ARCHIVE_HEADER_BYTES);
   bytes.set(MAGIC);
   NUMBERS.forEach((name, i) => writeUint53(bytes, 8 + 8 * i, header[name]));
   const id = Buffer.from(header.clusterId, 'latin1');
@@ -136,7 +136,7 @@ export interface SegmentReading {
 export async function readSegment(source: AsyncIterable<Uint8Array>, where: string): Promise<SegmentReading> {
   const bytes = new Bytes(source, where);
   try {
-    const header = decodeHeader(await bytes.take(SEGMENT_HEADER_BYTES, 'its header'), where);
+    const header = decodeHeader(await bytes.take(ARCHIVE_HEADER_BYTES, 'its header'), where);
     return { header, entries: readEntries(bytes, header, where), stop: () => bytes.stop() };
   } catch (thrown) {
     await bytes.stop();
