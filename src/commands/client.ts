@@ -11,8 +11,7 @@ import {
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import type { ClientFilter, ClientInfo, SessionApi } from './api.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 import { trackingCommands } from './tracking.ts';
 
 type ClientType = ClientInfo['type'];
@@ -286,157 +285,151 @@ function setSwitch(set: (session: SessionApi, on: boolean) => void): (context: C
 
 const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
 const adminFlags: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
-const common = {
-  class: 'session',
-  ahead: true,
-  insideExec: 'queue',
-  flags,
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'connection',
-  complexity: 'O(1)',
-} as const;
 const perClient = 'O(N) where N is the number of client connections';
 
-export const clientCommands = [
-  {
-    name: 'client',
+const command = family({ group: 'connection', categories: ['connection'] });
+
+export const clientCommands: readonly CommandSpec[] = [
+  command('client', {
     arity: -2,
-    class: 'session',
-    insideExec: 'queue',
-    flags: [],
-    keys: NO_KEYS,
     categories: [],
-    group: 'connection',
     since: '2.4.0',
     summary: 'Commands about client connections',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
       ...trackingCommands,
-      { ...common, name: 'getname', arity: 2, since: '2.6.9', summary: "The connection's name", handler: getName },
-      {
-        ...common,
-        name: 'help',
+      command('getname', {
+        arity: 2,
+        flags,
+        since: '2.6.9',
+        summary: "The connection's name",
+        ahead: true,
+        handler: getName,
+      }),
+      command('help', {
         arity: 2,
         flags: ['loading', 'stale'],
         since: '5.0.0',
         summary: 'The subcommands of CLIENT',
+        ahead: true,
         handler: ({ reply }) => replyHelp(reply, 'client', HELP),
-      },
-      {
-        ...common,
-        name: 'id',
+      }),
+      command('id', {
         arity: 2,
+        flags,
         since: '5.0.0',
         summary: "The connection's number",
+        ahead: true,
         handler: ({ reply, session }) => reply.integer(session.id),
-      },
-      {
-        ...common,
-        name: 'info',
+      }),
+      command('info', {
         arity: 2,
+        flags,
         since: '6.2.0',
         summary: "The connection's line of CLIENT LIST",
+        ahead: true,
         handler: ({ reply, session }) => reply.verbatim(`${clientLine(session.info)}\n`, 'txt'),
-      },
-      {
-        ...common,
-        name: 'kill',
+      }),
+      command('kill', {
+        usage:
+          '(address|(ID client-id:int|TYPE (NORMAL|MASTER|SLAVE|REPLICA|PUBSUB)|USER username|ADDR address|LADDR address|SKIPME (YES|NO)|MAXAGE maxage:int)...)',
         arity: -3,
         flags: adminFlags,
         since: '2.4.0',
         summary: 'Closes connections',
         complexity: perClient,
+        ahead: true,
         handler: kill,
-      },
-      {
-        ...common,
-        name: 'list',
+      }),
+      command('list', {
+        usage: '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [ID client-id:int...]',
         arity: -2,
         flags: adminFlags,
         since: '2.4.0',
         summary: "This node's connections",
         complexity: perClient,
+        ahead: true,
         handler: list,
-      },
-      {
-        ...common,
-        name: 'no-evict',
+      }),
+      command('no-evict', {
+        usage: '(ON|OFF)',
         arity: 3,
         flags: adminFlags,
         since: '7.0.0',
         summary: 'Keeps the connection when client memory is short',
+        ahead: true,
         handler: setSwitch((session, on) => (session.noEvict = on)),
-      },
-      {
-        ...common,
-        name: 'no-touch',
+      }),
+      command('no-touch', {
+        usage: '(ON|OFF)',
         arity: 3,
+        flags,
         since: '7.2.0',
         summary: "The connection's commands leave the access clocks of keys alone",
+        ahead: true,
         handler: setSwitch((session, on) => (session.noTouch = on)),
-      },
-      {
-        ...common,
-        ahead: false,
-        name: 'pause',
+      }),
+      command('pause', {
+        usage: 'timeout:int [WRITE|ALL]',
         arity: -3,
         flags: adminFlags,
         since: '2.9.50',
         summary: 'Lets clients wait for some time',
+        ahead: false,
         handler: pause,
-      },
-      {
-        ...common,
-        name: 'reply',
+      }),
+      command('reply', {
+        usage: '(ON|OFF|SKIP)',
         arity: 3,
+        flags,
         since: '3.2.0',
         summary: 'Whether the connection gets replies',
+        ahead: true,
         handler: replyMode,
-      },
-      {
-        ...common,
-        name: 'setinfo',
+      }),
+      command('setinfo', {
+        usage: '(LIB-NAME libname|LIB-VER libver)',
         arity: 4,
+        flags,
         since: '7.2.0',
         summary: "What the client's library is",
+        ahead: true,
         handler: setInfo,
-      },
-      {
-        ...common,
-        name: 'setname',
+      }),
+      command('setname', {
+        usage: 'connection-name',
         arity: 3,
+        flags,
         since: '2.6.9',
         summary: 'Names the connection',
+        ahead: true,
         handler: (context) => {
           if (setClientName(context, 2)) context.reply.ok();
         },
-      },
-      {
-        ...common,
-        ahead: false,
-        name: 'unblock',
+      }),
+      command('unblock', {
+        usage: 'client-id:int [TIMEOUT|ERROR]',
         arity: -3,
         flags: adminFlags,
         since: '5.0.0',
         summary: 'Wakes a client that waits in a blocking command',
         complexity: 'O(log N) where N is the number of client connections',
+        ahead: false,
         handler: unblock,
-      },
-      {
-        ...common,
-        name: 'unpause',
+      }),
+      command('unpause', {
         arity: 2,
         flags: adminFlags,
         since: '6.2.0',
         summary: 'Ends CLIENT PAUSE',
         complexity: 'O(N) Where N is the number of paused clients',
+        ahead: true,
         handler: ({ reply, server }) => {
           server.unpauseClients();
           reply.ok();
         },
-      },
+      }),
     ],
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -10,8 +10,7 @@ import type { CommandContext } from './context.ts';
 import { replyFields } from './reply-forms.ts';
 import type { Shard, ShardNode } from './shard.ts';
 import { keySlot, SLOTS } from './slots.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag, type CommandSpec, type Handler } from './spec.ts';
 
 const DISABLED = 'ERR This instance has cluster support disabled';
 
@@ -38,8 +37,6 @@ const HELP = [
   'SLOTS',
   '    The slots, and who has them.',
 ];
-
-type Handler = CommandSpec['handler'];
 
 const inCluster =
   (handler: Handler): Handler =>
@@ -208,15 +205,6 @@ function getKeysInSlot(context: CommandContext): void {
   }
   reply.endArray(mark, count);
 }
-
-const common = {
-  class: 'session',
-  insideExec: 'refuse',
-  flags: ['stale'],
-  keys: NO_KEYS,
-  categories: [],
-  group: 'cluster',
-} as const;
 const perNode = 'O(N) where N is the total number of Cluster nodes';
 
 /** Subcommands that change a Redis Cluster: name, arity, version of Redis. */
@@ -240,121 +228,98 @@ const CHANGES: ReadonlyArray<readonly [string, number, string]> = [
 const changeFlags = (name: string): readonly CommandFlag[] =>
   name === 'reset' ? ['admin', 'noscript', 'stale'] : ['admin', 'stale', 'no_async_loading'];
 
-const changes = CHANGES.map(
-  ([name, arity, since]) =>
-    ({
-      ...common,
-      name,
-      arity,
-      since,
-      flags: changeFlags(name),
-      summary: 'Refused: members come and go by HOLDFAST ADDNODE and REMOVENODE, the leadership by HOLDFAST TRANSFER',
-      complexity: 'O(1)',
-      handler: inCluster(({ reply }) =>
-        reply.error(
-          `ERR CLUSTER ${name.toUpperCase()} is not used by Holdfast: one shard has all slots; see HOLDFAST ADDNODE, REMOVENODE and TRANSFER`,
-        ),
+const command = family({ group: 'cluster', insideExec: 'refuse', since: '3.0.0' });
+
+const changes = CHANGES.map(([name, arity, since]) =>
+  command(name, {
+    arity,
+    flags: changeFlags(name),
+    since,
+    summary: 'Refused: members come and go by HOLDFAST ADDNODE and REMOVENODE, the leadership by HOLDFAST TRANSFER',
+    handler: inCluster(({ reply }) =>
+      reply.error(
+        `ERR CLUSTER ${name.toUpperCase()} is not used by Holdfast: one shard has all slots; see HOLDFAST ADDNODE, REMOVENODE and TRANSFER`,
       ),
-    }) satisfies CommandSpec,
+    ),
+  }),
 );
 
-export const clusterCommands = [
-  {
-    ...common,
-    name: 'cluster',
+export const clusterCommands: readonly CommandSpec[] = [
+  command('cluster', {
     arity: -2,
-    flags: [],
-    since: '3.0.0',
     summary: 'The members as a Redis Cluster of one shard',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
       ...changes,
-      {
-        ...common,
-        name: 'count-failure-reports',
+      command('count-failure-reports', {
+        usage: 'node-id',
         arity: 3,
         flags: ['admin', 'stale'],
-        since: '3.0.0',
         summary: 'Always 0: the leader is found by votes',
         complexity: 'O(N) where N is the number of failure reports',
         handler: inCluster(({ reply }) => reply.integer(0)),
-      },
-      {
-        ...common,
-        name: 'countkeysinslot',
+      }),
+      command('countkeysinslot', {
+        usage: 'slot:int',
+        arity: 3,
         class: 'read',
         insideExec: 'queue',
-        arity: 3,
-        since: '3.0.0',
+        flags: ['stale'],
         summary: 'The number of keys in a slot',
         complexity: 'O(N) where N is the number of keys in the database',
         handler: inCluster(countKeysInSlot),
-      },
-      {
-        ...common,
-        name: 'getkeysinslot',
+      }),
+      command('getkeysinslot', {
+        usage: 'slot:int count',
+        arity: 4,
         class: 'read',
         insideExec: 'queue',
-        arity: 4,
-        since: '3.0.0',
+        flags: ['stale'],
         summary: 'Names of keys in a slot',
         complexity: 'O(N) where N is the number of keys in the database',
         handler: inCluster(getKeysInSlot),
-      },
-      {
-        ...common,
-        name: 'help',
+      }),
+      command('help', {
         arity: 2,
         flags: ['loading', 'stale'],
         since: '5.0.0',
         summary: 'The subcommands of CLUSTER',
-        complexity: 'O(1)',
         handler: inCluster(({ reply }) => replyHelp(reply, 'cluster', HELP)),
-      },
-      {
-        ...common,
-        name: 'info',
+      }),
+      command('info', {
         arity: 2,
-        since: '3.0.0',
+        flags: ['stale'],
         summary: 'The state of the cluster',
-        complexity: 'O(1)',
         handler: ofShard(info),
-      },
-      {
-        ...common,
-        name: 'keyslot',
-        insideExec: 'queue',
+      }),
+      command('keyslot', {
+        usage: 'key:string',
         arity: 3,
-        since: '3.0.0',
+        insideExec: 'queue',
+        flags: ['stale'],
         summary: 'The slot of a key',
         complexity: 'O(N) where N is the number of bytes in the key',
         handler: inCluster(({ args, reply }) => reply.integer(keySlot(args.bytes, args.start(2), args.end(2)))),
-      },
-      {
-        ...common,
-        name: 'links',
+      }),
+      command('links', {
         arity: 2,
+        flags: ['stale'],
         since: '7.0.0',
         summary: "This node's connections to the others",
         complexity: perNode,
         handler: ofShard(links),
-      },
-      {
-        ...common,
-        name: 'myid',
+      }),
+      command('myid', {
         arity: 2,
-        since: '3.0.0',
-        summary: "This node's id",
-        complexity: 'O(1)',
         insideExec: 'queue',
+        flags: ['stale'],
+        summary: "This node's id",
         handler: inCluster(({ reply, server }) => reply.bulkText(server.shards.ownId)),
-      },
-      {
-        ...common,
-        name: 'nodes',
+      }),
+      command('nodes', {
         arity: 2,
-        since: '3.0.0',
+        flags: ['stale'],
         summary: 'The nodes, a line each',
         complexity: perNode,
         handler: ofShard((reply, shard) =>
@@ -365,58 +330,46 @@ export const clusterCommands = [
             'txt',
           ),
         ),
-      },
-      {
-        ...common,
-        name: 'replicas',
+      }),
+      command('replicas', {
+        usage: 'node-id',
         arity: 3,
         flags: ['admin', 'stale'],
         since: '5.0.0',
         summary: 'The replicas of the master',
-        complexity: 'O(1)',
         handler: ofShard(replicas),
-      },
-      {
-        ...common,
-        name: 'shards',
+      }),
+      command('shards', {
         arity: 2,
+        flags: ['stale'],
         since: '7.0.0',
         summary: 'The shard: its slots and its nodes',
         complexity: perNode,
         handler: ofShard(shards),
-      },
-      {
-        ...common,
-        name: 'slaves',
+      }),
+      command('slaves', {
+        usage: 'node-id',
         arity: 3,
         flags: ['admin', 'stale'],
-        since: '3.0.0',
         summary: 'The replicas of the master',
-        complexity: 'O(1)',
         handler: ofShard(replicas),
-      },
-      {
-        ...common,
-        name: 'slots',
+      }),
+      command('slots', {
         arity: 2,
-        since: '3.0.0',
+        flags: ['stale'],
         summary: 'The slots, and who has them',
         complexity: perNode,
         handler: ofShard(slots),
-      },
+      }),
     ],
-  },
-  {
-    ...common,
-    name: 'asking',
-    ahead: true,
-    insideExec: 'queue',
+  }),
+  command('asking', {
     arity: 1,
+    insideExec: 'queue',
     flags: ['fast'],
     categories: ['connection'],
-    since: '3.0.0',
     summary: 'Taken for compatibility: no slot ever moves',
-    complexity: 'O(1)',
+    ahead: true,
     handler: inCluster(({ reply }) => reply.ok()),
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

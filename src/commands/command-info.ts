@@ -9,8 +9,7 @@ import type { CommandDeclaration } from './declaration.ts';
 import { Errors } from './errors.ts';
 import { globMatchText } from './glob.ts';
 import type { ServerApi } from './api.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 import { aclCategoriesOf, keyFlagsOf, keySpecCount, pushKeyPositions } from './table.ts';
 
 const HELP = [
@@ -203,7 +202,7 @@ function replyInfoOfAll({ reply, server }: CommandContext): void {
   for (const command of commands) replyInfo(reply, command);
 }
 
-function command(context: CommandContext): void {
+function handleCommand(context: CommandContext): void {
   if (context.args.count > 1) replyUnknownSubcommand(context);
   else replyInfoOfAll(context);
 }
@@ -282,91 +281,71 @@ function list({ args, reply, server }: CommandContext): void {
   reply.array(names.length);
   for (const name of names) reply.bulkText(name);
 }
-
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags: ['loading', 'stale'],
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'server',
-} as const;
 const perCommand = 'O(N) where N is the number of commands to look up';
 const perArgument = 'O(N) where N is the number of arguments to the command';
 
-export const commandInfoCommands = [
-  {
-    ...common,
-    name: 'command',
+const command = family({ group: 'server', categories: ['connection'], flags: ['loading', 'stale'] });
+
+export const commandInfoCommands: readonly CommandSpec[] = [
+  command('command', {
     arity: -1,
     since: '2.8.13',
     summary: 'What this node knows about its commands',
     complexity: 'O(N) where N is the total number of Redis commands',
-    handler: command,
+    handler: handleCommand,
     subcommands: [
-      {
-        ...common,
-        name: 'count',
+      command('count', {
         arity: 2,
         since: '2.8.13',
         summary: 'The number of commands',
-        complexity: 'O(1)',
         handler: ({ reply, server }) => reply.integer(namedCommands(server).length),
-      },
-      {
-        ...common,
-        name: 'docs',
+      }),
+      command('docs', {
+        usage: '[command-name...]',
         arity: -2,
         since: '7.0.0',
         summary: 'Documentation of commands',
         complexity: perCommand,
         handler: docs,
-      },
-      {
-        ...common,
-        name: 'getkeys',
+      }),
+      command('getkeys', {
+        usage: 'command [arg...]',
         arity: -4,
         since: '2.8.13',
         summary: 'The keys of a whole command',
         complexity: perArgument,
         handler: (context) => getKeys(context, false),
-      },
-      {
-        ...common,
-        name: 'getkeysandflags',
+      }),
+      command('getkeysandflags', {
+        usage: 'command [arg...]',
         arity: -4,
         since: '7.0.0',
         summary: 'The keys of a whole command, and what it does with each',
         complexity: perArgument,
         handler: (context) => getKeys(context, true),
-      },
-      {
-        ...common,
-        name: 'help',
+      }),
+      command('help', {
         arity: 2,
         since: '5.0.0',
         summary: 'The subcommands of COMMAND',
-        complexity: 'O(1)',
         handler: ({ reply }) => replyHelp(reply, 'command', HELP),
-      },
-      {
-        ...common,
-        name: 'info',
+      }),
+      command('info', {
+        usage: '[command-name...]',
         arity: -2,
         since: '2.8.13',
         summary: 'What this node knows about some commands',
         complexity: perCommand,
         handler: info,
-      },
-      {
-        ...common,
-        name: 'list',
+      }),
+      command('list', {
+        usage: '[FILTERBY (MODULE module-name|ACLCAT category|PATTERN pattern)]',
         arity: -2,
         since: '7.0.0',
         summary: 'The names of the commands',
         complexity: 'O(N) where N is the total number of Redis commands',
         handler: list,
-      },
+      }),
     ],
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

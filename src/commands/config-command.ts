@@ -8,8 +8,7 @@ import { replyHelp, replyUnknownSubcommand, textArgument } from './connection.ts
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import { replyFields, replyOutcome, replyOutcomeLater } from './reply-forms.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 
 const SECRET = /pass|secret|masterauth/i;
 
@@ -81,77 +80,54 @@ function rewrite({ reply, server }: CommandContext): void {
 }
 
 const flags: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags,
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-} as const;
 const perDirective = 'O(N) when N is the number of configuration parameters provided';
 
-export const configCommands = [
-  {
-    ...common,
-    name: 'config',
+const command = family({ group: 'server', flags, since: '2.0.0' });
+
+export const configCommands: readonly CommandSpec[] = [
+  command('config', {
     arity: -2,
     flags: [],
-    since: '2.0.0',
     summary: "Commands about this node's configuration",
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...common,
-        name: 'get',
+      command('get', {
+        usage: 'parameter...',
         arity: -3,
-        since: '2.0.0',
         summary: 'Values of directives',
         complexity: perDirective,
         handler: get,
-      },
-      {
-        ...common,
-        name: 'help',
+      }),
+      command('help', {
         arity: 2,
         flags: ['loading', 'stale'],
         since: '5.0.0',
         summary: 'The subcommands of CONFIG',
-        complexity: 'O(1)',
         handler: ({ reply }) => replyHelp(reply, 'config', HELP),
-      },
-      {
-        ...common,
-        name: 'resetstat',
+      }),
+      command('resetstat', {
         arity: 2,
-        since: '2.0.0',
         summary: 'Sets the counters of INFO to zero',
-        complexity: 'O(1)',
         handler: ({ reply, server }) => {
           server.resetStats();
           reply.ok();
         },
-      },
-      {
-        ...common,
-        name: 'rewrite',
+      }),
+      command('rewrite', {
         arity: 2,
         since: '2.8.0',
         summary: 'Writes the values in force into the configuration file',
-        complexity: 'O(1)',
         handler: rewrite,
-      },
-      {
-        ...common,
-        name: 'set',
+      }),
+      command('set', {
+        usage: '(parameter value)...',
         arity: -4,
-        since: '2.0.0',
         summary: 'Changes directives: all of them, or none',
         complexity: perDirective,
         secretsFrom: secretValues,
         handler: set,
-      },
+      }),
     ],
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -7,8 +7,7 @@ import type { Reply } from '../resp/reply.ts';
 import { DEFAULT_USER } from './acl/user.ts';
 import type { CommandContext } from './context.ts';
 import { Errors, unknownSubcommand, wrongArity } from './errors.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 
 /** Version of Redis that Holdfast behaves like, for HELLO and INFO. */
 export const REDIS_VERSION = '7.0.15';
@@ -203,110 +202,91 @@ function authSecrets(args: Args, push: (position: number) => void): void {
 
 const handshake: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'];
 const anyTime: readonly CommandFlag[] = ['loading', 'stale', 'fast'];
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'connection',
-  complexity: 'O(1)',
-} as const;
 
-export const connectionCommands = [
-  {
-    ...common,
-    ahead: true,
-    name: 'ping',
+const command = family({ group: 'connection', categories: ['connection'] });
+
+export const connectionCommands: readonly CommandSpec[] = [
+  command('ping', {
+    usage: '[message]',
     arity: -1,
     flags: ['fast'],
     since: '1.0.0',
     summary: 'Answers PONG, or the given message',
-    handler: ping,
-  },
-  {
-    ...common,
-    name: 'echo',
     ahead: true,
+    handler: ping,
+  }),
+  command('echo', {
+    usage: 'message',
     arity: 2,
     flags: anyTime,
     since: '1.0.0',
     summary: 'Answers the given message',
-    handler: ({ args, reply }) => reply.bulk(args.bytes, args.start(1), args.end(1)),
-  },
-  {
-    ...common,
     ahead: true,
-    name: 'hello',
-    logsIn: true,
+    handler: ({ args, reply }) => reply.bulk(args.bytes, args.start(1), args.end(1)),
+  }),
+  command('hello', {
+    usage: '[protover:int [AUTH username password] [SETNAME clientname]]',
     arity: -1,
     flags: handshake,
-    secretsFrom: helloSecrets,
     since: '6.0.0',
     summary: 'Chooses the protocol, authenticates and names the connection',
-    handler: hello,
-  },
-  {
-    ...common,
-    name: 'auth',
+    ahead: true,
     logsIn: true,
+    secretsFrom: helloSecrets,
+    handler: hello,
+  }),
+  command('auth', {
+    usage: '[username] password',
     arity: -2,
     flags: handshake,
     since: '1.0.0',
     summary: 'Authenticates the connection',
     complexity: 'O(N) where N is the number of passwords defined for the user',
+    logsIn: true,
     secretsFrom: authSecrets,
     handler: auth,
-  },
-  {
-    ...common,
-    ahead: true,
-    name: 'select',
+  }),
+  command('select', {
+    usage: 'index:int',
     arity: 2,
     flags: anyTime,
     since: '1.0.0',
     summary: "Changes the connection's database",
+    ahead: true,
     handler: select,
-  },
-  {
-    ...common,
-    name: 'quit',
+  }),
+  command('quit', {
     arity: -1,
     insideExec: 'now',
     flags: handshake,
     since: '1.0.0',
     summary: 'Closes the connection once its replies are out',
     handler: quit,
-  },
-  {
-    ...common,
-    name: 'reset',
+  }),
+  command('reset', {
     arity: 1,
     insideExec: 'now',
     flags: handshake,
     since: '6.2.0',
     summary: 'Puts the connection back as it was when it was new',
     handler: reset,
-  },
-  {
-    ...common,
-    name: 'readonly',
-    ahead: true,
+  }),
+  command('readonly', {
     arity: 1,
     flags: anyTime,
     group: 'cluster',
     since: '3.0.0',
     summary: "Reads of this connection take this node's own state, however old (HOLDFAST READ eventual)",
-    handler: readOnly,
-  },
-  {
-    ...common,
-    name: 'readwrite',
     ahead: true,
+    handler: readOnly,
+  }),
+  command('readwrite', {
     arity: 1,
     flags: anyTime,
     group: 'cluster',
     since: '3.0.0',
     summary: 'Ends READONLY',
+    ahead: true,
     handler: readWrite,
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

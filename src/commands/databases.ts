@@ -3,7 +3,7 @@ import type { Args } from '../resp/args.ts';
 import { int32 } from './arguments.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import { NO_KEYS, type CommandSpec } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 const invalidFirst = 'ERR invalid first DB index';
 const invalidSecond = 'ERR invalid second DB index';
@@ -47,66 +47,40 @@ function handleSwapdb(context: CommandContext): void {
   reply.ok();
 }
 
-export const dbsize = {
-  name: 'dbsize',
-  arity: 1,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: NO_KEYS,
-  categories: ['keyspace'],
-  group: 'server',
-  since: '1.0.0',
-  summary: 'Returns the number of keys in the database',
-  complexity: 'O(1)',
-  handler: (context) => context.reply.integer(context.db.size),
-} satisfies CommandSpec;
+const command = family({ group: 'server', categories: ['keyspace', 'dangerous'], since: '1.0.0' });
 
-export const flushall = {
-  name: 'flushall',
-  arity: -1,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write'],
-  keys: NO_KEYS,
-  categories: ['keyspace', 'dangerous'],
-  group: 'server',
-  since: '1.0.0',
-  summary: 'Removes all keys from all databases',
-  complexity: 'O(N) where N is the number of keys in all databases',
-  validate: validateFlush,
-  handler: handleFlushall,
-} satisfies CommandSpec;
-
-export const flushdb = {
-  name: 'flushdb',
-  arity: -1,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write'],
-  keys: NO_KEYS,
-  categories: ['keyspace', 'dangerous'],
-  group: 'server',
-  since: '1.0.0',
-  summary: 'Removes all keys from the database',
-  complexity: 'O(N) where N is the number of keys in the database',
-  validate: validateFlush,
-  handler: handleFlushdb,
-} satisfies CommandSpec;
-
-export const swapdb = {
-  name: 'swapdb',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: NO_KEYS,
-  categories: ['keyspace', 'dangerous'],
-  group: 'server',
-  since: '4.0.0',
-  summary: 'Exchanges the contents of two databases',
-  complexity: 'O(1)',
-  handler: handleSwapdb,
-} satisfies CommandSpec;
-
-export const databaseCommands: readonly CommandSpec[] = [dbsize, flushall, flushdb, swapdb];
+export const databaseCommands: readonly CommandSpec[] = [
+  command('dbsize', {
+    arity: 1,
+    flags: ['readonly', 'fast'],
+    categories: ['keyspace'],
+    summary: 'Returns the number of keys in the database',
+    handler: (context) => context.reply.integer(context.db.size),
+  }),
+  command('flushall', {
+    usage: '[ASYNC|SYNC]',
+    arity: -1,
+    flags: ['write'],
+    summary: 'Removes all keys from all databases',
+    complexity: 'O(N) where N is the number of keys in all databases',
+    validate: validateFlush,
+    handler: handleFlushall,
+  }),
+  command('flushdb', {
+    usage: '[ASYNC|SYNC]',
+    arity: -1,
+    flags: ['write'],
+    summary: 'Removes all keys from the database',
+    complexity: 'O(N) where N is the number of keys in the database',
+    validate: validateFlush,
+    handler: handleFlushdb,
+  }),
+  command('swapdb', {
+    usage: 'index1:int index2:int',
+    arity: 3,
+    flags: ['write', 'fast'],
+    since: '4.0.0',
+    summary: 'Exchanges the contents of two databases',
+    handler: handleSwapdb,
+  }),
+];

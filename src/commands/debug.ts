@@ -6,8 +6,7 @@ import type { CommandContext } from './context.ts';
 import { DatasetDigest } from './debug-digest.ts';
 import { Errors } from './errors.ts';
 import type { ServerApi, SessionApi } from './api.ts';
-import type { CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 const HELP = [
   'DIGEST',
@@ -42,20 +41,14 @@ const NOT_ALLOWED =
 
 const RECORD_FAULTS: readonly string[] = ['throw', 'loop', 'heap'];
 
+const command = family({ group: 'server', since: '1.0.0' });
+
 /** DEBUG RECORD is a write: it ends every node, or the named one, that applies it. */
-const record = {
-  name: 'debug',
+const record = command('debug', {
   arity: -3,
-  class: 'write',
-  insideExec: 'queue',
   flags: ['write', 'admin', 'noscript'],
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-  since: '1.0.0',
   machineVersion: 4,
   summary: 'Ends the nodes that apply it',
-  complexity: 'O(1)',
   forLog: (args, server, _users, session) => {
     if (!isAllowed(server, session)) return NOT_ALLOWED;
     const kind = args.latin1(2).toLowerCase();
@@ -68,7 +61,7 @@ const record = {
     debugFault?.(args.latin1(2), args.latin1(3));
     reply.ok();
   },
-} satisfies CommandSpec;
+});
 
 function isAllowed(server: ServerApi, session: SessionApi): boolean {
   const [directive] = server.configGet(['enable-debug-command']);
@@ -233,20 +226,13 @@ function debug(context: CommandContext): void {
   );
 }
 
-export const debugCommands = [
-  {
-    name: 'debug',
+export const debugCommands: readonly CommandSpec[] = [
+  command('debug', {
     arity: -2,
-    class: 'session',
-    insideExec: 'queue',
     flags: ['admin', 'noscript', 'loading', 'stale'],
-    keys: NO_KEYS,
-    categories: [],
-    group: 'server',
-    since: '1.0.0',
-    instead: { when: (args) => args.is(1, 'RECORD') && args.count > 2, spec: record },
     summary: 'Helps for tests',
     complexity: 'Depends on subcommand.',
+    instead: { when: (args) => args.is(1, 'RECORD') && args.count > 2, spec: record },
     handler: debug,
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

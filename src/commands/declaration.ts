@@ -63,9 +63,14 @@ export interface LaterOptions {
   readonly find: (args: Args) => string | undefined;
 }
 
-export interface CommandDeclaration {
-  /** Lower case; for a subcommand its own word only ("getname"). */
-  readonly name: string;
+/** Type with every field of T present: an optional one may be undefined. */
+export type Complete<T> = {
+  readonly [K in keyof Required<T>]: Required<T>[K] | (undefined extends T[K] ? undefined : never);
+};
+
+interface CommandTraits {
+  /** Arguments after the name, in the notation of usage.ts: "key [NX|XX] [EX seconds]". Empty if there are none. */
+  readonly usage: string;
   /** Number of words, with the names of command and subcommand. Negative means at least. */
   readonly arity: number;
   readonly class: CommandClass;
@@ -120,12 +125,17 @@ export interface CommandDeclaration {
    * class `read`, whose `written` is the original.
    */
   readonly readsWhen?: (args: Args) => boolean;
-  readonly written?: CommandDeclaration;
-  /** Session command that replaces a write outside transactions and bypasses the log (PUBLISH). */
-  readonly alone?: CommandDeclaration;
   /** The command may log in, so it waits for the current users. */
   readonly logsIn?: boolean;
   /** Pushes the positions of passwords. */
   readonly secretsFrom?: (args: Args, push: (position: number) => void) => void;
-  readonly subcommands?: readonly CommandDeclaration[];
+}
+
+export interface CommandDeclaration extends Complete<CommandTraits> {
+  /** Lower case; for a subcommand its own word only ("getname"). */
+  readonly name: string;
+  readonly written: CommandDeclaration | undefined;
+  /** Session command that replaces a write outside transactions and bypasses the log (PUBLISH). */
+  readonly alone: CommandDeclaration | undefined;
+  readonly subcommands: readonly CommandDeclaration[] | undefined;
 }

@@ -7,8 +7,7 @@ import { MEMBERS_HELP, memberSubcommands } from './members.ts';
 import type { ReadConsistency } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
 import { snapshotSubcommands } from './snapshots.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 
 const HELP = [
   ...MEMBERS_HELP.slice(0, 2),
@@ -128,65 +127,53 @@ function transfer({ args, reply, server, session }: CommandContext): void {
 }
 
 const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast'];
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags,
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'holdfast',
-  since: '0.1.0',
-  complexity: 'O(1)',
-} as const;
 
-export const holdfastCommands = [
-  {
-    ...common,
-    name: 'holdfast',
+const command = family({ group: 'holdfast', categories: ['connection'], since: '0.1.0' });
+
+export const holdfastCommands: readonly CommandSpec[] = [
+  command('holdfast', {
     arity: -2,
-    flags: [],
     categories: [],
     summary: 'Read levels and the state of the Raft group',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...common,
-        name: 'help',
+      command('help', {
         arity: 2,
+        flags,
         summary: 'The subcommands of HOLDFAST',
         handler: ({ reply }) => replyHelp(reply, 'holdfast', HELP),
-      },
-      {
-        ...common,
-        name: 'index',
+      }),
+      command('index', {
         arity: 2,
+        flags,
         summary: 'The newest log index that this connection has written or seen',
         handler: ({ reply, session }) => reply.integer(session.lastIndex),
-      },
-      { ...common, name: 'read', arity: -2, summary: "The connection's read level", handler: read },
-      {
-        ...common,
-        name: 'status',
+      }),
+      command('read', {
+        arity: -2,
+        flags,
+        summary: "The connection's read level",
+        handler: read,
+      }),
+      command('status', {
         arity: 2,
         flags: ['admin', 'noscript', 'loading', 'stale'],
         summary: 'The Raft group as this node knows it',
         complexity: 'O(N) where N is the number of members',
         handler: status,
-      },
+      }),
       ...memberSubcommands,
       ...importSubcommands,
       ...snapshotSubcommands,
-      {
-        ...common,
-        name: 'transfer',
+      command('transfer', {
         arity: -2,
         insideExec: 'refuse',
         flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi'],
         categories: [],
         summary: 'Hands the leadership to another member',
         handler: transfer,
-      },
+      }),
     ],
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

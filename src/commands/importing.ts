@@ -8,7 +8,7 @@
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../store/keyspace/record.ts';
 import { type Handle, ValueType } from '../store/keyspace/types.ts';
-import { NO_KEYS, type CommandSpec } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 export const IMPORT_KEY = 'holdfast:import';
 /** Longest life of the key: as long as redis-server keeps its backlog for a lost replica (repl-backlog-ttl). */
@@ -41,23 +41,18 @@ function isPosition(keyspace: Keyspace, key: Handle): boolean {
   return false;
 }
 
-export const importSubcommands = [
-  {
-    name: 'imported',
+const command = family({ group: 'holdfast' });
+
+export const importSubcommands: readonly CommandSpec[] = [
+  command('imported', {
     arity: 2,
-    class: 'write',
-    machineVersion: 3,
-    insideExec: 'queue',
     flags: ['write', 'admin', 'noscript'],
-    keys: NO_KEYS,
-    categories: [],
-    group: 'holdfast',
     since: '0.1.0',
-    complexity: 'O(1)',
+    machineVersion: 3,
     summary: 'What follows in this transaction comes from a server that says itself when a key is over',
     handler: (context) => {
       context.isImported = true;
       context.reply.ok();
     },
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -3,7 +3,7 @@
 import type { Args } from '../resp/args.ts';
 import { deadline, deadlineFault, keptDeadline, printed, SPAN_BASE_MS_MAX } from './arguments.ts';
 import type { CommandContext } from './context.ts';
-import { ONE_KEY, type CommandSpec } from './spec.ts';
+import { family, ONE_KEY, type CommandSpec } from './spec.ts';
 
 const NX = 1;
 const XX = 2;
@@ -76,162 +76,100 @@ function handleTtl(context: CommandContext, unitMs: number, relative: boolean): 
   reply.integer(unitMs === 1 ? ms : Math.floor((ms + 500) / 1000));
 }
 
-export const expire = {
-  name: 'expire',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'update'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Sets the time to live of a key in seconds',
-  complexity: 'O(1)',
-  validate: (args) => validateExpire(args, 1000, SPAN_BASE_MS_MAX, 'expire'),
-  handler: (context) => handleExpire(context, 1000, context.nowMs, 'expire'),
-} satisfies CommandSpec;
-
-export const expireat = {
-  name: 'expireat',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'update'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.2.0',
-  summary: 'Sets the deadline of a key as a Unix time in seconds',
-  complexity: 'O(1)',
-  validate: (args) => validateExpire(args, 1000, 0, 'expireat'),
-  handler: (context) => handleExpire(context, 1000, 0, 'expireat'),
-} satisfies CommandSpec;
-
-export const pexpire = {
-  name: 'pexpire',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'update'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '2.6.0',
-  summary: 'Sets the time to live of a key in milliseconds',
-  complexity: 'O(1)',
-  validate: (args) => validateExpire(args, 1, SPAN_BASE_MS_MAX, 'pexpire'),
-  handler: (context) => handleExpire(context, 1, context.nowMs, 'pexpire'),
-} satisfies CommandSpec;
-
-export const pexpireat = {
-  name: 'pexpireat',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'update'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '2.6.0',
-  summary: 'Sets the deadline of a key as a Unix time in milliseconds',
-  complexity: 'O(1)',
-  validate: (args) => validateExpire(args, 1, 0, 'pexpireat'),
-  handler: (context) => handleExpire(context, 1, 0, 'pexpireat'),
-} satisfies CommandSpec;
-
-export const persist = {
-  name: 'persist',
-  arity: 2,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'update'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '2.2.0',
-  summary: 'Removes the deadline of a key',
-  complexity: 'O(1)',
-  handler: handlePersist,
-} satisfies CommandSpec;
-
-export const ttl = {
-  name: 'ttl',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Returns the time that a key has left, in seconds',
-  complexity: 'O(1)',
-  handler: (context) => handleTtl(context, 1000, true),
-} satisfies CommandSpec;
-
-export const pttl = {
-  name: 'pttl',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '2.6.0',
-  summary: 'Returns the time that a key has left, in milliseconds',
-  complexity: 'O(1)',
-  handler: (context) => handleTtl(context, 1, true),
-} satisfies CommandSpec;
-
-export const expiretime = {
-  name: 'expiretime',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '7.0.0',
-  summary: 'Returns the deadline of a key as a Unix time in seconds',
-  complexity: 'O(1)',
-  handler: (context) => handleTtl(context, 1000, false),
-} satisfies CommandSpec;
-
-export const pexpiretime = {
-  name: 'pexpiretime',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '7.0.0',
-  summary: 'Returns the deadline of a key as a Unix time in milliseconds',
-  complexity: 'O(1)',
-  handler: (context) => handleTtl(context, 1, false),
-} satisfies CommandSpec;
+const command = family({ group: 'generic', categories: ['keyspace'], keys: ONE_KEY });
 
 export const expiryCommands: readonly CommandSpec[] = [
-  expire,
-  expireat,
-  pexpire,
-  pexpireat,
-  persist,
-  ttl,
-  pttl,
-  expiretime,
-  pexpiretime,
+  command('expire', {
+    usage: 'key seconds [NX|XX|GT|LT]',
+    arity: -3,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'update'],
+    since: '1.0.0',
+    summary: 'Sets the time to live of a key in seconds',
+    validate: (args) => validateExpire(args, 1000, SPAN_BASE_MS_MAX, 'expire'),
+    handler: (context) => handleExpire(context, 1000, context.nowMs, 'expire'),
+  }),
+
+  command('expireat', {
+    usage: 'key unix-time-seconds [NX|XX|GT|LT]',
+    arity: -3,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'update'],
+    since: '1.2.0',
+    summary: 'Sets the deadline of a key as a Unix time in seconds',
+    validate: (args) => validateExpire(args, 1000, 0, 'expireat'),
+    handler: (context) => handleExpire(context, 1000, 0, 'expireat'),
+  }),
+
+  command('pexpire', {
+    usage: 'key milliseconds [NX|XX|GT|LT]',
+    arity: -3,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'update'],
+    since: '2.6.0',
+    summary: 'Sets the time to live of a key in milliseconds',
+    validate: (args) => validateExpire(args, 1, SPAN_BASE_MS_MAX, 'pexpire'),
+    handler: (context) => handleExpire(context, 1, context.nowMs, 'pexpire'),
+  }),
+
+  command('pexpireat', {
+    usage: 'key unix-time-milliseconds [NX|XX|GT|LT]',
+    arity: -3,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'update'],
+    since: '2.6.0',
+    summary: 'Sets the deadline of a key as a Unix time in milliseconds',
+    validate: (args) => validateExpire(args, 1, 0, 'pexpireat'),
+    handler: (context) => handleExpire(context, 1, 0, 'pexpireat'),
+  }),
+
+  command('persist', {
+    usage: 'key',
+    arity: 2,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'update'],
+    since: '2.2.0',
+    summary: 'Removes the deadline of a key',
+    handler: handlePersist,
+  }),
+
+  command('ttl', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    since: '1.0.0',
+    summary: 'Returns the time that a key has left, in seconds',
+    handler: (context) => handleTtl(context, 1000, true),
+  }),
+
+  command('pttl', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    since: '2.6.0',
+    summary: 'Returns the time that a key has left, in milliseconds',
+    handler: (context) => handleTtl(context, 1, true),
+  }),
+
+  command('expiretime', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    since: '7.0.0',
+    summary: 'Returns the deadline of a key as a Unix time in seconds',
+    handler: (context) => handleTtl(context, 1000, false),
+  }),
+
+  command('pexpiretime', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    since: '7.0.0',
+    summary: 'Returns the deadline of a key as a Unix time in milliseconds',
+    handler: (context) => handleTtl(context, 1, false),
+  }),
 ];

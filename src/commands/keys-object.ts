@@ -2,7 +2,7 @@
 import type { Handle } from '../store/keyspace/database.ts';
 import { replyHelp, replyUnknownSubcommand } from './connection.ts';
 import type { CommandContext } from './context.ts';
-import { NO_KEYS, type CommandSpec } from './spec.ts';
+import { family, NO_KEYS, type CommandSpec } from './spec.ts';
 
 const policyNote =
   'Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.';
@@ -57,99 +57,64 @@ function handleFreq(context: CommandContext): void {
   context.reply.integer(context.keyspace.lfuFrequency(key));
 }
 
-const encoding = {
-  name: 'encoding',
-  arity: 3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
+const command = family({
+  group: 'generic',
+  categories: ['keyspace'],
   keys: { first: 2, last: 2, step: 1 },
-  keyFlags: ['RO'],
-  categories: ['keyspace'],
-  group: 'generic',
   since: '2.2.3',
-  summary: 'Returns how the value of a key is kept',
-  complexity: 'O(1)',
-  handler: handleEncoding,
-} satisfies CommandSpec;
+});
 
-const freq = {
-  name: 'freq',
-  arity: 3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: { first: 2, last: 2, step: 1 },
-  keyFlags: ['RO'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '4.0.0',
-  summary: 'Returns the logarithmic access counter of a key',
-  complexity: 'O(1)',
-  handler: handleFreq,
-} satisfies CommandSpec;
-
-const idletime = {
-  name: 'idletime',
-  arity: 3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: { first: 2, last: 2, step: 1 },
-  keyFlags: ['RO'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '2.2.3',
-  summary: 'Returns the seconds since the last access to a key',
-  complexity: 'O(1)',
-  handler: handleIdletime,
-} satisfies CommandSpec;
-
-const refcount = {
-  name: 'refcount',
-  arity: 3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: { first: 2, last: 2, step: 1 },
-  keyFlags: ['RO'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '2.2.3',
-  summary: 'Returns the reference count of the value of a key',
-  complexity: 'O(1)',
-  handler: handleRefcount,
-} satisfies CommandSpec;
-
-const objectHelp = {
-  name: 'help',
-  arity: 2,
-  class: 'session',
-  insideExec: 'queue',
-  flags: ['loading', 'stale'],
-  keys: NO_KEYS,
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '6.2.0',
-  summary: 'Lists the subcommands',
-  complexity: 'O(1)',
-  handler: ({ reply }) => replyHelp(reply, 'object', OBJECT_HELP),
-} satisfies CommandSpec;
-
-export const object = {
-  name: 'object',
-  arity: -2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: [],
-  keys: NO_KEYS,
-  categories: [],
-  group: 'generic',
-  since: '2.2.3',
-  summary: 'Looks into the value of a key',
-  complexity: 'By subcommand',
-  handler: replyUnknownSubcommand,
-  subcommands: [encoding, freq, idletime, refcount, objectHelp],
-} satisfies CommandSpec;
-
-export const objectCommands: readonly CommandSpec[] = [object];
+export const objectCommands: readonly CommandSpec[] = [
+  command('object', {
+    arity: -2,
+    class: 'read',
+    keys: NO_KEYS,
+    categories: [],
+    summary: 'Looks into the value of a key',
+    complexity: 'By subcommand',
+    handler: replyUnknownSubcommand,
+    subcommands: [
+      command('encoding', {
+        usage: 'key',
+        arity: 3,
+        flags: ['readonly'],
+        keyFlags: ['RO'],
+        summary: 'Returns how the value of a key is kept',
+        handler: handleEncoding,
+      }),
+      command('freq', {
+        usage: 'key',
+        arity: 3,
+        flags: ['readonly'],
+        keyFlags: ['RO'],
+        since: '4.0.0',
+        summary: 'Returns the logarithmic access counter of a key',
+        handler: handleFreq,
+      }),
+      command('idletime', {
+        usage: 'key',
+        arity: 3,
+        flags: ['readonly'],
+        keyFlags: ['RO'],
+        summary: 'Returns the seconds since the last access to a key',
+        handler: handleIdletime,
+      }),
+      command('refcount', {
+        usage: 'key',
+        arity: 3,
+        flags: ['readonly'],
+        keyFlags: ['RO'],
+        summary: 'Returns the reference count of the value of a key',
+        handler: handleRefcount,
+      }),
+      command('help', {
+        arity: 2,
+        flags: ['loading', 'stale'],
+        keys: NO_KEYS,
+        since: '6.2.0',
+        summary: 'Lists the subcommands',
+        handler: ({ reply }) => replyHelp(reply, 'object', OBJECT_HELP),
+      }),
+    ],
+  }),
+];

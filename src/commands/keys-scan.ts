@@ -13,7 +13,7 @@ import { integerClamped } from './arguments.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import { globMatch, isMatchAll } from './glob.ts';
-import { NO_KEYS, type CommandSpec } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 export const invalidCursor = 'ERR invalid cursor';
 const SCAN_COUNT_DEFAULT = 10;
@@ -208,49 +208,32 @@ function randomKey(context: CommandContext): Handle {
   return 0;
 }
 
-export const keys = {
-  name: 'keys',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: NO_KEYS,
-  categories: ['keyspace', 'dangerous'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Returns the names of all keys that match a pattern',
-  complexity: 'O(N) where N is the number of keys in the database',
-  handler: handleKeys,
-} satisfies CommandSpec;
+const command = family({ group: 'generic', flags: ['readonly'] });
 
-export const randomkey = {
-  name: 'randomkey',
-  arity: 1,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: NO_KEYS,
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Returns the name of a random key',
-  complexity: 'O(1)',
-  handler: handleRandomkey,
-} satisfies CommandSpec;
-
-export const scan = {
-  name: 'scan',
-  arity: -2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: NO_KEYS,
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '2.8.0',
-  summary: 'Returns the names of keys, some at a time',
-  complexity: 'O(1) for a call, O(N) for the whole walk',
-  handler: handleScan,
-} satisfies CommandSpec;
-
-export const scanCommands: readonly CommandSpec[] = [keys, randomkey, scan];
+export const scanCommands: readonly CommandSpec[] = [
+  command('keys', {
+    usage: 'pattern',
+    arity: 2,
+    categories: ['keyspace', 'dangerous'],
+    since: '1.0.0',
+    summary: 'Returns the names of all keys that match a pattern',
+    complexity: 'O(N) where N is the number of keys in the database',
+    handler: handleKeys,
+  }),
+  command('randomkey', {
+    arity: 1,
+    categories: ['keyspace'],
+    since: '1.0.0',
+    summary: 'Returns the name of a random key',
+    handler: handleRandomkey,
+  }),
+  command('scan', {
+    usage: 'cursor [MATCH pattern] [COUNT count] [TYPE type]',
+    arity: -2,
+    categories: ['keyspace'],
+    since: '2.8.0',
+    summary: 'Returns the names of keys, some at a time',
+    complexity: 'O(1) for a call, O(N) for the whole walk',
+    handler: handleScan,
+  }),
+];

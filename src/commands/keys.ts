@@ -3,7 +3,7 @@ import type { Database } from '../store/keyspace/database.ts';
 import { int32 } from './arguments.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import { ALL_KEYS, ONE_KEY, type CommandSpec } from './spec.ts';
+import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from './spec.ts';
 
 function sameArguments(context: CommandContext, i: number, j: number): boolean {
   const { args } = context;
@@ -112,148 +112,96 @@ function handleCopy(context: CommandContext): void {
   reply.integer(1);
 }
 
-export const copy = {
-  name: 'copy',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom'],
-  keys: { first: 1, last: 2, step: 1 },
-  keyFlags: ['RO', 'access', '/', 'OW', 'update'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '6.2.0',
-  summary: 'Copies the value of a key to another key',
-  complexity: 'O(N) where N is the number of elements; O(1) for strings',
-  handler: handleCopy,
-} satisfies CommandSpec;
+const command = family({ group: 'generic', categories: ['keyspace'], since: '1.0.0' });
 
-export const del = {
-  name: 'del',
-  arity: -2,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write'],
-  keys: ALL_KEYS,
-  keyFlags: ['RM', 'delete'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Deletes keys',
-  complexity: 'O(N) where N is the number of keys, plus the elements of each',
-  handler: handleDel,
-} satisfies CommandSpec;
-
-export const unlink = {
-  name: 'unlink',
-  arity: -2,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ALL_KEYS,
-  keyFlags: ['RM', 'delete'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '4.0.0',
-  summary: 'Deletes keys, as DEL does',
-  complexity: 'O(N) where N is the number of keys',
-  handler: handleDel,
-} satisfies CommandSpec;
-
-export const exists = {
-  name: 'exists',
-  arity: -2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ALL_KEYS,
-  keyFlags: ['RO'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Counts those of the keys that exist',
-  complexity: 'O(N) where N is the number of keys',
-  handler: handleExists,
-} satisfies CommandSpec;
-
-export const touch = {
-  name: 'touch',
-  arity: -2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ALL_KEYS,
-  keyFlags: ['RO'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '3.2.1',
-  summary: 'Counts those of the keys that exist and renews their access times',
-  complexity: 'O(N) where N is the number of keys',
-  handler: handleTouch,
-} satisfies CommandSpec;
-
-export const type = {
-  name: 'type',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Returns the type of the value at a key',
-  complexity: 'O(1)',
-  handler: handleType,
-} satisfies CommandSpec;
-
-export const rename = {
-  name: 'rename',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write'],
-  keys: { first: 1, last: 2, step: 1 },
-  keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'update'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Gives a key another name, in place of what had it',
-  complexity: 'O(1)',
-  handler: (context) => handleRename(context, false),
-} satisfies CommandSpec;
-
-export const renamenx = {
-  name: 'renamenx',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: { first: 1, last: 2, step: 1 },
-  keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'insert'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Gives a key another name, only if no key has it',
-  complexity: 'O(1)',
-  handler: (context) => handleRename(context, true),
-} satisfies CommandSpec;
-
-export const move = {
-  name: 'move',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['keyspace'],
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Moves a key to another database',
-  complexity: 'O(1)',
-  handler: handleMove,
-} satisfies CommandSpec;
-
-export const keyCommands: readonly CommandSpec[] = [copy, del, unlink, exists, touch, type, rename, renamenx, move];
+export const keyCommands: readonly CommandSpec[] = [
+  command('copy', {
+    usage: 'source:key destination:key [DB destination-db:int] [REPLACE]',
+    arity: -3,
+    flags: ['write', 'denyoom'],
+    keys: { first: 1, last: 2, step: 1 },
+    keyFlags: ['RO', 'access', '/', 'OW', 'update'],
+    since: '6.2.0',
+    summary: 'Copies the value of a key to another key',
+    complexity: 'O(N) where N is the number of elements; O(1) for strings',
+    handler: handleCopy,
+  }),
+  command('del', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['write'],
+    keys: ALL_KEYS,
+    keyFlags: ['RM', 'delete'],
+    summary: 'Deletes keys',
+    complexity: 'O(N) where N is the number of keys, plus the elements of each',
+    handler: handleDel,
+  }),
+  command('unlink', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['write', 'fast'],
+    keys: ALL_KEYS,
+    keyFlags: ['RM', 'delete'],
+    since: '4.0.0',
+    summary: 'Deletes keys, as DEL does',
+    complexity: 'O(N) where N is the number of keys',
+    handler: handleDel,
+  }),
+  command('exists', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['readonly', 'fast'],
+    keys: ALL_KEYS,
+    keyFlags: ['RO'],
+    summary: 'Counts those of the keys that exist',
+    complexity: 'O(N) where N is the number of keys',
+    handler: handleExists,
+  }),
+  command('touch', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['readonly', 'fast'],
+    keys: ALL_KEYS,
+    keyFlags: ['RO'],
+    since: '3.2.1',
+    summary: 'Counts those of the keys that exist and renews their access times',
+    complexity: 'O(N) where N is the number of keys',
+    handler: handleTouch,
+  }),
+  command('type', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keys: ONE_KEY,
+    keyFlags: ['RO'],
+    summary: 'Returns the type of the value at a key',
+    handler: handleType,
+  }),
+  command('rename', {
+    usage: 'key newkey:key',
+    arity: 3,
+    flags: ['write'],
+    keys: { first: 1, last: 2, step: 1 },
+    keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'update'],
+    summary: 'Gives a key another name, in place of what had it',
+    handler: (context) => handleRename(context, false),
+  }),
+  command('renamenx', {
+    usage: 'key newkey:key',
+    arity: 3,
+    flags: ['write', 'fast'],
+    keys: { first: 1, last: 2, step: 1 },
+    keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'insert'],
+    summary: 'Gives a key another name, only if no key has it',
+    handler: (context) => handleRename(context, true),
+  }),
+  command('move', {
+    usage: 'key db:int',
+    arity: 3,
+    flags: ['write', 'fast'],
+    keys: ONE_KEY,
+    keyFlags: ['RW', 'access', 'update'],
+    summary: 'Moves a key to another database',
+    handler: handleMove,
+  }),
+];

@@ -2,8 +2,7 @@
 import { replyHelp, replyUnknownSubcommand } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { latencyGraph } from './latency-graph.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag } from './spec.ts';
 import type { LatencyEvent } from './watching.ts';
 
 const HELP = [
@@ -109,53 +108,57 @@ function latest({ reply, server }: CommandContext): void {
 }
 
 const flags: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags,
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-  since: '2.8.13',
-  complexity: 'O(1)',
-} as const;
 
-export const latencyCommand = {
-  ...common,
-  name: 'latency',
+const command = family({ group: 'server', flags, since: '2.8.13' });
+
+export const latencyCommand = command('latency', {
   arity: -2,
   flags: [],
   summary: 'Commands about what takes long',
   complexity: 'Depends on subcommand.',
   handler: replyUnknownSubcommand,
   subcommands: [
-    { ...common, name: 'doctor', arity: 2, summary: 'What was slow, in words', handler: doctor },
-    { ...common, name: 'graph', arity: 3, summary: 'The samples of an event, drawn', handler: graph },
-    {
-      ...common,
-      name: 'help',
+    command('doctor', {
+      arity: 2,
+      summary: 'What was slow, in words',
+      handler: doctor,
+    }),
+    command('graph', {
+      usage: 'event',
+      arity: 3,
+      summary: 'The samples of an event, drawn',
+      handler: graph,
+    }),
+    command('help', {
       arity: 2,
       flags: ['loading', 'stale'],
       summary: 'The subcommands of LATENCY',
       handler: ({ reply }) => replyHelp(reply, 'latency', HELP),
-    },
-    {
-      ...common,
-      name: 'histogram',
+    }),
+    command('histogram', {
+      usage: '[command...]',
       arity: -2,
       since: '7.0.0',
       summary: 'How long calls of commands took',
       complexity: 'O(N) where N is the number of commands with latency information being retrieved.',
       handler: histogram,
-    },
-    { ...common, name: 'history', arity: 3, summary: 'The samples of an event', handler: history },
-    { ...common, name: 'latest', arity: 2, summary: 'Each event with its last sample', handler: latest },
-    {
-      ...common,
-      name: 'reset',
+    }),
+    command('history', {
+      usage: 'event',
+      arity: 3,
+      summary: 'The samples of an event',
+      handler: history,
+    }),
+    command('latest', {
+      arity: 2,
+      summary: 'Each event with its last sample',
+      handler: latest,
+    }),
+    command('reset', {
+      usage: '[event...]',
       arity: -2,
       summary: 'Forgets the samples of events',
       handler: (context) => context.reply.integer(context.server.watching.latency.reset(argumentsFrom(context, 2))),
-    },
+    }),
   ],
-} satisfies CommandSpec;
+});

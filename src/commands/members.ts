@@ -3,8 +3,7 @@ import type { CommandContext } from './context.ts';
 import { Errors, wrongArity } from './errors.ts';
 import type { MemberChange } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
-import type { CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 /** Address as in the `peers` directive, without the name. */
 const ADDRESS_FORM = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):([0-9]{1,5})(?:\/([0-9]{1,5}))?$/;
@@ -111,48 +110,40 @@ function refuse({ args, reply, server, session }: CommandContext): void {
   );
 }
 
-const common = {
-  class: 'session',
-  insideExec: 'refuse',
-  flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi'],
-  keys: NO_KEYS,
-  categories: ['connection'],
+const command = family({
   group: 'holdfast',
+  flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi'],
+  insideExec: 'refuse',
   since: '0.1.0',
   complexity: 'O(N) where N is the number of members',
-} as const;
+});
 
-/** Subcommands that change the cluster. They are not in @connection, which must not allow them. */
-const changing = { ...common, categories: [] } as const;
-
-export const memberSubcommands = [
-  {
-    ...changing,
-    name: 'addnode',
+// Subcommands that change the cluster are not in @connection, which must not allow them.
+export const memberSubcommands: readonly CommandSpec[] = [
+  command('addnode', {
     arity: 4,
     summary: 'Takes a new member in',
     handler: (context) => changeAddress(context, 'add'),
-  },
-  {
-    ...changing,
-    name: 'movenode',
+  }),
+  command('movenode', {
     arity: 4,
     summary: 'Tells all where a member is from now on',
     handler: (context) => changeAddress(context, 'move'),
-  },
-  {
-    ...changing,
-    name: 'refuse',
+  }),
+  command('refuse', {
     arity: 4,
     summary: 'Takes a command out of the log that no node can apply',
     handler: refuse,
-  },
-  { ...common, name: 'members', arity: 2, summary: 'The members, how far each is, and what it is', handler: members },
-  {
-    ...changing,
-    name: 'removenode',
+  }),
+  command('members', {
+    arity: 2,
+    categories: ['connection'],
+    summary: 'The members, how far each is, and what it is',
+    handler: members,
+  }),
+  command('removenode', {
     arity: -3,
     summary: 'Has a member leave',
     handler: remove,
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -5,7 +5,7 @@ import { integerClamped } from './arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import { NO_KEYS, type CommandSpec } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 export interface MemoryFigures {
   /** Keys, values and tables, exactly. */
@@ -144,65 +144,51 @@ export function diagnosis({ usedBytes, peakBytes, reservedBytes, clientBytes }: 
     : found.map((line) => ` * ${line}`).join('\n');
 }
 
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags: [],
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-  since: '4.0.0',
-  arity: 2,
-  complexity: 'O(1)',
-} as const;
+const command = family({ group: 'server', since: '4.0.0' });
 
-export const memoryCommands = [
-  {
-    ...common,
-    name: 'memory',
+export const memoryCommands: readonly CommandSpec[] = [
+  command('memory', {
     arity: -2,
     class: 'read',
     summary: 'Tells what memory is used for',
     complexity: 'By subcommand',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...common,
-        name: 'doctor',
+      command('doctor', {
+        arity: 2,
         summary: 'What is unusual about the memory of this node',
         handler: ({ reply, server }) => reply.verbatim(diagnosis(server.memoryFigures()), 'txt'),
-      },
-      {
-        ...common,
-        name: 'help',
+      }),
+      command('help', {
+        arity: 2,
         flags: ['loading', 'stale'],
         summary: 'Lists the subcommands',
         handler: ({ reply }) => replyHelp(reply, 'memory', HELP),
-      },
-      {
-        ...common,
-        name: 'malloc-stats',
+      }),
+      command('malloc-stats', {
+        arity: 2,
         summary: 'Statistics of an allocator that Redis may have',
         handler: ({ reply }) => reply.bulkText('Stats not supported for the current allocator'),
-      },
-      {
-        ...common,
-        name: 'purge',
+      }),
+      command('purge', {
+        arity: 2,
         summary: 'Nothing: free memory is given back without being asked',
         handler: ({ reply }) => reply.ok(),
-      },
-      { ...common, name: 'stats', summary: 'What the memory of this node is used for', handler: stats },
-      {
-        ...common,
-        name: 'usage',
+      }),
+      command('stats', {
+        arity: 2,
+        summary: 'What the memory of this node is used for',
+        handler: stats,
+      }),
+      command('usage', {
+        usage: 'key [SAMPLES count]',
         arity: -3,
-        class: 'read',
         flags: ['readonly'],
         keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RO'],
         summary: 'Returns the bytes that a key and its value take',
         handler: usage,
-      },
+      }),
     ],
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -4,7 +4,7 @@ import type { Args } from '../resp/args.ts';
 import { integerOrReply } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import type { CommandSpec } from './spec.ts';
+import { family } from './spec.ts';
 
 const TIMEOUT_MS_DEFAULT = 1000;
 const KEY_AND_KEYS = 'ERR When using MIGRATE KEYS option, the key argument must be set to the empty string';
@@ -98,21 +98,22 @@ function migrate(context: CommandContext): void {
   });
 }
 
-export const migrateCommand = {
-  name: 'migrate',
+const command = family({ group: 'generic', categories: ['keyspace', 'dangerous'] });
+
+export const migrateCommand = command('migrate', {
+  usage:
+    'host port:int (key|"") destination-db:int timeout:int [COPY] [REPLACE] [AUTH password|AUTH2 username password] [KEYS key...]',
   arity: -6,
   class: 'session',
   insideExec: 'refuse',
   flags: ['write', 'movablekeys'],
   keys: { first: 3, last: 3, step: 1 },
   keysFrom: keyPositions,
-  secretsFrom: secretPositions,
-  keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'access', 'delete', 'incomplete'],
   keyWords: [{ word: 'KEYS', from: -2, all: true }],
-  categories: ['keyspace', 'dangerous'],
-  group: 'generic',
+  keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'access', 'delete', 'incomplete'],
   since: '2.6.0',
   summary: 'Moves keys to another server',
   complexity: 'O(N) where N is the size of the values',
+  secretsFrom: secretPositions,
   handler: migrate,
-} satisfies CommandSpec;
+});

@@ -1,7 +1,7 @@
 // MODULE and LOLWUT, which tools use to identify the server.
 import { integerOrReply, replyHelp, replyUnknownSubcommand, REDIS_VERSION } from './connection.ts';
 import type { CommandContext } from './context.ts';
-import { NO_KEYS, type CommandSpec } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 const HELP = [
   'LIST',
@@ -24,64 +24,68 @@ function lolwut(context: CommandContext): void {
 const refuse = ({ reply }: CommandContext): void =>
   reply.error('ERR MODULE command not allowed: modules are made for redis-server, and Holdfast loads none');
 
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags: ['admin', 'noscript'],
-  keys: NO_KEYS,
-  categories: ['admin', 'dangerous'],
-  group: 'server',
-  since: '4.0.0',
-  complexity: 'O(1)',
-} as const;
-const loading = {
-  ...common,
-  flags: ['admin', 'noscript', 'no_async_loading'],
-  summary: 'Refused: modules are made for redis-server',
-  handler: refuse,
-} as const;
+const command = family({ group: 'server' });
 
-export const moduleCommands = [
-  {
-    ...common,
-    name: 'module',
+export const moduleCommands: readonly CommandSpec[] = [
+  command('module', {
     arity: -2,
-    flags: [],
-    categories: [],
+    since: '4.0.0',
     summary: 'Commands about modules',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...common,
-        name: 'help',
+      command('help', {
         arity: 2,
         flags: ['loading', 'stale'],
-        categories: [],
         since: '5.0.0',
         summary: 'The subcommands of MODULE',
         handler: ({ reply }) => replyHelp(reply, 'module', HELP),
-      },
-      {
-        ...common,
-        name: 'list',
+      }),
+      command('list', {
         arity: 2,
+        flags: ['admin', 'noscript'],
+        categories: ['admin', 'dangerous'],
+        since: '4.0.0',
         summary: 'The modules that are loaded: none',
         handler: ({ reply }) => reply.array(0),
-      },
-      { ...loading, name: 'load', arity: -3 },
-      { ...loading, name: 'loadex', arity: -3, since: '7.0.0' },
-      { ...loading, name: 'unload', arity: 3 },
+      }),
+      command('load', {
+        usage: 'path [arg...]',
+        arity: -3,
+        flags: ['admin', 'noscript', 'no_async_loading'],
+        categories: ['admin', 'dangerous'],
+        since: '4.0.0',
+        summary: 'Refused: modules are made for redis-server',
+        handler: refuse,
+      }),
+      command('loadex', {
+        usage: 'path [CONFIG name value]... [ARGS args...]',
+        arity: -3,
+        flags: ['admin', 'noscript', 'no_async_loading'],
+        categories: ['admin', 'dangerous'],
+        since: '7.0.0',
+        summary: 'Refused: modules are made for redis-server',
+        handler: refuse,
+      }),
+      command('unload', {
+        usage: 'name',
+        arity: 3,
+        flags: ['admin', 'noscript', 'no_async_loading'],
+        categories: ['admin', 'dangerous'],
+        since: '4.0.0',
+        summary: 'Refused: modules are made for redis-server',
+        handler: refuse,
+      }),
     ],
-  },
-  {
-    ...common,
-    name: 'lolwut',
+  }),
+  command('lolwut', {
+    usage: '[VERSION version:int]',
     arity: -1,
+    class: 'session',
     flags: ['readonly', 'fast'],
     categories: ['read'],
     since: '5.0.0',
     summary: 'The version of Redis that this node is like',
     handler: lolwut,
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -7,8 +7,7 @@ import { replyHelp, replyUnknownSubcommand, replyWrongForm } from './connection.
 import type { CommandContext } from './context.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from './api.ts';
 import { replyLatin1 } from './reply-forms.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { ALL_KEYS, NO_KEYS, ONE_KEY } from './spec.ts';
+import { ALL_KEYS, family, ONE_KEY, type CommandFlag, type CommandSpec } from './spec.ts';
 
 const HELP = [
   'CHANNELS [<pattern>]',
@@ -120,171 +119,184 @@ const publishInApply =
   };
 
 const listening: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags: listening,
-  keys: NO_KEYS,
-  categories: ['pubsub'],
-  group: 'pubsub',
-} as const;
-const shardKeys = { keys: ALL_KEYS, keyFlags: ['not_key'] } as const;
 
-const publish = {
-  ...common,
-  name: 'publish',
+const command = family({ group: 'pubsub', categories: ['pubsub'] });
+
+const publish = command('publish', {
+  usage: 'channel message',
   arity: 3,
   flags: ['pubsub', 'loading', 'stale', 'fast', 'may_replicate'],
   since: '2.0.0',
   summary: 'Tells the subscribers of a channel on all nodes',
   complexity:
     'O(N+M) where N is the number of clients subscribed to the receiving channel and M is the total number of subscribed patterns (by any client).',
-  handler: publishNow('channel'),
   inTurn: true,
-} as const satisfies CommandSpec;
+  handler: publishNow('channel'),
+});
 
-const shardPublish = {
-  ...publish,
-  name: 'spublish',
+const shardPublish = command('spublish', {
+  usage: 'shardchannel message',
+  arity: 3,
+  flags: ['pubsub', 'loading', 'stale', 'fast', 'may_replicate'],
   keys: ONE_KEY,
   keyFlags: ['not_key'],
   since: '7.0.0',
   summary: 'Tells the subscribers of a shard channel on all nodes',
   complexity: 'O(N) where N is the number of clients subscribed to the receiving shard channel.',
+  inTurn: true,
   handler: publishNow('shard'),
-} as const satisfies CommandSpec;
+});
 
-const asking = { ...common, flags: ['pubsub', 'loading', 'stale'] } as const;
-
-export const pubsubCommands = [
-  {
-    ...common,
-    name: 'subscribe',
+export const pubsubCommands: readonly CommandSpec[] = [
+  command('subscribe', {
+    usage: 'channel...',
     arity: -2,
+    flags: listening,
     since: '2.0.0',
     summary: 'Listens to channels',
     complexity: 'O(N) where N is the number of channels to subscribe to.',
     handler: subscribeTo('channel'),
-  },
-  {
-    ...common,
-    name: 'unsubscribe',
+  }),
+  command('unsubscribe', {
+    usage: '[channel...]',
     arity: -1,
+    flags: listening,
     since: '2.0.0',
     summary: 'Ends listening to channels, or to all of them',
     complexity: 'O(N) where N is the number of clients already subscribed to a channel.',
     handler: unsubscribeFrom('channel'),
-  },
-  {
-    ...common,
-    name: 'psubscribe',
+  }),
+  command('psubscribe', {
+    usage: 'pattern...',
     arity: -2,
+    flags: listening,
     since: '2.0.0',
     summary: 'Listens to all channels that match patterns',
     complexity: 'O(N) where N is the number of patterns the client is already subscribed to.',
     handler: subscribeTo('pattern'),
-  },
-  {
-    ...common,
-    name: 'punsubscribe',
+  }),
+  command('punsubscribe', {
+    usage: '[pattern...]',
     arity: -1,
+    flags: listening,
     since: '2.0.0',
     summary: 'Ends listening to patterns, or to all of them',
     complexity:
       'O(N+M) where N is the number of patterns the client is already subscribed and M is the number of total patterns subscribed in the system (by any client).',
     handler: unsubscribeFrom('pattern'),
-  },
-  {
-    ...common,
-    ...shardKeys,
-    name: 'ssubscribe',
+  }),
+  command('ssubscribe', {
+    usage: 'shardchannel...',
     arity: -2,
+    flags: listening,
+    keys: ALL_KEYS,
+    keyFlags: ['not_key'],
     since: '7.0.0',
     summary: 'Listens to shard channels',
     complexity: 'O(N) where N is the number of shard channels to subscribe to.',
     handler: subscribeTo('shard'),
-  },
-  {
-    ...common,
-    ...shardKeys,
-    name: 'sunsubscribe',
+  }),
+  command('sunsubscribe', {
+    usage: '[shardchannel...]',
     arity: -1,
+    flags: listening,
+    keys: ALL_KEYS,
+    keyFlags: ['not_key'],
     since: '7.0.0',
     summary: 'Ends listening to shard channels, or to all of them',
     complexity: 'O(N) where N is the number of clients already subscribed to a channel.',
     handler: unsubscribeFrom('shard'),
-  },
-  { ...publish, class: 'write', alone: publish, machineVersion: 3, handler: publishInApply('channel') },
-  { ...shardPublish, class: 'write', alone: shardPublish, machineVersion: 3, handler: publishInApply('shard') },
-  {
-    ...common,
-    name: 'pubsub',
+  }),
+  command('publish', {
+    usage: 'channel message',
+    arity: 3,
+    class: 'write',
+    flags: ['pubsub', 'loading', 'stale', 'fast', 'may_replicate'],
+    since: '2.0.0',
+    machineVersion: 3,
+    summary: 'Tells the subscribers of a channel on all nodes',
+    complexity:
+      'O(N+M) where N is the number of clients subscribed to the receiving channel and M is the total number of subscribed patterns (by any client).',
+    inTurn: true,
+    alone: publish,
+    handler: publishInApply('channel'),
+  }),
+  command('spublish', {
+    usage: 'shardchannel message',
+    arity: 3,
+    class: 'write',
+    flags: ['pubsub', 'loading', 'stale', 'fast', 'may_replicate'],
+    keys: ONE_KEY,
+    keyFlags: ['not_key'],
+    since: '7.0.0',
+    machineVersion: 3,
+    summary: 'Tells the subscribers of a shard channel on all nodes',
+    complexity: 'O(N) where N is the number of clients subscribed to the receiving shard channel.',
+    inTurn: true,
+    alone: shardPublish,
+    handler: publishInApply('shard'),
+  }),
+  command('pubsub', {
     arity: -2,
-    flags: [],
     categories: [],
     since: '2.8.0',
     summary: 'What is known about subscriptions',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...asking,
-        name: 'channels',
+      command('channels', {
+        usage: '[pattern]',
         arity: -2,
+        flags: ['pubsub', 'loading', 'stale'],
         since: '2.8.0',
         summary: 'Lists the channels that somebody listens to',
         complexity:
           'O(N) where N is the number of active channels, and assuming constant time pattern matching (relatively short channels and patterns)',
         handler: activeChannels('channel'),
-      },
-      {
-        ...asking,
-        name: 'numpat',
+      }),
+      command('numpat', {
         arity: 2,
+        flags: ['pubsub', 'loading', 'stale'],
         since: '2.8.0',
         summary: 'Counts the patterns that clients listen to',
-        complexity: 'O(1)',
         handler: patternCount,
-      },
-      {
-        ...asking,
-        name: 'numsub',
+      }),
+      command('numsub', {
+        usage: '[channel...]',
         arity: -2,
+        flags: ['pubsub', 'loading', 'stale'],
         since: '2.8.0',
         summary: 'Counts the clients that listen to channels',
         complexity: 'O(N) for the NUMSUB subcommand, where N is the number of requested channels',
         handler: subscriberCounts('channel'),
-      },
-      {
-        ...asking,
-        name: 'shardchannels',
+      }),
+      command('shardchannels', {
+        usage: '[pattern]',
         arity: -2,
+        flags: ['pubsub', 'loading', 'stale'],
         since: '7.0.0',
         summary: 'Lists the shard channels that somebody listens to',
         complexity:
           'O(N) where N is the number of active shard channels, and assuming constant time pattern matching (relatively short shard channels).',
         handler: activeChannels('shard'),
-      },
-      {
-        ...asking,
-        name: 'shardnumsub',
+      }),
+      command('shardnumsub', {
+        usage: '[shardchannel...]',
         arity: -2,
+        flags: ['pubsub', 'loading', 'stale'],
         since: '7.0.0',
         summary: 'Counts the clients that listen to shard channels',
         complexity: 'O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels',
         handler: subscriberCounts('shard'),
-      },
-      {
-        ...common,
-        name: 'help',
+      }),
+      command('help', {
         arity: 2,
         flags: ['loading', 'stale'],
         categories: [],
         since: '6.2.0',
         summary: 'Says what PUBSUB can do',
-        complexity: 'O(1)',
         handler: ({ reply }) => replyHelp(reply, 'pubsub', HELP),
-      },
+      }),
     ],
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -3,7 +3,7 @@
 import { printed } from './arguments.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import { NO_KEYS, type CommandSpec } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 /** First version of Valkey whose files have another header than Redis's. */
 const VALKEY_OWN_FORM = 9;
@@ -73,42 +73,33 @@ function handleReplconf({ args, reply, server, session }: CommandContext): void 
   reply.ok();
 }
 
-const common = {
-  class: 'session',
-  insideExec: 'refuse',
-  flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-  complexity: 'O(N) with N keys',
-} as const;
+const command = family({ group: 'server' });
 
 export const replicationCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'sync',
+  command('sync', {
     arity: 1,
+    insideExec: 'refuse',
+    flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
     since: '1.0.0',
     summary: 'Sends all data as an RDB file, and then every change',
+    complexity: 'O(N) with N keys',
     handler: ({ server, session }) => server.replicas.begin(session, server.raft().offset),
-  },
-  {
-    ...common,
-    name: 'psync',
+  }),
+  command('psync', {
+    usage: 'replicationid offset:int',
     arity: -3,
+    insideExec: 'refuse',
+    flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
     since: '2.8.0',
     summary: 'Sends a replica all data, and then every change',
+    complexity: 'O(N) with N keys',
     handler: handlePsync,
-  },
-  {
-    ...common,
-    name: 'replconf',
+  }),
+  command('replconf', {
     arity: -1,
-    insideExec: 'queue',
     flags: ['admin', 'noscript', 'loading', 'stale', 'allow_busy'],
     since: '3.0.0',
     summary: 'Says what a replica can do, and how far it is',
-    complexity: 'O(1)',
     handler: handleReplconf,
-  },
+  }),
 ];

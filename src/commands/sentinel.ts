@@ -8,8 +8,7 @@ import { replyHelp, replyUnknownSubcommand } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { replyOutcomeLater } from './reply-forms.ts';
 import type { Shard, ShardNode } from './shard.ts';
-import type { CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandSpec, type Handler } from './spec.ts';
 
 const HELP = [
   'CKQUORUM <master-name>',
@@ -33,7 +32,6 @@ const HELP = [
 const NO_SUCH_MASTER = 'ERR No such master with that name';
 const SILENT_MS = 30_000;
 
-type Handler = CommandSpec['handler'];
 type Field = readonly [string, string | number];
 
 /** Replies numbers as text too. */
@@ -164,89 +162,76 @@ function failover({ args, reply, server, session }: CommandContext): void {
   replyOutcomeLater({ server, session }, (done) => server.transferLeadership(undefined, done));
 }
 
-const common = {
-  class: 'session',
-  insideExec: 'refuse',
-  flags: ['admin'],
-  keys: NO_KEYS,
-  categories: [],
+const command = family({
   group: 'sentinel',
+  flags: ['admin'],
+  insideExec: 'refuse',
   since: '2.8.4',
   complexity: 'O(N) where N is the number of nodes',
-} as const;
+});
 
-export const sentinelCommands = [
-  {
-    ...common,
-    name: 'sentinel',
+export const sentinelCommands: readonly CommandSpec[] = [
+  command('sentinel', {
     arity: -2,
     summary: 'Where the leader is, as Redis Sentinel says it',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...common,
-        name: 'ckquorum',
+      command('ckquorum', {
         arity: 3,
         summary: 'Whether a majority of the nodes can be reached',
         handler: ofMaster(replyQuorum),
-      },
-      { ...common, name: 'failover', arity: 3, summary: 'Hands the leadership to another node', handler: failover },
-      {
-        ...common,
-        name: 'get-master-addr-by-name',
+      }),
+      command('failover', {
+        arity: 3,
+        summary: 'Hands the leadership to another node',
+        handler: failover,
+      }),
+      command('get-master-addr-by-name', {
         arity: 3,
         summary: 'The address of the leader',
         handler: masterAddress,
-      },
-      {
-        ...common,
-        name: 'help',
+      }),
+      command('help', {
         arity: 2,
         since: '6.2.0',
         summary: 'The subcommands of SENTINEL',
         complexity: 'O(1)',
         handler: ({ reply }) => replyHelp(reply, 'sentinel', HELP),
-      },
-      { ...common, name: 'master', arity: 3, summary: 'What is known of the leader', handler: ofMaster(replyMaster) },
-      {
-        ...common,
-        name: 'masters',
+      }),
+      command('master', {
+        arity: 3,
+        summary: 'What is known of the leader',
+        handler: ofMaster(replyMaster),
+      }),
+      command('masters', {
         arity: 2,
         summary: 'What is known of the leader, in a list of one',
         handler: masters,
-      },
-      {
-        ...common,
-        name: 'myid',
+      }),
+      command('myid', {
         arity: 2,
         since: '6.2.0',
         summary: "This node's id",
         complexity: 'O(1)',
         handler: ({ reply, server }) => reply.bulkText(server.shards.ownId),
-      },
-      {
-        ...common,
-        name: 'replicas',
+      }),
+      command('replicas', {
         arity: 3,
         since: '5.0.0',
         summary: 'What is known of the other nodes',
         handler: ofMaster(replyReplicas),
-      },
-      {
-        ...common,
-        name: 'sentinels',
+      }),
+      command('sentinels', {
         arity: 3,
         summary: 'Who else answers as a Sentinel',
         handler: ofMaster(replySentinels),
-      },
-      {
-        ...common,
-        name: 'slaves',
+      }),
+      command('slaves', {
         arity: 3,
         summary: 'What is known of the other nodes',
         handler: ofMaster(replyReplicas),
-      },
+      }),
     ],
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

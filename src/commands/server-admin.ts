@@ -4,8 +4,7 @@ import { integerOrReply } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import type { RaftStatus, SessionApi } from './api.ts';
-import type { CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 function info({ args, reply, server, session }: CommandContext): void {
   const sections: string[] = [];
@@ -134,58 +133,44 @@ function replicaOf({ args, reply }: CommandContext): void {
   );
 }
 
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-  complexity: 'O(1)',
-} as const;
+const command = family({ group: 'server' });
 
-export const serverAdminCommands = [
-  {
-    ...common,
-    name: 'info',
+export const serverAdminCommands: readonly CommandSpec[] = [
+  command('info', {
+    usage: '[section...]',
     arity: -1,
     flags: ['loading', 'stale'],
     categories: ['dangerous'],
     since: '1.0.0',
     summary: 'The state and the counters of this node',
     handler: info,
-  },
-  {
-    ...common,
-    name: 'role',
+  }),
+  command('role', {
     arity: 1,
     flags: ['noscript', 'loading', 'stale', 'fast'],
     categories: ['admin', 'dangerous'],
     since: '2.8.12',
     summary: 'Whether this node leads, and who follows or leads it',
     handler: role,
-  },
-  {
-    ...common,
-    name: 'time',
+  }),
+  command('time', {
     arity: 1,
     flags: ['loading', 'stale', 'fast'],
     since: '2.6.0',
     summary: "This node's clock",
     handler: time,
-  },
-  {
-    ...common,
-    name: 'shutdown',
+  }),
+  command('shutdown', {
+    usage: '[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]',
     arity: -1,
     insideExec: 'refuse',
     flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'allow_busy'],
     since: '1.0.0',
     summary: 'Hands the leadership over and stops this node',
     handler: shutdown,
-  },
-  {
-    ...common,
-    name: 'wait',
+  }),
+  command('wait', {
+    usage: 'numreplicas:int timeout:int',
     arity: 3,
     flags: ['noscript'],
     categories: ['connection'],
@@ -193,23 +178,21 @@ export const serverAdminCommands = [
     since: '3.0.0',
     summary: "How many other voting members have this connection's writes on disk",
     handler: waitReplicas,
-  },
-  {
-    ...common,
-    name: 'replicaof',
+  }),
+  command('replicaof', {
+    usage: '(host port:int|NO ONE)',
     arity: 3,
     flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
     since: '5.0.0',
     summary: 'NO ONE is OK; anything else is an error, for Holdfast replicates through Raft',
     handler: replicaOf,
-  },
-  {
-    ...common,
-    name: 'slaveof',
+  }),
+  command('slaveof', {
+    usage: '(host port:int|NO ONE)',
     arity: 3,
     flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
     since: '1.0.0',
     summary: 'NO ONE is OK; anything else is an error, for Holdfast replicates through Raft',
     handler: replicaOf,
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -1,8 +1,7 @@
 // SLOWLOG. The log itself is in src/server/info/slow-log.ts.
 import { replyHelp, replyUnknownSubcommand } from './connection.ts';
 import type { CommandContext } from './context.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag } from './spec.ts';
 
 const HELP = [
   'GET [<count>]',
@@ -44,64 +43,43 @@ function get(context: CommandContext): void {
 }
 
 const flags: readonly CommandFlag[] = ['admin', 'loading', 'stale'];
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags,
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-} as const;
 
-export const slowLogCommand = {
-  ...common,
-  name: 'slowlog',
+const command = family({ group: 'server', flags, since: '2.2.12' });
+
+export const slowLogCommand = command('slowlog', {
   arity: -2,
   flags: [],
-  since: '2.2.12',
   summary: 'Commands about the log of slow commands',
   complexity: 'Depends on subcommand.',
   handler: replyUnknownSubcommand,
   subcommands: [
-    {
-      ...common,
-      name: 'get',
+    command('get', {
+      usage: '[count]',
       arity: -2,
-      since: '2.2.12',
       summary: 'The newest slow commands',
       complexity: 'O(N) where N is the number of entries returned',
       handler: get,
-    },
-    {
-      ...common,
-      name: 'help',
+    }),
+    command('help', {
       arity: 2,
       flags: ['loading', 'stale'],
       since: '6.2.0',
       summary: 'The subcommands of SLOWLOG',
-      complexity: 'O(1)',
       handler: ({ reply }) => replyHelp(reply, 'slowlog', HELP),
-    },
-    {
-      ...common,
-      name: 'len',
+    }),
+    command('len', {
       arity: 2,
-      since: '2.2.12',
       summary: 'How many slow commands are in the log',
-      complexity: 'O(1)',
       handler: ({ reply, server }) => reply.integer(server.watching.slowLog.length),
-    },
-    {
-      ...common,
-      name: 'reset',
+    }),
+    command('reset', {
       arity: 2,
-      since: '2.2.12',
       summary: 'Forgets the slow commands',
       complexity: 'O(N) where N is the number of entries in the slowlog',
       handler: ({ reply, server }) => {
         server.watching.slowLog.reset();
         reply.ok();
       },
-    },
+    }),
   ],
-} satisfies CommandSpec;
+});

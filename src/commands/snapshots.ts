@@ -4,8 +4,7 @@ import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import { publishArguments } from './publishing.ts';
 import { replyFields, replyOutcome, replyOutcomeLater } from './reply-forms.ts';
-import type { CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandSpec } from './spec.ts';
 
 export const saveInProgress = 'ERR Background save already in progress';
 
@@ -67,19 +66,10 @@ function snapshotter({ args, reply, server }: CommandContext): void {
   reply.bulkText(orders);
 }
 
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-  complexity: 'O(1)',
-} as const;
+const command = family({ group: 'server' });
 
-export const saveCommands = [
-  {
-    ...common,
-    name: 'save',
+export const saveCommands: readonly CommandSpec[] = [
+  command('save', {
     arity: 1,
     insideExec: 'refuse',
     flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
@@ -87,68 +77,63 @@ export const saveCommands = [
     summary: 'Asks for a snapshot and waits until it is published',
     complexity: 'O(N) where N is the total number of keys in all databases, in another process',
     handler: save,
-  },
-  {
-    ...common,
-    name: 'bgsave',
+  }),
+  command('bgsave', {
+    usage: '[SCHEDULE]',
     arity: -1,
     flags: ['admin', 'noscript', 'no_async_loading'],
     since: '1.0.0',
     summary: 'Asks for a snapshot',
     handler: bgsave,
-  },
-  {
-    ...common,
-    name: 'bgrewriteaof',
+  }),
+  command('bgrewriteaof', {
     arity: 1,
     flags: ['admin', 'noscript', 'no_async_loading'],
     since: '1.0.0',
     summary: 'Asks for a snapshot, behind which the log is cut',
     handler: bgrewriteaof,
-  },
-  {
-    ...common,
-    name: 'lastsave',
+  }),
+  command('lastsave', {
     arity: 1,
     flags: ['loading', 'stale', 'fast'],
     categories: ['admin', 'dangerous'],
     since: '1.0.0',
     summary: 'When the newest snapshot was published',
     handler: ({ reply, server }) => reply.integer(Math.floor(server.snapshots.lastSaveMs / 1000)),
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];
 
-const holdfast = { ...common, group: 'holdfast', since: '0.1.0', insideExec: 'refuse' } as const;
-
-export const snapshotSubcommands = [
-  {
-    ...holdfast,
-    name: 'publish',
+export const snapshotSubcommands: readonly CommandSpec[] = [
+  command('publish', {
     arity: 7,
-    class: 'write',
-    essential: true,
+    insideExec: 'refuse',
     flags: ['write', 'admin', 'noscript', 'no_multi'],
+    group: 'holdfast',
+    since: '0.1.0',
     summary: 'Has the log record a snapshot that the snapshotter has verified',
+    essential: true,
     validate: (args) => {
       const record = publishArguments(args, 0);
       return typeof record === 'string' ? record : undefined;
     },
     handler: publish,
-  },
-  {
-    ...holdfast,
-    name: 'snapshots',
+  }),
+  command('snapshots', {
     arity: 2,
+    insideExec: 'refuse',
     flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi'],
+    group: 'holdfast',
+    since: '0.1.0',
     summary: 'The published snapshot, and what the snapshotter does',
     handler: snapshots,
-  },
-  {
-    ...holdfast,
-    name: 'snapshotter',
+  }),
+  command('snapshotter', {
     arity: 3,
+    insideExec: 'refuse',
     flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'skip_slowlog'],
+    group: 'holdfast',
+    since: '0.1.0',
     summary: 'The snapshotter says how far it is, and hears what is asked of it',
     handler: snapshotter,
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

@@ -1,22 +1,96 @@
-// Command with its handler. Each is one object in its family's file, checked with `satisfies CommandSpec`.
+// Declares commands. Each file names what its commands share, and then each command:
+//
+//   const command = family({ group: 'string', categories: ['string'], keys: ONE_KEY });
+//   command('append', { usage: 'key value', arity: 3, flags: ['write', 'denyoom', 'fast'], ..., handler });
+//
+// A field of the command replaces the family's, which replaces the default (see `specOf`).
 import type { Args } from '../resp/args.ts';
 import type { Users } from './acl/users.ts';
 import type { CommandContext } from './context.ts';
-import type { CommandDeclaration } from './declaration.ts';
+import { NO_KEYS, type CommandClass, type CommandDeclaration, type CommandFlag, type Complete } from './declaration.ts';
 import type { ServerApi, SessionApi } from './api.ts';
 
 export { ALL_KEYS, NO_KEYS, ONE_KEY } from './declaration.ts';
 export type { CommandClass, CommandFlag, InsideExec, KeyRange } from './declaration.ts';
 
-export interface CommandSpec extends CommandDeclaration {
-  readonly written?: CommandSpec;
-  readonly alone?: CommandSpec;
+export type Handler = (context: CommandContext) => void;
+
+interface Behaviour {
+  readonly handler: Handler;
   /** Command that replaces this one for some arguments, for example one of another class. */
   readonly instead?: { readonly when: (args: Args) => boolean; readonly spec: CommandSpec };
   /** Session command that waits for earlier replies without holding up the connection. */
   readonly inTurn?: boolean;
   /** Returns the words (latin1) for the log in place of the client's, which may hold a password; or an error text. */
   readonly forLog?: (args: Args, server: ServerApi, users: Users, session: SessionApi) => readonly string[] | string;
-  readonly handler: (context: CommandContext) => void;
-  readonly subcommands?: readonly CommandSpec[];
+}
+
+/** Command with its handler. */
+export interface CommandSpec extends CommandDeclaration, Complete<Behaviour> {
+  readonly written: CommandSpec | undefined;
+  readonly alone: CommandSpec | undefined;
+  readonly subcommands: readonly CommandSpec[] | undefined;
+}
+
+type Fields = Partial<Omit<CommandSpec, 'name' | 'written'>>;
+type WithoutDefault = 'arity' | 'group' | 'since' | 'summary' | 'handler';
+
+/** Returns the function that declares commands with these shared fields. */
+export function family<const Shared extends Fields>(
+  shared: Shared,
+): (name: string, own: Fields & Pick<CommandSpec, Exclude<WithoutDefault, keyof Shared>>) => CommandSpec {
+  return (name, own) => specOf(name, { ...shared, ...own } as Fields & Pick<CommandSpec, WithoutDefault>, undefined);
+}
+
+/** Returns the variant of a write for arguments with which it changes nothing (see `readsWhen`). */
+export const readingVariant = (spec: CommandSpec): CommandSpec => specOf(spec.name, { ...spec, class: 'read' }, spec);
+
+function classOf(flags: readonly CommandFlag[]): CommandClass {
+  return flags.includes('write') ? 'write' : flags.includes('readonly') ? 'read' : 'session';
+}
+
+/** Fills in the defaults. Every spec is made here, so all have one shape and hot paths read them monomorphically. */
+function specOf(
+  name: string,
+  fields: Fields & Pick<CommandSpec, WithoutDefault>,
+  written: CommandSpec | undefined,
+): CommandSpec {
+  const flags = fields.flags ?? [];
+  return {
+    name,
+    class: fields.class ?? classOf(flags),
+    flags,
+    usage: fields.usage ?? '',
+    insideExec: fields.insideExec ?? 'queue',
+    keys: fields.keys ?? NO_KEYS,
+    categories: fields.categories ?? [],
+    complexity: fields.complexity ?? 'O(1)',
+    arity: fields.arity,
+    group: fields.group,
+    since: fields.since,
+    summary: fields.summary,
+    handler: fields.handler,
+    keysFrom: fields.keysFrom,
+    keysCountedAt: fields.keysCountedAt,
+    keyWords: fields.keyWords,
+    keysBehind: fields.keysBehind,
+    keyFlags: fields.keyFlags,
+    keyFlagsFrom: fields.keyFlagsFrom,
+    validate: fields.validate,
+    essential: fields.essential,
+    machineVersion: fields.machineVersion,
+    laterOptions: fields.laterOptions,
+    ahead: fields.ahead,
+    waitsWhen: fields.waitsWhen,
+    writesWhen: fields.writesWhen,
+    readsWhen: fields.readsWhen,
+    logsIn: fields.logsIn,
+    secretsFrom: fields.secretsFrom,
+    instead: fields.instead,
+    inTurn: fields.inTurn,
+    forLog: fields.forLog,
+    alone: fields.alone,
+    subcommands: fields.subcommands,
+    written,
+  };
 }

@@ -9,7 +9,7 @@ import { KEY_BYTES_MAX } from '../store/keyspace/record.ts';
 import { printed } from './arguments.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import { longKey, unknownSubcommand, wrongArity } from './errors.ts';
-import type { CommandSpec } from './spec.ts';
+import { readingVariant, type CommandSpec } from './spec.ts';
 
 /** Makes letters lower case and leaves digits and dashes alone. For hashes only. */
 const CASE_BIT = 0x20;
@@ -86,7 +86,7 @@ export class CommandTable {
       if (spec.alone !== undefined) this.#fullNames.set(spec.alone, spec.name);
       if (spec.instead !== undefined) this.#fullNames.set(spec.instead.spec, spec.name);
       if (spec.readsWhen !== undefined) {
-        const reading: CommandSpec = { ...spec, class: 'read', written: spec };
+        const reading = readingVariant(spec);
         this.#reading.set(spec, reading);
         this.#fullNames.set(reading, spec.name);
       }

@@ -3,8 +3,7 @@ import { integerOrReply } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import type { TrackingChoice } from './api.ts';
-import type { CommandFlag, CommandSpec } from './spec.ts';
-import { NO_KEYS } from './spec.ts';
+import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 
 type Choice = { -readonly [K in keyof TrackingChoice]: TrackingChoice[K] } & { prefixes: string[] };
 
@@ -134,48 +133,32 @@ function trackingInfo({ reply, server, session }: CommandContext): void {
 }
 
 const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
-const common = {
-  class: 'session',
-  insideExec: 'queue',
-  flags,
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'connection',
-  complexity: 'O(1)',
-} as const;
 
-export const trackingCommands = [
-  {
-    ...common,
-    name: 'caching',
+const command = family({ group: 'connection', categories: ['connection'], flags, since: '6.0.0' });
+
+export const trackingCommands: readonly CommandSpec[] = [
+  command('caching', {
+    usage: '(YES|NO)',
     arity: 3,
-    since: '6.0.0',
     summary: 'Whether the next command is tracked, in the modes OPTIN and OPTOUT',
     handler: caching,
-  },
-  {
-    ...common,
-    name: 'getredir',
+  }),
+  command('getredir', {
     arity: 2,
-    since: '6.0.0',
     summary: 'The connection that hears of changed keys in place of this one',
     handler: ({ reply, server, session }) => reply.integer(server.tracking.of(session)?.redirect ?? -1),
-  },
-  {
-    ...common,
-    name: 'tracking',
+  }),
+  command('tracking', {
+    usage: '(ON|OFF) [REDIRECT client-id:int] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]',
     arity: -3,
-    since: '6.0.0',
     summary: 'Has the connection told of changes of the keys that it has read',
     complexity: 'O(1). Some options may introduce additional complexity.',
     handler: tracking,
-  },
-  {
-    ...common,
-    name: 'trackinginfo',
+  }),
+  command('trackinginfo', {
     arity: 2,
     since: '6.2.0',
     summary: 'The state of client-side caching',
     handler: trackingInfo,
-  },
-] as const satisfies readonly CommandSpec[];
+  }),
+];

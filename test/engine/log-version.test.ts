@@ -1,26 +1,20 @@
 import { expect, test } from 'vitest';
 import { entryMachineVersion } from '../../src/base/entry.ts';
 import type { MemberVersion } from '../../src/base/interfaces/link.ts';
-import { ONE_KEY, type CommandSpec } from '../../src/commands/spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../../src/commands/spec.ts';
 import { digestText, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { ManualNode } from '../server/manual-node.ts';
 
 /** Came with the newest version: writes the version that apply has told it. */
-const NEWER: CommandSpec = {
-  name: 'newer',
+const NEWER = family({ group: 'string' })('newer', {
   arity: 2,
-  class: 'write',
-  insideExec: 'queue',
   flags: ['write'],
   keys: ONE_KEY,
-  categories: [],
-  group: 'string',
   since: '7.0.0',
   summary: 'For this test',
-  complexity: 'O(1)',
   machineVersion: MACHINE_VERSION,
   handler: ({ reply, machineVersion }) => reply.integer(machineVersion),
-};
+});
 
 /** Is as old as the log, but its option NEW came with the newest version. */
 const OLDER: CommandSpec = {

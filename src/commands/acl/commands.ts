@@ -8,7 +8,7 @@ import type { CommandContext } from '../context.ts';
 import { unknownSubcommand, wrongArity } from '../errors.ts';
 import type { ServerApi } from '../api.ts';
 import { replyLatin1 as bulk, replyOutcome } from '../reply-forms.ts';
-import { NO_KEYS, type CommandFlag, type CommandSpec } from '../spec.ts';
+import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { ACL_CATEGORIES, type CommandTable } from '../table.ts';
 import { CommandNames } from './command-names.ts';
 import type { UserFileApi } from './api.ts';
@@ -273,129 +273,122 @@ function hideRules(args: Args, push: (position: number) => void): void {
 
 const flags: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
 const open: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
-const common = {
-  insideExec: 'queue',
-  flags,
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-  since: '6.0.0',
-  complexity: 'O(N). Where N is the number of configured users.',
-} as const;
-const changing = { ...common, class: 'write', machineVersion: 3 } as const;
-const telling = { ...common, class: 'read' } as const;
-const own = { ...common, class: 'session', flags: open } as const;
 
-export const aclCommand: CommandSpec = {
-  ...common,
-  name: 'acl',
-  class: 'session',
+const command = family({ group: 'server', flags, since: '6.0.0' });
+
+export const aclCommand: CommandSpec = command('acl', {
   arity: -2,
   flags: [],
   summary: 'Commands about users and what they may do',
   complexity: 'Depends on subcommand.',
   handler: replyUnknownSubcommand,
   subcommands: [
-    {
-      ...own,
-      name: 'cat',
+    command('cat', {
+      usage: '[category]',
       arity: -2,
+      flags: open,
       summary: 'The categories of commands, or the commands of one',
       complexity: 'O(1) since the categories and commands are a fixed set.',
       handler: cat,
-    },
-    {
-      ...changing,
-      name: 'deluser',
+    }),
+    command('deluser', {
+      usage: 'username...',
       arity: -3,
+      class: 'write',
+      machineVersion: 3,
       summary: 'Deletes users, and ends their connections',
       complexity: 'O(1) amortized time considering the typical user.',
       forLog: (args) => argumentsFrom(args, 0),
       secretsFrom: hideRules,
       handler: deleteUsers,
-    },
-    {
-      ...telling,
-      name: 'dryrun',
+    }),
+    command('dryrun', {
+      usage: 'username command [arg...]',
       arity: -4,
+      class: 'read',
       since: '7.0.0',
       summary: 'Tells whether a user may run a command',
       complexity: 'O(1).',
       handler: dryRun,
-    },
-    {
-      ...own,
-      name: 'genpass',
+    }),
+    command('genpass', {
+      usage: '[bits:int]',
       arity: -2,
+      flags: open,
       summary: 'Makes a password that nobody can guess',
-      complexity: 'O(1)',
       handler: generate,
-    },
-    {
-      ...telling,
-      name: 'getuser',
+    }),
+    command('getuser', {
+      usage: 'username',
       arity: 3,
+      class: 'read',
       summary: 'What a user may do',
       complexity: 'O(N). Where N is the number of password, command and pattern rules that the user has.',
       handler: getUser,
-    },
-    {
-      ...own,
-      name: 'help',
+    }),
+    command('help', {
       arity: 2,
       flags: ['loading', 'stale'],
       summary: 'The subcommands of ACL',
-      complexity: 'O(1)',
       handler: ({ reply }) => replyHelp(reply, 'acl', HELP),
-    },
-    { ...telling, name: 'list', arity: 2, summary: 'All users, as a file has them', handler: list },
-    {
-      ...changing,
-      name: 'load',
+    }),
+    command('list', {
       arity: 2,
+      class: 'read',
+      summary: 'All users, as a file has them',
+      complexity: 'O(N). Where N is the number of configured users.',
+      handler: list,
+    }),
+    command('load', {
+      arity: 2,
+      class: 'write',
+      machineVersion: 3,
       summary: "Puts the users of this node's aclfile in the place of all",
+      complexity: 'O(N). Where N is the number of configured users.',
       forLog: loadForLog,
       secretsFrom: hideRules,
       handler: load,
-    },
-    {
-      ...own,
-      name: 'log',
+    }),
+    command('log', {
+      usage: '[count|RESET]',
       arity: -2,
-      flags,
       summary: 'What users were refused on this node',
       complexity: 'O(N) with N being the number of entries shown.',
       handler: log,
-    },
-    { ...own, name: 'save', arity: 2, flags, summary: "Writes all users into this node's aclfile", handler: save },
-    {
-      ...changing,
-      name: 'setuser',
+    }),
+    command('save', {
+      arity: 2,
+      summary: "Writes all users into this node's aclfile",
+      complexity: 'O(N). Where N is the number of configured users.',
+      handler: save,
+    }),
+    command('setuser', {
+      usage: 'username [rule...]',
       arity: -3,
+      class: 'write',
+      machineVersion: 3,
       summary: 'Makes or changes a user, on all nodes',
       complexity: 'O(N). Where N is the number of rules provided.',
       forLog: setUserForLog,
       secretsFrom: hideRules,
       handler: setUser,
-    },
-    {
-      ...telling,
-      name: 'users',
+    }),
+    command('users', {
       arity: 2,
+      class: 'read',
       summary: 'The names of all users',
+      complexity: 'O(N). Where N is the number of configured users.',
       handler: (context) =>
         replyTexts(
           context.reply,
           usersOf(context).all.map(({ name }) => name),
         ),
-    },
-    {
-      ...own,
-      name: 'whoami',
+    }),
+    command('whoami', {
       arity: 2,
+      flags: open,
       summary: "The connection's user",
-      complexity: 'O(1)',
       handler: ({ reply, server, session }) => bulk(reply, server.accounts.userOf(session).name),
-    },
+    }),
   ],
-};
+});

@@ -4,7 +4,7 @@ import { footerFault } from '../../store/rdb/payload-footer.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { PayloadReader, payloadOf } from './payload.ts';
 
 const busyKey = 'BUSYKEY Target key name already exists.';
@@ -88,32 +88,31 @@ function handleRestore(context: CommandContext): void {
   reply.ok();
 }
 
-const common = { insideExec: 'queue', keys: ONE_KEY, group: 'generic', since: '2.6.0' } as const;
+const command = family({
+  group: 'generic',
+  keys: ONE_KEY,
+  since: '2.6.0',
+  complexity: 'O(N) where N is the size of the value',
+});
 
 export const dumpCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'dump',
+  command('dump', {
+    usage: 'key',
     arity: 2,
-    class: 'read',
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
     categories: ['keyspace'],
     summary: "Returns a value as bytes that RESTORE takes, Redis's too",
-    complexity: 'O(N) where N is the size of the value',
     handler: handleDump,
-  },
-  {
-    ...common,
-    name: 'restore',
+  }),
+  command('restore', {
+    usage: 'key ttl:int serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency:int]',
     arity: -4,
-    class: 'write',
-    machineVersion: 2,
     flags: ['write', 'denyoom'],
     keyFlags: ['OW', 'update'],
     categories: ['keyspace', 'dangerous'],
+    machineVersion: 2,
     summary: "Makes a key of what DUMP gave, Redis's too",
-    complexity: 'O(N) where N is the size of the value',
     handler: handleRestore,
-  },
+  }),
 ];

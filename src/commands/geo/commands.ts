@@ -3,11 +3,11 @@
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { editZset, isZset, MEMBER_BYTES_MAX, memberTooLong, readZset } from '../zset/values.ts';
 import { distance } from './area.ts';
 import { geohashOf, locate, Place, scoreAt } from './cells.ts';
-import { handleSearch, type SearchForm } from './search.ts';
+import { handleSearch } from './search.ts';
 import { parsePlace, parseUnit, replyDistance, replyPlace } from './values.ts';
 
 const place = new Place();
@@ -109,10 +109,6 @@ function handleGeodist(context: CommandContext): void {
   locate(to, other);
   replyDistance(reply, distance(place.longitude, place.latitude, other.longitude, other.latitude) / unit.unitM);
 }
-
-const common = { insideExec: 'queue', keys: ONE_KEY, categories: ['geo'], group: 'geo', since: '3.2.0' } as const;
-const write = { ...common, class: 'write', flags: ['write', 'denyoom'], machineVersion: 2 } as const;
-const read = { ...common, class: 'read', flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 const searchCost = 'O(N+log(M)) with N members in the cells around the area and M in the set';
 
 /** Returns the position of the destination of GEORADIUS, by its last STORE or STOREDIST; 0: none. */
@@ -122,97 +118,124 @@ function storeKeyAt(args: Args): number {
   return at;
 }
 
-/** Declares a command and its read-only variant. */
-function radiusCommands(name: string, center: 'place' | 'member', options: number, summary: string): CommandSpec[] {
-  const form: SearchForm = { source: 1, center, options, stores: 'by option' };
-  return [
-    {
-      ...write,
-      name,
-      arity: -options,
-      flags: ['write', 'denyoom', 'movablekeys'],
-      keysFrom: (args, push) => {
-        push(1);
-        const at = storeKeyAt(args);
-        if (at !== 0) push(at);
-      },
-      keyWords: [
-        { word: 'STORE', from: options },
-        { word: 'STOREDIST', from: options },
-      ],
-      keyFlags: ['RO', 'access', '/', 'OW', 'update', '/', 'OW', 'update'],
-      readsWhen: (args) => storeKeyAt(args) === 0,
-      summary: `${summary}, or stores them`,
-      complexity: searchCost,
-      handler: (context) => handleSearch(context, form),
-    },
-    {
-      ...read,
-      name: `${name}_ro`,
-      arity: -options,
-      since: '3.2.10',
-      summary,
-      complexity: searchCost,
-      handler: (context) => handleSearch(context, { ...form, stores: 'never' }),
-    },
-  ];
+function pushRadiusKeys(args: Args, push: (position: number) => void): void {
+  push(1);
+  const at = storeKeyAt(args);
+  if (at !== 0) push(at);
 }
 
+const command = family({ group: 'geo', categories: ['geo'], keys: ONE_KEY, since: '3.2.0', complexity: searchCost });
+
 export const geoCommands: readonly CommandSpec[] = [
-  {
-    ...write,
-    name: 'geoadd',
+  command('geoadd', {
+    usage: 'key [NX|XX] [CH] (longitude:double latitude:double member)...',
     arity: -5,
+    flags: ['write', 'denyoom'],
     keyFlags: ['RW', 'update'],
+    machineVersion: 2,
     summary: 'Adds members to a sorted set whose scores are places, or moves them',
     complexity: 'O(log(N)) for each member, where N is the number of members in the set',
     validate: parseAdd,
     handler: handleGeoadd,
-  },
-  {
-    ...read,
-    name: 'geodist',
+  }),
+  command('geodist', {
+    usage: 'key member1 member2 [M|KM|FT|MI]',
     arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
     summary: 'Returns how far two members are from each other',
     complexity: 'O(1)',
     handler: handleGeodist,
-  },
-  {
-    ...read,
-    name: 'geohash',
+  }),
+  command('geohash', {
+    usage: 'key [member...]',
     arity: -2,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
     summary: "Returns members' places as geohashes",
     complexity: 'O(1) for each member',
     handler: handleGeohash,
-  },
-  {
-    ...read,
-    name: 'geopos',
+  }),
+  command('geopos', {
+    usage: 'key [member...]',
     arity: -2,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
     summary: "Returns members' longitudes and latitudes",
     complexity: 'O(1) for each member',
     handler: handleGeopos,
-  },
-  ...radiusCommands('georadius', 'place', 6, 'Returns members within a distance from a place'),
-  ...radiusCommands('georadiusbymember', 'member', 5, 'Returns members within a distance from one of them'),
-  {
-    ...read,
-    name: 'geosearch',
+  }),
+  command('georadius', {
+    usage:
+      'key longitude:double latitude:double radius:double (M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC|DESC] [STORE key|STOREDIST key]',
+    arity: -6,
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keysFrom: pushRadiusKeys,
+    keyWords: [
+      { word: 'STORE', from: 6 },
+      { word: 'STOREDIST', from: 6 },
+    ],
+    keyFlags: ['RO', 'access', '/', 'OW', 'update', '/', 'OW', 'update'],
+    machineVersion: 2,
+    summary: 'Returns members within a distance from a place, or stores them',
+    readsWhen: (args) => storeKeyAt(args) === 0,
+    handler: (context) => handleSearch(context, { source: 1, center: 'place', options: 6, stores: 'by option' }),
+  }),
+  command('georadius_ro', {
+    usage:
+      'key longitude:double latitude:double radius:double (M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC|DESC]',
+    arity: -6,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '3.2.10',
+    summary: 'Returns members within a distance from a place',
+    handler: (context) => handleSearch(context, { source: 1, center: 'place', options: 6, stores: 'never' }),
+  }),
+  command('georadiusbymember', {
+    usage:
+      'key member radius:double (M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC|DESC] [STORE key|STOREDIST key]',
+    arity: -5,
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keysFrom: pushRadiusKeys,
+    keyWords: [
+      { word: 'STORE', from: 5 },
+      { word: 'STOREDIST', from: 5 },
+    ],
+    keyFlags: ['RO', 'access', '/', 'OW', 'update', '/', 'OW', 'update'],
+    machineVersion: 2,
+    summary: 'Returns members within a distance from one of them, or stores them',
+    readsWhen: (args) => storeKeyAt(args) === 0,
+    handler: (context) => handleSearch(context, { source: 1, center: 'member', options: 5, stores: 'by option' }),
+  }),
+  command('georadiusbymember_ro', {
+    usage: 'key member radius:double (M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC|DESC]',
+    arity: -5,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '3.2.10',
+    summary: 'Returns members within a distance from one of them',
+    handler: (context) => handleSearch(context, { source: 1, center: 'member', options: 5, stores: 'never' }),
+  }),
+  command('geosearch', {
+    usage:
+      'key (FROMMEMBER member|FROMLONLAT longitude:double latitude:double) (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI)) [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]',
     arity: -7,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
     since: '6.2.0',
     summary: 'Returns members within a circle or a box',
-    complexity: searchCost,
     handler: (context) => handleSearch(context, { source: 1, center: 'option', options: 2, stores: 'never' }),
-  },
-  {
-    ...write,
-    name: 'geosearchstore',
+  }),
+  command('geosearchstore', {
+    usage:
+      'destination:key source:key (FROMMEMBER member|FROMLONLAT longitude:double latitude:double) (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI)) [ASC|DESC] [COUNT count [ANY]] [STOREDIST]',
     arity: -8,
+    flags: ['write', 'denyoom'],
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
     since: '6.2.0',
+    machineVersion: 2,
     summary: 'Stores members within a circle or a box under another key',
-    complexity: searchCost,
     handler: (context) => handleSearch(context, { source: 2, center: 'option', options: 3, stores: 'always' }),
-  },
+  }),
 ];

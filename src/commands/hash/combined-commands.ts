@@ -2,7 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import { wrongArity } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { pairsFault, setPairs } from './commands.ts';
 import { fieldDeadline, fieldsFault, TIME_FORMS, type TimeForm } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
@@ -133,52 +133,51 @@ function handleSetex(context: CommandContext): void {
   reply.integer(1);
 }
 
-const common = {
-  class: 'write',
-  machineVersion: 3,
-  insideExec: 'queue',
-  keys: ONE_KEY,
-  categories: ['hash'],
+const command = family({
   group: 'hash',
+  categories: ['hash'],
+  keys: ONE_KEY,
   since: '8.0.0',
   complexity: 'O(N) where N is the number of fields given',
-} as const;
+});
 
 export const combinedFieldCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'hgetdel',
+  command('hgetdel', {
+    usage: 'key FIELDS numfields field...',
     arity: -5,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'delete'],
+    machineVersion: 3,
     summary: 'Returns the values of fields of a hash and deletes the fields',
     validate: (args) => fieldsFault(args, 2),
     handler: handleGetdel,
-  },
-  {
-    ...common,
-    name: 'hgetex',
+  }),
+  command('hgetex', {
+    usage:
+      'key [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST] FIELDS numfields field...',
     arity: -5,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'update'],
+    machineVersion: 3,
     summary: 'Returns the values of fields of a hash and sets or removes their deadlines',
     validate: (args) => {
       const fields = getexFields(args, 0);
       return typeof fields === 'string' ? fields : undefined;
     },
     handler: handleGetex,
-  },
-  {
-    ...common,
-    name: 'hsetex',
+  }),
+  command('hsetex', {
+    usage:
+      'key [FNX|FXX] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL] FIELDS numfields (field value)...',
     arity: -6,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
+    machineVersion: 3,
     summary: 'Sets fields of a hash, with a deadline',
     validate: (args) => {
       const options = parseSetex(args, 0, Infinity);
       return typeof options === 'string' ? options : undefined;
     },
     handler: handleSetex,
-  },
+  }),
 ];

@@ -8,7 +8,7 @@ import { isInteger64 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors, longPair, wrongArity } from '../errors.ts';
 import { addLongDoubles, formatLongDouble, longDoubleZero, parseLongDouble } from '../float.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { dropRunOut, findField, hashesOf, isHash } from './values.ts';
 
 /**
@@ -201,104 +201,63 @@ function handleHincrbyfloat(context: CommandContext): void {
   if (setField(context, key, text, 0, text.length)) reply.bulk(text, 0, text.length);
 }
 
-export const hset = {
-  name: 'hset',
-  arity: -4,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'update'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Sets fields of a hash',
-  complexity: 'O(N) where N is the number of fields set',
-  validate: (args) => validatePairs(args, 'hset'),
-  handler: (context) => handleHset(context, 'hset'),
-} satisfies CommandSpec;
+const command = family({ group: 'hash', categories: ['hash'], keys: ONE_KEY, since: '2.0.0' });
 
-export const hmset = {
-  name: 'hmset',
-  arity: -4,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'update'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Sets fields of a hash; HSET does the same',
-  complexity: 'O(N) where N is the number of fields set',
-  validate: (args) => validatePairs(args, 'hmset'),
-  handler: (context) => handleHset(context, 'hmset'),
-} satisfies CommandSpec;
-
-export const hsetnx = {
-  name: 'hsetnx',
-  arity: 4,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'insert'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Sets a field of a hash, only if it does not exist',
-  complexity: 'O(1)',
-  validate: (args) => pairsFault(args, Infinity),
-  handler: handleHsetnx,
-} satisfies CommandSpec;
-
-export const hdel = {
-  name: 'hdel',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'delete'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Deletes fields of a hash',
-  complexity: 'O(N) where N is the number of fields given',
-  handler: handleHdel,
-} satisfies CommandSpec;
-
-export const hincrby = {
-  name: 'hincrby',
-  arity: 4,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Adds a whole number to the number in a field of a hash',
-  complexity: 'O(1)',
-  validate: (args) => (isInteger64(args, 3) ? undefined : Errors.notInteger),
-  handler: handleHincrby,
-} satisfies CommandSpec;
-
-export const hincrbyfloat = {
-  name: 'hincrbyfloat',
-  arity: 4,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.6.0',
-  summary: 'Adds a decimal number to the number in a field of a hash',
-  complexity: 'O(1)',
-  handler: handleHincrbyfloat,
-} satisfies CommandSpec;
-
-export const hashWriteCommands: readonly CommandSpec[] = [hdel, hincrby, hincrbyfloat, hmset, hset, hsetnx];
+export const hashWriteCommands: readonly CommandSpec[] = [
+  command('hdel', {
+    usage: 'key field...',
+    arity: -3,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'delete'],
+    summary: 'Deletes fields of a hash',
+    complexity: 'O(N) where N is the number of fields given',
+    handler: handleHdel,
+  }),
+  command('hincrby', {
+    usage: 'key field increment:int',
+    arity: 4,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'access', 'update'],
+    summary: 'Adds a whole number to the number in a field of a hash',
+    validate: (args) => (isInteger64(args, 3) ? undefined : Errors.notInteger),
+    handler: handleHincrby,
+  }),
+  command('hincrbyfloat', {
+    usage: 'key field increment:double',
+    arity: 4,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'access', 'update'],
+    since: '2.6.0',
+    summary: 'Adds a decimal number to the number in a field of a hash',
+    handler: handleHincrbyfloat,
+  }),
+  command('hmset', {
+    usage: 'key (field value)...',
+    arity: -4,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'update'],
+    summary: 'Sets fields of a hash; HSET does the same',
+    complexity: 'O(N) where N is the number of fields set',
+    validate: (args) => validatePairs(args, 'hmset'),
+    handler: (context) => handleHset(context, 'hmset'),
+  }),
+  command('hset', {
+    usage: 'key (field value)...',
+    arity: -4,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'update'],
+    summary: 'Sets fields of a hash',
+    complexity: 'O(N) where N is the number of fields set',
+    validate: (args) => validatePairs(args, 'hset'),
+    handler: (context) => handleHset(context, 'hset'),
+  }),
+  command('hsetnx', {
+    usage: 'key field value',
+    arity: 4,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'insert'],
+    summary: 'Sets a field of a hash, only if it does not exist',
+    validate: (args) => pairsFault(args, Infinity),
+    handler: handleHsetnx,
+  }),
+];

@@ -2,7 +2,7 @@
 // it (docs/guarantees.md). Setting a deadline converts a packed hash to a table.
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { fieldDeadline, fieldsFault, TIME_FORMS, type TimeForm } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
 import { findField, hashesOf, isHash } from './values.ts';
@@ -96,63 +96,95 @@ function handlePersist(context: CommandContext): void {
   change.end();
 }
 
-const common = {
-  insideExec: 'queue',
-  keys: ONE_KEY,
-  categories: ['hash'],
+const command = family({
   group: 'hash',
+  categories: ['hash'],
+  keys: ONE_KEY,
   since: '7.4.0',
   complexity: 'O(N) where N is the number of fields given',
-} as const;
-
-function expireSpec(name: string, summary: string): CommandSpec {
-  const form = TIME_FORMS[name]!;
-  return {
-    ...common,
-    name,
-    arity: -6,
-    class: 'write',
-    machineVersion: 3,
-    flags: ['write', 'denyoom', 'fast'],
-    keyFlags: ['RW', 'update'],
-    summary,
-    validate: (args) => expireFault(args, name, form, 0),
-    handler: (context) => handleExpire(context, name, form),
-  };
-}
-
-function ttlSpec(name: string, unitMs: number, isMoment: boolean, summary: string): CommandSpec {
-  return {
-    ...common,
-    name,
-    arity: -5,
-    class: 'read',
-    flags: ['readonly', 'fast'],
-    keyFlags: ['RO', 'access'],
-    summary,
-    handler: (context) => handleTtl(context, unitMs, isMoment),
-  };
-}
+});
 
 export const fieldExpiryCommands: readonly CommandSpec[] = [
-  expireSpec('hexpire', 'Has fields of a hash run out in so many seconds'),
-  expireSpec('hexpireat', 'Has fields of a hash run out at a time in seconds'),
-  ttlSpec('hexpiretime', 1000, true, 'Returns the time in seconds at which fields of a hash run out'),
-  {
-    ...common,
-    name: 'hpersist',
-    arity: -5,
-    class: 'write',
+  command('hexpire', {
+    usage: 'key seconds [NX|XX|GT|LT] FIELDS numfields field...',
+    arity: -6,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'update'],
     machineVersion: 3,
+    summary: 'Has fields of a hash run out in so many seconds',
+    validate: (args) => expireFault(args, 'hexpire', TIME_FORMS.hexpire!, 0),
+    handler: (context) => handleExpire(context, 'hexpire', TIME_FORMS.hexpire!),
+  }),
+  command('hexpireat', {
+    usage: 'key unix-time-seconds [NX|XX|GT|LT] FIELDS numfields field...',
+    arity: -6,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'update'],
+    machineVersion: 3,
+    summary: 'Has fields of a hash run out at a time in seconds',
+    validate: (args) => expireFault(args, 'hexpireat', TIME_FORMS.hexpireat!, 0),
+    handler: (context) => handleExpire(context, 'hexpireat', TIME_FORMS.hexpireat!),
+  }),
+  command('hexpiretime', {
+    usage: 'key FIELDS numfields field...',
+    arity: -5,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the time in seconds at which fields of a hash run out',
+    handler: (context) => handleTtl(context, 1000, true),
+  }),
+  command('hpersist', {
+    usage: 'key FIELDS numfields field...',
+    arity: -5,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'update'],
+    machineVersion: 3,
     summary: 'Removes the deadlines of fields of a hash',
     validate: (args) => fieldsFault(args, 2),
     handler: handlePersist,
-  },
-  expireSpec('hpexpire', 'Has fields of a hash run out in so many milliseconds'),
-  expireSpec('hpexpireat', 'Has fields of a hash run out at a time in milliseconds'),
-  ttlSpec('hpexpiretime', 1, true, 'Returns the time in milliseconds at which fields of a hash run out'),
-  ttlSpec('hpttl', 1, false, 'Returns the milliseconds that fields of a hash have left'),
-  ttlSpec('httl', 1000, false, 'Returns the seconds that fields of a hash have left'),
+  }),
+  command('hpexpire', {
+    usage: 'key milliseconds [NX|XX|GT|LT] FIELDS numfields field...',
+    arity: -6,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'update'],
+    machineVersion: 3,
+    summary: 'Has fields of a hash run out in so many milliseconds',
+    validate: (args) => expireFault(args, 'hpexpire', TIME_FORMS.hpexpire!, 0),
+    handler: (context) => handleExpire(context, 'hpexpire', TIME_FORMS.hpexpire!),
+  }),
+  command('hpexpireat', {
+    usage: 'key unix-time-milliseconds [NX|XX|GT|LT] FIELDS numfields field...',
+    arity: -6,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'update'],
+    machineVersion: 3,
+    summary: 'Has fields of a hash run out at a time in milliseconds',
+    validate: (args) => expireFault(args, 'hpexpireat', TIME_FORMS.hpexpireat!, 0),
+    handler: (context) => handleExpire(context, 'hpexpireat', TIME_FORMS.hpexpireat!),
+  }),
+  command('hpexpiretime', {
+    usage: 'key FIELDS numfields field...',
+    arity: -5,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the time in milliseconds at which fields of a hash run out',
+    handler: (context) => handleTtl(context, 1, true),
+  }),
+  command('hpttl', {
+    usage: 'key FIELDS numfields field...',
+    arity: -5,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the milliseconds that fields of a hash have left',
+    handler: (context) => handleTtl(context, 1, false),
+  }),
+  command('httl', {
+    usage: 'key FIELDS numfields field...',
+    arity: -5,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the seconds that fields of a hash have left',
+    handler: (context) => handleTtl(context, 1000, false),
+  }),
 ];

@@ -1,7 +1,7 @@
 // Commands that read a hash. They create no strings.
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { countFields, findField, hashesOf, isHash, lookupHash, nextField, replyEmpty, replyNull } from './values.ts';
 
 const replyZero = ({ reply }: CommandContext): void => reply.integer(0);
@@ -76,132 +76,76 @@ function handleHkeys(context: CommandContext, fields: boolean): void {
   replyAll(context, key, fields, !fields);
 }
 
-export const hget = {
-  name: 'hget',
-  arity: 3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Returns the value of a field of a hash',
-  complexity: 'O(1)',
-  handler: handleHget,
-} satisfies CommandSpec;
+const command = family({ group: 'hash', categories: ['hash'], keys: ONE_KEY, since: '2.0.0' });
 
-export const hmget = {
-  name: 'hmget',
-  arity: -3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Returns the values of several fields of a hash',
-  complexity: 'O(N) where N is the number of fields given',
-  handler: handleHmget,
-} satisfies CommandSpec;
-
-export const hexists = {
-  name: 'hexists',
-  arity: 3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Tells whether a hash has a field',
-  complexity: 'O(1)',
-  handler: handleHexists,
-} satisfies CommandSpec;
-
-export const hstrlen = {
-  name: 'hstrlen',
-  arity: 3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '3.2.0',
-  summary: 'Returns the length of the value of a field of a hash',
-  complexity: 'O(1)',
-  handler: handleHstrlen,
-} satisfies CommandSpec;
-
-export const hlen = {
-  name: 'hlen',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Returns the number of fields of a hash',
-  complexity: 'O(1)',
-  handler: handleHlen,
-} satisfies CommandSpec;
-
-export const hgetall = {
-  name: 'hgetall',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Returns all fields of a hash with their values',
-  complexity: 'O(N) where N is the number of fields',
-  handler: handleHgetall,
-} satisfies CommandSpec;
-
-export const hkeys = {
-  name: 'hkeys',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Returns all fields of a hash',
-  complexity: 'O(N) where N is the number of fields',
-  handler: (context) => handleHkeys(context, true),
-} satisfies CommandSpec;
-
-export const hvals = {
-  name: 'hvals',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['hash'],
-  group: 'hash',
-  since: '2.0.0',
-  summary: 'Returns all values of a hash',
-  complexity: 'O(N) where N is the number of fields',
-  handler: (context) => handleHkeys(context, false),
-} satisfies CommandSpec;
-
-export const hashReadCommands: readonly CommandSpec[] = [hexists, hget, hgetall, hkeys, hlen, hmget, hstrlen, hvals];
+export const hashReadCommands: readonly CommandSpec[] = [
+  command('hexists', {
+    usage: 'key field',
+    arity: 3,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO'],
+    summary: 'Tells whether a hash has a field',
+    handler: handleHexists,
+  }),
+  command('hget', {
+    usage: 'key field',
+    arity: 3,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the value of a field of a hash',
+    handler: handleHget,
+  }),
+  command('hgetall', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns all fields of a hash with their values',
+    complexity: 'O(N) where N is the number of fields',
+    handler: handleHgetall,
+  }),
+  command('hkeys', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns all fields of a hash',
+    complexity: 'O(N) where N is the number of fields',
+    handler: (context) => handleHkeys(context, true),
+  }),
+  command('hlen', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO'],
+    summary: 'Returns the number of fields of a hash',
+    handler: handleHlen,
+  }),
+  command('hmget', {
+    usage: 'key field...',
+    arity: -3,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the values of several fields of a hash',
+    complexity: 'O(N) where N is the number of fields given',
+    handler: handleHmget,
+  }),
+  command('hstrlen', {
+    usage: 'key field',
+    arity: 3,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO'],
+    since: '3.2.0',
+    summary: 'Returns the length of the value of a field of a hash',
+    handler: handleHstrlen,
+  }),
+  command('hvals', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns all values of a hash',
+    complexity: 'O(N) where N is the number of fields',
+    handler: (context) => handleHkeys(context, false),
+  }),
+];

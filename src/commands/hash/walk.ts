@@ -7,7 +7,7 @@ import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
 import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../random-sample.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { countFields, hashesOf, isHash, lookupHash, nextField, replyEmpty, replyNull } from './values.ts';
 
 /** Random samples of expired fields before trying the fields in order. */
@@ -119,36 +119,29 @@ function replyDistinct(context: CommandContext, key: Handle, count: number, size
   );
 }
 
-export const hscan = {
-  name: 'hscan',
-  arity: -3,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['hash'],
+const command = family({
   group: 'hash',
-  since: '2.8.0',
-  summary: 'Returns fields of a hash with their values, some at a time',
-  complexity: 'O(1) for a call, O(N) for the whole walk',
-  handler: handleHscan,
-} satisfies CommandSpec;
-
-export const hrandfield = {
-  name: 'hrandfield',
-  arity: -2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
   categories: ['hash'],
-  group: 'hash',
-  since: '6.2.0',
-  summary: 'Returns random fields of a hash',
-  complexity: 'O(N) where N is the number of fields returned',
-  handler: handleHrandfield,
-} satisfies CommandSpec;
+  keys: ONE_KEY,
+  flags: ['readonly'],
+  keyFlags: ['RO', 'access'],
+});
 
-export const hashWalkCommands: readonly CommandSpec[] = [hrandfield, hscan];
+export const hashWalkCommands: readonly CommandSpec[] = [
+  command('hrandfield', {
+    usage: 'key [count [WITHVALUES]]',
+    arity: -2,
+    since: '6.2.0',
+    summary: 'Returns random fields of a hash',
+    complexity: 'O(N) where N is the number of fields returned',
+    handler: handleHrandfield,
+  }),
+  command('hscan', {
+    usage: 'key cursor [MATCH pattern] [COUNT count] [NOVALUES]',
+    arity: -3,
+    since: '2.8.0',
+    summary: 'Returns fields of a hash with their values, some at a time',
+    complexity: 'O(1) for a call, O(N) for the whole walk',
+    handler: handleHscan,
+  }),
+];

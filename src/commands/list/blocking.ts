@@ -12,7 +12,7 @@ import {
 } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { NO_KEYS, type CommandSpec } from '../spec.ts';
+import { family, type CommandSpec } from '../spec.ts';
 import { moveElement, parseMultiPop, popSome } from './commands.ts';
 import { endAt, popElements } from './values.ts';
 
@@ -47,65 +47,70 @@ function moveFault(args: Args): string | undefined {
   return endAt(args, 3) === undefined || endAt(args, 4) === undefined ? Errors.syntax : timeoutFault(args, 5);
 }
 
-const common = { class: 'write', machineVersion: 2, insideExec: 'queue', categories: ['list'], group: 'list' } as const;
+const command = family({ group: 'list', categories: ['list'] });
 
-function popping(name: string, atHead: boolean, summary: string): CommandSpec {
-  return {
-    ...common,
-    name,
+export const blockingListCommands: readonly CommandSpec[] = [
+  command('blpop', {
+    usage: 'key... timeout:double',
     arity: -3,
     flags: ['write', 'noscript', 'blocking'],
     keys: { first: 1, last: -2, step: 1 },
     keyFlags: ['RW', 'access', 'delete'],
     since: '2.0.0',
-    summary,
+    machineVersion: 2,
+    summary: 'Takes the first element of the first list that there is, or waits for one',
     complexity: 'O(N) where N is the number of keys',
     validate: (args) => timeoutFault(args, args.count - 1),
-    handler: (context) => handlePop(context, atHead),
-  };
-}
-
-export const blockingListCommands: readonly CommandSpec[] = [
-  popping('blpop', true, 'Takes the first element of the first list that there is, or waits for one'),
-  popping('brpop', false, 'Takes the last element of the first list that there is, or waits for one'),
-  {
-    ...common,
-    name: 'blmpop',
+    handler: (context) => handlePop(context, true),
+  }),
+  command('brpop', {
+    usage: 'key... timeout:double',
+    arity: -3,
+    flags: ['write', 'noscript', 'blocking'],
+    keys: { first: 1, last: -2, step: 1 },
+    keyFlags: ['RW', 'access', 'delete'],
+    since: '2.0.0',
+    machineVersion: 2,
+    summary: 'Takes the last element of the first list that there is, or waits for one',
+    complexity: 'O(N) where N is the number of keys',
+    validate: (args) => timeoutFault(args, args.count - 1),
+    handler: (context) => handlePop(context, false),
+  }),
+  command('blmpop', {
+    usage: 'timeout:double numkeys key... (LEFT|RIGHT) [COUNT count]',
     arity: -5,
     flags: ['write', 'blocking', 'movablekeys'],
-    keys: NO_KEYS,
     keysCountedAt: 2,
     keyFlags: ['RW', 'access', 'delete'],
     since: '7.0.0',
+    machineVersion: 2,
     summary: 'Takes elements from the first list that there is, or waits for some',
     complexity: 'O(N+M) where N is the number of keys and M the number of elements returned',
     validate: (args) => multiPopFault(args, parseMultiPop),
     handler: (context) => multiPopOrWait(context, ValueType.list, parseMultiPop, popSome),
-  },
-  {
-    ...common,
-    name: 'brpoplpush',
+  }),
+  command('brpoplpush', {
+    usage: 'source:key destination:key timeout:double',
     arity: 4,
     flags: ['write', 'denyoom', 'noscript', 'blocking'],
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '2.2.0',
+    machineVersion: 2,
     summary: 'Moves the last element of a list to the head of another, or waits for one',
-    complexity: 'O(1)',
     validate: (args) => timeoutFault(args, 3),
     handler: (context) => handleMove(context, false, true),
-  },
-  {
-    ...common,
-    name: 'blmove',
+  }),
+  command('blmove', {
+    usage: 'source:key destination:key (LEFT|RIGHT) (LEFT|RIGHT) timeout:double',
     arity: 6,
     flags: ['write', 'denyoom', 'noscript', 'blocking'],
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '6.2.0',
+    machineVersion: 2,
     summary: 'Moves an element from an end of a list to an end of another, or waits for one',
-    complexity: 'O(1)',
     validate: moveFault,
     handler: handleBlmove,
-  },
+  }),
 ];

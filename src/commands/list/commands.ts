@@ -7,7 +7,7 @@ import { integerClamped } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors, wrongArity } from '../errors.ts';
-import { NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
 import { blockFill, elementTooLong, endAt, isList, listsOf, popElements } from './values.ts';
 
@@ -136,60 +136,88 @@ function handleLmove(context: CommandContext): void {
   handleMove(context, fromHead, toHead);
 }
 
-const common = {
-  class: 'write',
-  machineVersion: 2,
-  insideExec: 'queue',
-  keys: ONE_KEY,
-  categories: ['list'],
-  group: 'list',
-} as const;
+const command = family({ group: 'list', categories: ['list'], keys: ONE_KEY });
 
-function pushing(name: string, atHead: boolean, onlyExisting: boolean, since: string, summary: string): CommandSpec {
-  return {
-    ...common,
-    name,
+export const listCommands: readonly CommandSpec[] = [
+  command('lpush', {
+    usage: 'key element...',
     arity: -3,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'insert'],
-    since,
-    summary,
+    since: '1.0.0',
+    machineVersion: 2,
+    summary: 'Puts elements at the head of a list, one after another',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsFault,
-    handler: (context) => handlePush(context, atHead, onlyExisting),
-  };
-}
-
-function popping(name: string, atHead: boolean, summary: string): CommandSpec {
-  return {
-    ...common,
-    name,
+    handler: (context) => handlePush(context, true, false),
+  }),
+  command('rpush', {
+    usage: 'key element...',
+    arity: -3,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'insert'],
+    since: '1.0.0',
+    machineVersion: 2,
+    summary: 'Puts elements at the tail of a list',
+    complexity: 'O(N) where N is the number of elements given',
+    validate: elementsFault,
+    handler: (context) => handlePush(context, false, false),
+  }),
+  command('lpushx', {
+    usage: 'key element...',
+    arity: -3,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'insert'],
+    since: '2.2.0',
+    machineVersion: 2,
+    summary: 'Puts elements at the head of a list, if there is one',
+    complexity: 'O(N) where N is the number of elements given',
+    validate: elementsFault,
+    handler: (context) => handlePush(context, true, true),
+  }),
+  command('rpushx', {
+    usage: 'key element...',
+    arity: -3,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'insert'],
+    since: '2.2.0',
+    machineVersion: 2,
+    summary: 'Puts elements at the tail of a list, if there is one',
+    complexity: 'O(N) where N is the number of elements given',
+    validate: elementsFault,
+    handler: (context) => handlePush(context, false, true),
+  }),
+  command('lpop', {
+    usage: 'key [count]',
     arity: -2,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'delete'],
     since: '1.0.0',
-    summary,
+    machineVersion: 2,
+    summary: 'Takes the first elements of a list and returns them',
     complexity: 'O(N) where N is the number of elements returned',
-    handler: (context) => handlePop(context, atHead),
-  };
-}
-
-export const listCommands: readonly CommandSpec[] = [
-  pushing('lpush', true, false, '1.0.0', 'Puts elements at the head of a list, one after another'),
-  pushing('rpush', false, false, '1.0.0', 'Puts elements at the tail of a list'),
-  pushing('lpushx', true, true, '2.2.0', 'Puts elements at the head of a list, if there is one'),
-  pushing('rpushx', false, true, '2.2.0', 'Puts elements at the tail of a list, if there is one'),
-  popping('lpop', true, 'Takes the first elements of a list and returns them'),
-  popping('rpop', false, 'Takes the last elements of a list and returns them'),
-  {
-    ...common,
-    name: 'lmpop',
+    handler: (context) => handlePop(context, true),
+  }),
+  command('rpop', {
+    usage: 'key [count]',
+    arity: -2,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'access', 'delete'],
+    since: '1.0.0',
+    machineVersion: 2,
+    summary: 'Takes the last elements of a list and returns them',
+    complexity: 'O(N) where N is the number of elements returned',
+    handler: (context) => handlePop(context, false),
+  }),
+  command('lmpop', {
+    usage: 'numkeys key... (LEFT|RIGHT) [COUNT count]',
     arity: -4,
     flags: ['write', 'movablekeys'],
     keys: NO_KEYS,
     keysCountedAt: 1,
     keyFlags: ['RW', 'access', 'delete'],
     since: '7.0.0',
+    machineVersion: 2,
     summary: 'Takes elements from the first list that there is and returns them',
     complexity: 'O(N+M) where N is the number of keys and M the number of elements returned',
     validate: (args) => {
@@ -197,29 +225,27 @@ export const listCommands: readonly CommandSpec[] = [
       return typeof parsed === 'string' ? parsed : undefined;
     },
     handler: handleLmpop,
-  },
-  {
-    ...common,
-    name: 'rpoplpush',
+  }),
+  command('rpoplpush', {
+    usage: 'source:key destination:key',
     arity: 3,
     flags: ['write', 'denyoom'],
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '1.2.0',
+    machineVersion: 2,
     summary: 'Moves the last element of a list to the head of another and returns it',
-    complexity: 'O(1)',
     handler: (context) => handleMove(context, false, true),
-  },
-  {
-    ...common,
-    name: 'lmove',
+  }),
+  command('lmove', {
+    usage: 'source:key destination:key (LEFT|RIGHT) (LEFT|RIGHT)',
     arity: 5,
     flags: ['write', 'denyoom'],
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '6.2.0',
+    machineVersion: 2,
     summary: 'Moves an element from an end of a list to an end of another and returns it',
-    complexity: 'O(1)',
     handler: handleLmove,
-  },
+  }),
 ];

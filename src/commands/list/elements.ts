@@ -4,7 +4,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
 import { blockFill, elementTooLong, isList, listsOf, replyElement } from './values.ts';
 
@@ -223,49 +223,39 @@ function handleLpos(context: CommandContext): void {
   if (isMany) reply.endArray(mark, found);
   else if (found === 0) reply.null();
 }
-
-const common = { insideExec: 'queue', keys: ONE_KEY, categories: ['list'], group: 'list' } as const;
-const read = { ...common, class: 'read' } as const;
-const write = { ...common, class: 'write', machineVersion: 2 } as const;
 const ofPosition = 'O(N) where N is the distance from the nearer end';
 
+const command = family({ group: 'list', categories: ['list'], keys: ONE_KEY, since: '1.0.0' });
+
 export const listElementCommands: readonly CommandSpec[] = [
-  {
-    ...read,
-    name: 'llen',
+  command('llen', {
+    usage: 'key',
     arity: 2,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO'],
-    since: '1.0.0',
     summary: 'Returns the length of a list',
-    complexity: 'O(1)',
     handler: handleLlen,
-  },
-  {
-    ...read,
-    name: 'lindex',
+  }),
+  command('lindex', {
+    usage: 'key index:int',
     arity: 3,
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
-    since: '1.0.0',
     summary: 'Returns the element at an index of a list',
     complexity: ofPosition,
     handler: handleLindex,
-  },
-  {
-    ...read,
-    name: 'lrange',
+  }),
+  command('lrange', {
+    usage: 'key start:int stop:int',
     arity: 4,
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
-    since: '1.0.0',
     summary: 'Returns a range of the elements of a list',
     complexity: 'O(S+N) where S is the distance of the first from the nearer end and N the number of elements returned',
     handler: handleLrange,
-  },
-  {
-    ...read,
-    name: 'lpos',
+  }),
+  command('lpos', {
+    usage: 'key element [RANK rank:int] [COUNT num-matches:int] [MAXLEN len:int]',
     arity: -3,
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
@@ -273,52 +263,49 @@ export const listElementCommands: readonly CommandSpec[] = [
     summary: 'Returns the indexes of elements that match',
     complexity: 'O(N) where N is the length of the list, or MAXLEN',
     handler: handleLpos,
-  },
-  {
-    ...write,
-    name: 'ltrim',
+  }),
+  command('ltrim', {
+    usage: 'key start:int stop:int',
     arity: 4,
     flags: ['write'],
     keyFlags: ['RW', 'delete'],
-    since: '1.0.0',
+    machineVersion: 2,
     summary: 'Leaves a range of a list, and takes the other elements out',
     complexity: 'O(N) where N is the number of elements taken out',
     validate: rangeFault,
     handler: handleLtrim,
-  },
-  {
-    ...write,
-    name: 'lset',
+  }),
+  command('lset', {
+    usage: 'key index:int element',
     arity: 4,
     flags: ['write', 'denyoom'],
     keyFlags: ['RW', 'update'],
-    since: '1.0.0',
+    machineVersion: 2,
     summary: 'Sets the element at an index of a list',
     complexity: ofPosition,
     validate: (args) => elementFault(args, 3),
     handler: handleLset,
-  },
-  {
-    ...write,
-    name: 'linsert',
+  }),
+  command('linsert', {
+    usage: 'key (BEFORE|AFTER) pivot element',
     arity: 5,
     flags: ['write', 'denyoom'],
     keyFlags: ['RW', 'insert'],
     since: '2.2.0',
+    machineVersion: 2,
     summary: 'Puts an element before or after another one',
     complexity: 'O(N) where N is the number of elements before that one',
     validate: insertFault,
     handler: handleLinsert,
-  },
-  {
-    ...write,
-    name: 'lrem',
+  }),
+  command('lrem', {
+    usage: 'key count element',
     arity: 4,
     flags: ['write'],
     keyFlags: ['RW', 'delete'],
-    since: '1.0.0',
+    machineVersion: 2,
     summary: 'Takes elements out of a list that match',
     complexity: 'O(N) where N is the length of the list',
     handler: handleLrem,
-  },
+  }),
 ];

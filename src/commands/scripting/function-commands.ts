@@ -7,7 +7,7 @@ import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.ts';
 import { globMatchText } from '../glob.ts';
-import { type CommandFlag, type CommandSpec, NO_KEYS } from '../spec.ts';
+import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { LibraryFault } from './functions.ts';
 import { payloadOf, sourcesIn } from './library-payload.ts';
 import { isFlushMode } from './script-commands.ts';
@@ -170,133 +170,115 @@ function dump(context: CommandContext): void {
   const payload = payloadOf(librariesOf(context));
   context.reply.bulk(payload, 0, payload.length);
 }
-
-const shared = {
-  insideExec: 'queue',
-  keys: NO_KEYS,
-  categories: ['scripting'],
-  group: 'scripting',
-  since: '7.0.0',
-  complexity: 'O(1)',
-} as const;
-const writing = { ...shared, class: 'write', machineVersion: 3 } as const;
-const reading = { ...shared, class: 'read', flags: ['noscript'] } as const;
 const callFlags: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];
-const calling = { ...shared, arity: -3, keysCountedAt: 2, complexity: 'Depends on the function' } as const;
+
+const command = family({ group: 'scripting', categories: ['scripting'], since: '7.0.0' });
 
 const subcommands: readonly CommandSpec[] = [
-  {
-    ...writing,
-    name: 'delete',
+  command('delete', {
+    usage: 'library-name',
     arity: 3,
     flags: ['write', 'noscript'],
+    machineVersion: 3,
     summary: 'Deletes a library and its functions',
     handler: remove,
-  },
-  {
-    ...reading,
-    name: 'dump',
+  }),
+  command('dump', {
     arity: 2,
+    class: 'read',
+    flags: ['noscript'],
     summary: 'Returns all libraries as bytes',
     complexity: 'O(N) with N functions',
     handler: dump,
-  },
-  {
-    ...shared,
-    name: 'flush',
+  }),
+  command('flush', {
+    usage: '[ASYNC|SYNC]',
     arity: -2,
-    class: 'write',
     flags: ['write', 'noscript'],
     summary: 'Deletes all libraries',
     complexity: 'O(N) with N functions',
     handler: flush,
-  },
-  {
-    ...shared,
-    name: 'help',
+  }),
+  command('help', {
     arity: 2,
-    class: 'session',
     flags: ['loading', 'stale'],
     summary: 'Returns help about the subcommands',
     handler: ({ reply }) => replyHelp(reply, 'function', FUNCTION_HELP),
-  },
-  {
-    ...shared,
-    name: 'kill',
+  }),
+  command('kill', {
     arity: 2,
-    class: 'session',
     flags: ['noscript', 'allow_busy'],
     summary: 'Replies that no function is under way',
     handler: ({ reply }) => reply.error('NOTBUSY No scripts in execution right now.'),
-  },
-  {
-    ...reading,
-    name: 'list',
+  }),
+  command('list', {
+    usage: '[LIBRARYNAME library-name-pattern] [WITHCODE]',
     arity: -2,
+    class: 'read',
+    flags: ['noscript'],
     summary: 'Returns the libraries and their functions',
     complexity: 'O(N) with N functions',
     handler: list,
-  },
-  {
-    ...writing,
-    name: 'load',
+  }),
+  command('load', {
+    usage: '[REPLACE] function-code',
     arity: -3,
     flags: ['write', 'denyoom', 'noscript'],
+    machineVersion: 3,
     summary: 'Makes a library',
     complexity: 'O(1), and the time that it takes to compile',
     handler: load,
-  },
-  {
-    ...writing,
-    name: 'restore',
+  }),
+  command('restore', {
+    usage: 'serialized-value [FLUSH|APPEND|REPLACE]',
     arity: -3,
     flags: ['write', 'denyoom', 'noscript'],
+    machineVersion: 3,
     summary: 'Adds the libraries that FUNCTION DUMP has given',
     complexity: 'O(N) with N functions',
     handler: restore,
-  },
-  {
-    ...reading,
-    name: 'stats',
+  }),
+  command('stats', {
     arity: 2,
+    class: 'read',
     flags: ['noscript', 'allow_busy'],
     summary: 'Returns how many libraries and functions there are',
     handler: stats,
-  },
+  }),
 ];
 
 export const functionCommands: readonly CommandSpec[] = [
-  {
-    ...calling,
-    name: 'fcall',
+  command('fcall', {
+    usage: 'function numkeys [key...] [arg...]',
+    arity: -3,
     class: 'write',
-    machineVersion: 3,
     flags: callFlags,
+    keysCountedAt: 2,
     keyFlags: ['RW', 'access', 'update'],
+    machineVersion: 3,
     summary: 'Calls a function',
+    complexity: 'Depends on the function',
     writesWhen: (args, known) =>
       known?.libraries.findFunction(args.latin1(1))?.function.flags.includes('no-writes') !== true,
     handler: (context) => functionsOf(context).call(context, false),
-  },
-  {
-    ...calling,
-    name: 'fcall_ro',
-    class: 'read',
+  }),
+  command('fcall_ro', {
+    usage: 'function numkeys [key...] [arg...]',
+    arity: -3,
     flags: ['readonly', ...callFlags],
+    keysCountedAt: 2,
     keyFlags: ['RO', 'access'],
     summary: 'Calls a function that only reads, on this node',
+    complexity: 'Depends on the function',
     handler: (context) => functionsOf(context).call(context, true),
-  },
-  {
-    ...shared,
-    name: 'function',
+  }),
+  command('function', {
     arity: -2,
     class: 'write',
-    flags: [],
     categories: [],
     summary: 'Manages functions',
     complexity: 'By subcommand',
     handler: replyUnknownSubcommand,
     subcommands,
-  },
+  }),
 ];

@@ -2,7 +2,7 @@
 // ones run only on the client's node, without the log.
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
-import { type CommandFlag, type CommandSpec, NO_KEYS } from '../spec.ts';
+import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { scriptsOf } from './scripts.ts';
 import { scriptHead } from './shebang.ts';
 
@@ -41,138 +41,128 @@ const mayWrite = (source: string | undefined): boolean => {
   const head = source?.startsWith('#!') === true ? scriptHead(source) : '';
   return typeof head === 'string' || head.flags?.includes('no-writes') !== true;
 };
-
-const shared = {
-  insideExec: 'queue',
-  keys: NO_KEYS,
-  categories: ['scripting'],
-  group: 'scripting',
-  machineVersion: 3,
-} as const;
 const runFlags: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];
 const readOnlyFlags: readonly CommandFlag[] = ['readonly', ...runFlags];
-const running = { ...shared, arity: -3, keysCountedAt: 2, complexity: 'Depends on the script' } as const;
 
-const subcommand = { ...shared, flags: ['noscript'], complexity: 'O(1)' } as const;
+const command = family({ group: 'scripting', categories: ['scripting'], since: '2.6.0' });
 
 export const scriptCommands: readonly CommandSpec[] = [
-  {
-    ...running,
-    name: 'eval',
+  command('eval', {
+    usage: 'script numkeys [key...] [arg...]',
+    arity: -3,
     class: 'write',
     flags: runFlags,
+    keysCountedAt: 2,
     keyFlags: ['RW', 'access', 'update'],
-    since: '2.6.0',
+    machineVersion: 3,
     summary: 'Runs a Lua script',
+    complexity: 'Depends on the script',
     writesWhen: (args) => mayWrite(args.latin1(1)),
     handler: (context) => scriptsOf(context).eval(context, false),
-  },
-  {
-    ...running,
-    name: 'evalsha',
+  }),
+  command('evalsha', {
+    usage: 'sha1 numkeys [key...] [arg...]',
+    arity: -3,
     class: 'write',
     flags: runFlags,
+    keysCountedAt: 2,
     keyFlags: ['RW', 'access', 'update'],
-    since: '2.6.0',
+    machineVersion: 3,
     summary: 'Runs a Lua script that is known, by its SHA-1',
+    complexity: 'Depends on the script',
     writesWhen: (args, known) => mayWrite(known?.scripts.find(args.latin1(1).toLowerCase())?.source),
     handler: (context) => scriptsOf(context).evalSha(context, false),
-  },
-  {
-    ...running,
-    name: 'eval_ro',
-    class: 'read',
+  }),
+  command('eval_ro', {
+    usage: 'script numkeys [key...] [arg...]',
+    arity: -3,
     flags: readOnlyFlags,
+    keysCountedAt: 2,
     keyFlags: ['RO', 'access'],
     since: '7.0.0',
+    machineVersion: 3,
     summary: 'Runs a Lua script that only reads, on this node',
+    complexity: 'Depends on the script',
     handler: (context) => scriptsOf(context).eval(context, true),
-  },
-  {
-    ...running,
-    name: 'evalsha_ro',
-    class: 'read',
+  }),
+  command('evalsha_ro', {
+    usage: 'sha1 numkeys [key...] [arg...]',
+    arity: -3,
     flags: readOnlyFlags,
+    keysCountedAt: 2,
     keyFlags: ['RO', 'access'],
     since: '7.0.0',
+    machineVersion: 3,
     summary: 'Runs a Lua script that is known and only reads, on this node',
+    complexity: 'Depends on the script',
     handler: (context) => scriptsOf(context).evalSha(context, true),
-  },
-  {
-    ...shared,
-    name: 'script',
+  }),
+  command('script', {
     arity: -2,
     class: 'write',
-    flags: [],
     categories: [],
-    since: '2.6.0',
+    machineVersion: 3,
     summary: 'Manages the scripts that are known',
     complexity: 'By subcommand',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...subcommand,
-        name: 'debug',
+      command('debug', {
+        usage: '(YES|SYNC|NO)',
         arity: 3,
-        class: 'session',
+        flags: ['noscript'],
         since: '3.2.0',
+        machineVersion: 3,
         summary: 'NO is OK; anything else is refused, for there is no debugger',
         handler: ({ args, reply }) =>
           args.is(2, 'NO')
             ? reply.ok()
             : reply.error('ERR there is no debugger for scripts; run them on a redis-server to step through them'),
-      },
-      {
-        ...subcommand,
-        name: 'exists',
+      }),
+      command('exists', {
+        usage: 'sha1...',
         arity: -3,
         class: 'read',
-        since: '2.6.0',
+        flags: ['noscript'],
+        machineVersion: 3,
         summary: 'Tells whether scripts are known',
         complexity: 'O(N) with N scripts asked for',
         handler: exists,
-      },
-      {
-        ...subcommand,
-        name: 'flush',
+      }),
+      command('flush', {
+        usage: '[ASYNC|SYNC]',
         arity: -2,
         class: 'write',
-        since: '2.6.0',
+        flags: ['noscript'],
+        machineVersion: 3,
         summary: 'Forgets all scripts',
         complexity: 'O(N) with N scripts',
         handler: flush,
-      },
-      {
-        ...subcommand,
-        name: 'help',
+      }),
+      command('help', {
         arity: 2,
-        class: 'session',
         flags: ['loading', 'stale'],
         since: '5.0.0',
+        machineVersion: 3,
         summary: 'Returns help about the subcommands',
         handler: ({ reply }) => replyHelp(reply, 'script', SCRIPT_HELP),
-      },
-      {
-        ...subcommand,
-        name: 'kill',
+      }),
+      command('kill', {
         arity: 2,
-        class: 'session',
         flags: ['noscript', 'allow_busy'],
-        since: '2.6.0',
+        machineVersion: 3,
         summary: 'Replies that no script is under way',
         handler: ({ reply }) => reply.error('NOTBUSY No scripts in execution right now.'),
-      },
-      {
-        ...subcommand,
-        name: 'load',
+      }),
+      command('load', {
+        usage: 'script',
         arity: 3,
         class: 'write',
         flags: ['noscript', 'stale'],
-        since: '2.6.0',
+        machineVersion: 3,
         summary: 'Makes a script known without running it',
         complexity: 'O(N) with N bytes of the script',
         handler: (context) => scriptsOf(context).load(context),
-      },
+      }),
     ],
-  },
+  }),
 ];

@@ -4,7 +4,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ALL_KEYS, NO_KEYS, type CommandSpec } from '../spec.ts';
+import { ALL_KEYS, family, NO_KEYS, type CommandSpec } from '../spec.ts';
 import type { SetDraft } from './set-draft.ts';
 import type { Sets } from './sets.ts';
 import { intsMax, isSet, replyMember, setsOf } from './values.ts';
@@ -132,57 +132,73 @@ function handleSintercard(context: CommandContext): void {
   reply.integer(count);
 }
 
-const common = { insideExec: 'queue', categories: ['set'], group: 'set' } as const;
-
-function replying(name: string, operation: Operation, summary: string, complexity: string): CommandSpec {
-  return {
-    ...common,
-    name,
-    arity: -2,
-    class: 'read',
-    flags: ['readonly'],
-    keys: ALL_KEYS,
-    keyFlags: ['RO', 'access'],
-    since: '1.0.0',
-    summary,
-    complexity,
-    handler: (context) => handleReply(context, operation),
-  };
-}
-
-function storing(name: string, operation: Operation, summary: string, complexity: string): CommandSpec {
-  return {
-    ...common,
-    name,
-    arity: -3,
-    class: 'write',
-    machineVersion: 2,
-    flags: ['write', 'denyoom'],
-    keys: ALL_KEYS,
-    // Redis says RW for SINTERSTORE, though it overwrites the key like the others.
-    keyFlags: [operation === 'inter' ? 'RW' : 'OW', 'update', '/', 'RO', 'access'],
-    since: '1.0.0',
-    summary,
-    complexity,
-    handler: (context) => handleStore(context, operation),
-  };
-}
-
 const ofAll = 'O(N) where N is the number of members of all sets';
 const ofSmallest = 'O(N*M) where N is the size of the smallest set and M the number of sets';
 
+const command = family({ group: 'set', categories: ['set'], keys: ALL_KEYS, since: '1.0.0' });
+
 export const setAlgebraCommands: readonly CommandSpec[] = [
-  replying('sunion', 'union', 'Returns the members of any of several sets', ofAll),
-  replying('sinter', 'inter', 'Returns the members that several sets have in common', ofSmallest),
-  replying('sdiff', 'diff', 'Returns the members of the first set that no other has', ofAll),
-  storing('sunionstore', 'union', 'Stores the members of any of several sets at a key', ofAll),
-  storing('sinterstore', 'inter', 'Stores the members that several sets have in common at a key', ofSmallest),
-  storing('sdiffstore', 'diff', 'Stores the members of the first set that no other has at a key', ofAll),
-  {
-    ...common,
-    name: 'sintercard',
+  command('sunion', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the members of any of several sets',
+    complexity: ofAll,
+    handler: (context) => handleReply(context, 'union'),
+  }),
+  command('sinter', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the members that several sets have in common',
+    complexity: ofSmallest,
+    handler: (context) => handleReply(context, 'inter'),
+  }),
+  command('sdiff', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    summary: 'Returns the members of the first set that no other has',
+    complexity: ofAll,
+    handler: (context) => handleReply(context, 'diff'),
+  }),
+  command('sunionstore', {
+    usage: 'destination:key key...',
     arity: -3,
-    class: 'read',
+    flags: ['write', 'denyoom'],
+    keyFlags: ['OW', 'update', '/', 'RO', 'access'],
+    machineVersion: 2,
+    summary: 'Stores the members of any of several sets at a key',
+    complexity: ofAll,
+    handler: (context) => handleStore(context, 'union'),
+  }),
+  command('sinterstore', {
+    usage: 'destination:key key...',
+    arity: -3,
+    flags: ['write', 'denyoom'],
+    // Redis says RW, though the key is overwritten.
+    keyFlags: ['RW', 'update', '/', 'RO', 'access'],
+    machineVersion: 2,
+    summary: 'Stores the members that several sets have in common at a key',
+    complexity: ofSmallest,
+    handler: (context) => handleStore(context, 'inter'),
+  }),
+  command('sdiffstore', {
+    usage: 'destination:key key...',
+    arity: -3,
+    flags: ['write', 'denyoom'],
+    keyFlags: ['OW', 'update', '/', 'RO', 'access'],
+    machineVersion: 2,
+    summary: 'Stores the members of the first set that no other has at a key',
+    complexity: ofAll,
+    handler: (context) => handleStore(context, 'diff'),
+  }),
+  command('sintercard', {
+    usage: 'numkeys key... [LIMIT limit:int]',
+    arity: -3,
     flags: ['readonly', 'movablekeys'],
     keys: NO_KEYS,
     keysCountedAt: 1,
@@ -191,5 +207,5 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Returns how many members several sets have in common',
     complexity: ofSmallest,
     handler: handleSintercard,
-  },
+  }),
 ];

@@ -2,7 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../store/keyspace/field-table.ts';
 import type { CommandContext } from '../context.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { intsMax, isSet, lookupSet, replyEmptySet, replyMember, replyZero, setsOf } from './values.ts';
 
 const memberTooLong = `ERR a member of a set exceeds ${FIELD_AND_VALUE_BYTES_MAX} bytes`;
@@ -110,66 +110,50 @@ function handleSmembers(context: CommandContext): void {
   for (sets.walk(key); sets.next();) replyMember(context, sets);
 }
 
-const write = {
-  machineVersion: 2,
-  class: 'write',
-  insideExec: 'queue',
-  keys: ONE_KEY,
-  categories: ['set'],
-  group: 'set',
-} as const;
-const read = { class: 'read', insideExec: 'queue', keys: ONE_KEY, categories: ['set'], group: 'set' } as const;
+const command = family({ group: 'set', categories: ['set'], keys: ONE_KEY, since: '1.0.0' });
 
 export const setCommands: readonly CommandSpec[] = [
-  {
-    ...write,
-    name: 'sadd',
+  command('sadd', {
+    usage: 'key member...',
     arity: -3,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'insert'],
-    since: '1.0.0',
+    machineVersion: 2,
     summary: 'Adds members to a set',
     complexity: 'O(N) where N is the number of members given',
     validate: membersFault,
     handler: handleSadd,
-  },
-  {
-    ...write,
-    name: 'srem',
+  }),
+  command('srem', {
+    usage: 'key member...',
     arity: -3,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'delete'],
-    since: '1.0.0',
+    machineVersion: 2,
     summary: 'Takes members out of a set',
     complexity: 'O(N) where N is the number of members given',
     handler: handleSrem,
-  },
-  {
-    ...write,
-    name: 'smove',
+  }),
+  command('smove', {
+    usage: 'source:key destination:key member',
     arity: 4,
     flags: ['write', 'fast'],
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
-    since: '1.0.0',
+    machineVersion: 2,
     summary: 'Moves a member from one set to another',
-    complexity: 'O(1)',
     handler: handleSmove,
-  },
-  {
-    ...read,
-    name: 'sismember',
+  }),
+  command('sismember', {
+    usage: 'key member',
     arity: 3,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO'],
-    since: '1.0.0',
     summary: 'Tells whether a set has a member',
-    complexity: 'O(1)',
     handler: handleSismember,
-  },
-  {
-    ...read,
-    name: 'smismember',
+  }),
+  command('smismember', {
+    usage: 'key member...',
     arity: -3,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
@@ -177,27 +161,22 @@ export const setCommands: readonly CommandSpec[] = [
     summary: 'Tells of each value given whether it is a member of a set',
     complexity: 'O(N) where N is the number of values given',
     handler: handleSmismember,
-  },
-  {
-    ...read,
-    name: 'scard',
+  }),
+  command('scard', {
+    usage: 'key',
     arity: 2,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO'],
-    since: '1.0.0',
     summary: 'Returns the number of members of a set',
-    complexity: 'O(1)',
     handler: handleScard,
-  },
-  {
-    ...read,
-    name: 'smembers',
+  }),
+  command('smembers', {
+    usage: 'key',
     arity: 2,
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
-    since: '1.0.0',
     summary: 'Returns all members of a set',
     complexity: 'O(N) where N is the number of members',
     handler: handleSmembers,
-  },
+  }),
 ];

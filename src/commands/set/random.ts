@@ -8,7 +8,7 @@ import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
 import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
 import { drawDistinct, SAMPLE_SIZE_MAX, selectInOrder } from '../random-sample.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isSet, lookupSet, replyEmptyArray, replyMember, replyMemberAt, replyNull, setsOf } from './values.ts';
 
 const positiveRange = 'ERR value is out of range, must be positive';
@@ -138,44 +138,38 @@ function handleSscan(context: CommandContext): void {
   });
 }
 
-const common = { insideExec: 'queue', keys: ONE_KEY, categories: ['set'], group: 'set' } as const;
+const command = family({ group: 'set', categories: ['set'], keys: ONE_KEY });
 
 export const randomSetCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'spop',
+  command('spop', {
+    usage: 'key [count]',
     arity: -2,
-    class: 'write',
-    machineVersion: 2,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'delete'],
     since: '1.0.0',
+    machineVersion: 2,
     summary: 'Takes random members out of a set and returns them',
     complexity: 'O(N) where N is the number of members taken',
     handler: handleSpop,
-  },
-  {
-    ...common,
-    name: 'srandmember',
+  }),
+  command('srandmember', {
+    usage: 'key [count]',
     arity: -2,
-    class: 'read',
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
     since: '1.0.0',
     summary: 'Returns random members of a set',
     complexity: 'O(N) where N is the number of members returned',
     handler: handleSrandmember,
-  },
-  {
-    ...common,
-    name: 'sscan',
+  }),
+  command('sscan', {
+    usage: 'key cursor [MATCH pattern] [COUNT count]',
     arity: -3,
-    class: 'read',
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
     since: '2.8.0',
     summary: 'Returns members of a set, some at a time',
     complexity: 'O(1) for a call, O(N) for the whole walk',
     handler: handleSscan,
-  },
+  }),
 ];

@@ -10,7 +10,7 @@ import { Errors } from '../errors.ts';
 import { ELEMENT_BYTES_MAX } from '../list/reader.ts';
 import { blockFill, elementTooLong, listsOf } from '../list/values.ts';
 import { setsOf } from '../set/values.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { zsetsOf } from '../zset/values.ts';
 import { sortedOrder } from './order.ts';
 import { Pattern, Patterns } from './pattern.ts';
@@ -231,21 +231,17 @@ function store(
   reply.integer(result.count);
 }
 
-const common = {
-  arity: -2,
-  insideExec: 'queue',
-  keys: ONE_KEY,
-  categories: ['set', 'sortedset', 'list', 'dangerous'],
+const command = family({
   group: 'generic',
+  categories: ['set', 'sortedset', 'list', 'dangerous'],
+  keys: ONE_KEY,
   complexity: 'O(N+M*log(M)) with N elements in the value and M returned',
-} as const;
+});
 
 export const sortCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'sort',
-    class: 'write',
-    machineVersion: 2,
+  command('sort', {
+    usage: 'key [BY pattern] [LIMIT offset:int count] [GET pattern]... [ASC|DESC] [ALPHA] [STORE destination:key]',
+    arity: -2,
     flags: ['write', 'denyoom', 'movablekeys'],
     keysFrom: (args, push) => {
       push(1);
@@ -255,23 +251,23 @@ export const sortCommands: readonly CommandSpec[] = [
     // The second entry is for the keys of BY and GET, which no argument names.
     keyFlags: ['RO', 'access', '/', 'RO', 'access', '/', 'OW', 'update'],
     keyFlagsFrom: (_, ordinal) => (ordinal === 0 ? ['RO', 'access'] : ['OW', 'update']),
-    readsWhen: (args) => storeKeyAt(args) === 0,
     since: '1.0.0',
+    machineVersion: 2,
     summary: 'Returns the elements of a list, a set or a sorted set in order, or stores them',
+    readsWhen: (args) => storeKeyAt(args) === 0,
     validate: (args) => {
       const query = parse(args, true);
       return typeof query === 'string' ? query : undefined;
     },
     handler: (context) => handle(context, true),
-  },
-  {
-    ...common,
-    name: 'sort_ro',
-    class: 'read',
+  }),
+  command('sort_ro', {
+    usage: 'key [BY pattern] [LIMIT offset:int count] [GET pattern]... [ASC|DESC] [ALPHA]',
+    arity: -2,
     flags: ['readonly', 'movablekeys'],
     keyFlags: ['RO', 'access', '/', 'RO', 'access'],
     since: '7.0.0',
     summary: 'Returns the elements of a list, a set or a sorted set in order',
     handler: (context) => handle(context, false),
-  },
+  }),
 ];

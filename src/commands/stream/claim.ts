@@ -5,7 +5,7 @@ import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { integerClamped, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { findGroup, noKeyOrGroup, type OpenGroup, repeatPending, repeatPosition } from './groups.ts';
 import { compareIds, copyId, ID_MIN, type Id, newId } from './ids.ts';
 import { GROUP_LAST_ID, GROUP_PENDING } from './layout.ts';
@@ -259,33 +259,26 @@ function removeGone(context: CommandContext, group: OpenGroup, start: Id, reach:
   }
 }
 
-const common = {
-  class: 'write',
-  machineVersion: 3,
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  categories: ['stream'],
-  group: 'stream',
-} as const;
+const command = family({ group: 'stream', categories: ['stream'], keys: ONE_KEY, flags: ['write', 'fast'] });
 
 export const claimCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'xclaim',
+  command('xclaim', {
+    usage:
+      'key group consumer min-idle-time:int id... [IDLE ms:int] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]',
     arity: -6,
     keyFlags: ['RW', 'update'],
     since: '5.0.0',
+    machineVersion: 3,
     summary: 'Makes pending entries those of another consumer',
     complexity: 'O(log(N)) an id, with N entries pending',
     handler: handleClaim,
-  },
-  {
-    ...common,
-    name: 'xautoclaim',
+  }),
+  command('xautoclaim', {
+    usage: 'key group consumer min-idle-time:int start [COUNT count] [JUSTID]',
     arity: -6,
     keyFlags: ['RW', 'delete'],
     since: '6.2.0',
+    machineVersion: 3,
     summary: 'Makes entries that have been pending for long those of another consumer',
     complexity: 'O(log(N)+M) with N entries pending and M looked at, ten times COUNT at most',
     validate: (args) => {
@@ -293,5 +286,5 @@ export const claimCommands: readonly CommandSpec[] = [
       return typeof claim === 'string' ? claim : undefined;
     },
     handler: handleAutoClaim,
-  },
+  }),
 ];

@@ -4,7 +4,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors, wrongArity } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { streamGroupCommands } from './group-commands.ts';
 import {
   compareIds,
@@ -223,87 +223,81 @@ function handleSetId(context: CommandContext): void {
 
 const faultOf = (parsed: object | string): string | undefined => (typeof parsed === 'string' ? parsed : undefined);
 
-const common = {
-  machineVersion: 3,
-  insideExec: 'queue',
-  keys: ONE_KEY,
-  categories: ['stream'],
-  group: 'stream',
-  since: '5.0.0',
-} as const;
-const write = { ...common, class: 'write' } as const;
-const read = { ...common, class: 'read', flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const command = family({ group: 'stream', categories: ['stream'], keys: ONE_KEY, since: '5.0.0' });
 
 export const streamCommands: readonly CommandSpec[] = [
-  {
-    ...write,
-    name: 'xadd',
+  command('xadd', {
+    usage:
+      'key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [IDMPAUTO pid|IDMP pid iid] [(MAXLEN|MINID) [=|~] threshold [LIMIT count]] (*|id) (field value)...',
     arity: -5,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
+    machineVersion: 3,
     summary: 'Adds an entry at the end of a stream',
     complexity: 'O(1), and O(N) to trim N entries',
     validate: (args) => faultOf(parseAdd(args)),
     handler: handleAdd,
-  },
-  {
-    ...write,
-    name: 'xdel',
+  }),
+  command('xdel', {
+    usage: 'key id...',
     arity: -3,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'delete'],
+    machineVersion: 3,
     summary: 'Deletes entries by their ids',
     complexity: 'O(log(N)) an entry, with N blocks in the stream',
     handler: handleDelete,
-  },
-  {
-    ...write,
-    name: 'xtrim',
+  }),
+  command('xtrim', {
+    usage: 'key (MAXLEN|MINID) [=|~] threshold [LIMIT count] [KEEPREF|DELREF|ACKED]',
     arity: -4,
     flags: ['write'],
     keyFlags: ['RW', 'delete'],
+    machineVersion: 3,
     summary: 'Deletes the oldest entries of a stream',
     complexity: 'O(N) where N is the number of entries deleted, which go by whole blocks',
     validate: (args) => faultOf(parseTrimOptions(args, false)),
     handler: handleTrim,
-  },
-  {
-    ...write,
-    name: 'xsetid',
+  }),
+  command('xsetid', {
+    usage: 'key last-id [ENTRIESADDED entries-added:int] [MAXDELETEDID max-deleted-id]',
     arity: -3,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
+    machineVersion: 3,
     summary: 'Sets the last id of a stream',
-    complexity: 'O(1)',
     validate: (args) => faultOf(parseSetId(args)),
     handler: handleSetId,
-  },
-  {
-    ...read,
-    name: 'xlen',
+  }),
+  command('xlen', {
+    usage: 'key',
     arity: 2,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO'],
+    machineVersion: 3,
     summary: 'The number of entries in a stream',
-    complexity: 'O(1)',
     handler: handleLength,
-  },
-  {
-    ...read,
-    name: 'xrange',
+  }),
+  command('xrange', {
+    usage: 'key start end [COUNT count]',
     arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    machineVersion: 3,
     summary: 'The entries of a range of ids',
     complexity: 'O(log(N)+M) with N blocks in the stream and M entries returned',
     handler: (context) => handleRange(context, false),
-  },
-  {
-    ...read,
-    name: 'xrevrange',
+  }),
+  command('xrevrange', {
+    usage: 'key end start [COUNT count]',
     arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    machineVersion: 3,
     summary: 'The entries of a range of ids, the last one first',
     complexity: 'O(log(N)+M) with N blocks in the stream and M entries returned',
     handler: (context) => handleRange(context, true),
-  },
+  }),
   ...streamReadCommands,
   ...streamGroupCommands,
   ...streamInfoCommands,

@@ -6,7 +6,7 @@ import { integerClamped, printed } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { claimCommands } from './claim.ts';
 import { findGroup, noKeyOrGroup, noSuchGroup, type OpenGroup } from './groups.ts';
 import { compareIds, copyId, type Id, newId, parseId } from './ids.ts';
@@ -300,115 +300,100 @@ const HELP = [
   '    Have the group go on behind this entry.',
 ];
 
-const common = {
-  machineVersion: 3,
-  insideExec: 'queue',
-  categories: ['stream'],
-  group: 'stream',
-  since: '5.0.0',
-} as const;
-const sub = { ...common, class: 'write', keys: { first: 2, last: 2, step: 1 } } as const;
+const command = family({ group: 'stream', categories: ['stream'], since: '5.0.0' });
 
 export const streamGroupCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'xgroup',
+  command('xgroup', {
     arity: -2,
-    class: 'session',
-    flags: [],
-    keys: NO_KEYS,
     categories: [],
+    machineVersion: 3,
     summary: 'Commands about the groups of a stream',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...sub,
-        name: 'create',
+      command('create', {
+        usage: 'key group (id|$) [MKSTREAM] [ENTRIESREAD entries-read:int]',
         arity: -5,
         flags: ['write', 'denyoom'],
+        keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RW', 'insert'],
+        machineVersion: 3,
         summary: 'Makes a group',
-        complexity: 'O(1)',
         handler: handleCreate,
-      },
-      {
-        ...sub,
-        name: 'createconsumer',
+      }),
+      command('createconsumer', {
+        usage: 'key group consumer',
         arity: 5,
         flags: ['write', 'denyoom'],
+        keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RW', 'insert'],
         since: '6.2.0',
+        machineVersion: 3,
         summary: 'Makes a consumer of a group',
-        complexity: 'O(1)',
         handler: handleCreateConsumer,
-      },
-      {
-        ...sub,
-        name: 'delconsumer',
+      }),
+      command('delconsumer', {
+        usage: 'key group consumer',
         arity: 5,
         flags: ['write'],
+        keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RW', 'delete'],
+        machineVersion: 3,
         summary: 'Deletes a consumer of a group',
         complexity: 'O(N*log(M)) with N entries pending for the consumer and M for the group',
         handler: handleDeleteConsumer,
-      },
-      {
-        ...sub,
-        name: 'destroy',
+      }),
+      command('destroy', {
+        usage: 'key group',
         arity: 4,
         flags: ['write'],
+        keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RW', 'delete'],
+        machineVersion: 3,
         summary: 'Deletes a group',
         complexity: 'O(N) with N consumers in it',
         handler: handleDestroy,
-      },
-      {
-        ...common,
-        name: 'help',
+      }),
+      command('help', {
         arity: 2,
-        class: 'session',
         flags: ['loading', 'stale'],
-        keys: NO_KEYS,
+        machineVersion: 3,
         summary: 'The subcommands of XGROUP',
-        complexity: 'O(1)',
         handler: ({ reply }) => replyHelp(reply, 'xgroup', HELP),
-      },
-      {
-        ...sub,
-        name: 'setid',
+      }),
+      command('setid', {
+        usage: 'key group (id|$) [ENTRIESREAD entries-read:int]',
         arity: -5,
         flags: ['write'],
+        keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RW', 'update'],
+        machineVersion: 3,
         summary: 'Sets where a group goes on',
-        complexity: 'O(1)',
         handler: handleSetId,
-      },
+      }),
     ],
-  },
-  {
-    ...common,
-    name: 'xack',
+  }),
+  command('xack', {
+    usage: 'key group id...',
     arity: -4,
-    class: 'write',
     flags: ['write', 'fast'],
     keys: ONE_KEY,
     keyFlags: ['RW', 'update'],
+    machineVersion: 3,
     summary: 'Says that entries are dealt with: they are pending no more',
     complexity: 'O(log(N)) an id, with N entries pending',
     handler: handleAck,
-  },
-  {
-    ...common,
-    name: 'xpending',
+  }),
+  command('xpending', {
+    usage: 'key group [[IDLE min-idle-time:int] start end count [consumer]]',
     arity: -3,
-    class: 'read',
     flags: ['readonly'],
     keys: ONE_KEY,
     keyFlags: ['RO', 'access'],
+    machineVersion: 3,
     summary: 'The entries that were delivered and not acknowledged',
     complexity: 'O(log(N)+M) with N entries pending and M looked at',
     handler: handlePending,
-  },
+  }),
   ...claimCommands,
 ];

@@ -6,7 +6,7 @@ import { integerClamped } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { NO_KEYS, type CommandSpec } from '../spec.ts';
+import { family, NO_KEYS, type CommandSpec } from '../spec.ts';
 import { subcommandSyntax } from './group-commands.ts';
 import { findGroup, noSuchGroup } from './groups.ts';
 import { ID_MAX, ID_MIN } from './ids.ts';
@@ -249,64 +249,59 @@ const HELP = [
   '    What there is to know of a stream, with FULL its groups and the first entries too.',
 ];
 
-const common = { insideExec: 'queue', categories: ['stream'], group: 'stream', since: '5.0.0' } as const;
-const sub = {
-  ...common,
-  class: 'read',
-  flags: ['readonly'],
+const command = family({
+  group: 'stream',
+  categories: ['stream'],
   keys: { first: 2, last: 2, step: 1 },
-  keyFlags: ['RO', 'access'],
-  machineVersion: 3,
-} as const;
+  since: '5.0.0',
+});
 
 export const streamInfoCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'xinfo',
+  command('xinfo', {
     arity: -2,
-    class: 'session',
-    flags: [],
     keys: NO_KEYS,
     categories: [],
     summary: 'Commands that say what a stream is made of',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
-      {
-        ...sub,
-        name: 'consumers',
+      command('consumers', {
+        usage: 'key group',
         arity: 4,
+        flags: ['readonly'],
+        keyFlags: ['RO', 'access'],
+        machineVersion: 3,
         summary: 'The consumers of a group',
         complexity: 'O(N) with N consumers',
         handler: handleConsumers,
-      },
-      {
-        ...sub,
-        name: 'groups',
+      }),
+      command('groups', {
+        usage: 'key',
         arity: 3,
+        flags: ['readonly'],
+        keyFlags: ['RO', 'access'],
+        machineVersion: 3,
         summary: 'The groups of a stream',
         complexity: 'O(N) with N groups',
         handler: handleGroups,
-      },
-      {
-        ...common,
-        name: 'help',
+      }),
+      command('help', {
         arity: 2,
-        class: 'session',
         flags: ['loading', 'stale'],
         keys: NO_KEYS,
         summary: 'The subcommands of XINFO',
-        complexity: 'O(1)',
         handler: ({ reply }) => replyHelp(reply, 'xinfo', HELP),
-      },
-      {
-        ...sub,
-        name: 'stream',
+      }),
+      command('stream', {
+        usage: 'key [FULL [COUNT count]]',
         arity: -3,
+        flags: ['readonly'],
+        keyFlags: ['RO', 'access'],
+        machineVersion: 3,
         summary: 'What there is to know of a stream',
         complexity: 'O(1), and O(N) with FULL, which returns N entries',
         handler: handleStream,
-      },
+      }),
     ],
-  },
+  }),
 ];

@@ -5,7 +5,7 @@ import { ValueType } from '../../store/keyspace/types.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { waitFor } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
-import { NO_KEYS, type CommandSpec } from '../spec.ts';
+import { family, type CommandSpec } from '../spec.ts';
 import { findGroup, type GroupPlaces, noKeyOrGroup, type OpenGroup, repeatPending, repeatPosition } from './groups.ts';
 import { compareIds, copyId, ID_MAX, type Id, increment, newId } from './ids.ts';
 import { hasGapBehind, setDistance } from './lag.ts';
@@ -209,25 +209,23 @@ function fault(args: Args): string | undefined {
   return typeof options === 'string' ? options : undefined;
 }
 
+const command = family({ group: 'stream', categories: ['stream'] });
+
 export const streamReadGroupCommands: readonly CommandSpec[] = [
-  {
-    name: 'xreadgroup',
+  command('xreadgroup', {
+    usage:
+      'GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:int] [NOACK] STREAMS key... id...',
     arity: -7,
-    class: 'write',
-    machineVersion: 3,
-    insideExec: 'queue',
     flags: ['write', 'blocking', 'movablekeys'],
-    keys: NO_KEYS,
     keysFrom: pushStreams,
-    waitsWhen: (args) => readWaits(args, true),
     keysBehind: { word: 'STREAMS', from: 4 },
     keyFlags: ['RO', 'access'],
-    categories: ['stream'],
-    group: 'stream',
     since: '5.0.0',
+    machineVersion: 3,
     summary: 'Gives a consumer of a group new entries of streams, or those that it has not acknowledged',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
+    waitsWhen: (args) => readWaits(args, true),
     validate: fault,
     handler: handleReadGroup,
-  },
+  }),
 ];

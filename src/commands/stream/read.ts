@@ -2,7 +2,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import type { CommandContext } from '../context.ts';
-import { NO_KEYS, type CommandSpec } from '../spec.ts';
+import { family, type CommandSpec } from '../spec.ts';
 import { compareIds, copyId, ID_MAX, type Id, increment, newId } from './ids.ts';
 import { LAST_ID } from './layout.ts';
 import { streamReadGroupCommands } from './read-group.ts';
@@ -93,25 +93,22 @@ function waitForMore(
   };
 }
 
+const command = family({ group: 'stream', categories: ['stream'] });
+
 export const streamReadCommands: readonly CommandSpec[] = [
-  {
-    name: 'xread',
+  command('xread', {
+    usage: '[COUNT count] [BLOCK milliseconds] STREAMS key... id...',
     arity: -4,
-    class: 'read',
-    machineVersion: 3,
-    insideExec: 'queue',
     flags: ['readonly', 'blocking', 'movablekeys'],
-    keys: NO_KEYS,
     keysFrom: pushStreams,
-    waitsWhen: (args) => readWaits(args, false),
     keysBehind: { word: 'STREAMS', from: 1 },
     keyFlags: ['RO', 'access'],
-    categories: ['stream'],
-    group: 'stream',
     since: '5.0.0',
+    machineVersion: 3,
     summary: 'The entries of streams behind those that are known',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
+    waitsWhen: (args) => readWaits(args, false),
     handler: handleRead,
-  },
+  }),
   ...streamReadGroupCommands,
 ];

@@ -3,7 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { lengthened, offsetFault } from './bits.ts';
 import { isString, stringsOf } from './values.ts';
 
@@ -201,37 +201,28 @@ const onlyReads = (args: Args): boolean => {
   return true;
 };
 
-const common = {
-  insideExec: 'queue',
-  keys: ONE_KEY,
-  categories: ['bitmap'],
-  group: 'bitmap',
-  complexity: 'O(1) for each field',
-} as const;
+const command = family({ group: 'bitmap', categories: ['bitmap'], keys: ONE_KEY, complexity: 'O(1) for each field' });
 
 export const bitfieldCommands: readonly CommandSpec[] = [
-  {
-    ...common,
-    name: 'bitfield',
+  command('bitfield', {
+    usage:
+      'key [GET encoding offset:int|[OVERFLOW (WRAP|SAT|FAIL)] (SET encoding offset:int value:int|INCRBY encoding offset:int increment:int)]...',
     arity: -2,
-    class: 'write',
-    machineVersion: 2,
     flags: ['write', 'denyoom'],
     keyFlags: ['RW', 'access', 'update', 'variable_flags'],
     keyFlagsFrom: (args) => (onlyReads(args) ? ['RO', 'access'] : ['RW', 'access', 'update']),
     since: '3.2.0',
+    machineVersion: 2,
     summary: 'Reads, sets and increments whole numbers of any width in a string',
     handler: (context) => handle(context, false),
-  },
-  {
-    ...common,
-    name: 'bitfield_ro',
+  }),
+  command('bitfield_ro', {
+    usage: 'key [GET encoding offset:int]...',
     arity: -2,
-    class: 'read',
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
     since: '6.0.0',
     summary: 'Reads whole numbers of any width in a string',
     handler: (context) => handle(context, true),
-  },
+  }),
 ];

@@ -6,7 +6,7 @@ import { countOnes, findOther } from '../../store/memory/bits.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isString, stringsOf } from './values.ts';
 
 export const offsetFault = 'ERR bit offset is not an integer or out of range';
@@ -185,36 +185,30 @@ function handleBitop(context: CommandContext): void {
   reply.integer(length);
 }
 
-const common = { insideExec: 'queue', keys: ONE_KEY, categories: ['bitmap'], group: 'bitmap' } as const;
-const write = { ...common, class: 'write', machineVersion: 2 } as const;
-const read = { ...common, class: 'read' } as const;
+const command = family({ group: 'bitmap', categories: ['bitmap'], keys: ONE_KEY });
 
 export const bitCommands: readonly CommandSpec[] = [
-  {
-    ...write,
-    name: 'setbit',
+  command('setbit', {
+    usage: 'key offset:int value:int',
     arity: 4,
     flags: ['write', 'denyoom'],
     keyFlags: ['RW', 'access', 'update'],
     since: '2.2.0',
+    machineVersion: 2,
     summary: 'Sets or clears a bit of a string and returns what it was',
-    complexity: 'O(1)',
     handler: handleSetbit,
-  },
-  {
-    ...read,
-    name: 'getbit',
+  }),
+  command('getbit', {
+    usage: 'key offset:int',
     arity: 3,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
     since: '2.2.0',
     summary: 'Returns a bit of a string',
-    complexity: 'O(1)',
     handler: handleGetbit,
-  },
-  {
-    ...read,
-    name: 'bitcount',
+  }),
+  command('bitcount', {
+    usage: 'key [start:int end:int [BYTE|BIT]]',
     arity: -2,
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
@@ -222,10 +216,9 @@ export const bitCommands: readonly CommandSpec[] = [
     summary: 'Counts the bits of a string that are set',
     complexity: 'O(N) where N is the length of the part',
     handler: handleBitcount,
-  },
-  {
-    ...read,
-    name: 'bitpos',
+  }),
+  command('bitpos', {
+    usage: 'key bit:int [start:int [end:int [BYTE|BIT]]]',
     arity: -3,
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
@@ -233,17 +226,17 @@ export const bitCommands: readonly CommandSpec[] = [
     summary: 'Finds the first bit of a string that is set, or clear',
     complexity: 'O(N) where N is the length of the part',
     handler: handleBitpos,
-  },
-  {
-    ...write,
-    name: 'bitop',
+  }),
+  command('bitop', {
+    usage: '(AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destkey:key key...',
     arity: -4,
     flags: ['write', 'denyoom'],
     keys: { first: 2, last: -1, step: 1 },
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
     since: '2.6.0',
+    machineVersion: 2,
     summary: 'Combines strings bit by bit and stores the result',
     complexity: 'O(N) where N is the length of the longest',
     handler: handleBitop,
-  },
+  }),
 ];

@@ -12,7 +12,7 @@ import {
 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors, wrongArity } from '../errors.ts';
-import { ALL_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isString, lookupWriteCounted, replyString, setTo } from './values.ts';
 
 const validateDeadline = (
@@ -159,204 +159,135 @@ function handleMsetnx(context: CommandContext): void {
   reply.integer(1);
 }
 
-export const get = {
-  name: 'get',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Returns the string at a key',
-  complexity: 'O(1)',
-  handler: handleGet,
-} satisfies CommandSpec;
-
-export const getdel = {
-  name: 'getdel',
-  arity: 2,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'delete'],
-  categories: ['string'],
-  group: 'string',
-  since: '6.2.0',
-  summary: 'Returns the string at a key and deletes the key',
-  complexity: 'O(1)',
-  handler: handleGetdel,
-} satisfies CommandSpec;
-
-export const getex = {
-  name: 'getex',
-  arity: -2,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '6.2.0',
-  summary: 'Returns the string at a key and sets or removes its deadline',
-  complexity: 'O(1)',
-  validate: (args) => (parseStringOptions(args, 2, 'getex') ? undefined : Errors.syntax),
-  handler: handleGetex,
-} satisfies CommandSpec;
-
-export const getset = {
-  name: 'getset',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Sets a key and returns the string that it held',
-  complexity: 'O(1)',
-  handler: handleGetset,
-} satisfies CommandSpec;
-
-export const mget = {
-  name: 'mget',
-  arity: -2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ALL_KEYS,
-  keyFlags: ['RO', 'access'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Returns the strings at several keys',
-  complexity: 'O(N) where N is the number of keys',
-  handler: handleMget,
-} satisfies CommandSpec;
-
-export const mset = {
-  name: 'mset',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom'],
-  keys: { first: 1, last: -1, step: 2 },
-  keyFlags: ['OW', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.1',
-  summary: 'Sets several keys',
-  complexity: 'O(N) where N is the number of keys',
-  validate: (args) => (args.count % 2 === 0 ? wrongArity('mset') : undefined),
-  handler: handleMset,
-} satisfies CommandSpec;
-
-export const msetnx = {
-  name: 'msetnx',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom'],
-  keys: { first: 1, last: -1, step: 2 },
-  keyFlags: ['OW', 'insert'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.1',
-  summary: 'Sets several keys, only if none of them exists',
-  complexity: 'O(N) where N is the number of keys',
-  validate: (args) => (args.count % 2 === 0 ? wrongArity('msetnx') : undefined),
-  handler: handleMsetnx,
-} satisfies CommandSpec;
-
-export const psetex = {
-  name: 'psetex',
-  arity: 4,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom'],
-  keys: ONE_KEY,
-  keyFlags: ['OW', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '2.6.0',
-  summary: 'Sets a key with a time to live in milliseconds',
-  complexity: 'O(1)',
-  validate: (args) => validateDeadline(args, 2, 1, false, 'psetex'),
-  handler: (context) => handleSetWithTtl(context, 1, 'psetex'),
-} satisfies CommandSpec;
-
 function setKeyFlags(args: Args): readonly string[] {
   for (let i = 3; i < args.count; i++) if (args.is(i, 'GET')) return ['RW', 'access', 'update'];
   return ['OW', 'update'];
 }
 
-export const set = {
-  name: 'set',
-  arity: -3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update', 'variable_flags'],
-  keyFlagsFrom: setKeyFlags,
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Sets a key, whatever it held',
-  complexity: 'O(1)',
-  validate: validateSet,
-  handler: handleSet,
-} satisfies CommandSpec;
-
-export const setex = {
-  name: 'setex',
-  arity: 4,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom'],
-  keys: ONE_KEY,
-  keyFlags: ['OW', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '2.0.0',
-  summary: 'Sets a key with a time to live in seconds',
-  complexity: 'O(1)',
-  validate: (args) => validateDeadline(args, 2, 1000, false, 'setex'),
-  handler: (context) => handleSetWithTtl(context, 1000, 'setex'),
-} satisfies CommandSpec;
-
-export const setnx = {
-  name: 'setnx',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['OW', 'insert'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Sets a key, only if it does not exist',
-  complexity: 'O(1)',
-  handler: handleSetnx,
-} satisfies CommandSpec;
+const command = family({ group: 'string', categories: ['string'], keys: ONE_KEY });
 
 export const stringCommands: readonly CommandSpec[] = [
-  get,
-  getdel,
-  getex,
-  getset,
-  mget,
-  mset,
-  msetnx,
-  psetex,
-  set,
-  setex,
-  setnx,
+  command('get', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    since: '1.0.0',
+    summary: 'Returns the string at a key',
+    handler: handleGet,
+  }),
+
+  command('getdel', {
+    usage: 'key',
+    arity: 2,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'access', 'delete'],
+    since: '6.2.0',
+    summary: 'Returns the string at a key and deletes the key',
+    handler: handleGetdel,
+  }),
+
+  command('getex', {
+    usage: 'key [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST]',
+    arity: -2,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'access', 'update'],
+    since: '6.2.0',
+    summary: 'Returns the string at a key and sets or removes its deadline',
+    validate: (args) => (parseStringOptions(args, 2, 'getex') ? undefined : Errors.syntax),
+    handler: handleGetex,
+  }),
+
+  command('getset', {
+    usage: 'key value',
+    arity: 3,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'access', 'update'],
+    since: '1.0.0',
+    summary: 'Sets a key and returns the string that it held',
+    handler: handleGetset,
+  }),
+
+  command('mget', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['readonly', 'fast'],
+    keys: ALL_KEYS,
+    keyFlags: ['RO', 'access'],
+    since: '1.0.0',
+    summary: 'Returns the strings at several keys',
+    complexity: 'O(N) where N is the number of keys',
+    handler: handleMget,
+  }),
+
+  command('mset', {
+    usage: '(key value)...',
+    arity: -3,
+    flags: ['write', 'denyoom'],
+    keys: { first: 1, last: -1, step: 2 },
+    keyFlags: ['OW', 'update'],
+    since: '1.0.1',
+    summary: 'Sets several keys',
+    complexity: 'O(N) where N is the number of keys',
+    validate: (args) => (args.count % 2 === 0 ? wrongArity('mset') : undefined),
+    handler: handleMset,
+  }),
+
+  command('msetnx', {
+    usage: '(key value)...',
+    arity: -3,
+    flags: ['write', 'denyoom'],
+    keys: { first: 1, last: -1, step: 2 },
+    keyFlags: ['OW', 'insert'],
+    since: '1.0.1',
+    summary: 'Sets several keys, only if none of them exists',
+    complexity: 'O(N) where N is the number of keys',
+    validate: (args) => (args.count % 2 === 0 ? wrongArity('msetnx') : undefined),
+    handler: handleMsetnx,
+  }),
+
+  command('psetex', {
+    usage: 'key milliseconds value',
+    arity: 4,
+    flags: ['write', 'denyoom'],
+    keyFlags: ['OW', 'update'],
+    since: '2.6.0',
+    summary: 'Sets a key with a time to live in milliseconds',
+    validate: (args) => validateDeadline(args, 2, 1, false, 'psetex'),
+    handler: (context) => handleSetWithTtl(context, 1, 'psetex'),
+  }),
+
+  command('set', {
+    usage:
+      'key value [NX|XX|IFEQ old-value|IFNE old-value|IFDEQ digest|IFDNE digest] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]',
+    arity: -3,
+    flags: ['write', 'denyoom'],
+    keyFlags: ['RW', 'access', 'update', 'variable_flags'],
+    keyFlagsFrom: setKeyFlags,
+    since: '1.0.0',
+    summary: 'Sets a key, whatever it held',
+    validate: validateSet,
+    handler: handleSet,
+  }),
+
+  command('setex', {
+    usage: 'key seconds value',
+    arity: 4,
+    flags: ['write', 'denyoom'],
+    keyFlags: ['OW', 'update'],
+    since: '2.0.0',
+    summary: 'Sets a key with a time to live in seconds',
+    validate: (args) => validateDeadline(args, 2, 1000, false, 'setex'),
+    handler: (context) => handleSetWithTtl(context, 1000, 'setex'),
+  }),
+
+  command('setnx', {
+    usage: 'key value',
+    arity: 3,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['OW', 'insert'],
+    since: '1.0.0',
+    summary: 'Sets a key, only if it does not exist',
+    handler: handleSetnx,
+  }),
 ];

@@ -6,7 +6,7 @@ import { isInteger64 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { addLongDoubles, formatLongDouble, longDoubleZero, parseLongDouble, type LongDouble } from '../float.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isString, stringsOf } from './values.ts';
 
 const INT64_MIN = -9223372036854775808n;
@@ -84,86 +84,47 @@ function handleIncrbyfloat(context: CommandContext): void {
   reply.bulk(text, 0, text.length);
 }
 
-export const incr = {
-  name: 'incr',
-  arity: 2,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['string'],
+const command = family({
   group: 'string',
+  categories: ['string'],
+  keys: ONE_KEY,
+  flags: ['write', 'denyoom', 'fast'],
+  keyFlags: ['RW', 'access', 'update'],
   since: '1.0.0',
-  summary: 'Adds one to the number at a key',
-  complexity: 'O(1)',
-  handler: (context) => increment(context, 1),
-} satisfies CommandSpec;
+});
 
-export const incrby = {
-  name: 'incrby',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Adds a whole number to the number at a key',
-  complexity: 'O(1)',
-  validate: validateAmount,
-  handler: handleIncrby,
-} satisfies CommandSpec;
-
-export const decr = {
-  name: 'decr',
-  arity: 2,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Takes one from the number at a key',
-  complexity: 'O(1)',
-  handler: (context) => increment(context, -1),
-} satisfies CommandSpec;
-
-export const decrby = {
-  name: 'decrby',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Takes a whole number from the number at a key',
-  complexity: 'O(1)',
-  validate: validateDecrement,
-  handler: handleDecrby,
-} satisfies CommandSpec;
-
-export const incrbyfloat = {
-  name: 'incrbyfloat',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'access', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '2.6.0',
-  summary: 'Adds a decimal number to the number at a key',
-  complexity: 'O(1)',
-  handler: handleIncrbyfloat,
-} satisfies CommandSpec;
-
-export const counterCommands: readonly CommandSpec[] = [incr, incrby, decr, decrby, incrbyfloat];
+export const counterCommands: readonly CommandSpec[] = [
+  command('incr', {
+    usage: 'key',
+    arity: 2,
+    summary: 'Adds one to the number at a key',
+    handler: (context) => increment(context, 1),
+  }),
+  command('incrby', {
+    usage: 'key increment:int',
+    arity: 3,
+    summary: 'Adds a whole number to the number at a key',
+    validate: validateAmount,
+    handler: handleIncrby,
+  }),
+  command('decr', {
+    usage: 'key',
+    arity: 2,
+    summary: 'Takes one from the number at a key',
+    handler: (context) => increment(context, -1),
+  }),
+  command('decrby', {
+    usage: 'key decrement:int',
+    arity: 3,
+    summary: 'Takes a whole number from the number at a key',
+    validate: validateDecrement,
+    handler: handleDecrby,
+  }),
+  command('incrbyfloat', {
+    usage: 'key increment:double',
+    arity: 3,
+    since: '2.6.0',
+    summary: 'Adds a decimal number to the number at a key',
+    handler: handleIncrbyfloat,
+  }),
+];

@@ -4,7 +4,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import { printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { ALL_KEYS, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { estimate } from './hyperloglog-estimate.ts';
 import { selfTestFault } from './hyperloglog-self-test.ts';
 import { corrupted, countRegisters, HyperLogLog, REGISTERS, VALUES } from './hyperloglog.ts';
@@ -144,69 +144,55 @@ function handlePfselftest({ reply }: CommandContext): void {
   else reply.error(`TESTFAILED ${fault}`);
 }
 
-const common = {
-  insideExec: 'queue',
-  keys: ONE_KEY,
-  categories: ['hyperloglog'],
-  group: 'hyperloglog',
-  since: '2.8.9',
-} as const;
-const write = { ...common, class: 'write', machineVersion: 2 } as const;
+const command = family({ group: 'hyperloglog', categories: ['hyperloglog'], since: '2.8.9' });
 
 export const hyperLogLogCommands: readonly CommandSpec[] = [
-  {
-    ...write,
-    name: 'pfadd',
+  command('pfadd', {
+    usage: 'key [element...]',
     arity: -2,
     flags: ['write', 'denyoom', 'fast'],
+    keys: ONE_KEY,
     keyFlags: ['RW', 'insert'],
+    machineVersion: 2,
     summary: 'Adds elements to a HyperLogLog, made if there is none',
     complexity: 'O(1) for each element',
     handler: handlePfadd,
-  },
-  {
-    ...common,
-    name: 'pfcount',
+  }),
+  command('pfcount', {
+    usage: 'key...',
     arity: -2,
-    class: 'read',
     flags: ['readonly', 'may_replicate'],
     keys: ALL_KEYS,
     keyFlags: ['RW', 'access'],
     summary: 'Estimates how many elements were added to HyperLogLogs, or to any of them',
     complexity: 'O(N) where N is the number of keys',
     handler: handlePfcount,
-  },
-  {
-    ...write,
-    name: 'pfmerge',
+  }),
+  command('pfmerge', {
+    usage: 'destkey:key [sourcekey:key...]',
     arity: -2,
     flags: ['write', 'denyoom'],
     keys: ALL_KEYS,
     keyFlags: ['RW', 'access', 'insert', '/', 'RO', 'access'],
+    machineVersion: 2,
     summary: 'Merges HyperLogLogs into one',
     complexity: 'O(N) where N is the number of keys',
     handler: handlePfmerge,
-  },
-  {
-    ...write,
-    name: 'pfdebug',
+  }),
+  command('pfdebug', {
+    usage: 'subcommand key',
     arity: 3,
     flags: ['write', 'denyoom', 'admin'],
     keys: { first: 2, last: 2, step: 1 },
     keyFlags: ['RW', 'access'],
+    machineVersion: 2,
     summary: 'Shows how a HyperLogLog is kept, or makes it dense',
-    complexity: 'O(1)',
     handler: handlePfdebug,
-  },
-  {
-    ...common,
-    name: 'pfselftest',
+  }),
+  command('pfselftest', {
     arity: 1,
-    class: 'session',
     flags: ['admin'],
-    keys: NO_KEYS,
     summary: 'Tests registers and estimates of HyperLogLogs',
-    complexity: 'O(1)',
     handler: handlePfselftest,
-  },
+  }),
 ];

@@ -5,7 +5,7 @@ import { ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import type { CommandSpec } from '../spec.ts';
+import { family } from '../spec.ts';
 import { stringsOf } from './values.ts';
 
 const notStrings = 'ERR The specified keys must contain string values';
@@ -131,18 +131,16 @@ function handleLcs(context: CommandContext): void {
   reply.integer(length);
 }
 
-export const lcs = {
-  name: 'lcs',
+const command = family({ group: 'string', categories: ['string'] });
+
+export const lcs = command('lcs', {
+  usage: 'key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:int] [WITHMATCHLEN]',
   arity: -3,
-  class: 'read',
-  insideExec: 'queue',
   flags: ['readonly'],
   keys: { first: 1, last: 2, step: 1 },
   keyFlags: ['RO', 'access'],
-  categories: ['string'],
-  group: 'string',
   since: '7.0.0',
   summary: 'Finds the longest common subsequence of two strings',
   complexity: 'O(N*M) where N and M are the lengths of the strings',
   handler: handleLcs,
-} satisfies CommandSpec;
+});

@@ -3,7 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isString, setTo, stringsOf } from './values.ts';
 
 function handleStrlen(context: CommandContext): void {
@@ -69,85 +69,57 @@ function handleSetrange(context: CommandContext): void {
   reply.integer(stringsOf(keyspace).length(key));
 }
 
-export const append = {
-  name: 'append',
-  arity: 3,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'insert'],
-  categories: ['string'],
-  group: 'string',
-  since: '2.0.0',
-  summary: 'Adds bytes at the end of a string',
-  complexity: 'O(1) amortised',
-  handler: handleAppend,
-} satisfies CommandSpec;
+const command = family({ group: 'string', categories: ['string'], keys: ONE_KEY });
 
-export const getrange = {
-  name: 'getrange',
-  arity: 4,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['string'],
-  group: 'string',
-  since: '2.4.0',
-  summary: 'Returns a part of the string at a key',
-  complexity: 'O(N) where N is the length of the part',
-  handler: handleGetrange,
-} satisfies CommandSpec;
-
-export const substr = {
-  name: 'substr',
-  arity: 4,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['string'],
-  group: 'string',
-  since: '1.0.0',
-  summary: 'Older name of GETRANGE',
-  complexity: 'O(N) where N is the length of the part',
-  handler: handleGetrange,
-} satisfies CommandSpec;
-
-export const setrange = {
-  name: 'setrange',
-  arity: 4,
-  class: 'write',
-  insideExec: 'queue',
-  flags: ['write', 'denyoom'],
-  keys: ONE_KEY,
-  keyFlags: ['RW', 'update'],
-  categories: ['string'],
-  group: 'string',
-  since: '2.2.0',
-  summary: 'Overwrites a part of a string, lengthening it with zero bytes as needed',
-  complexity: 'O(1) for short values, otherwise O(N) where N is the length of the value',
-  validate: validateSetrange,
-  handler: handleSetrange,
-} satisfies CommandSpec;
-
-export const strlen = {
-  name: 'strlen',
-  arity: 2,
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly', 'fast'],
-  keys: ONE_KEY,
-  keyFlags: ['RO'],
-  categories: ['string'],
-  group: 'string',
-  since: '2.2.0',
-  summary: 'Returns the length of the string at a key',
-  complexity: 'O(1)',
-  handler: handleStrlen,
-} satisfies CommandSpec;
-
-export const stringPartCommands: readonly CommandSpec[] = [append, getrange, substr, setrange, strlen];
+export const stringPartCommands: readonly CommandSpec[] = [
+  command('append', {
+    usage: 'key value',
+    arity: 3,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'insert'],
+    since: '2.0.0',
+    summary: 'Adds bytes at the end of a string',
+    complexity: 'O(1) amortised',
+    handler: handleAppend,
+  }),
+  command('getrange', {
+    usage: 'key start:int end:int',
+    arity: 4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '2.4.0',
+    summary: 'Returns a part of the string at a key',
+    complexity: 'O(N) where N is the length of the part',
+    handler: handleGetrange,
+  }),
+  command('substr', {
+    usage: 'key start:int end:int',
+    arity: 4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '1.0.0',
+    summary: 'Older name of GETRANGE',
+    complexity: 'O(N) where N is the length of the part',
+    handler: handleGetrange,
+  }),
+  command('setrange', {
+    usage: 'key offset:int value',
+    arity: 4,
+    flags: ['write', 'denyoom'],
+    keyFlags: ['RW', 'update'],
+    since: '2.2.0',
+    summary: 'Overwrites a part of a string, lengthening it with zero bytes as needed',
+    complexity: 'O(1) for short values, otherwise O(N) where N is the length of the value',
+    validate: validateSetrange,
+    handler: handleSetrange,
+  }),
+  command('strlen', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO'],
+    since: '2.2.0',
+    summary: 'Returns the length of the string at a key',
+    handler: handleStrlen,
+  }),
+];

@@ -5,7 +5,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { NO_KEYS, ONE_KEY, type CommandFlag, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
 import type { ZsetDraft } from './draft.ts';
 import { type MemberSource, Sources } from './sources.ts';
@@ -227,52 +227,102 @@ const validate = (args: Args, form: Form): string | undefined => {
   return typeof keys === 'string' ? keys : undefined;
 };
 
-function command(
-  operation: Operation,
-  result: Result,
-  since: string,
-  summary: string,
-  complexity: string,
-): CommandSpec {
-  const name = `z${operation}${result === 'store' ? 'store' : result === 'count' ? 'card' : ''}`;
-  const stores = result === 'store';
-  const form: Form = { name, operation, result, countAt: stores ? 2 : 1 };
-  const flags: readonly CommandFlag[] = stores ? ['write', 'denyoom', 'movablekeys'] : ['readonly', 'movablekeys'];
-  return {
-    name,
-    arity: stores ? -4 : -3,
-    class: stores ? 'write' : 'read',
-    insideExec: 'queue',
-    flags,
-    keys: stores ? ONE_KEY : NO_KEYS,
-    keysCountedAt: form.countAt,
-    keyFlags: stores ? ['OW', 'update', '/', 'RO', 'access'] : ['RO', 'access'],
-    categories: ['sortedset'],
-    group: 'sorted-set',
-    since,
-    summary,
-    complexity,
-    ...(stores ? { validate: (args: Args) => validate(args, form) } : {}),
-    handler: (context) => handle(context, form),
-  };
-}
-
 const UNION_COST = 'O(N)+O(M*log(M)) with N members in all sets and M in the result';
 const INTER_COST = 'O(N*K)+O(M*log(M)) with N members in the smallest of K sets and M in the result';
 const DIFF_COST = 'O(N*K)+O(M*log(M)) with N members in the first of K sets and M in the result';
 
+const ZUNION: Form = { name: 'zunion', operation: 'union', result: 'reply', countAt: 1 };
+const ZUNIONSTORE: Form = { name: 'zunionstore', operation: 'union', result: 'store', countAt: 2 };
+const ZINTER: Form = { name: 'zinter', operation: 'inter', result: 'reply', countAt: 1 };
+const ZINTERSTORE: Form = { name: 'zinterstore', operation: 'inter', result: 'store', countAt: 2 };
+const ZINTERCARD: Form = { name: 'zintercard', operation: 'inter', result: 'count', countAt: 1 };
+const ZDIFF: Form = { name: 'zdiff', operation: 'diff', result: 'reply', countAt: 1 };
+const ZDIFFSTORE: Form = { name: 'zdiffstore', operation: 'diff', result: 'store', countAt: 2 };
+
+const command = family({ group: 'sorted-set', categories: ['sortedset'] });
+
 export const zsetAlgebraCommands: readonly CommandSpec[] = [
-  command('union', 'reply', '6.2.0', 'Returns the union of sorted sets', UNION_COST),
-  command('union', 'store', '2.0.0', 'Stores the union of sorted sets', UNION_COST),
-  command('inter', 'reply', '6.2.0', 'Returns the intersection of sorted sets', INTER_COST),
-  command('inter', 'store', '2.0.0', 'Stores the intersection of sorted sets', INTER_COST),
-  command(
-    'inter',
-    'count',
-    '7.0.0',
-    'Returns how many members an intersection of sorted sets has',
-    'O(N*K) with N members in the smallest of K sets',
-  ),
-  command('diff', 'reply', '6.2.0', 'Returns what is in the first sorted set and in none of the others', DIFF_COST),
-  command('diff', 'store', '6.2.0', 'Stores what is in the first sorted set and in none of the others', DIFF_COST),
+  command('zunion', {
+    usage: 'numkeys key... [WEIGHTS weight:double...] [AGGREGATE (SUM|MIN|MAX|COUNT)] [WITHSCORES]',
+    arity: -3,
+    flags: ['readonly', 'movablekeys'],
+    keysCountedAt: 1,
+    keyFlags: ['RO', 'access'],
+    since: '6.2.0',
+    summary: 'Returns the union of sorted sets',
+    complexity: UNION_COST,
+    handler: (context) => handle(context, ZUNION),
+  }),
+  command('zunionstore', {
+    usage: 'destination:key numkeys key... [WEIGHTS weight:double...] [AGGREGATE (SUM|MIN|MAX|COUNT)]',
+    arity: -4,
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keys: ONE_KEY,
+    keysCountedAt: 2,
+    keyFlags: ['OW', 'update', '/', 'RO', 'access'],
+    since: '2.0.0',
+    summary: 'Stores the union of sorted sets',
+    complexity: UNION_COST,
+    validate: (args) => validate(args, ZUNIONSTORE),
+    handler: (context) => handle(context, ZUNIONSTORE),
+  }),
+  command('zinter', {
+    usage: 'numkeys key... [WEIGHTS weight:double...] [AGGREGATE (SUM|MIN|MAX|COUNT)] [WITHSCORES]',
+    arity: -3,
+    flags: ['readonly', 'movablekeys'],
+    keysCountedAt: 1,
+    keyFlags: ['RO', 'access'],
+    since: '6.2.0',
+    summary: 'Returns the intersection of sorted sets',
+    complexity: INTER_COST,
+    handler: (context) => handle(context, ZINTER),
+  }),
+  command('zinterstore', {
+    usage: 'destination:key numkeys key... [WEIGHTS weight:double...] [AGGREGATE (SUM|MIN|MAX|COUNT)]',
+    arity: -4,
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keys: ONE_KEY,
+    keysCountedAt: 2,
+    keyFlags: ['OW', 'update', '/', 'RO', 'access'],
+    since: '2.0.0',
+    summary: 'Stores the intersection of sorted sets',
+    complexity: INTER_COST,
+    validate: (args) => validate(args, ZINTERSTORE),
+    handler: (context) => handle(context, ZINTERSTORE),
+  }),
+  command('zintercard', {
+    usage: 'numkeys key... [LIMIT limit:int]',
+    arity: -3,
+    flags: ['readonly', 'movablekeys'],
+    keysCountedAt: 1,
+    keyFlags: ['RO', 'access'],
+    since: '7.0.0',
+    summary: 'Returns how many members an intersection of sorted sets has',
+    complexity: 'O(N*K) with N members in the smallest of K sets',
+    handler: (context) => handle(context, ZINTERCARD),
+  }),
+  command('zdiff', {
+    usage: 'numkeys key... [WITHSCORES]',
+    arity: -3,
+    flags: ['readonly', 'movablekeys'],
+    keysCountedAt: 1,
+    keyFlags: ['RO', 'access'],
+    since: '6.2.0',
+    summary: 'Returns what is in the first sorted set and in none of the others',
+    complexity: DIFF_COST,
+    handler: (context) => handle(context, ZDIFF),
+  }),
+  command('zdiffstore', {
+    usage: 'destination:key numkeys key...',
+    arity: -4,
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keys: ONE_KEY,
+    keysCountedAt: 2,
+    keyFlags: ['OW', 'update', '/', 'RO', 'access'],
+    since: '6.2.0',
+    summary: 'Stores what is in the first sorted set and in none of the others',
+    complexity: DIFF_COST,
+    validate: (args) => validate(args, ZDIFFSTORE),
+    handler: (context) => handle(context, ZDIFFSTORE),
+  }),
 ];

@@ -2,7 +2,7 @@
 import { ValueType } from '../../store/keyspace/types.ts';
 import { multiPopFault, multiPopOrWait, popOrWait, timeoutFault } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
-import { NO_KEYS, type CommandSpec } from '../spec.ts';
+import { family, type CommandSpec } from '../spec.ts';
 import { parseMultiPop, popMembers, popSome } from './commands.ts';
 
 function handlePop(context: CommandContext, fromMax: boolean): void {
@@ -15,53 +15,43 @@ function handlePop(context: CommandContext, fromMax: boolean): void {
   });
 }
 
-const common = {
-  class: 'write',
-  machineVersion: 2,
-  insideExec: 'queue',
-  categories: ['sortedset'],
-  group: 'sorted-set',
-} as const;
+const command = family({ group: 'sorted-set', categories: ['sortedset'], keyFlags: ['RW', 'access', 'delete'] });
 
-function popping(name: string, fromMax: boolean, summary: string): CommandSpec {
-  return {
-    ...common,
-    name,
+export const blockingZsetCommands: readonly CommandSpec[] = [
+  command('bzpopmin', {
+    usage: 'key... timeout:double',
     arity: -3,
     flags: ['write', 'noscript', 'blocking', 'fast'],
     keys: { first: 1, last: -2, step: 1 },
-    keyFlags: ['RW', 'access', 'delete'],
     since: '5.0.0',
-    summary,
+    machineVersion: 2,
+    summary: 'Takes the member with the lowest score from the first sorted set that there is, or waits for one',
     complexity: 'O(log(N)) with N members in the set',
     validate: (args) => timeoutFault(args, args.count - 1),
-    handler: (context) => handlePop(context, fromMax),
-  };
-}
-
-export const blockingZsetCommands: readonly CommandSpec[] = [
-  popping(
-    'bzpopmin',
-    false,
-    'Takes the member with the lowest score from the first sorted set that there is, or waits for one',
-  ),
-  popping(
-    'bzpopmax',
-    true,
-    'Takes the member with the highest score from the first sorted set that there is, or waits for one',
-  ),
-  {
-    ...common,
-    name: 'bzmpop',
+    handler: (context) => handlePop(context, false),
+  }),
+  command('bzpopmax', {
+    usage: 'key... timeout:double',
+    arity: -3,
+    flags: ['write', 'noscript', 'blocking', 'fast'],
+    keys: { first: 1, last: -2, step: 1 },
+    since: '5.0.0',
+    machineVersion: 2,
+    summary: 'Takes the member with the highest score from the first sorted set that there is, or waits for one',
+    complexity: 'O(log(N)) with N members in the set',
+    validate: (args) => timeoutFault(args, args.count - 1),
+    handler: (context) => handlePop(context, true),
+  }),
+  command('bzmpop', {
+    usage: 'timeout:double numkeys key... (MIN|MAX) [COUNT count]',
     arity: -5,
     flags: ['write', 'blocking', 'movablekeys'],
-    keys: NO_KEYS,
     keysCountedAt: 2,
-    keyFlags: ['RW', 'access', 'delete'],
     since: '7.0.0',
+    machineVersion: 2,
     summary: 'Takes members from the first sorted set that there is, or waits for some',
     complexity: 'O(K) + O(M*log(N)) with K keys, N members in the set and M to be popped',
     validate: (args) => multiPopFault(args, parseMultiPop),
     handler: (context) => multiPopOrWait(context, ValueType.zset, parseMultiPop, popSome),
-  },
+  }),
 ];

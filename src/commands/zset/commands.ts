@@ -7,7 +7,7 @@ import { integerClamped } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
 import {
   editZset,
@@ -268,19 +268,16 @@ export function popSome(context: CommandContext, i: number, key: Handle, { fromM
   context.listener?.repeat?.([fromMax ? 'ZPOPMAX' : 'ZPOPMIN', args.view(i), count]);
 }
 
-const base = { insideExec: 'queue', categories: ['sortedset'], group: 'sorted-set' } as const;
-const read = { ...base, class: 'read', keys: ONE_KEY } as const;
-const write = { ...base, class: 'write', keys: ONE_KEY } as const;
-
 const validatePop = (args: Args): string | undefined => {
   const count = popCount(args);
   return typeof count === 'string' ? count : undefined;
 };
 
+const command = family({ group: 'sorted-set', categories: ['sortedset'], keys: ONE_KEY });
+
 export const zsetMemberCommands: readonly CommandSpec[] = [
-  {
-    ...write,
-    name: 'zadd',
+  command('zadd', {
+    usage: 'key [NX|XX] [GT|LT] [CH] [INCR] (score:double member)...',
     arity: -4,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
@@ -289,10 +286,9 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     complexity: 'O(log(N)) for each member, where N is the number of members in the set',
     validate: (args) => parseAdd(args, false),
     handler: (context) => add(context, false),
-  },
-  {
-    ...write,
-    name: 'zincrby',
+  }),
+  command('zincrby', {
+    usage: 'key increment:double member',
     arity: 4,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'access', 'update'],
@@ -301,10 +297,9 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     complexity: 'O(log(N)) where N is the number of members in the set',
     validate: (args) => parseAdd(args, true),
     handler: (context) => add(context, true),
-  },
-  {
-    ...write,
-    name: 'zrem',
+  }),
+  command('zrem', {
+    usage: 'key member...',
     arity: -3,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'delete'],
@@ -312,32 +307,27 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Removes members from a sorted set',
     complexity: 'O(M*log(N)) with N members in the set and M to be removed',
     handler: handleZrem,
-  },
-  {
-    ...read,
-    name: 'zcard',
+  }),
+  command('zcard', {
+    usage: 'key',
     arity: 2,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO'],
     since: '1.2.0',
     summary: 'Returns the number of members in a sorted set',
-    complexity: 'O(1)',
     handler: handleZcard,
-  },
-  {
-    ...read,
-    name: 'zscore',
+  }),
+  command('zscore', {
+    usage: 'key member',
     arity: 3,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
     since: '1.2.0',
     summary: 'Returns the score of a member',
-    complexity: 'O(1)',
     handler: handleZscore,
-  },
-  {
-    ...read,
-    name: 'zmscore',
+  }),
+  command('zmscore', {
+    usage: 'key member...',
     arity: -3,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
@@ -345,10 +335,9 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Returns the scores of several members',
     complexity: 'O(N) where N is the number of members asked for',
     handler: handleZmscore,
-  },
-  {
-    ...read,
-    name: 'zrank',
+  }),
+  command('zrank', {
+    usage: 'key member [WITHSCORE]',
     arity: 3,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
@@ -356,10 +345,9 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Returns how many members of a sorted set stand before a member',
     complexity: 'O(log(N)) where N is the number of members in the set',
     handler: (context) => rank(context, false),
-  },
-  {
-    ...read,
-    name: 'zrevrank',
+  }),
+  command('zrevrank', {
+    usage: 'key member [WITHSCORE]',
     arity: 3,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
@@ -367,10 +355,9 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Returns how many members of a sorted set stand after a member',
     complexity: 'O(log(N)) where N is the number of members in the set',
     handler: (context) => rank(context, true),
-  },
-  {
-    ...write,
-    name: 'zpopmin',
+  }),
+  command('zpopmin', {
+    usage: 'key [count]',
     arity: -2,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'delete'],
@@ -379,10 +366,9 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     complexity: 'O(log(N)*M) with N members in the set and M to be popped',
     validate: validatePop,
     handler: (context) => handlePop(context, false),
-  },
-  {
-    ...write,
-    name: 'zpopmax',
+  }),
+  command('zpopmax', {
+    usage: 'key [count]',
     arity: -2,
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'delete'],
@@ -391,10 +377,9 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     complexity: 'O(log(N)*M) with N members in the set and M to be popped',
     validate: validatePop,
     handler: (context) => handlePop(context, true),
-  },
-  {
-    ...write,
-    name: 'zmpop',
+  }),
+  command('zmpop', {
+    usage: 'numkeys key... (MIN|MAX) [COUNT count]',
     arity: -4,
     flags: ['write', 'movablekeys'],
     keys: NO_KEYS,
@@ -408,5 +393,5 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
       return typeof parsed === 'string' ? parsed : undefined;
     },
     handler: handleZmpop,
-  },
+  }),
 ];

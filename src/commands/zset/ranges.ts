@@ -4,7 +4,7 @@ import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { ONE_KEY, type CommandFlag, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec, type Handler } from '../spec.ts';
 import {
   type LexRange,
   notFloatRange,
@@ -195,82 +195,131 @@ function handleRemoval(context: CommandContext, kind: RangeKind): void {
   reply.integer(to - from);
 }
 
-const base = { insideExec: 'queue', categories: ['sortedset'], group: 'sorted-set', keys: ONE_KEY } as const;
-
-function rangeCommand(
-  name: string,
-  kind: RangeKind | undefined,
-  reverse: boolean | undefined,
-  since: string,
-  summary: string,
-): CommandSpec {
+function rangeHandler(kind: RangeKind | undefined, reverse: boolean | undefined): Handler {
   const form: RangeForm = { key: 1, store: false, kind, reverse };
-  return {
-    ...base,
-    name,
-    class: 'read',
-    arity: -4,
-    flags: ['readonly'],
-    keyFlags: ['RO', 'access'],
-    since,
-    summary,
-    complexity: 'O(log(N)+M) with N members in the set and M returned',
-    handler: (context) => handleRange(context, form),
-  };
-}
-
-function countCommand(
-  name: string,
-  since: string,
-  summary: string,
-  handler: (context: CommandContext) => void,
-): CommandSpec {
-  const flags: readonly CommandFlag[] = ['readonly', 'fast'];
-  const keyFlags = ['RO', 'access'];
-  const complexity = 'O(log(N)) where N is the number of members in the set';
-  return { ...base, name, class: 'read', arity: 4, flags, keyFlags, since, summary, complexity, handler };
-}
-
-function removalCommand(name: string, kind: RangeKind, since: string, summary: string): CommandSpec {
-  return {
-    ...base,
-    name,
-    class: 'write',
-    arity: 4,
-    flags: ['write'],
-    keyFlags: ['RW', 'delete'],
-    since,
-    summary,
-    complexity: 'O(log(N)*M) with N members in the set and M removed',
-    validate: (args) => removalFault(args, kind),
-    handler: (context) => handleRemoval(context, kind),
-  };
+  return (context) => handleRange(context, form);
 }
 
 const STORE: RangeForm = { key: 2, store: true, kind: undefined, reverse: undefined };
 
+const command = family({ group: 'sorted-set', categories: ['sortedset'], keys: ONE_KEY });
+
 export const zsetRangeCommands: readonly CommandSpec[] = [
-  rangeCommand('zrange', undefined, undefined, '1.2.0', 'Returns members in a range of ranks, scores or members'),
-  rangeCommand('zrangebylex', 'lex', false, '2.8.9', 'Returns members in a range of members'),
-  rangeCommand('zrangebyscore', 'score', false, '1.0.5', 'Returns members in a range of scores'),
-  rangeCommand(
-    'zrevrange',
-    'rank',
-    true,
-    '1.2.0',
-    'Returns members in a range of ranks, counted and listed from the highest score',
-  ),
-  rangeCommand('zrevrangebylex', 'lex', true, '2.8.9', 'Returns members in a range of members, backwards'),
-  rangeCommand('zrevrangebyscore', 'score', true, '2.2.0', 'Returns members in a range of scores, backwards'),
-  countCommand('zcount', '2.0.0', 'Returns how many members have scores in a range', handleZcount),
-  countCommand('zlexcount', '2.8.9', 'Returns how many members are in a range of members', handleZlexcount),
-  removalCommand('zremrangebylex', 'lex', '2.8.9', 'Removes the members in a range of members'),
-  removalCommand('zremrangebyrank', 'rank', '2.0.0', 'Removes the members in a range of ranks'),
-  removalCommand('zremrangebyscore', 'score', '1.2.0', 'Removes the members in a range of scores'),
-  {
-    ...base,
-    name: 'zrangestore',
-    class: 'write',
+  command('zrange', {
+    usage: 'key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset:int count] [WITHSCORES]',
+    arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '1.2.0',
+    summary: 'Returns members in a range of ranks, scores or members',
+    complexity: 'O(log(N)+M) with N members in the set and M returned',
+    handler: rangeHandler(undefined, undefined),
+  }),
+  command('zrangebylex', {
+    usage: 'key min max [LIMIT offset:int count]',
+    arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '2.8.9',
+    summary: 'Returns members in a range of members',
+    complexity: 'O(log(N)+M) with N members in the set and M returned',
+    handler: rangeHandler('lex', false),
+  }),
+  command('zrangebyscore', {
+    usage: 'key min:double max:double [WITHSCORES] [LIMIT offset:int count]',
+    arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '1.0.5',
+    summary: 'Returns members in a range of scores',
+    complexity: 'O(log(N)+M) with N members in the set and M returned',
+    handler: rangeHandler('score', false),
+  }),
+  command('zrevrange', {
+    usage: 'key start:int stop:int [WITHSCORES]',
+    arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '1.2.0',
+    summary: 'Returns members in a range of ranks, counted and listed from the highest score',
+    complexity: 'O(log(N)+M) with N members in the set and M returned',
+    handler: rangeHandler('rank', true),
+  }),
+  command('zrevrangebylex', {
+    usage: 'key max min [LIMIT offset:int count]',
+    arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '2.8.9',
+    summary: 'Returns members in a range of members, backwards',
+    complexity: 'O(log(N)+M) with N members in the set and M returned',
+    handler: rangeHandler('lex', true),
+  }),
+  command('zrevrangebyscore', {
+    usage: 'key max:double min:double [WITHSCORES] [LIMIT offset:int count]',
+    arity: -4,
+    flags: ['readonly'],
+    keyFlags: ['RO', 'access'],
+    since: '2.2.0',
+    summary: 'Returns members in a range of scores, backwards',
+    complexity: 'O(log(N)+M) with N members in the set and M returned',
+    handler: rangeHandler('score', true),
+  }),
+  command('zcount', {
+    usage: 'key min:double max:double',
+    arity: 4,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    since: '2.0.0',
+    summary: 'Returns how many members have scores in a range',
+    complexity: 'O(log(N)) where N is the number of members in the set',
+    handler: handleZcount,
+  }),
+  command('zlexcount', {
+    usage: 'key min max',
+    arity: 4,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    since: '2.8.9',
+    summary: 'Returns how many members are in a range of members',
+    complexity: 'O(log(N)) where N is the number of members in the set',
+    handler: handleZlexcount,
+  }),
+  command('zremrangebylex', {
+    usage: 'key min max',
+    arity: 4,
+    flags: ['write'],
+    keyFlags: ['RW', 'delete'],
+    since: '2.8.9',
+    summary: 'Removes the members in a range of members',
+    complexity: 'O(log(N)*M) with N members in the set and M removed',
+    validate: (args) => removalFault(args, 'lex'),
+    handler: (context) => handleRemoval(context, 'lex'),
+  }),
+  command('zremrangebyrank', {
+    usage: 'key start:int stop:int',
+    arity: 4,
+    flags: ['write'],
+    keyFlags: ['RW', 'delete'],
+    since: '2.0.0',
+    summary: 'Removes the members in a range of ranks',
+    complexity: 'O(log(N)*M) with N members in the set and M removed',
+    validate: (args) => removalFault(args, 'rank'),
+    handler: (context) => handleRemoval(context, 'rank'),
+  }),
+  command('zremrangebyscore', {
+    usage: 'key min:double max:double',
+    arity: 4,
+    flags: ['write'],
+    keyFlags: ['RW', 'delete'],
+    since: '1.2.0',
+    summary: 'Removes the members in a range of scores',
+    complexity: 'O(log(N)*M) with N members in the set and M removed',
+    validate: (args) => removalFault(args, 'score'),
+    handler: (context) => handleRemoval(context, 'score'),
+  }),
+  command('zrangestore', {
+    usage: 'dst:key src:key min max [BYSCORE|BYLEX] [REV] [LIMIT offset:int count]',
     arity: -5,
     flags: ['write', 'denyoom'],
     keys: { first: 1, last: 2, step: 1 },
@@ -283,5 +332,5 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
       return typeof query === 'string' ? query : undefined;
     },
     handler: (context) => handleRange(context, STORE),
-  },
+  }),
 ];

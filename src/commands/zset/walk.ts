@@ -7,7 +7,7 @@ import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
 import { invalidCursor, parseCursor, parseScanOptions } from '../keys-scan.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../random-sample.ts';
-import { ONE_KEY, type CommandSpec } from '../spec.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ScoreText } from './score.ts';
 import { readZset, replyMember, replyPair, replyPairsHead } from './values.ts';
 import type { ZsetView } from './view.ts';
@@ -123,34 +123,29 @@ function handleZrandmember(context: CommandContext): void {
   else replyDistinct(context, view, count, withScores);
 }
 
-const base = {
-  class: 'read',
-  insideExec: 'queue',
-  flags: ['readonly'],
-  keys: ONE_KEY,
-  keyFlags: ['RO', 'access'],
-  categories: ['sortedset'],
+const command = family({
   group: 'sorted-set',
-} as const;
+  categories: ['sortedset'],
+  keys: ONE_KEY,
+  flags: ['readonly'],
+  keyFlags: ['RO', 'access'],
+});
 
-export const zscan = {
-  ...base,
-  name: 'zscan',
-  arity: -3,
-  since: '2.8.0',
-  summary: 'Returns members and scores, some at a time',
-  complexity: 'O(1) for a call, O(N) for the whole walk',
-  handler: handleZscan,
-} satisfies CommandSpec;
-
-export const zrandmember = {
-  ...base,
-  name: 'zrandmember',
-  arity: -2,
-  since: '6.2.0',
-  summary: 'Returns random members of a sorted set',
-  complexity: 'O(N*log(M)) with N members returned and M in the set',
-  handler: handleZrandmember,
-} satisfies CommandSpec;
-
-export const zsetWalkCommands: readonly CommandSpec[] = [zrandmember, zscan];
+export const zsetWalkCommands: readonly CommandSpec[] = [
+  command('zrandmember', {
+    usage: 'key [count [WITHSCORES]]',
+    arity: -2,
+    since: '6.2.0',
+    summary: 'Returns random members of a sorted set',
+    complexity: 'O(N*log(M)) with N members returned and M in the set',
+    handler: handleZrandmember,
+  }),
+  command('zscan', {
+    usage: 'key cursor [MATCH pattern] [COUNT count]',
+    arity: -3,
+    since: '2.8.0',
+    summary: 'Returns members and scores, some at a time',
+    complexity: 'O(1) for a call, O(N) for the whole walk',
+    handler: handleZscan,
+  }),
+];

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { allCommands } from '../../../src/commands/all.ts';
 import type { CommandSpec } from '../../../src/commands/spec.ts';
-import { NO_KEYS } from '../../../src/commands/spec.ts';
+import { family } from '../../../src/commands/spec.ts';
 import { CommandTable } from '../../../src/commands/table.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseRequestInto } from '../../../src/resp/multibulk.ts';
@@ -148,17 +148,7 @@ describe('MONITOR', () => {
 
 describe('with commands that take their time', () => {
   let node: ManualNode;
-  const common = {
-    arity: -2,
-    insideExec: 'queue',
-    flags: [],
-    keys: NO_KEYS,
-    categories: [],
-    group: 'generic',
-    since: '',
-    summary: '',
-    complexity: 'O(N)',
-  } as const;
+  const command = family({ arity: -2, group: 'generic', since: '', summary: '', complexity: 'O(N)' });
   const takes: CommandSpec['handler'] = ({ args, reply }) => {
     node.clock.nowMs += args.integer(1);
     reply.ok();
@@ -166,9 +156,9 @@ describe('with commands that take their time', () => {
 
   beforeAll(() => {
     ManualNode.moreCommands = [
-      { ...common, name: 'takes', class: 'read', handler: takes },
-      { ...common, name: 'writes', class: 'write', handler: takes },
-      { ...common, name: 'quick', class: 'read', complexity: 'O(1)', handler: takes },
+      command('takes', { class: 'read', handler: takes }),
+      command('writes', { class: 'write', handler: takes }),
+      command('quick', { class: 'read', complexity: 'O(1)', handler: takes }),
     ];
   });
   afterAll(() => {
