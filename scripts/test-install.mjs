@@ -1,7 +1,7 @@
 // `npm run test:install`: what people install works where they install it. Takes the last commit, packed in a fresh
 // clone and as a git URL with npm 10 and 11, into empty folders; there each supported Node.js runs `holdfast local` for
-// a SET and a GET, and a test of its own with an embedded cluster; and vitest the example of docs/getting-started.md. Needs the
-// registry: Node.js and npm come from the packages `node` and `npm`. Some minutes.
+// a SET and a GET, and a test of its own with an embedded cluster; and vitest the example of docs/getting-started.md.
+// Needs the registry: Node.js and npm come from the packages `node` and `npm`. Some minutes.
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';

@@ -9,11 +9,9 @@ import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts'
 import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import { FRAME_HEADER_BYTES as WAL_FRAME_HEADER_BYTES } from '../../src/log/disk/wal-frame.ts';
-import { PEER_FRAME_HEADER_BYTES } from '../../src/log/peers/peer-frame.ts';
-import { MAC_RECORD_HEADER_BYTES as SEAL_BYTES } from '../../src/log/peers/peer-wire.ts';
 import { defaultValues } from '../../src/server/config/directives.ts';
 import { DIGEST_CHUNK_BYTES } from '../../src/store/keyspace/digest.ts';
-import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX } from '../../src/store/keyspace/record.ts';
+import { KEY_BYTES_MAX } from '../../src/store/keyspace/record.ts';
 import { BIG_BYTES } from '../../src/store/memory/allocator.ts';
 import { SEGMENT_BYTES, SEGMENTS_MAX } from '../../src/store/memory/segments.ts';
 import { bare, codeSpans, page, read, root, table } from './markdown.ts';
@@ -21,7 +19,6 @@ import { bare, codeSpans, page, read, root, table } from './markdown.ts';
 const architecture = page('docs/architecture.md');
 const formats = page('docs/data-formats.md');
 const limitsPage = page('docs/limits.md');
-const deployment = page('docs/deployment.md');
 const logLines = page('docs/log-lines.md');
 const consistency = page('docs/consistency.md');
 const { MiB, KiB, GiB } = limits;
@@ -48,28 +45,29 @@ describe('docs/architecture.md', () => {
     );
   });
 
-  test('every function on the hot path is in the file that is named', () => {
-    const rows = table(architecture, '#', 'File', 'Functions', 'What');
-    const missing: string[] = [];
-    rows.forEach(([number, file, functions = ''], i) => {
-      expect(number).toBe(String(i + 1));
-      const text = read(bare(file));
-      for (const name of codeSpans(functions)) {
-        // A declaration or a method, not merely a word: name( or name: or const name.
-        if (!new RegExp(`(^|[^\\w#])${name.replace('#', '#')}(\\(|:| = )`, 'm').test(text))
-          missing.push(`${bare(file)}: ${name}`);
-      }
-    });
-    expect(rows.length).toBeGreaterThan(15);
-    expect(missing).toEqual([]);
+  test('a SET passes through folders of src', () => {
+    const named = [...architecture.matchAll(/^\d\. \*\*`(\w+)`\*\*/gm)].map((match) => match[1] ?? '');
+    expect(named).toHaveLength(6);
+    expect(fs.readdirSync(path.join(root, 'src'))).toEqual(expect.arrayContaining(named));
   });
 
-  test('operational codes are those of src/base/errors.ts', () => {
-    const row = table(architecture, 'Kind', 'Form', 'What happens').find(([kind]) => kind === 'Operational')?.[1] ?? '';
-    const written = codeSpans(row).filter((span) => /^[A-Z_]+$/.test(span));
-    const declared = [...read('src/base/errors.ts').matchAll(/^ {2}\| '([A-Z_]+)'/gm)].map((match) => match[1] ?? '');
-    expect(written).toEqual(declared);
+  test('the size of memory segments, and the list of import cycles', () => {
+    expect(architecture).toContain(`${SEGMENT_BYTES / MiB} MiB segments`);
+    expect(read('test/tidy/imports.test.ts')).toContain('const IN_CIRCLES');
   });
+});
+
+test('docs/errors.md: the codes are those of src/base/errors.ts', () => {
+  const written = table(page('docs/errors.md'), 'Subject', 'Codes').flatMap(([, codes = '']) => codeSpans(codes));
+  const declared = [...read('src/base/errors.ts').matchAll(/^ {2}\| '([A-Z_]+)'/gm)].map((match) => match[1] ?? '');
+  expect(written.sort()).toEqual(declared.sort());
+});
+
+test('docs/development.md: the longest file and function are those of test/tidy/size.test.ts', () => {
+  const longest = (what: string) => new RegExp(`${what}_LINES_MAX = (\\d+)`).exec(read('test/tidy/size.test.ts'))?.[1];
+  expect(page('docs/development.md')).toContain(
+    `${longest('FILE')} lines a file and ${longest('FUNCTION')} a function`,
+  );
 });
 
 describe('docs/data-formats.md', () => {
@@ -86,14 +84,7 @@ describe('docs/data-formats.md', () => {
       .split('\n')
       .filter((line) => /^\| \d+ \| … \|/.test(line))
       .map((line) => Number(/\d+/.exec(line)?.[0]));
-    expect(lastOffsets).toEqual([
-      ENTRY_HEADER_BYTES,
-      RECORD_HEADER_BYTES,
-      44,
-      WAL_FRAME_HEADER_BYTES,
-      PEER_FRAME_HEADER_BYTES,
-      SEAL_BYTES,
-    ]);
+    expect(lastOffsets).toEqual([ENTRY_HEADER_BYTES, RECORD_HEADER_BYTES, 44, WAL_FRAME_HEADER_BYTES]);
     const versions = Object.fromEntries(
       table(formats, 'What', 'Version', 'Owner').map(([what, version]) => [bare(what), version]),
     );
@@ -109,8 +100,6 @@ describe('docs/data-formats.md', () => {
       /^const VERSION = (\d+)/m.exec(read('src/log/peers/peer-handshake.ts'))?.[1],
     );
     expect(formats).toContain(`${DIGEST_CHUNK_BYTES} bytes`);
-    expect(formats).toContain(`above ${INLINE_VALUE_BYTES_MAX} bytes`);
-    expect(formats).toContain(`${SEGMENT_BYTES / MiB} MiB segments`);
     expect(REPLICATED_SETTING_NAMES[0]).toBe(/"settings": \[\["([\w-]+)"/.exec(formats)?.[1]);
   });
 
@@ -150,7 +139,7 @@ describe('the pages for operators', () => {
       Object.entries(limits).filter(([name]) => !['KiB', 'MiB', 'GiB'].includes(name)),
     );
     expect(written).toEqual(declared);
-    expect(limitsPage).toContain(`a key is ${KEY_BYTES_MAX / MiB} MiB at most`);
+    expect(limitsPage).toContain(`A key is ${KEY_BYTES_MAX / MiB} MiB at most`);
     expect(limitsPage).toContain(
       `values up to ${BIG_BYTES / MiB} MiB share ${(SEGMENTS_MAX * SEGMENT_BYTES) / GiB} GiB`,
     );
@@ -189,8 +178,8 @@ describe('the pages for operators', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('docs/deployment.md: the default port and the offset of the peers', () => {
-    expect(deployment).toContain(`\`port\`, ${defaultValues().port}`);
+  test('docs/security.md: the default port and the offset of the peers', () => {
+    expect(page('docs/security.md')).toContain(`\`port\`, ${defaultValues().port}`);
     expect(read('src/server/config/directives.ts')).toContain('clientPortOf(values) + 10_000');
   });
 });
@@ -211,6 +200,7 @@ test('docs/consistency.md: the lease that it computes is the one of the defaults
   const maintenance = read('src/server/maintenance.ts');
   expect(maintenance).toContain('CHECKPOINT_ENTRIES = 10_000');
   expect(maintenance).toContain('CHECKPOINT_MS = 60_000');
+  expect(page('docs/guarantees.md')).toContain('every 10,000 log entries, one every 60 s');
 });
 
 test('docs/development.md: every dependency with its licence, and no other', () => {

@@ -1,4 +1,4 @@
-// Cell that the two threads of a node share (docs/architecture.md, "The picture"): consensus publishes to it, the
+// Cell that the two threads of a node share (docs/architecture.md, "Threads"): consensus publishes to it, the
 // engine loads it before it serves a read. Real: src/platform/shared-cell.ts. Simulated: test/simulation.
 //
 // What must hold: a load returns the fields of a single publication, and never an older one than before. Consensus
