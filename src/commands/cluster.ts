@@ -207,22 +207,22 @@ function getKeysInSlot(context: CommandContext): void {
 }
 const perNode = 'O(N) where N is the total number of Cluster nodes';
 
-/** Subcommands that change a Redis Cluster: name, arity, version of Redis. */
-const CHANGES: ReadonlyArray<readonly [string, number, string]> = [
-  ['addslots', -3, '3.0.0'],
-  ['addslotsrange', -4, '7.0.0'],
-  ['bumpepoch', 2, '3.0.0'],
-  ['delslots', -3, '3.0.0'],
-  ['delslotsrange', -4, '7.0.0'],
-  ['failover', -2, '3.0.0'],
-  ['flushslots', 2, '3.0.0'],
-  ['forget', 3, '3.0.0'],
-  ['meet', -4, '3.0.0'],
-  ['replicate', 3, '3.0.0'],
-  ['reset', -2, '3.0.0'],
-  ['saveconfig', 2, '3.0.0'],
-  ['set-config-epoch', 3, '3.0.0'],
-  ['setslot', -4, '3.0.0'],
+/** Subcommands that change a Redis Cluster. */
+const CHANGES: ReadonlyArray<readonly [name: string, arity: number, since: string, usage: string]> = [
+  ['addslots', -3, '3.0.0', 'slot:int...'],
+  ['addslotsrange', -4, '7.0.0', '(start-slot:int end-slot:int)...'],
+  ['bumpepoch', 2, '3.0.0', ''],
+  ['delslots', -3, '3.0.0', 'slot:int...'],
+  ['delslotsrange', -4, '7.0.0', '(start-slot:int end-slot:int)...'],
+  ['failover', -2, '3.0.0', '[FORCE|TAKEOVER]'],
+  ['flushslots', 2, '3.0.0', ''],
+  ['forget', 3, '3.0.0', 'node-id'],
+  ['meet', -4, '3.0.0', 'ip port:int [cluster-bus-port:int]'],
+  ['replicate', 3, '3.0.0', 'node-id'],
+  ['reset', -2, '3.0.0', '[HARD|SOFT]'],
+  ['saveconfig', 2, '3.0.0', ''],
+  ['set-config-epoch', 3, '3.0.0', 'config-epoch:int'],
+  ['setslot', -4, '3.0.0', 'slot:int (IMPORTING node-id|MIGRATING node-id|NODE node-id|STABLE)'],
 ];
 
 const changeFlags = (name: string): readonly CommandFlag[] =>
@@ -230,8 +230,9 @@ const changeFlags = (name: string): readonly CommandFlag[] =>
 
 const command = family({ group: 'cluster', insideExec: 'refuse', since: '3.0.0' });
 
-const changes = CHANGES.map(([name, arity, since]) =>
+const changes = CHANGES.map(([name, arity, since, usage]) =>
   command(name, {
+    usage,
     arity,
     flags: changeFlags(name),
     since,

@@ -1,5 +1,4 @@
-// COMMAND, in the forms of Redis 7.0. Declarations have no argument trees and history, so COMMAND DOCS has no
-// "arguments".
+// COMMAND and its subcommands, all derived from the declarations. COMMAND DOCS has no "history".
 import { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import { tipsOf } from './command-tips.ts';
@@ -11,6 +10,7 @@ import { globMatchText } from './glob.ts';
 import type { ServerApi } from './api.ts';
 import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 import { aclCategoriesOf, keyFlagsOf, keySpecCount, pushKeyPositions } from './table.ts';
+import { parseUsage, type Argument } from './usage.ts';
 
 const HELP = [
   '(no subcommand)',
@@ -175,10 +175,45 @@ function replyInfo(reply: Reply, command: Named | undefined): void {
   for (const sub of subcommands) replyInfo(reply, sub);
 }
 
+/** Parsed usages. Parsing waits for the first COMMAND DOCS, so that it does not slow the start. */
+const trees = new WeakMap<CommandDeclaration, readonly Argument[]>();
+
+function argumentsOf(spec: CommandDeclaration): readonly Argument[] {
+  let tree = trees.get(spec);
+  if (tree === undefined) trees.set(spec, (tree = parseUsage(spec.usage)));
+  return tree;
+}
+
+/** Replies the field "arguments". `nextKeySpec` returns the index of the next key's spec. */
+function replyArguments(reply: Reply, tree: readonly Argument[], nextKeySpec: () => number): void {
+  reply.bulkText('arguments');
+  reply.array(tree.length);
+  for (const { name, type, token, optional, multiple, multipleToken, arguments: children } of tree) {
+    const texts = Object.entries({ name, type, display_text: children === undefined ? name : undefined, token }).filter(
+      (field): field is [string, string] => field[1] !== undefined,
+    );
+    const flags = Object.entries({ optional, multiple, multiple_token: multipleToken }).flatMap(([flag, isSet]) =>
+      isSet === true ? [flag] : [],
+    );
+    reply.map(texts.length + Number(type === 'key') + Number(flags.length > 0) + Number(children !== undefined));
+    for (const text of texts.flat()) reply.bulkText(text);
+    if (type === 'key') {
+      reply.bulkText('key_spec_index');
+      reply.integer(nextKeySpec());
+    }
+    if (flags.length > 0) {
+      reply.bulkText('flags');
+      replySimpleSet(reply, flags);
+    }
+    if (children !== undefined) replyArguments(reply, children, nextKeySpec);
+  }
+}
+
 function replyDocs(reply: Reply, command: Named): void {
   const { spec } = command;
   const subcommands = [...subcommandsOf(command)];
-  reply.map(4 + (subcommands.length > 0 ? 1 : 0));
+  const tree = argumentsOf(spec);
+  reply.map(4 + Number(tree.length > 0) + Number(subcommands.length > 0));
   reply.bulkText('summary');
   reply.bulkText(spec.summary);
   reply.bulkText('since');
@@ -187,6 +222,9 @@ function replyDocs(reply: Reply, command: Named): void {
   reply.bulkText(spec.group);
   reply.bulkText('complexity');
   reply.bulkText(spec.complexity);
+  // Keys follow the order of the key specs, and the last spec holds for all further keys.
+  let keys = 0;
+  if (tree.length > 0) replyArguments(reply, tree, () => Math.min(keys++, keySpecCount(spec) - 1));
   if (subcommands.length === 0) return;
   reply.bulkText('subcommands');
   reply.map(subcommands.length);

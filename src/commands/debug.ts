@@ -228,6 +228,7 @@ function debug(context: CommandContext): void {
 
 export const debugCommands: readonly CommandSpec[] = [
   command('debug', {
+    usage: 'subcommand [arg...]',
     arity: -2,
     flags: ['admin', 'noscript', 'loading', 'stale'],
     summary: 'Helps for tests',

@@ -151,6 +151,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
         handler: ({ reply, session }) => reply.integer(session.lastIndex),
       }),
       command('read', {
+        usage: '[LINEARIZABLE|BOUNDED milliseconds|CAUSAL index:int|EVENTUAL]',
         arity: -2,
         flags,
         summary: "The connection's read level",
@@ -167,6 +168,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
       ...importSubcommands,
       ...snapshotSubcommands,
       command('transfer', {
+        usage: '[node]',
         arity: -2,
         insideExec: 'refuse',
         flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi'],

@@ -121,16 +121,19 @@ const command = family({
 // Subcommands that change the cluster are not in @connection, which must not allow them.
 export const memberSubcommands: readonly CommandSpec[] = [
   command('addnode', {
+    usage: 'node address',
     arity: 4,
     summary: 'Takes a new member in',
     handler: (context) => changeAddress(context, 'add'),
   }),
   command('movenode', {
+    usage: 'node address',
     arity: 4,
     summary: 'Tells all where a member is from now on',
     handler: (context) => changeAddress(context, 'move'),
   }),
   command('refuse', {
+    usage: 'entry:int record:double',
     arity: 4,
     summary: 'Takes a command out of the log that no node can apply',
     handler: refuse,
@@ -142,6 +145,7 @@ export const memberSubcommands: readonly CommandSpec[] = [
     handler: members,
   }),
   command('removenode', {
+    usage: 'node [FORCE]',
     arity: -3,
     summary: 'Has a member leave',
     handler: remove,

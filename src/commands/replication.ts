@@ -96,6 +96,7 @@ export const replicationCommands: readonly CommandSpec[] = [
     handler: handlePsync,
   }),
   command('replconf', {
+    usage: '[option value]...',
     arity: -1,
     flags: ['admin', 'noscript', 'loading', 'stale', 'allow_busy'],
     since: '3.0.0',

@@ -178,16 +178,19 @@ export const sentinelCommands: readonly CommandSpec[] = [
     handler: replyUnknownSubcommand,
     subcommands: [
       command('ckquorum', {
+        usage: 'master-name',
         arity: 3,
         summary: 'Whether a majority of the nodes can be reached',
         handler: ofMaster(replyQuorum),
       }),
       command('failover', {
+        usage: 'master-name',
         arity: 3,
         summary: 'Hands the leadership to another node',
         handler: failover,
       }),
       command('get-master-addr-by-name', {
+        usage: 'master-name',
         arity: 3,
         summary: 'The address of the leader',
         handler: masterAddress,
@@ -200,6 +203,7 @@ export const sentinelCommands: readonly CommandSpec[] = [
         handler: ({ reply }) => replyHelp(reply, 'sentinel', HELP),
       }),
       command('master', {
+        usage: 'master-name',
         arity: 3,
         summary: 'What is known of the leader',
         handler: ofMaster(replyMaster),
@@ -217,17 +221,20 @@ export const sentinelCommands: readonly CommandSpec[] = [
         handler: ({ reply, server }) => reply.bulkText(server.shards.ownId),
       }),
       command('replicas', {
+        usage: 'master-name',
         arity: 3,
         since: '5.0.0',
         summary: 'What is known of the other nodes',
         handler: ofMaster(replyReplicas),
       }),
       command('sentinels', {
+        usage: 'master-name',
         arity: 3,
         summary: 'Who else answers as a Sentinel',
         handler: ofMaster(replySentinels),
       }),
       command('slaves', {
+        usage: 'master-name',
         arity: 3,
         summary: 'What is known of the other nodes',
         handler: ofMaster(replyReplicas),

@@ -105,6 +105,7 @@ export const saveCommands: readonly CommandSpec[] = [
 
 export const snapshotSubcommands: readonly CommandSpec[] = [
   command('publish', {
+    usage: 'index:int term:int manifest sha256 digest',
     arity: 7,
     insideExec: 'refuse',
     flags: ['write', 'admin', 'noscript', 'no_multi'],
@@ -128,6 +129,7 @@ export const snapshotSubcommands: readonly CommandSpec[] = [
     handler: snapshots,
   }),
   command('snapshotter', {
+    usage: 'json',
     arity: 3,
     insideExec: 'refuse',
     flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'skip_slowlog'],

@@ -87,10 +87,10 @@ describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
   });
   afterAll(() => redis.stop());
 
-  /** What must be the same: name, arity, flags, key positions, categories, tips, key specs. Notes are left out. */
+  /** What must be the same: name, arity, flags, key positions, categories, key specs. command-docs.test.ts has the tips. */
   function comparable(info: ReplyValue): unknown {
     if (info === null) return null;
-    const [name, arity, flags, first, last, step, categories, tips, keySpecs] = list(info);
+    const [name, arity, flags, first, last, step, categories, , keySpecs] = list(info);
     const withoutNotes = list(keySpecs).map((keySpec) =>
       list(keySpec)[0] === 'notes' ? list(keySpec).slice(2) : keySpec,
     );
@@ -103,7 +103,6 @@ describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
       last,
       step,
       categories: sorted(categories),
-      tips,
       keySpecs: withoutNotes,
     };
   }

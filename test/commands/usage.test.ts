@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { allCommands } from '../../src/commands/all.ts';
-import { parseUsage } from '../../src/commands/usage.ts';
+import { keySpecCount } from '../../src/commands/table.ts';
+import { type Argument, parseUsage } from '../../src/commands/usage.ts';
 
 describe('the notation of usages', () => {
   test('has values with types, and tokens that introduce them or stand alone', () => {
@@ -32,7 +33,44 @@ describe('the notation of usages', () => {
   });
 });
 
-test('every usage in the table can be parsed', () => {
-  for (const { usage } of allCommands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]))
-    expect(() => parseUsage(usage)).not.toThrow();
+/** Returns the shortest words for these arguments first, and then enough others to use every option and choice once. */
+function callsOf(tree: readonly Argument[]): string[][] {
+  const each = tree.map(wordsOf);
+  const shortest = each.map(([first]) => first!);
+  const others = each.flatMap(([, ...more], i) => more.map((words) => shortest.with(i, words).flat()));
+  return [shortest.flat(), ...others];
+}
+
+function wordsOf({ type, token, optional, arguments: children = [] }: Argument): string[][] {
+  const value = type === 'pure-token' ? [] : [type === 'key' ? 'k' : '1'];
+  const bodies = type === 'oneof' ? children.flatMap(wordsOf) : type === 'block' ? callsOf(children) : [value];
+  const calls = bodies.map((body) => (token === undefined ? body : [token, ...body]));
+  return optional === true ? [[], ...calls] : calls;
+}
+
+describe('the usages in the table', () => {
+  const commands = allCommands
+    .flatMap(
+      (spec) =>
+        spec.subcommands?.map((sub) => ({ spec: sub, name: [spec.name, sub.name] })) ?? { spec, name: [spec.name] },
+    )
+    .map(({ spec, name }) => ({
+      spec,
+      name: name.join(' '),
+      calls: callsOf(parseUsage(spec.usage)).map((words) => [...name, ...words]),
+    }));
+
+  test('are missing only where a command has no arguments', () => {
+    const undescribed = commands.filter(({ spec, calls }) => spec.usage === '' && spec.arity !== calls[0]!.length);
+    // QUIT ignores its arguments.
+    expect(undescribed.map(({ name }) => name)).toEqual(['quit']);
+  });
+
+  test('have keys where the command has', () => {
+    const unfit = commands.filter(
+      ({ spec, calls }) =>
+        calls.flat().includes('k') !== (keySpecCount(spec) > 0 && !spec.keyFlags?.includes('not_key')),
+    );
+    expect(unfit.map(({ name }) => name)).toEqual([]);
+  });
 });

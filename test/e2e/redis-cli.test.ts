@@ -2,7 +2,10 @@
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { REDIS_8, whyMissing } from '../../scripts/newer-servers.mjs';
+import { allCommands } from '../../src/commands/all.ts';
 import { sharedCluster } from './lib/cluster.ts';
 import { until } from './lib/until.ts';
 
@@ -32,6 +35,30 @@ describe.skipIf(missing !== undefined)('redis-cli', () => {
         await client.ask('ZADD', 'zset', 1, 'a');
         await client.ask('XADD', 'stream', '*', 'f', 'v');
       });
+  });
+
+  test('HELP of redis-cli 8.8 prints the arguments of every command', (context) => {
+    if (whyMissing(REDIS_8) !== undefined) return context.skip(whyMissing(REDIS_8));
+    const usages = allCommands.flatMap(
+      ({ name, usage, subcommands }) =>
+        subcommands?.map((sub) => ({ name: `${name} ${sub.name}`, usage: sub.usage })) ?? { name, usage },
+    );
+    const { stdout } = spawnSync(REDIS_8.cli, ['-p', String(cluster().node(0).port)], {
+      encoding: 'utf8',
+      input: usages.map(({ name }) => `help ${name}\n`).join(''),
+      timeout: 60_000,
+    });
+    const lines = stripVTControlCharacters(stdout)
+      .split('\n')
+      .map((line) => line.trim());
+    expect(lines).toContain('ZRANGE key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]');
+    expect(lines).toContain('HOLDFAST REMOVENODE node [FORCE]');
+    const wordsOf = (text: string): string[] => text.replace(/:[a-z]+/g, '').match(/[\w-]+/g) ?? [];
+    const incomplete = usages.filter(({ name, usage }) => {
+      const line = lines.find((one) => `${one} `.startsWith(`${name.toUpperCase()} `));
+      return line === undefined || !wordsOf(usage).every((word) => wordsOf(line).includes(word));
+    });
+    expect(incomplete).toEqual([]);
   });
 
   test('--bigkeys and --memkeys name the biggest of each type', () => {
