@@ -1,30 +1,32 @@
+import os from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { nativeSources } from './test/lib/native-sources.ts';
 
-// Two projects: `unit` runs in this process's workers and needs nothing beyond Node;
-// `e2e` starts real holdfast processes from dist/ and mostly waits for them, two files at once.
+// Node.js reads these certificates at every start, for 60 ms. Tests start thousands of processes, and none of them
+// leaves this machine.
+delete process.env['NODE_EXTRA_CA_CERTS'];
+
+const common = { pool: 'forks', testTimeout: 180_000, hookTimeout: 120_000 };
+
+// Two projects: `unit` runs src in the workers themselves, and `e2e` starts real holdfast processes from dist.
 export default defineConfig({
   test: {
+    globalSetup: ['test/lib/native-sources.ts'],
+    // The extra worker uses the time in which others wait for elections, timers and disks.
+    maxWorkers: Math.min(os.availableParallelism() + 1, 8),
     projects: [
       {
+        plugins: [nativeSources],
         test: {
+          ...common,
           name: 'unit',
           include: ['test/**/*.test.ts'],
           exclude: ['test/e2e/**', '**/node_modules/**'],
-          pool: 'forks',
-          maxWorkers: '100%',
-          testTimeout: 180_000,
         },
       },
       {
-        test: {
-          name: 'e2e',
-          include: ['test/e2e/**/*.test.ts'],
-          globalSetup: ['test/e2e/global-setup.ts'],
-          pool: 'forks',
-          maxWorkers: 2,
-          testTimeout: 180_000,
-          hookTimeout: 120_000,
-        },
+        plugins: [nativeSources],
+        test: { ...common, name: 'e2e', include: ['test/e2e/**/*.test.ts'], globalSetup: ['test/e2e/global-setup.ts'] },
       },
     ],
   },

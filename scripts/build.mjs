@@ -1,7 +1,10 @@
-// `npm run build`: installs, and builds everything anew. With a directory it only builds what is older there than src.
+// `npm run build`: installs, and builds everything anew. With a directory it builds only the package's files there, and
+// only if they are older than src.
 import path from 'node:path';
-import { build, install } from './prepare.mjs';
+import { build, buildPackage, install } from './prepare.mjs';
 
 const [dist] = process.argv.slice(2);
-if (dist === undefined) install();
-build(dist === undefined, dist === undefined ? undefined : path.resolve(dist));
+if (dist === undefined) {
+  install();
+  build(true);
+} else buildPackage(path.resolve(dist));

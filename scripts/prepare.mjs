@@ -56,37 +56,35 @@ const compiler = path.join(root, 'node_modules/typescript/bin/tsc');
 /** False after `npm ci --omit=dev`. */
 export const canBuild = () => fs.existsSync(compiler);
 
-const isBuilt = (dist) => {
+/** True if the file `marker` in `dist` is newer than everything that a build reads. */
+const isFresh = (dist, marker) => {
   const sources = Math.max(
     newest(path.join(root, 'src')),
     ...['tsconfig.json', 'tsconfig.build.json', 'package-lock.json', 'scripts/bundle.mjs'].map(modified),
   );
-  return (fs.statSync(path.join(dist, '.built'), { throwIfNoEntry: false })?.mtimeMs ?? 0) >= sources;
+  return (fs.statSync(path.join(dist, marker), { throwIfNoEntry: false })?.mtimeMs ?? 0) >= sources;
 };
 
 /**
- * Builds src into `dist` where that is missing or older: types are checked and each module compiled, and what a node
+ * Builds src into dist where that is missing or older: types are checked and each module compiled, and what a node
  * loads is joined (bundle.mjs).
  */
-export function build(force = false, dist = DIST) {
-  if (!force && isBuilt(dist)) return;
-  run(
-    process.execPath,
-    [compiler, '-p', 'tsconfig.build.json', '--outDir', dist, '--tsBuildInfoFile', path.join(dist, '.tsbuildinfo')],
-    { stdio: TO_STDERR },
-  );
-  join(dist);
-  fs.writeFileSync(path.join(dist, '.built'), '');
+export function build(force = false) {
+  if (!force && isFresh(DIST, '.built')) return;
+  run(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: TO_STDERR });
+  join(DIST);
+  fs.writeFileSync(path.join(DIST, '.built'), '');
 }
 
 /** Builds only what the package has, in a twentieth of the time: types are not checked. */
-export function buildPackage() {
-  if (!isBuilt(DIST)) join(DIST);
+export function buildPackage(dist = DIST) {
+  if (!isFresh(dist, '.joined')) join(dist);
 }
 
 function join(dist) {
   removeStale(dist);
   run(process.execPath, ['scripts/bundle.mjs', dist], { stdio: TO_STDERR });
+  fs.writeFileSync(path.join(dist, '.joined'), '');
 }
 
 /** What was compiled from sources that are gone, and what was joined before. */

@@ -138,10 +138,12 @@ export class Harness {
         const span = this.keyspace.keySpan(key);
         expired.push(span.bytes.slice(span.start, span.end));
       };
-      const before = { ...this.keyspace.digest() };
+      const before = this.keyspace.digest();
       spec.handler(context);
-      expect({ ...this.keyspace.digest() }, `${spec.name} is a read and changes nothing`).toEqual(before);
-      expect(context.dirty).toBe(0);
+      const after = this.keyspace.digest();
+      // Tests make millions of reads, and an `expect` costs ten times as much as one.
+      if (after.low !== before.low || after.high !== before.high || context.dirty !== 0)
+        expect.fail(`${spec.name} is a read, and has changed the data`);
       const again = context.expiredSeen;
       this.#deleteExpired(expired);
       if (!again) return;

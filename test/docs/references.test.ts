@@ -131,6 +131,7 @@ describe('what the documentation names is there', () => {
       'json',
       'allow-git',
       'ignore-scripts',
+      'project',
     ]);
     const scripts = files('scripts', '.mjs').map(read).join('\n');
     const isOfOthers = (line: string): boolean => /^(npm install|useradd|redis-cli|systemctl) /.test(line);

@@ -2,7 +2,7 @@ import { Worker } from 'node:worker_threads';
 import { describe, expect, test } from 'vitest';
 import { NodeClock } from '../../src/platform/node-clock.ts';
 import { NodeEntropy } from '../../src/platform/node-entropy.ts';
-import { importInWorker } from '../lib/worker-import.ts';
+import { importInWorker } from '../lib/native-sources.ts';
 
 describe('the clock', () => {
   test('the last reading stays until the next', () => {

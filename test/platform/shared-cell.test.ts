@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads';
 import { describe, expect, test } from 'vitest';
 import { SharedCellReader, SharedCellWriter, createSharedCell } from '../../src/platform/shared-cell.ts';
-import { importInWorker } from '../lib/worker-import.ts';
+import { importInWorker } from '../lib/native-sources.ts';
 
 describe('the shared cell', () => {
   test('is empty before the first publication', () => {

@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { stripFolder } from '../../lib/native-sources.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -24,13 +25,7 @@ export function olderBuild(commit: string): string | undefined {
     // Under another name until it is whole: two test runs may make it at once.
     const making = fs.mkdtempSync(`${dir}-`);
     execFileSync('tar', ['-x', '-C', making], { input: sources });
-    linkModules(making);
-    const tsc = path.join(root, 'node_modules/typescript/bin/tsc');
-    execFileSync(
-      process.execPath,
-      [tsc, '-p', 'tsconfig.build.json', '--incremental', 'false', '--declaration', 'false'],
-      { cwd: making },
-    );
+    stripFolder(path.join(making, 'src'), path.join(making, 'dist'));
     if (fs.existsSync(main)) fs.rmSync(making, { recursive: true });
     else fs.renameSync(making, dir);
   }
@@ -40,15 +35,11 @@ export function olderBuild(commit: string): string | undefined {
 
 function sourcesOf(commit: string): Buffer | undefined {
   try {
-    return execFileSync(
-      'git',
-      ['archive', commit, 'src', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json'],
-      {
-        cwd: root,
-        maxBuffer: 64 * 1024 * 1024,
-        stdio: ['ignore', 'pipe', 'ignore'],
-      },
-    );
+    return execFileSync('git', ['archive', commit, 'src', 'scripts', 'package.json'], {
+      cwd: root,
+      maxBuffer: 64 * 1024 * 1024,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    });
   } catch {
     return undefined;
   }

@@ -9,7 +9,7 @@ import { startScript } from '../../lib/child-script.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 
 const HOLDS = `
-import { lockDirectory } from './src/log/disk/directory-lock.mjs';
+import { lockDirectory } from './src/log/disk/directory-lock.ts';
 lockDirectory(process.argv[2]);
 console.log('locked');
 setInterval(() => {}, 1000);

@@ -20,7 +20,7 @@ import { defaultValues } from '../../../src/server/config/directives.ts';
 import { createClientListener, type ListenerWays } from '../../../src/server/sockets/client-listener.ts';
 import type { IoThreadData } from '../../../src/server/sockets/io-frames.ts';
 import { ThrowawayCa } from '../../lib/throwaway-ca.ts';
-import { importInWorker } from '../../lib/worker-import.ts';
+import { importInWorker } from '../../lib/native-sources.ts';
 
 /** Notes every event, checks their order, and by default echoes. */
 class Recorder implements ClientEvents {

@@ -10,7 +10,7 @@ import { LocalSums } from '../../../src/snapshots/install/byte-sums.ts';
 import { type SumsThreadData, ThreadSums } from '../../../src/snapshots/install/sums-thread.ts';
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
 import { freshSeed } from '../../lib/temp-dir.ts';
-import { importInWorker } from '../../lib/worker-import.ts';
+import { importInWorker } from '../../lib/native-sources.ts';
 
 const started: ThreadSums[] = [];
 afterEach(() => {
