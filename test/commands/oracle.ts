@@ -1,6 +1,7 @@
 // A live redis-server as an oracle. Tests that use it skip themselves, and say so, where it is not installed.
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
-import { connect, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { replyEnd } from './recorded-reply.ts';
 
 /** "7.0.15", or undefined where there is no redis-server. */
@@ -15,9 +16,6 @@ export const oracleMissing: string | undefined = ((): string | undefined => {
   if (version === undefined) return 'redis-server is not installed';
   return version.startsWith('7.0.') ? undefined : `redis-server is ${version}, not 7.0`;
 })();
-
-const PORT_FIRST = 7900;
-const PORT_COUNT = 100;
 
 type Word = string | number | bigint | Uint8Array;
 
@@ -46,16 +44,28 @@ export class Oracle {
   /** Of another program, such as Valkey's. */
   static async startOf(program: string, ...options: string[]): Promise<Oracle> {
     for (let tries = 0; tries < 20; tries++) {
-      const port = PORT_FIRST + Math.floor(Math.random() * PORT_COUNT);
+      const port = await unusedPort();
       const child = spawn(
         program,
-        ['--port', String(port), '--save', '', '--daemonize', 'no', '--enable-debug-command', 'yes', ...options],
+        [
+          '--port',
+          String(port),
+          '--bind',
+          '127.0.0.1',
+          '--save',
+          '',
+          '--daemonize',
+          'no',
+          '--enable-debug-command',
+          'yes',
+          ...options,
+        ],
         { stdio: ['ignore', 'pipe', 'ignore'] },
       );
       if (await isReady(child)) return new Oracle(child, port, await open(port));
       child.kill('SIGKILL');
     }
-    throw new Error(`no free port from ${PORT_FIRST} on for ${program}`);
+    throw new Error(`${program} ${options.join(' ')} does not start`);
   }
 
   get pid(): number {
@@ -118,6 +128,15 @@ function encode(words: readonly Word[]): Buffer {
     parts.push(Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from('\r\n'));
   }
   return Buffer.concat(parts);
+}
+
+/** Returns a port that the kernel finds free. Another process may still take it first. */
+async function unusedPort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return port;
 }
 
 /** Resolves true at "Ready to accept connections", false if the process ends first (the port is taken). */

@@ -3,8 +3,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
-import { Cluster, freePort, tempDir } from './lib/cluster.ts';
+import { Cluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, TestNode } from './lib/node-process.ts';
+import { freePort } from './lib/ports.ts';
 import { until } from './lib/until.ts';
 
 const resolver = fileURLToPath(new URL('fixtures/names.cjs', import.meta.url));

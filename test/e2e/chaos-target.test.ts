@@ -2,8 +2,9 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
-import { freePort, tempDir } from './lib/cluster.ts';
+import { tempDir } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
+import { freePort } from './lib/ports.ts';
 import { until } from './lib/until.ts';
 
 const cli = (port: number, ...words: string[]): string =>

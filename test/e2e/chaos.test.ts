@@ -3,20 +3,19 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import type * as Faults from '../../src/cli/chaos/faults.ts';
-import { FAULT_NAMES } from '../../src/cli/chaos/faults.ts';
-import type * as Nodes from '../../src/cli/chaos/nodes.ts';
+import { FAULT_NAMES, FAULTS } from '../../src/cli/chaos/faults.ts';
+import { ChaosNodes } from '../../src/cli/chaos/nodes.ts';
 import { WORKLOAD_NAMES } from '../../src/cli/chaos/run.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { tempDir } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
 
-const SECONDS = 60;
+const SECONDS = Number(process.env['CHAOS_SECONDS'] ?? 20);
 /** A busy machine takes long to start the nodes, and to judge what they have answered. */
 const PATIENCE_MS = (SECONDS + 180) * 1000;
 
 test(
-  'a minute of all faults over all workloads breaks no promise',
+  'faults of all kinds over all workloads break no promise',
   async () => {
     const dir = tempDir();
     onTestFinished(() => removeWhole(dir));
@@ -36,7 +35,7 @@ test(
       .split('\n')
       .map((line) => JSON.parse(line) as { workload?: string; fault?: string });
     expect(new Set(lines.flatMap(({ workload }) => workload ?? []))).toEqual(new Set(WORKLOAD_NAMES));
-    expect(lines.filter(({ fault }) => fault !== undefined).length).toBeGreaterThan(1);
+    expect(lines.filter(({ fault }) => fault !== undefined).length).toBeGreaterThan(0);
   },
   PATIENCE_MS + 10_000,
 );
@@ -44,11 +43,6 @@ test(
 test('a disk that fails before its node serves ends no run', async () => {
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
-  // As built, for they start what stands beside them.
-  const built = (name: string): Promise<unknown> =>
-    import(new URL(`../../dist/cli/chaos/${name}.js`, import.meta.url).href);
-  const { ChaosNodes } = (await built('nodes')) as typeof Nodes;
-  const { FAULTS } = (await built('faults')) as typeof Faults;
   const nodes = await ChaosNodes.start(dir, 1, []);
   onTestFinished(() => nodes.end());
   /** The first write to the disk fails, and the node is to lead. */

@@ -2,13 +2,13 @@
 // under it. With PICTURES=DIR it leaves a picture of each page there, for people to look at.
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { Browser, browserMissing } from './lib/browser.ts';
 import { startCluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
-const HTTP_PORT_ABOVE = 25;
 const EVIL = '<img src=x onerror="document.title=1">';
 
 /**
@@ -126,7 +126,7 @@ test.skipIf(browserMissing !== undefined)(
     onTestFinished(() => removeWhole(store));
     const cluster = await startCluster({
       directives: ['--object-store', store],
-      nodeDirectives: (_, port) => ['--http-port', String(port + HTTP_PORT_ABOVE)],
+      nodeDirectives: (_, port) => ['--http-port', String(port + HTTP_PORT_OFFSET)],
     });
     const leader = await cluster.leader();
     await leader.ask('ACL', 'SETUSER', 'ada', 'on', '>secret', '+@all', '~*', '&*');
@@ -144,7 +144,7 @@ test.skipIf(browserMissing !== undefined)(
       await browser.click('form.login button');
     };
 
-    await browser.go(`http://127.0.0.1:${leader.port + HTTP_PORT_ABOVE}/`);
+    await browser.go(`http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`);
     await logIn('wrong');
     await browser.sees('No such user, or another password.');
     await picture('login');
@@ -203,7 +203,7 @@ test.skipIf(browserMissing !== undefined)(
     await other.send('DEL', 'greeting');
 
     await leader.ask('HSET', 'user', 'name', 'Ada');
-    await browser.go(`http://127.0.0.1:${leader.port + HTTP_PORT_ABOVE}/?again#keys`);
+    await browser.go(`http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/?again#keys`);
     await browser.click('.keys button', 'user');
     await browser.click('#edit');
     // What can be edited was read after the click.
@@ -219,7 +219,7 @@ test.skipIf(browserMissing !== undefined)(
     await until('the field', async () => (await leader.ask('HGET', 'user', 'name')) === 'Eve');
     await leader.ask('DEL', 'user');
 
-    await browseKeys(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_ABOVE}/`);
+    await browseKeys(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`);
     await administer(browser, leader, picture, logIn);
     await browser.click('nav a', 'Hot & slow');
     await browser.click('#scan');

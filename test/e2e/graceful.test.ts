@@ -1,9 +1,10 @@
 // Clean stops: the leadership is handed over, nothing acknowledged is lost, and nobody is left in doubt for long.
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
-import { freePorts, sharedCluster, tempDir } from './lib/cluster.ts';
+import { sharedCluster, tempDir } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { HoldfastProcess, TestNode } from './lib/node-process.ts';
+import { freePorts } from './lib/ports.ts';
 import { ErrorReply } from './lib/resp.ts';
 import { spreadText, until } from './lib/until.ts';
 

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
-import { freePort, startCluster } from './lib/cluster.ts';
+import { startCluster } from './lib/cluster.ts';
 import {
   glideCluster,
   hasGlide,
@@ -15,6 +15,7 @@ import {
   redisPySentinel,
 } from './lib/led-clients.ts';
 import { choices, everyLibrary } from './lib/library-asks.ts';
+import { freePort } from './lib/ports.ts';
 import { findPython } from './lib/redis-py.ts';
 import { RespClient } from './lib/resp.ts';
 import { until } from './lib/until.ts';

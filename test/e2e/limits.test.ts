@@ -2,7 +2,8 @@
 import net from 'node:net';
 import os from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
-import { freePort, startCluster } from './lib/cluster.ts';
+import { startCluster } from './lib/cluster.ts';
+import { freePort } from './lib/ports.ts';
 import { ErrorReply, RespClient, type Reply } from './lib/resp.ts';
 import { until, within } from './lib/until.ts';
 

@@ -4,8 +4,9 @@ import net from 'node:net';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
-import { freePorts, tempDir } from './lib/cluster.ts';
+import { tempDir } from './lib/cluster.ts';
 import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
+import { freePorts } from './lib/ports.ts';
 import { RespClient } from './lib/resp.ts';
 import { until } from './lib/until.ts';
 

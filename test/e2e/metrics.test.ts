@@ -4,8 +4,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
-import { Cluster, freePort } from './lib/cluster.ts';
+import { Cluster } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
+import { freePort } from './lib/ports.ts';
 import { until } from './lib/until.ts';
 
 const rules = fileURLToPath(new URL('../../config/prometheus-alerts.yml', import.meta.url));

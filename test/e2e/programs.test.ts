@@ -4,7 +4,8 @@ import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster, freePorts } from './lib/cluster.ts';
+import { Cluster } from './lib/cluster.ts';
+import { freePorts } from './lib/ports.ts';
 
 const FOLDER = path.join(import.meta.dirname, '../programs');
 const LIBRARIES = path.join(FOLDER, 'node_modules');

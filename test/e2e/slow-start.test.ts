@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
 import { startCluster } from './lib/cluster.ts';
 import { HoldfastProcess } from './lib/node-process.ts';
 import { RespClient } from './lib/resp.ts';
@@ -13,7 +14,7 @@ const LOOP = 'local n = 0 for i = 1, 500000 do n = n + i % 7 end return redis.ca
 const LOOPS = 30;
 
 test('while a node applies its log its port is closed, and another leads', { timeout: 240_000 }, async () => {
-  const httpPort = (port: number): string => String(port + 30);
+  const httpPort = (port: number): string => String(port + HTTP_PORT_OFFSET);
   const cluster = await startCluster({ nodeDirectives: (_, port) => ['--http-port', httpPort(port)] });
   const leader = await cluster.leader();
   const [slow, other] = await cluster.followers();

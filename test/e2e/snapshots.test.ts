@@ -11,8 +11,9 @@ import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { archived } from '../snapshots/archived.ts';
 import { LogModel } from '../snapshots/log-model.ts';
-import { freePort, freePorts, tempDir } from './lib/cluster.ts';
+import { tempDir } from './lib/cluster.ts';
 import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
+import { freePort, freePorts } from './lib/ports.ts';
 import { RespClient } from './lib/resp.ts';
 import { until, within } from './lib/until.ts';
 

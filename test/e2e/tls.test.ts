@@ -10,8 +10,9 @@ import { createClient } from 'redis';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { ThrowawayCa, type Pair } from '../lib/throwaway-ca.ts';
-import { freePort, freePorts, startCluster, tempDir } from './lib/cluster.ts';
+import { startCluster, tempDir } from './lib/cluster.ts';
 import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
+import { freePort, freePorts } from './lib/ports.ts';
 import { findPython } from './lib/redis-py.ts';
 import { PATIENCE_MS, until } from './lib/until.ts';
 

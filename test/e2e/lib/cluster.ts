@@ -1,60 +1,14 @@
 // A cluster of real processes for one test, in a directory of its own, gone when the test ends however it ends.
 import fs from 'node:fs';
-import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, beforeEach, onTestFailed, onTestFinished } from 'vitest';
+import { PEER_PORT_OFFSET } from '../../../src/cli/embedded/free-ports.ts';
 import { removeWhole } from '../../../src/platform/remove-whole.ts';
 import { TestNode } from './node-process.ts';
+import { freePort } from './ports.ts';
 import { ErrorReply, type Reply, type RespClient } from './resp.ts';
 import { PATIENCE_MS, until } from './until.ts';
-
-/**
- * Each test file has ports of its own, by the run and its place among the workers: another could take the port of a
- * node that is down. All are below the range that the kernel gives to outgoing connections, which could do the same.
- */
-const PORTS_EACH = 50;
-const PORT_FIRST = 8000 + PORTS_EACH * ((process.ppid + Number(process.env['VITEST_POOL_ID'] ?? '0')) % 80);
-const PORT_LAST = PORT_FIRST + PORTS_EACH - 1;
-const PEER_PORT_OFFSET = 10_000;
-let nextPort = PORT_FIRST;
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = net.createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
-  });
-}
-
-export async function freePort(): Promise<number> {
-  for (let tries = 0; tries < 100; tries++) {
-    const port = nextPort;
-    nextPort = nextPort === PORT_LAST ? PORT_FIRST : nextPort + 1;
-    if ((await isFree(port)) && (await isFree(port + PEER_PORT_OFFSET))) return port;
-  }
-  throw new Error(`no free port in ${PORT_FIRST}–${PORT_LAST}`);
-}
-
-/** A run of ports, for `holdfast local`. */
-export async function freePorts(count: number): Promise<number> {
-  for (let tries = 0; tries < 100; tries++) {
-    const first = await freePort();
-    let run = 1;
-    while (
-      run < count &&
-      first + run <= PORT_LAST &&
-      (await isFree(first + run)) &&
-      (await isFree(first + run + PEER_PORT_OFFSET))
-    )
-      run++;
-    if (run === count) {
-      nextPort = first + count > PORT_LAST ? PORT_FIRST : first + count;
-      return first;
-    }
-  }
-  throw new Error(`no ${count} free ports in a row in ${PORT_FIRST}–${PORT_LAST}`);
-}
 
 export function tempDir(): string {
   return fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-e2e-'));
@@ -64,7 +18,7 @@ export interface ClusterOptions {
   readonly nodes?: number;
   /** For every node. */
   readonly directives?: readonly string[];
-  /** For one node, by its place; there is room for a port of its own up to 30 above that for clients. */
+  /** For one node, by its place; the port at HTTP_PORT_OFFSET above that for clients is its own too. */
   readonly nodeDirectives?: (place: number, port: number) => readonly string[];
   /** The data directory of a node, by its place, where it is not to be in the cluster's own directory. */
   readonly nodeDir?: (place: number, dir: string) => string;
