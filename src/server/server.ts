@@ -285,7 +285,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
         !account.isFree &&
         (spec.class !== 'read' || session.transaction.active || session.readConsistency.kind !== 'linearizable')
       ) {
-        const refused = refusalOf(account, this.table, spec, args, 'toplevel', this.engine.machine.version);
+        const refused = refusalOf(account, this.table, spec, args, 'toplevel', this.accounts.scopeOf(session));
         if (refused !== undefined) {
           if (!this.accounts.knowsUsers) return Errors.loading;
           if (!this.accounts.looksAgain(session))

@@ -172,6 +172,10 @@ const rules = (at: Situation): string[] =>
       'clearselectors',
       '&news',
       'resetchannels',
+      'db=2,0',
+      '(db=1 +@all)',
+      'resetdbs',
+      'alldbs',
     ]),
   ]);
 const user = ({ random }: Situation): string => random.pick(['ann', 'ben', 'default']);

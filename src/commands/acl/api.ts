@@ -8,7 +8,7 @@ export interface RefusedEntry {
   readonly count: number;
   readonly reason: DenialReason | 'auth';
   readonly context: 'toplevel' | 'multi' | 'lua';
-  /** Command, key or channel, as latin1. */
+  /** Command, key, channel or database, as latin1. */
   readonly object: string;
   readonly username: string;
   readonly ageSeconds: number;

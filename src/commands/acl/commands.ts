@@ -12,8 +12,10 @@ import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { ACL_CATEGORIES, type CommandTable } from '../table.ts';
 import { CommandNames } from './command-names.ts';
 import type { UserFileApi } from './api.ts';
+import { DATABASE_RULES_SINCE, hasDatabaseRule } from './databases.ts';
+import { scopeOf } from './refusals.ts';
 import { tellingRules } from './rights.ts';
-import { channelRules, commandsText, hasSpaces, keyRules, RuleFault, type Selector } from './selector.ts';
+import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleFault, type Selector } from './selector.ts';
 import { applyRules, DEFAULT_USER, hashOf, UserState } from './user.ts';
 import { splitRules, tooManyRules, type UserLine, type Users } from './users.ts';
 
@@ -32,6 +34,7 @@ const OF_RULES: readonly RuleFault[] = [
   RuleFault.syntax,
   RuleFault.hash,
   RuleFault.argumentOfSubcommand,
+  RuleFault.databaseRange,
   RuleFault.tooLong,
 ];
 
@@ -96,7 +99,7 @@ function setUserForLog(args: Args, { accounts, table }: ServerApi, users: Users)
   const user = users.find(name);
   const given = withHashes(argumentsFrom(args, 3));
   const state = user?.state.copy() ?? new UserState();
-  const wrong = applyRules(state, given, CommandNames.of(table));
+  const wrong = applyRules(state, given, { names: CommandNames.of(table) });
   if (wrong !== undefined && OF_RULES.includes(wrong.fault)) return wrong.text;
   const rulesBytes = state.text().length;
   if (rulesBytes > (user?.rulesBytes ?? 0) && users.rulesBytesBeside(name) + rulesBytes > USERS_RULES_BYTES_MAX)
@@ -112,9 +115,9 @@ function setUserForLog(args: Args, { accounts, table }: ServerApi, users: Users)
 }
 
 function setUser(context: CommandContext): void {
-  const { args, reply } = context;
+  const { args, machineVersion, reply } = context;
   const name = args.latin1(2);
-  replyOutcome(reply, nameFault(name) ?? usersOf(context).set(name, argumentsFrom(args, 3)));
+  replyOutcome(reply, nameFault(name) ?? usersOf(context).set(name, argumentsFrom(args, 3), { machineVersion }));
 }
 
 function deleteUsers(context: CommandContext): void {
@@ -133,11 +136,11 @@ function userLine(text: string): UserLine {
 
 /** Nodes send IF-NONE with the users of their files. It does nothing if users are already set. */
 function load(context: CommandContext): void {
-  const { args, reply } = context;
+  const { args, machineVersion, reply } = context;
   const users = usersOf(context);
   const isFirst = args.count > 2 && args.is(2, 'IF-NONE');
   if (isFirst && users.isSet) return reply.ok();
-  replyOutcome(reply, users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine)));
+  replyOutcome(reply, users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine), { machineVersion }));
 }
 
 function loadForLog(_: Args, { accounts }: ServerApi): readonly string[] | string {
@@ -155,11 +158,12 @@ function save({ reply, server }: CommandContext): void {
 
 // --- Commands that show users
 
-function replySelector(reply: Reply, selector: Selector, context: CommandContext): void {
+function replySelector(reply: Reply, selector: Selector, context: CommandContext, withDatabases: boolean): void {
   const texts = {
     commands: commandsText(tellingRules(selector, tableOf(context))),
     keys: keyRules(selector).join(' '),
     channels: channelRules(selector).join(' '),
+    ...(withDatabases ? { databases: databaseRule(selector) } : {}),
   };
   for (const [name, text] of Object.entries(texts)) {
     reply.bulkText(name);
@@ -171,20 +175,21 @@ function getUser(context: CommandContext): void {
   const { args, reply } = context;
   const user = usersOf(context).find(args.latin1(2));
   if (user === undefined) return reply.null();
-  const { flags, passwords, selectors } = user.state;
+  const { flags, hasDatabaseRules, passwords, selectors } = user.state;
   const [own, ...others] = selectors;
-  reply.map(6);
+  // Clients of Redis read these fields by position, so only users with rules about databases get Valkey's field.
+  reply.map(hasDatabaseRules ? 7 : 6);
   reply.bulkText('flags');
   reply.set(flags.length);
   for (const flag of flags) reply.bulkText(flag);
   reply.bulkText('passwords');
   replyTexts(reply, passwords);
-  replySelector(reply, own!, context);
+  replySelector(reply, own!, context, hasDatabaseRules);
   reply.bulkText('selectors');
   reply.array(others.length);
   for (const selector of others) {
-    reply.map(3);
-    replySelector(reply, selector, context);
+    reply.map(hasDatabaseRules ? 4 : 3);
+    replySelector(reply, selector, context, hasDatabaseRules);
   }
 }
 
@@ -218,9 +223,11 @@ function dryRun(context: CommandContext): void {
   if (spec === undefined) return reply.error(`ERR Command '${args.latin1(3)}' not found`);
   const name = table.fullName(spec);
   if (spec.arity > 0 ? inner.count !== spec.arity : inner.count < -spec.arity) return reply.error(wrongArity(name));
-  const denial = user.denial(table, spec, inner, context.machineVersion);
+  const denial = user.denial(table, spec, inner, scopeOf(context));
   if (denial === undefined) return reply.ok();
   const { reason, position } = denial;
+  if (reason === 'database')
+    return bulk(reply, `User ${user.name} has no permissions to access database ${inner.latin1(position)}`);
   bulk(
     reply,
     `This user has no permissions to ${reason === 'command' ? `run the '${name}' command` : `access the '${inner.latin1(position)}' ${reason}`}`,
@@ -369,6 +376,10 @@ export const aclCommand: CommandSpec = command('acl', {
       machineVersion: 3,
       summary: 'Makes or changes a user, on all nodes',
       complexity: 'O(N). Where N is the number of rules provided.',
+      laterOptions: {
+        machineVersion: DATABASE_RULES_SINCE,
+        find: (args) => (argumentsFrom(args, 3).some(hasDatabaseRule) ? 'with databases' : undefined),
+      },
       forLog: setUserForLog,
       secretsFrom: hideRules,
       handler: setUser,

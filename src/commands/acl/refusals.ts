@@ -4,7 +4,7 @@ import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import type { CommandTable } from '../table.ts';
 import type { DenialReason } from './rights.ts';
-import type { User } from './user.ts';
+import type { Scope, User } from './user.ts';
 
 /** toplevel: when it is sent, also after MULTI. multi: at EXEC, after the rules have changed. lua: in a script. */
 export type Where = 'toplevel' | 'multi' | 'lua';
@@ -12,7 +12,7 @@ export type Where = 'toplevel' | 'multi' | 'lua';
 export interface Refused {
   readonly text: string;
   readonly reason: DenialReason;
-  /** Command, key or channel, as latin1. */
+  /** Command, key, channel or database, as latin1. */
   readonly object: string;
 }
 
@@ -21,21 +21,30 @@ const CHANGED =
 
 const TEXTS: Readonly<Record<Where, Readonly<Record<DenialReason, string>>>> = {
   toplevel: {
+    database: 'NOPERM No permissions to access database',
     command: 'NOPERM this user has no permissions to run the ',
     key: 'NOPERM this user has no permissions to access one of the keys used as arguments',
     channel: 'NOPERM this user has no permissions to access one of the channels used as arguments',
   },
   multi: {
+    database: `${CHANGED}no permission`,
     command: `${CHANGED}no permission to execute the command or subcommand`,
     key: `${CHANGED}no permission to touch the specified keys`,
     channel: `${CHANGED}no permission to access one of the channels used as arguments`,
   },
   lua: {
+    database: 'ERR ACL failure in script: No permissions to access database',
     command: "ERR The user executing the script can't run this command or subcommand",
     key: "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
     channel: "ERR The user executing the script can't publish to the channel mentioned in the command",
   },
 };
+
+export const scopeOf = ({ db, keyspace, machineVersion }: CommandContext): Scope => ({
+  machineVersion,
+  db: db.number,
+  databases: keyspace.databases,
+});
 
 export function refusalOf(
   user: User,
@@ -43,9 +52,9 @@ export function refusalOf(
   spec: CommandDeclaration,
   args: Args,
   where: Where,
-  machineVersion: number,
+  scope: Scope,
 ): Refused | undefined {
-  const denial = user.denial(table, spec, args, machineVersion);
+  const denial = user.denial(table, spec, args, scope);
   if (denial === undefined) return undefined;
   const { reason, position } = denial;
   const name = table.fullName(spec);
@@ -62,22 +71,24 @@ export function refusalOf(
  * older rules.
  */
 export function refusalIn(
-  { args, client, machineVersion, user, users }: CommandContext,
+  context: CommandContext,
   table: CommandTable,
   spec: CommandDeclaration,
   where: Where,
 ): string | undefined {
-  const refused = user && refusalOf(user, table, spec, args, where, machineVersion);
+  const { args, client, user, users } = context;
+  const refused = user && refusalOf(user, table, spec, args, where, scopeOf(context));
   if (refused !== undefined && client !== 0) users?.watcher?.refused(client, user!, refused, where);
   return refused?.text;
 }
 
 /** Returns whether the command may read keys that are not among its arguments. */
-export function mayReadAll({ args, command, machineVersion, scripting, user }: CommandContext): boolean {
+export function mayReadAll(context: CommandContext): boolean {
+  const { args, command, machineVersion, scripting, user } = context;
   return (
     user === undefined ||
     (scripting !== undefined &&
       command !== undefined &&
-      user.rights(scripting.table, machineVersion).mayReadAll(command, args))
+      user.rights(scripting.table, machineVersion).mayReadAll(command, args, scopeOf(context)))
   );
 }

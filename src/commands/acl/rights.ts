@@ -5,15 +5,16 @@ import { globMatchText } from '../glob.ts';
 import { IMPORT_KEY } from '../importing.ts';
 import { type CommandTable, keyFlagsOf, pushKeyPositions } from '../table.ts';
 import { CommandNames } from './command-names.ts';
+import { type DatabaseScope, forbiddenDatabaseAt } from './databases.ts';
 import type { Selector } from './selector.ts';
 
 /** Reasons that Redis prefers to report come last. */
-const REASONS = ['command', 'key', 'channel'] as const;
+const REASONS = ['database', 'command', 'key', 'channel'] as const;
 export type DenialReason = (typeof REASONS)[number];
 
 export interface Denial {
   readonly reason: DenialReason;
-  /** Argument position of the key or channel. */
+  /** Argument position of the key, channel or database. */
   readonly position: number;
 }
 
@@ -125,10 +126,15 @@ export class Rights {
   }
 
   /** Returns why the user may not run this command. One selector must allow all of it. */
-  denial(spec: CommandDeclaration, args: Args): Denial | undefined {
+  denial(spec: CommandDeclaration, args: Args, scope: DatabaseScope): Denial | undefined {
     const found: Denial[] = [];
     let uses: readonly KeyUse[] | undefined;
     for (const { selector, commands } of this.#selectors) {
+      const position = selector.databases && forbiddenDatabaseAt(selector.databases, spec, args, scope);
+      if (position !== undefined) {
+        found.push({ reason: 'database', position });
+        continue;
+      }
       const isAllowed = spec.flags.includes('no_auth') || commands.allows(this.#table.fullName(spec), args);
       if (isAllowed && !selector.hasAllKeys) uses ??= keyUses(spec, args);
       const denial = isAllowed
@@ -150,11 +156,11 @@ export class Rights {
   }
 
   /** Returns whether the user may run the command and read every key, as SORT's BY and GET do. */
-  mayReadAll(spec: CommandDeclaration, args: Args): boolean {
+  mayReadAll(spec: CommandDeclaration, args: Args, scope: DatabaseScope): boolean {
     return this.#selectors.some((each) => {
       const { hasAllKeys, keys } = each.selector;
       const readsAll = hasAllKeys || keys.some(({ pattern, reads }) => reads && pattern === '*');
-      return readsAll && new Rights(this.#table, [each.selector], this.names).denial(spec, args) === undefined;
+      return readsAll && new Rights(this.#table, [each.selector], this.names).denial(spec, args, scope) === undefined;
     });
   }
 }

@@ -1,6 +1,7 @@
-// Allowed commands, keys and channels. A user has one selector, and more in parentheses. As machine state it must
-// follow from the rules' texts alone, since two nodes may run builds with different commands. All text is latin1.
+// Allowed commands, keys, channels and databases. A user has one selector, and more in parentheses. As machine state it
+// must follow from the rules' texts alone, since two nodes may run builds with different commands. All text is latin1.
 import type { CommandNames } from './command-names.ts';
+import { DATABASE_RULES_SINCE, parseDatabases } from './databases.ts';
 
 export interface KeyPattern {
   readonly pattern: string;
@@ -18,9 +19,17 @@ export const RuleFault = {
   noSuchPassword: 'The password you are trying to remove from the user does not exist',
   hash: 'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters',
   argumentOfSubcommand: 'Allowing first-arg of a subcommand is not supported',
+  databaseRange: 'The provided database ID is out of range',
   tooLong: 'The rules of a user may have 64 KiB',
 } as const;
 export type RuleFault = (typeof RuleFault)[keyof typeof RuleFault];
+
+export interface RuleCheck {
+  /** Given only by checks before the log, to refuse unknown commands. */
+  readonly names?: CommandNames;
+  /** Version of the record that has the rules; by default the newest. */
+  readonly machineVersion?: number;
+}
 
 const ALL_COMMANDS = '+@all';
 
@@ -31,6 +40,8 @@ export class Selector {
   keys: readonly KeyPattern[] = [];
   hasAllChannels = false;
   channels: readonly string[] = [];
+  /** Undefined: all databases. */
+  databases: ReadonlySet<number> | undefined = undefined;
   /** Rules such as "+get" and "-@dangerous" in order, without overruled ones. `+@all` can only be the first. */
   commands: readonly string[] = [];
 
@@ -40,7 +51,13 @@ export class Selector {
 
   /** Allows everything. */
   get isFree(): boolean {
-    return this.hasAllKeys && this.hasAllChannels && this.commands.length === 1 && this.mayFuture;
+    return (
+      this.hasAllKeys &&
+      this.hasAllChannels &&
+      this.databases === undefined &&
+      this.commands.length === 1 &&
+      this.mayFuture
+    );
   }
 
   /** Allows commands of later releases. */
@@ -48,8 +65,8 @@ export class Selector {
     return this.commands[0] === ALL_COMMANDS;
   }
 
-  /** Returns the fault of a rule. Only checks before the log pass `names`, to refuse unknown commands. */
-  set(rule: string, names?: CommandNames): RuleFault | undefined {
+  /** Returns the fault of a rule. */
+  set(rule: string, { names, machineVersion = DATABASE_RULES_SINCE }: RuleCheck = {}): RuleFault | undefined {
     const lower = rule.toLowerCase();
     switch (lower) {
       case 'allkeys':
@@ -75,7 +92,19 @@ export class Selector {
     }
     if (/^[~%]/.test(rule)) return this.#addKeys(rule);
     if (rule.startsWith('&')) return this.#addChannels(rule.slice(1));
-    return /^[+-]/.test(rule) ? this.#changeCommands(lower, names) : RuleFault.syntax;
+    if (/^[+-]/.test(rule)) return this.#changeCommands(lower, names);
+    return machineVersion < DATABASE_RULES_SINCE ? RuleFault.syntax : this.#setDatabases(lower);
+  }
+
+  #setDatabases(rule: string): RuleFault | undefined {
+    if (rule === 'alldbs' || rule === 'resetdbs') {
+      this.databases = rule === 'alldbs' ? undefined : new Set();
+      return undefined;
+    }
+    const parsed = rule.startsWith('db=') ? parseDatabases(rule.slice(3)) : 'syntax';
+    if (typeof parsed === 'string') return RuleFault[parsed];
+    this.databases = parsed;
+    return undefined;
   }
 
   #addKeys(rule: string): RuleFault | undefined {
@@ -128,6 +157,7 @@ export function selectorText(selector: Selector, commands: string = commandsText
   return [
     ...(selector.hasAllKeys ? ['~*'] : selector.keys.map(exactKeyRule)),
     ...(selector.hasAllChannels ? ['&*'] : ['resetchannels', ...channelRules(selector)]),
+    ...(selector.databases === undefined ? [] : [databaseRule(selector) || 'resetdbs']),
     commands,
   ].join(' ');
 }
@@ -141,5 +171,8 @@ const keyRule = ({ pattern, reads, writes }: KeyPattern): string =>
 /** Writes ~* as %RW~*, the only form that allows other patterns beside it. */
 const exactKeyRule = (key: KeyPattern): string => (keyRule(key) === '~*' ? '%RW~*' : keyRule(key));
 export const keyRules = ({ hasAllKeys, keys }: Selector): string[] => (hasAllKeys ? ['~*'] : keys.map(keyRule));
+/** Returns '' if no database is allowed. */
+export const databaseRule = ({ databases }: Selector): string =>
+  databases === undefined ? 'alldbs' : databases.size === 0 ? '' : `db=${[...databases].join(',')}`;
 export const channelRules = ({ hasAllChannels, channels }: Selector): string[] =>
   hasAllChannels ? ['&*'] : channels.map((pattern) => `&${pattern}`);

@@ -5,8 +5,9 @@ import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import type { CommandTable } from '../table.ts';
 import { CommandNames } from './command-names.ts';
+import type { DatabaseScope } from './databases.ts';
 import { type Denial, Rights, tellingRules } from './rights.ts';
-import { commandsText, RuleFault, Selector, selectorText } from './selector.ts';
+import { commandsText, type RuleCheck, RuleFault, Selector, selectorText } from './selector.ts';
 
 export const DEFAULT_USER = 'default';
 /** Machine version from which writes to IMPORT_KEY need a right. */
@@ -14,6 +15,12 @@ const IMPORTS_GUARDED_SINCE = 4;
 const HASH = /^[0-9a-f]{64}$/;
 /** Limit for a user's rules: every node parses them for each new rule, and checks them for each command. */
 export const RULES_BYTES_MAX = 64 * KiB;
+
+/** Circumstances in which a command is checked. */
+export interface Scope extends DatabaseScope {
+  /** Version of the checked record. */
+  readonly machineVersion: number;
+}
 
 export const hashOf = (password: string): string => sha256Hex(Buffer.from(password, 'latin1'));
 
@@ -32,7 +39,7 @@ export class UserState {
   }
 
   /** Returns the fault of a rule. */
-  set(rule: string, names?: CommandNames): RuleFault | undefined {
+  set(rule: string, check?: RuleCheck): RuleFault | undefined {
     switch (rule.toLowerCase()) {
       case '':
         return undefined;
@@ -58,8 +65,8 @@ export class UserState {
     }
     if (/^[>#<!]/.test(rule)) return this.#changePasswords(rule);
     return rule.startsWith('(') && rule.endsWith(')')
-      ? this.#addSelector(rule.slice(1, -1), names)
-      : this.selectors[0]!.set(rule, names);
+      ? this.#addSelector(rule.slice(1, -1), check)
+      : this.selectors[0]!.set(rule, check);
   }
 
   #changePasswords(rule: string): RuleFault | undefined {
@@ -77,11 +84,11 @@ export class UserState {
     return undefined;
   }
 
-  #addSelector(rules: string, names: CommandNames | undefined): RuleFault | undefined {
+  #addSelector(rules: string, check: RuleCheck | undefined): RuleFault | undefined {
     const selector = new Selector();
     for (const rule of rules.split(/[ \t\n\v\f\r]+/)) {
       // A closing parenthesis would end the selector's text.
-      const fault = rule === '' ? undefined : rule.endsWith(')') ? RuleFault.syntax : selector.set(rule, names);
+      const fault = rule === '' ? undefined : rule.endsWith(')') ? RuleFault.syntax : selector.set(rule, check);
       if (fault !== undefined) return fault;
     }
     this.selectors = [...this.selectors, selector];
@@ -91,6 +98,11 @@ export class UserState {
   /** Allows everything. */
   get isFree(): boolean {
     return this.selectors.some((selector) => selector.isFree);
+  }
+
+  /** Some selector does not allow all databases. */
+  get hasDatabaseRules(): boolean {
+    return this.selectors.some(({ databases }) => databases !== undefined);
   }
 
   get flags(): string[] {
@@ -153,11 +165,12 @@ export class User {
     return this.#rights;
   }
 
-  denial(table: CommandTable, spec: CommandDeclaration, args: Args, machineVersion: number): Denial | undefined {
+  denial(table: CommandTable, spec: CommandDeclaration, args: Args, scope: Scope): Denial | undefined {
     if (this.isFree) return undefined;
+    const { machineVersion } = scope;
     const rights = this.rights(table, machineVersion);
     return (
-      rights.denial(spec, args) ??
+      rights.denial(spec, args, scope) ??
       (machineVersion < IMPORTS_GUARDED_SINCE ? undefined : rights.importDenial(spec, args))
     );
   }
@@ -209,7 +222,7 @@ export function joinedRules(rules: readonly string[]): string[] | string {
 export function applyRules(
   state: UserState,
   rules: readonly string[],
-  names?: CommandNames,
+  check?: RuleCheck,
 ): { readonly text: string; readonly fault: RuleFault } | undefined {
   const tooLong = { text: `ERR ${RuleFault.tooLong}`, fault: RuleFault.tooLong };
   if (rules.reduce((sum, { length }) => sum + length + 1, -1) > RULES_BYTES_MAX) return tooLong;
@@ -217,7 +230,7 @@ export function applyRules(
   if (typeof joined === 'string')
     return { text: `ERR Unmatched parenthesis in acl selector starting at '${joined}'.`, fault: RuleFault.syntax };
   for (const rule of joined) {
-    const fault = state.set(rule, names);
+    const fault = state.set(rule, check);
     // The error text must not repeat a password.
     if (fault !== undefined)
       return {

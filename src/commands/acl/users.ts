@@ -8,6 +8,7 @@
 //   counts for a later user.
 import { MiB, USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
 import type { Refused, Where } from './refusals.ts';
+import type { RuleCheck } from './selector.ts';
 import { DEFAULT_USER, NOBODY, User, UserState, applyRules } from './user.ts';
 
 /** Limit from the room for numbers in a record; includes the default user. */
@@ -101,11 +102,11 @@ export class Users {
   }
 
   /** Applies all rules, or none and returns an error text. */
-  set(name: string, rules: readonly string[]): string | undefined {
+  set(name: string, rules: readonly string[], check?: RuleCheck): string | undefined {
     const user = this.find(name);
     const isFirst = name === DEFAULT_USER && !this.isDefaultSet;
     const state = isFirst ? everything() : (user?.state.copy() ?? new UserState());
-    const wrong = applyRules(state, rules);
+    const wrong = applyRules(state, rules, check);
     if (wrong !== undefined) return wrong.text;
     if (user === undefined && this.#byName.size >= USERS_MAX) return tooManyUsers;
     this.isSet = true;
@@ -152,11 +153,11 @@ export class Users {
   }
 
   /** Replaces all users. If the default user is not among the new ones, it may do everything again. */
-  replace(lines: readonly UserLine[]): string | undefined {
+  replace(lines: readonly UserLine[], check?: RuleCheck): string | undefined {
     const states = new Map<string, UserState>();
     for (const { name, rules } of lines) {
       const state = new UserState();
-      const wrong = applyRules(state, rules);
+      const wrong = applyRules(state, rules, check);
       if (wrong !== undefined) return wrong.text;
       states.set(name, state);
     }

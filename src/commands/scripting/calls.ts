@@ -5,7 +5,7 @@
 // command. A handler runs to its end whatever the budget says; the script stops afterwards.
 import { formatDouble17 } from '../../base/double.ts';
 import { Args } from '../../resp/args.ts';
-import { refusalIn } from '../acl/refusals.ts';
+import { refusalIn, scopeOf } from '../acl/refusals.ts';
 import { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { NAN_TEXT } from '../lua/numbers.ts';
@@ -127,12 +127,15 @@ export class ScriptCalls {
 
   /** Finds a command for redis.acl_check_cmd. Returns errors as text. */
   find(run: ScriptRun, words: readonly LuaValue[]): CommandSpec | string | undefined {
-    return this.#fill(run, words) ?? this.#table.lookup(this.#args);
+    const refused = this.#fill(run, words);
+    if (refused !== undefined) return refused;
+    const spec = this.#table.lookup(this.#args);
+    return (spec?.machineVersion ?? 0) > this.#context!.machineVersion ? undefined : spec;
   }
 
   /** Checks the rights for the command that `find` returned. */
   mayRun(spec: CommandSpec): boolean {
-    return this.#context?.user?.denial(this.#table, spec, this.#args, this.#context.machineVersion) === undefined;
+    return this.#context?.user?.denial(this.#table, spec, this.#args, scopeOf(this.#context)) === undefined;
   }
 
   /** Writes the arguments as bytes. Returns errors as text. */

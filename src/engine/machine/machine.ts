@@ -16,7 +16,8 @@ import type { LogPlace } from '../../base/log-place.ts';
 import { Prng } from '../../base/prng.ts';
 import { SERVING } from '../../base/record-envelope.ts';
 import { isSettingAt, ReplicatedSettings, settingNamesAt } from '../../base/replicated-settings.ts';
-import { refusalIn } from '../../commands/acl/refusals.ts';
+import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
+import { refusalIn, scopeOf } from '../../commands/acl/refusals.ts';
 import { Users, type UsersRecord } from '../../commands/acl/users.ts';
 import { valueTypes } from '../../commands/all.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
@@ -473,13 +474,19 @@ export class Machine {
       const next = parseMultibulk(this.#args, record.bytes, at, record.end, MULTIBULK_ARGUMENTS_MAX, RECORD_BYTES_MAX);
       assert(next !== -1, () => `a queued command in entry ${index} cannot be parsed`);
       at = next;
-      if (this.#args.is(0, 'SELECT') && this.#args.count === 2) {
+      if (this.#args.is(0, 'SELECT') && this.#args.count === 2 && this.#maySelect(context)) {
         const wanted = this.#args.integer(1);
         if (wanted >= 0 && wanted < context.keyspace.databases) context.db = context.keyspace.database(wanted);
       }
       this.#runCommand(context, index, sink);
     }
     assert(at === record.end, () => `an EXEC in entry ${index} has bytes after its commands`);
+  }
+
+  /** Returns whether the SELECT in #args takes effect. In older logs a refused one changes the database too. */
+  #maySelect(context: CommandContext): boolean {
+    if (context.user === undefined || this.version < DATABASE_RULES_SINCE) return true;
+    return context.user.denial(this.table, this.table.lookup(this.#args)!, this.#args, scopeOf(context)) === undefined;
   }
 
   /**

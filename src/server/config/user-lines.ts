@@ -49,7 +49,7 @@ function faultsOf(state: UserState, rules: readonly string[], names: CommandName
   const joined = joinedRules(rules);
   if (typeof joined === 'string') return ['Unmatched parenthesis in selector definition.'];
   return joined.flatMap((rule) => {
-    const fault = state.set(rule, names);
+    const fault = state.set(rule, { names });
     if (fault === undefined) return [];
     return [fault === RuleFault.unknown ? `Error in applying operation '${rule}': ${fault}.` : `${fault}.`];
   });

@@ -85,7 +85,10 @@ export class Login {
         this.#db = 0;
       }
       const client = this.#client;
-      if (db !== this.#db) {
+      if (db === 0 && this.#db !== 0) {
+        this.#logins.leaveDatabase(client);
+        this.#db = 0;
+      } else if (db !== this.#db) {
         const [selected] = await client.ask([['SELECT', String(db)]]);
         if (selected?.kind === 'error') return commands.map(() => selected);
         this.#db = db;
@@ -153,6 +156,12 @@ export class Logins {
   /** Ends a MULTI or WATCH left open, which would affect the next question. */
   endTransaction(client: LocalClient): void {
     this.#connectionOf(client)?.transaction.discard();
+  }
+
+  /** Returns to database 0, as a new connection would. A user who may not select it still needs INFO and the like. */
+  leaveDatabase(client: LocalClient): void {
+    const connection = this.#connectionOf(client);
+    if (connection !== undefined) connection.db = 0;
   }
 
   #connectionOf(client: LocalClient): SessionView | undefined {

@@ -9,10 +9,11 @@
 import { errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
+import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databases.ts';
 import type { AccountApi, RefusedEntry, UserFileApi } from '../../commands/acl/api.ts';
 import type { Refused, Where } from '../../commands/acl/refusals.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
-import { DEFAULT_USER, hashOf, type User, type UserState } from '../../commands/acl/user.ts';
+import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
 import type { Users, UsersWatcher } from '../../commands/acl/users.ts';
 import { clientLine } from '../../commands/client.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -195,6 +196,13 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   // --- refusals
 
+  /** Returns the circumstances of the connection's next command, which a queued SELECT changes. */
+  scopeOf({ db, transaction }: SessionView): Scope {
+    const { machine } = this.#server.engine;
+    const databases = machine.bootstrapped ? machine.keyspace.databases : 0;
+    return { machineVersion: machine.version, db: transaction.selectedDb ?? db, databases };
+  }
+
   /**
    * Returns whether a refusal must wait until this node has caught up: an answered ACL SETUSER may not be applied here
    * yet.
@@ -296,7 +304,10 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       load: () => {
         try {
           const { lines, mistakes } = readUserFile(aclfile, config.files.read(aclfile), this.firstRules);
-          if (mistakes.length === 0) return { lines };
+          if (mistakes.length === 0) {
+            const error = this.#versionFault(lines);
+            return error === undefined ? { lines } : { error };
+          }
           return {
             error: `ERR ${mistakes.join(' ')} WARNING: ACL errors detected, no change to the previously active ACL rules was performed`,
           };
@@ -315,6 +326,14 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
         }
       },
     };
+  }
+
+  /** Returns an error text if lines "user NAME rules…" have rules that the log's version lacks. */
+  #versionFault(lines: readonly string[]): string | undefined {
+    const fault = this.#server.engine.logVersion.refusal(DATABASE_RULES_SINCE, 'acl|load with databases');
+    return fault !== undefined && lines.some((line) => line.split(' ').slice(2).some(hasDatabaseRule))
+      ? fault
+      : undefined;
   }
 
   /** Returns whether this node's files must give the cluster its first users. */
@@ -349,11 +368,14 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     }
     if (!this.mustSeed) return;
     this.#isSeeding = true;
-    this.#logCommand(['ACL', 'LOAD', 'if-none', ...config.users], (error) => {
+    const done = (error: string | undefined): void => {
       clock.after(SEED_RETRY_MS, () => (this.#isSeeding = false));
       if (error !== undefined)
         logger.warn({ error }, 'the users of the configuration are not in the log yet: it is tried again');
-    });
+    };
+    const fault = this.#versionFault(config.users);
+    if (fault === undefined) this.#logCommand(['ACL', 'LOAD', 'if-none', ...config.users], done);
+    else done(fault);
   }
 
   /** Logs a command of the node itself, which may do everything. */

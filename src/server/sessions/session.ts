@@ -257,6 +257,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     }
     if (this.transaction.active && spec.insideExec === 'queue') {
       this.transaction.queue(spec, args.bytes, start, end);
+      if (spec.name === 'select' && server.engine.machine.bootstrapped)
+        this.transaction.select(args.integer(1), server.keyspace.databases);
       this.#count(spec);
       this.order.answer(takeSilence(this), (reply) => reply.simple('QUEUED'));
       return true;

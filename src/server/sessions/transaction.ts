@@ -68,6 +68,8 @@ export class Transaction {
   bytes = 0;
   #specs: CommandSpec[] = [];
   hasWrite = false;
+  /** Database of the last queued SELECT that names an existing one. */
+  selectedDb: number | undefined = undefined;
   #hasSession = false;
   /** Queued commands in the first `bytes` bytes. An object for each would take ten times the memory. */
   #queued: Uint8Array = EMPTY;
@@ -128,6 +130,11 @@ export class Transaction {
     this.bytes = length;
   }
 
+  /** Notes a queued SELECT: the rights for the commands behind it depend on their database. */
+  select(db: number, databases: number): void {
+    if (db >= 0 && db < databases) this.selectedDb = db;
+  }
+
   some(test: (spec: CommandSpec, args: Args) => boolean): boolean {
     const args = new Args();
     let at = 0;
@@ -160,6 +167,7 @@ export class Transaction {
     this.bytes = 0;
     this.#specs = [];
     this.hasWrite = false;
+    this.selectedDb = undefined;
     this.#hasSession = false;
     this.#queued = EMPTY;
     this.unwatch();

@@ -147,6 +147,18 @@ test('commands run as the user who has logged in, and their replies come as JSON
   expect((await ask('who', undefined, ada)).json).toMatchObject({ user: 'ada', node: 'n1' });
 });
 
+test('a user with rules about databases reaches only those, and still gets what needs none', async () => {
+  admin('ACL SETUSER ada on >secret ~* +@all db=1', 'SET a zero');
+  const ada = await logIn('ada', 'secret');
+  const refused = [{ error: 'NOPERM No permissions to access database' }];
+  for (const db of [0, 2]) expect(await run(ada, [['GET', 'a']], { db })).toEqual(refused);
+  expect(await run(ada, [['SET', 'a', 'one']], { db: 1, write: true })).toEqual(['OK']);
+  expect(await run(ada, [['PING']])).toEqual(['PONG']);
+  expect(await run(ada, [['SCAN', 0]])).toEqual(refused);
+  const seen = { key: 'a', read: ['GET', 'a'], reply: 'zero' };
+  expect(await run(ada, [['DEL', 'a']], { write: true, seen })).toEqual(refused);
+});
+
 test('a write runs where it is asked for, and what needs a connection of its own does not run', async () => {
   const cookie = await logIn();
   for (const command of [['SET', 'a', '1'], ['FLUSHALL'], ['EVAL', 'return 1', '0']])

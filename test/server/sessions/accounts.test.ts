@@ -269,7 +269,11 @@ test('what changes the cluster is for operators: neither @connection nor @write 
   const bytes = resp(publish.split(' '));
   expect(parseRequestInto(args, bytes, 0, bytes.length)).toBe(true);
   expect(
-    [3, 4].map((version) => users.find('alice')!.denial(table, table.lookup(args)!, args, version)?.reason),
+    [3, 4].map(
+      (version) =>
+        users.find('alice')!.denial(table, table.lookup(args)!, args, { machineVersion: version, db: 0, databases: 16 })
+          ?.reason,
+    ),
   ).toEqual([undefined, 'command']);
 });
 
@@ -304,7 +308,11 @@ test('who may not import may not write the key that stops expiry', () => {
   const bytes = resp(['SET', 'holdfast:import', '1']);
   expect(parseRequestInto(args, bytes, 0, bytes.length)).toBe(true);
   expect(
-    [3, 4].map((version) => users.find('alice')!.denial(table, table.lookup(args)!, args, version)?.reason),
+    [3, 4].map(
+      (version) =>
+        users.find('alice')!.denial(table, table.lookup(args)!, args, { machineVersion: version, db: 0, databases: 16 })
+          ?.reason,
+    ),
   ).toEqual([undefined, 'key']);
 });
 
