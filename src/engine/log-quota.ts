@@ -1,8 +1,10 @@
 // Room in the leader's log, as far as this engine knows: from its own consensus, or from refusals by another leader. A
 // full log takes only records that help to empty it (isEssential); the server asks before a write begins.
 //
-// What must hold: after refusals by the leader, writes are tried again without an operator; a follower has no other way
-// to learn that there is room.
+// What must hold:
+// - A write is refused for a full log before it is proposed, or not at all.
+// - After refusals by the leader, writes are tried again without an operator; a follower has no other way to learn that
+//   there is room.
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { Args } from '../resp/args.ts';

@@ -1,5 +1,7 @@
 // Decides the contents of a new data directory, from the configuration and the snapshot that `holdfast restore` may
 // have left there.
+//
+// What must hold: all nodes of a restored cluster begin with the same members, or not at all.
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';

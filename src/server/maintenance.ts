@@ -1,6 +1,8 @@
 // Schedules work on the data that no client asks for. The leader expires and evicts keys (expiry.ts, eviction.ts) and
 // makes checkpoints, through the log. Each node frees and moves memory in its own time: no replicated state depends on
 // that.
+//
+// What must hold: a checkpoint record ends its entry, since a snapshot is taken there and contains whole entries.
 import { KiB, MiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Engine } from '../engine/engine.ts';

@@ -1,4 +1,6 @@
 // Command XREADGROUP: new entries of a group, or those that the consumer has not acknowledged.
+//
+// What must hold: a group's deliveries, and the consumers that wait for them, are state of the machine.
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';

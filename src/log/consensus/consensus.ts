@@ -5,6 +5,7 @@
 // - A Ready's `messagesAfterPersist` leave only after its entries and hard state, and all before them, are on disk.
 // - The commit index stands in the shared cell before any message or reply carries it.
 // - After the log store fails, this node sends, acknowledges and publishes nothing as leader again.
+// - While its disk is full, this node behaves like a paused one.
 import { must } from '../../base/assert.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
 import { EntryKind, entryTimeMs } from '../../base/entry.ts';

@@ -8,6 +8,7 @@
 // - After the first failure of a write or sync, nothing is written or reported persisted again. Later appends stay
 //   readable from memory until the process ends.
 // - A write to a full disk does not count as a failure: all appends wait until there is room. A sync without room does.
+// - An append that finds no free file descriptor waits for one.
 // - A segment is sealed, and the seal synced, before the next one gets its first frame. That frame holds everything
 //   that the log knows (hard state, base, named values), so earlier segments may go once their entries are cut.
 // - The base of a cut is synced before a segment is removed for it; the oldest goes first.

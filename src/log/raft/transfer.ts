@@ -1,5 +1,7 @@
 // Leadership transfer (Raft thesis 3.10): bring the target up to date, then tell it to campaign at once. Ready members
 // are better targets than those that could not serve clients yet.
+//
+// What must hold: a leader that has not been ready in its term hands over once another member is.
 import type { RaftCore } from './core.ts';
 import type { Leadership } from './leadership.ts';
 import type { NodeId } from './types.ts';

@@ -4,6 +4,8 @@
 // A connection identifies itself only by its commands. So when all places are taken, some are admitted as guests. A
 // guest may authenticate, and stays if it then speaks as the snapshotter. Otherwise its first command is answered with
 // the refusal.
+//
+// What must hold: clients leave file descriptors to the log, the peers and the snapshotter (DESCRIPTORS_KEPT).
 import { assert } from '../../base/assert.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';

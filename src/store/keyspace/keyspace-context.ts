@@ -1,5 +1,7 @@
 // State shared by the databases of one keyspace, and used by nothing else: memory, hash, versions, access clocks, and
 // removed keys that wait to be freed.
+//
+// What must hold: used memory does not grow while anything waits to be freed: each change frees as much as it takes.
 import type { Memory } from '../memory/allocator.ts';
 import { Dictionary } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS, HandleArray } from '../memory/handle-array.ts';

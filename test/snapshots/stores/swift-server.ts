@@ -1,6 +1,7 @@
 // Starts the real S3 server that the tests talk to: OpenStack Swift's s3api (Debian: python3-swift), see swift-s3.py.
 // What it shows: signatures, the signed SHA-256 of the body, Content-MD5, parts' ETags and sizes, listing, paging,
-// ranges. What it cannot show is in docs/development.md.
+// ranges. It does not check checksum headers or run out of space: the tests' proxy does both. Trailing checksums and
+// conditional puts are not tested, since the store sends whole buffers and publishes by a log record.
 import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import * as fs from 'node:fs';
