@@ -80,6 +80,13 @@ export interface SessionApi {
   readonly inExec: boolean;
   /** Reply that the client gets even with CLIENT REPLY OFF. Not available inside EXEC. */
   readonly unsilencedReply: Reply;
+  /**
+   * Runs `start` for a command that replies later. The session's next commands wait for `finish`, which `start` may
+   * call itself.
+   */
+  defer(start: (finish: () => void) => void): void;
+  /** Writer for a deferred reply, for use before `finish`. Discards everything if the session is closed. */
+  readonly deferredReply: Reply;
   beginMulti(): void;
   /** Forgets the queue and the watched keys. */
   discardMulti(): void;
@@ -248,93 +255,104 @@ export interface SnapshotApi {
   report(json: string): string | undefined;
 }
 
-export interface ServerApi {
-  readonly version: string;
-  readonly runId: string;
-  readonly startedAtMs: number;
-  readonly wallMs: () => number;
-  readonly monotonicMs: () => number;
-  readonly accounts: AccountApi<SessionApi>;
-  readonly table: CommandTable;
-  clients(): Iterable<ClientInfo>;
-  clientById(id: number): SessionApi | undefined;
-  /** Returns the number of connections closed. */
-  killClients(filter: ClientFilter): number;
+export interface ClientsApi {
+  all(): Iterable<ClientInfo>;
+  byId(id: number): SessionApi | undefined;
+  /** Returns the number of sessions closed. */
+  kill(filter: ClientFilter): number;
+}
+
+export interface PauseApi {
   /**
    * Makes the commands of this node's clients wait, or only their writes. Calls `done` once none of their earlier
    * writes is under way.
    */
-  pauseClients(untilMonotonicMs: number, writesOnly: boolean, done: () => void): void;
-  unpauseClients(): void;
-  raft(): RaftStatus;
-  readonly shards: ShardApi;
-  readonly roles: RoleApi;
-  /** Calls back with OK, NOKEY or an error text. */
-  migrate(migration: Migration, done: (text: string) => void): void;
-  readonly snapshots: SnapshotApi;
-  readonly pubsub: PubSubApi;
-  readonly tracking: TrackingApi;
-  readonly watching: WatchApi;
-  readonly replicas: ReplicaApi<SessionApi>;
-  /**
-   * Text for this session, or for another node where there is none. Sections: names, 'default', 'all' or 'everything'.
-   */
-  info(session: SessionApi | undefined, sections: readonly string[]): string;
-  memoryFigures(): MemoryFigures;
-  configGet(patterns: readonly string[]): ReadonlyArray<readonly [string, string]>;
-  /**
-   * Checks all, then applies the local ones and has the replicated ones logged. Calls back once all are in force, or
-   * with an error text.
-   */
-  configSet(pairs: ReadonlyArray<readonly [string, string]>, done: (error: string | undefined) => void): void;
-  /** Returns an error text for a faulty CONFIG SET, without doing any of it. */
-  configFault(pairs: ReadonlyArray<readonly [string, string]>): string | undefined;
-  /** Returns an error text, or undefined once the file is written. */
-  configRewrite(): string | undefined;
-  resetStats(): void;
-  /**
-   * Hands over leadership, sends the clients' replies and stops. abortShutdown() cancels this, calls each waiting
-   * `aborted`, and returns whether there was one.
-   */
-  shutdown(aborted: () => void): void;
-  abortShutdown(): boolean;
-  /**
-   * Waits until `replicas` other members have this connection's writes on disk, or until the timeout (0: none). Calls
-   * back with their number.
-   */
-  waitReplicas(session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void;
-  /**
-   * Runs `start` for a command that replies later. The connection's next commands wait for `finish`, which `start` may
-   * call itself.
-   */
-  defer(session: SessionApi, start: (finish: () => void) => void): void;
-  /** Calls `then` once this client's blocking command waits or has its reply; at once for any other client. */
+  begin(untilMonotonicMs: number, writesOnly: boolean, done: () => void): void;
+  end(): void;
+}
+
+export interface BlockedApi {
+  /** Calls `then` once this session's blocking command waits or has its reply; at once for any other session. */
   whenSettled(id: number, then: () => void): void;
-  /** Ends the wait of a blocking command, as a timeout or with an error. Returns false if the client does not wait. */
-  unblockClient(id: number, withError: boolean): boolean;
+  /** Ends the wait of a blocking command, as a timeout or with an error. Returns false if the session does not wait. */
+  unblock(id: number, withError: boolean): boolean;
+}
+
+/** Raft group of this node. A callback with an `error` gets an error text, or undefined on success. */
+export interface GroupApi {
+  status(): RaftStatus;
+  members(done: (members: readonly GroupMember[]) => void): void;
   /**
-   * Returns the writer for a deferred reply, for use before `finish`. Discards everything if the connection is closed.
+   * Waits until `replicas` other members have this session's writes on disk, or until the timeout (0: none). Calls back
+   * with their number.
    */
-  deferredReply(session: SessionApi): Reply;
-  after(delayMs: number, callback: () => void): void;
-  commandSpecs(): Iterable<CommandDeclaration>;
-  findCommand(name: string): CommandDeclaration | undefined;
+  wait(session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void;
+  /** Hands leadership to `target`, by default to the member with the longest log. Calls back once another one leads. */
+  transfer(target: string | undefined, done: (error: string | undefined) => void): void;
+  /** Calls back once the change is committed. */
+  change(change: MemberChange, done: (error: string | undefined) => void): void;
+  /** Has a record refused that ends every node that applies it. Calls back once the refusal is in the log. */
+  refuse(at: LogPlace, done: (error: string | undefined) => void): void;
+}
+
+export interface ConfigApi {
+  get(patterns: readonly string[]): ReadonlyArray<readonly [string, string]>;
   /**
-   * Hands leadership to `target`, by default to the member with the longest log. Calls back once another member leads,
+   * Checks all pairs, then applies the local ones and has the replicated ones logged. Calls back once all are in force,
    * or with an error text.
    */
-  transferLeadership(target: string | undefined, done: (error: string | undefined) => void): void;
-  members(done: (members: readonly GroupMember[]) => void): void;
-  /** Calls back once the change is committed, or with an error text. */
-  changeMembers(change: MemberChange, done: (error: string | undefined) => void): void;
-  /**
-   * Has a record refused that ends every node that applies it. Calls back once this is in the log, or with an error
-   * text.
-   */
-  refuseRecord(at: LogPlace, done: (error: string | undefined) => void): void;
+  set(pairs: ReadonlyArray<readonly [string, string]>, done: (error: string | undefined) => void): void;
+  /** Returns an error text for a faulty CONFIG SET, without doing any of it. */
+  fault(pairs: ReadonlyArray<readonly [string, string]>): string | undefined;
+  /** Returns an error text, or undefined once the file is written. */
+  rewrite(): string | undefined;
+  resetStats(): void;
+}
+
+export interface ShutdownApi {
+  /** Hands over leadership, sends the clients' replies and stops. */
+  request(aborted: () => void): void;
+  /** Cancels pending requests and calls their `aborted`. Returns whether there was one. */
+  abort(): boolean;
+}
+
+export interface DebugApi {
   setActiveExpire(enabled: boolean): void;
   /** Stops or resumes the node's periodic tasks. */
   pauseCron(isPaused: boolean): void;
   /** Writes and reads every value as in a snapshot. Returns what is wrong with the first that changes. */
   valuesFault(): string | undefined;
+}
+
+export interface ServerApi {
+  readonly version: string;
+  readonly runId: string;
+  readonly startedAtMs: number;
+  readonly table: CommandTable;
+  readonly accounts: AccountApi<SessionApi>;
+  readonly blocked: BlockedApi;
+  readonly clients: ClientsApi;
+  readonly config: ConfigApi;
+  readonly debug: DebugApi;
+  readonly group: GroupApi;
+  readonly pause: PauseApi;
+  readonly pubsub: PubSubApi;
+  readonly replicas: ReplicaApi<SessionApi>;
+  readonly roles: RoleApi;
+  readonly shards: ShardApi;
+  readonly shutdown: ShutdownApi;
+  readonly snapshots: SnapshotApi;
+  readonly tracking: TrackingApi;
+  readonly watching: WatchApi;
+  wallMs(): number;
+  monotonicMs(): number;
+  after(delayMs: number, callback: () => void): void;
+  /** Calls back with OK, NOKEY or an error text. */
+  migrate(migration: Migration, done: (text: string) => void): void;
+  /**
+   * Returns the text for this session, or for another node where there is none. Sections: names, 'default', 'all' or
+   * 'everything'.
+   */
+  info(session: SessionApi | undefined, sections: readonly string[]): string;
+  memoryFigures(): MemoryFigures;
 }

@@ -111,16 +111,16 @@ function list(context: CommandContext): void {
   const { args, reply, server } = context;
   const lines: string[] = [];
   if (args.count === 2) {
-    for (const client of server.clients()) lines.push(clientLine(client));
+    for (const client of server.clients.all()) lines.push(clientLine(client));
   } else if (args.count === 4 && args.is(2, 'TYPE')) {
     const type = typeOrReply(context, 3);
     if (type === undefined) return;
-    for (const client of server.clients()) if (client.type === type) lines.push(clientLine(client));
+    for (const client of server.clients.all()) if (client.type === type) lines.push(clientLine(client));
   } else if (args.count > 3 && args.is(2, 'ID')) {
     for (let i = 3; i < args.count; i++) {
       const id = integerOrReply(context, i, 'ERR Invalid client ID');
       if (id === undefined) return;
-      const client = server.clientById(Number(id));
+      const client = server.clients.byId(Number(id));
       if (client !== undefined) lines.push(clientLine(client.info));
     }
   } else {
@@ -193,7 +193,7 @@ function kill(context: CommandContext): void {
   if (options === undefined) return;
   // The client's own connection closes only after the reply, so killClients leaves it out.
   const self = !options.skipMe && matches(session.info, options.filter);
-  const killed = server.killClients({ ...options.filter, skipId: session.id }) + (self ? 1 : 0);
+  const killed = server.clients.kill({ ...options.filter, skipId: session.id }) + (self ? 1 : 0);
   if (!addressOnly) reply.integer(killed);
   else if (killed === 0) reply.error('ERR No such client');
   else reply.ok();
@@ -213,13 +213,13 @@ function pause(context: CommandContext): void {
   if (timeoutMs < 0n) return reply.error('ERR timeout is negative');
   const untilMs = server.monotonicMs() + Number(timeoutMs);
   if (session.inExec) {
-    server.pauseClients(untilMs, writesOnly, () => undefined);
+    server.pause.begin(untilMs, writesOnly, () => undefined);
     return reply.ok();
   }
   // Callers that pause writes compare replication offsets next, so the data must stand still before the reply.
-  server.defer(session, (finish) => {
-    server.pauseClients(untilMs, writesOnly, () => {
-      server.deferredReply(session).ok();
+  session.defer((finish) => {
+    server.pause.begin(untilMs, writesOnly, () => {
+      session.deferredReply.ok();
       finish();
     });
   });
@@ -247,11 +247,11 @@ function unblock(context: CommandContext): void {
   const id = integerOrReply(context, 2);
   if (id === undefined) return;
   const withError = args.count === 4 && args.is(3, 'ERROR');
-  const unblockNow = (to: Reply): void => to.integer(server.unblockClient(Number(id), withError) ? 1 : 0);
+  const unblockNow = (to: Reply): void => to.integer(server.blocked.unblock(Number(id), withError) ? 1 : 0);
   if (session.inExec) return unblockNow(reply);
-  server.defer(session, (finish) => {
-    server.whenSettled(Number(id), () => {
-      unblockNow(server.deferredReply(session));
+  session.defer((finish) => {
+    server.blocked.whenSettled(Number(id), () => {
+      unblockNow(session.deferredReply);
       finish();
     });
   });
@@ -426,7 +426,7 @@ export const clientCommands: readonly CommandSpec[] = [
         complexity: 'O(N) Where N is the number of paused clients',
         ahead: true,
         handler: ({ reply, server }) => {
-          server.unpauseClients();
+          server.pause.end();
           reply.ok();
         },
       }),

@@ -48,9 +48,9 @@ const inCluster =
 const ofShard = (write: (reply: Reply, shard: Shard, argument: string) => void): Handler =>
   inCluster(({ args, server, session }) => {
     const argument = args.count > 2 ? args.latin1(2) : '';
-    server.defer(session, (finish) => {
+    session.defer((finish) => {
       server.shards.look(session, 'next', (shard) => {
-        write(server.deferredReply(session), shard, argument);
+        write(session.deferredReply, shard, argument);
         finish();
       });
     });

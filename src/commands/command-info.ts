@@ -63,14 +63,14 @@ function* subcommandsOf({ name, spec }: Named): Iterable<Named> {
 
 function namedCommands(server: ServerApi): Named[] {
   const commands: Named[] = [];
-  for (const spec of server.commandSpecs()) commands.push({ name: spec.name, spec });
+  for (const spec of server.table.specs) commands.push({ name: spec.name, spec });
   return commands;
 }
 
 /** Takes "get" or "config|get", in upper or lower case. */
 function findByName(server: ServerApi, name: string): Named | undefined {
   const [container = '', sub, ...more] = name.toLowerCase().split('|');
-  const spec = server.findCommand(container);
+  const spec = server.table.lookupName(container);
   if (spec === undefined || more.length > 0) return undefined;
   if (sub === undefined) return { name: spec.name, spec };
   const found = spec.subcommands?.find((candidate) => candidate.name === sub);
@@ -266,7 +266,7 @@ function docs({ args, reply, server }: CommandContext): void {
 }
 
 function resolve(server: ServerApi, args: Args, first: number): CommandDeclaration | undefined {
-  const spec = server.findCommand(args.latin1(first).toLowerCase());
+  const spec = server.table.lookupName(args.latin1(first).toLowerCase());
   if (spec?.subcommands === undefined || spec.subcommands.length === 0 || args.count === first + 1) return spec;
   const sub = args.latin1(first + 1).toLowerCase();
   return spec.subcommands.find((candidate) => candidate.name === sub);

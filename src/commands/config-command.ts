@@ -26,7 +26,7 @@ const HELP = [
 function get({ args, reply, server }: CommandContext): void {
   const patterns: string[] = [];
   for (let i = 2; i < args.count; i++) patterns.push(args.latin1(i));
-  replyFields(reply, server.configGet(patterns));
+  replyFields(reply, server.config.get(patterns));
 }
 
 function set(context: CommandContext): void {
@@ -47,17 +47,17 @@ function set(context: CommandContext): void {
     (name.toLowerCase() === 'requirepass' && context.users?.isDefaultSet === true);
   if (session.inExec && pairs.some(([name]) => isShared(name))) {
     return reply.error(
-      server.configFault(pairs) ??
+      server.config.fault(pairs) ??
         'ERR CONFIG SET of a setting that is replicated is not possible inside a transaction',
     );
   }
   // Audited first, since the change may be to the audit log itself.
-  if (server.configFault(pairs) === undefined)
+  if (server.config.fault(pairs) === undefined)
     server.accounts.audit(session, { event: 'config', directives: pairs.map(([name]) => name.toLowerCase()) });
   // Local directives are in force when configSet returns. Only a replicated one defers the reply.
   let deferred: ((error: string | undefined) => void) | undefined;
   let result: { readonly error: string | undefined } | undefined;
-  server.configSet(pairs, (error) => {
+  server.config.set(pairs, (error) => {
     if (deferred !== undefined) deferred(error);
     else result = { error };
   });
@@ -65,7 +65,7 @@ function set(context: CommandContext): void {
     replyOutcome(reply, result.error);
     return;
   }
-  replyOutcomeLater({ server, session }, (done) => {
+  replyOutcomeLater(session, (done) => {
     deferred = done;
   });
 }
@@ -76,7 +76,7 @@ function secretValues(args: Args, push: (position: number) => void): void {
 }
 
 function rewrite({ reply, server }: CommandContext): void {
-  replyOutcome(reply, server.configRewrite());
+  replyOutcome(reply, server.config.rewrite());
 }
 
 const flags: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
@@ -110,7 +110,7 @@ export const configCommands: readonly CommandSpec[] = [
         arity: 2,
         summary: 'Sets the counters of INFO to zero',
         handler: ({ reply, server }) => {
-          server.resetStats();
+          server.config.resetStats();
           reply.ok();
         },
       }),

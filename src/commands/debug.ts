@@ -64,7 +64,7 @@ const record = command('debug', {
 });
 
 function isAllowed(server: ServerApi, session: SessionApi): boolean {
-  const [directive] = server.configGet(['enable-debug-command']);
+  const [directive] = server.config.get(['enable-debug-command']);
   const value = directive?.[1] ?? 'no';
   if (value === 'yes') return true;
   const { addr } = session.info;
@@ -80,9 +80,9 @@ function sleep(context: CommandContext): void {
   const { inExec } = session;
   if (inExec) reply.ok();
   const ended = server.watching.holdsUp(context);
-  server.defer(session, (finish) => {
+  session.defer((finish) => {
     server.after(seconds * 1000, () => {
-      if (!inExec) server.deferredReply(session).ok();
+      if (!inExec) session.deferredReply.ok();
       ended();
       finish();
     });
@@ -90,12 +90,12 @@ function sleep(context: CommandContext): void {
 }
 
 function setActiveExpire({ args, reply, server }: CommandContext): void {
-  server.setActiveExpire(parseInt(args.latin1(2), 10) !== 0);
+  server.debug.setActiveExpire(parseInt(args.latin1(2), 10) !== 0);
   reply.ok();
 }
 
 function pauseCron({ args, reply, server }: CommandContext): void {
-  server.pauseCron(parseInt(args.latin1(2), 10) !== 0);
+  server.debug.pauseCron(parseInt(args.latin1(2), 10) !== 0);
   reply.ok();
 }
 
@@ -170,7 +170,7 @@ function object(context: CommandContext): void {
 }
 
 function checkValues({ reply, server }: CommandContext): void {
-  const fault = server.valuesFault();
+  const fault = server.debug.valuesFault();
   if (fault === undefined) reply.ok();
   else reply.error(`ERR ${fault}`);
 }

@@ -83,7 +83,7 @@ function read(context: CommandContext): void {
 }
 
 function status({ reply, server }: CommandContext): void {
-  const raft = server.raft();
+  const raft = server.group.status();
   replyFields(
     reply,
     [
@@ -117,13 +117,13 @@ function status({ reply, server }: CommandContext): void {
 function transfer({ args, reply, server, session }: CommandContext): void {
   if (args.count > 3) return reply.error(wrongArity('holdfast|transfer'));
   const target = args.count === 3 ? textArgument(args, 2) : undefined;
-  const raft = server.raft();
+  const raft = server.group.status();
   if (args.count === 3 && !raft.members.some((member) => member.name === target)) {
     return reply.error(
       `ERR no member is named '${args.latin1(2).slice(0, 128)}'; the members are ${raft.members.map((member) => member.name).join(', ')}`,
     );
   }
-  replyOutcomeLater({ server, session }, (done) => server.transferLeadership(target, done));
+  replyOutcomeLater(session, (done) => server.group.transfer(target, done));
 }
 
 const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast'];

@@ -46,7 +46,7 @@ function change({ args, server, session }: CommandContext, wanted: MemberChange)
     member: wanted.name,
     ...(args.count > 3 ? { at: args.latin1(3) } : {}),
   });
-  replyOutcomeLater({ server, session }, (done) => server.changeMembers(wanted, done));
+  replyOutcomeLater(session, (done) => server.group.change(wanted, done));
 }
 
 function changeAddress(context: CommandContext, kind: 'add' | 'move'): void {
@@ -74,9 +74,9 @@ function remove(context: CommandContext): void {
 function members(context: CommandContext): void {
   const { server, session } = context;
   if (context.args.count !== 2) return context.reply.error(wrongArity('holdfast|members'));
-  server.defer(session, (finish) => {
-    server.members((all) => {
-      const later = server.deferredReply(session);
+  session.defer((finish) => {
+    server.group.members((all) => {
+      const later = session.deferredReply;
       later.array(all.length);
       for (const member of all) {
         replyFields(later, [
@@ -105,9 +105,7 @@ function refuse({ args, reply, server, session }: CommandContext): void {
   if (!/^[1-9]\d{0,15}$/.test(entry) || !RECORD_FORM.test(record))
     return reply.error('ERR HOLDFAST REFUSE takes the entry and the record that raft_held_at of INFO names');
   server.accounts.audit(session, { event: 'members', change: 'refuse', member: `entry ${entry}, record ${record}` });
-  replyOutcomeLater({ server, session }, (done) =>
-    server.refuseRecord({ index: Number(entry), record: Number(record) }, done),
-  );
+  replyOutcomeLater(session, (done) => server.group.refuse({ index: Number(entry), record: Number(record) }, done));
 }
 
 const command = family({

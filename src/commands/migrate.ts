@@ -87,10 +87,10 @@ function migrate(context: CommandContext): void {
     keys,
   };
   const ended = server.watching.holdsUp(context);
-  server.defer(session, (finish) => {
+  session.defer((finish) => {
     server.migrate(migration, (text) => {
       ended();
-      const later = server.deferredReply(session);
+      const later = session.deferredReply;
       if (text === 'OK' || text === 'NOKEY') later.simple(text);
       else later.error(text);
       finish();

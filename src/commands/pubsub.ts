@@ -67,9 +67,9 @@ function ask(
   write: (reply: Reply, counts: ReadonlyMap<string, number>) => void,
 ): void {
   if (session.inExec) return write(reply, server.pubsub.count(wanted));
-  server.defer(session, (finish) => {
+  session.defer((finish) => {
     server.pubsub.countAll(wanted, (counts) => {
-      write(server.deferredReply(session), counts);
+      write(session.deferredReply, counts);
       finish();
     });
   });

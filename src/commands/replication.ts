@@ -41,7 +41,7 @@ export interface ReplicaApi<S> {
 function handlePsync({ reply, server, session }: CommandContext): void {
   // A replica always gets all data, and can't continue from an earlier connection. The offset is read only once, since
   // it rises with each commit.
-  const { offset } = server.raft();
+  const { offset } = server.group.status();
   reply.simple(`FULLRESYNC ${server.runId} ${offset}`);
   server.replicas.begin(session, offset);
 }
@@ -83,7 +83,7 @@ export const replicationCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Sends all data as an RDB file, and then every change',
     complexity: 'O(N) with N keys',
-    handler: ({ server, session }) => server.replicas.begin(session, server.raft().offset),
+    handler: ({ server, session }) => server.replicas.begin(session, server.group.status().offset),
   }),
   command('psync', {
     usage: 'replicationid offset:int',

@@ -1,5 +1,5 @@
 import type { Reply } from '../resp/reply.ts';
-import type { CommandContext } from './context.ts';
+import type { SessionApi } from './api.ts';
 
 export type ReplyField = readonly [name: string, value: string | number | boolean];
 
@@ -21,12 +21,12 @@ export function replyOutcome(reply: Reply, error: string | undefined): void {
 
 /** Replies once `start` has called back. The connection's next commands wait until then. */
 export function replyOutcomeLater(
-  { server, session }: Pick<CommandContext, 'server' | 'session'>,
+  session: SessionApi,
   start: (done: (error: string | undefined) => void) => void,
 ): void {
-  server.defer(session, (finish) => {
+  session.defer((finish) => {
     start((error) => {
-      replyOutcome(server.deferredReply(session), error);
+      replyOutcome(session.deferredReply, error);
       finish();
     });
   });

@@ -124,9 +124,9 @@ function replyQuorum(reply: Reply, shard: Shard): void {
 }
 
 function replyLater({ server, session }: CommandContext, write: (reply: Reply, shard: Shard) => void): void {
-  server.defer(session, (finish) => {
+  session.defer((finish) => {
     server.shards.look(session, 'last', (shard) => {
-      write(server.deferredReply(session), shard);
+      write(session.deferredReply, shard);
       finish();
     });
   });
@@ -159,7 +159,7 @@ function masterAddress(context: CommandContext): void {
 
 function failover({ args, reply, server, session }: CommandContext): void {
   if (args.latin1(2) !== server.shards.masterName) return reply.error(NO_SUCH_MASTER);
-  replyOutcomeLater({ server, session }, (done) => server.transferLeadership(undefined, done));
+  replyOutcomeLater(session, (done) => server.group.transfer(undefined, done));
 }
 
 const command = family({

@@ -25,7 +25,7 @@ export const offsetOf = ({ lastIndex, offset }: Pick<RaftStatus, 'lastIndex' | '
   Math.max(0, offset - lastIndex + Math.max(0, matchIndex));
 
 function role({ reply, server, session }: CommandContext): void {
-  const raft = server.raft();
+  const raft = server.group.status();
   if (!server.roles.tell(session)) {
     const leader = splitAddress(raft.leaderAddr);
     reply.array(5);
@@ -74,15 +74,15 @@ function shutdown({ args, reply, server, session }: CommandContext): void {
   }
   if ((abort && options > 0) || (save && noSave)) return reply.error(Errors.syntax);
   if (abort) {
-    if (server.abortShutdown()) reply.ok();
+    if (server.shutdown.abort()) reply.ok();
     else reply.error('ERR No shutdown in progress.');
     return;
   }
   // SAVE and NOSAVE make no difference, since acknowledged writes are on disk. As in Redis the only reply is the closed
   // connection.
-  server.defer(session, (finish) => {
-    server.shutdown(() => {
-      server.deferredReply(session).error('ERR Errors trying to SHUTDOWN. Check logs.');
+  session.defer((finish) => {
+    server.shutdown.request(() => {
+      session.deferredReply.error('ERR Errors trying to SHUTDOWN. Check logs.');
       finish();
     });
   });
@@ -114,12 +114,12 @@ function waitReplicas(context: CommandContext): void {
   const timeoutMs = integerOrReply(context, 2, 'ERR timeout is not an integer or out of range');
   if (timeoutMs === undefined) return;
   if (timeoutMs < 0n) return reply.error('ERR timeout is negative');
-  const status = server.raft();
+  const status = server.group.status();
   const { count: now } = acknowledged(status, session.lastIndex);
   if (BigInt(now) >= replicas || session.inExec || status.role !== 'leader') return reply.integer(now);
-  server.defer(session, (finish) => {
-    server.waitReplicas(session, Number(replicas), Number(timeoutMs), (count) => {
-      server.deferredReply(session).integer(count);
+  session.defer((finish) => {
+    server.group.wait(session, Number(replicas), Number(timeoutMs), (count) => {
+      session.deferredReply.integer(count);
       finish();
     });
   });

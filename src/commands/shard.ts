@@ -38,7 +38,7 @@ export interface RoleApi {
   /** Returns `isMaster` to a session that may rely on it: one that is told false is closed once this node leads. */
   tell(session: { readonly id: number }): boolean;
   /** Returns the mode of the port by which this session came in. */
-  modeOf(session: { readonly id: number }): ServerMode;
+  modeOf(session: { readonly id: number } | undefined): ServerMode;
 }
 
 export interface ShardApi {

@@ -12,7 +12,7 @@ function save({ reply, server, session }: CommandContext): void {
   const { snapshots } = server;
   const refusal = snapshots.request();
   if (refusal !== undefined) return reply.error(refusal);
-  replyOutcomeLater({ server, session }, (done) => snapshots.whenPublished(session.id, done));
+  replyOutcomeLater(session, (done) => snapshots.whenPublished(session.id, done));
 }
 
 function bgsave({ args, reply, server }: CommandContext): void {

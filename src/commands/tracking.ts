@@ -24,7 +24,7 @@ function parseChoice(context: CommandContext): Choice | undefined {
       if (choice.redirect !== 0) return void reply.error('ERR A client can only redirect to a single other client');
       const id = integerOrReply(context, ++i);
       if (id === undefined) return undefined;
-      if (server.clientById(Number(id)) === undefined)
+      if (server.clients.byId(Number(id)) === undefined)
         return void reply.error('ERR The client ID you want redirect to does not exist');
       choice.redirect = Number(id);
     } else if (args.is(i, 'PREFIX') && more) choice.prefixes.push(args.latin1(++i));

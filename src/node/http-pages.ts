@@ -31,7 +31,7 @@ export async function openHttpPort(
           metrics = {
             status: 200,
             type: METRICS_TYPE,
-            body: Buffer.from(metricsText(metricsSource(server, server.node))),
+            body: Buffer.from(metricsText(metricsSource(server))),
           };
           madeMs = nowMs;
         }

@@ -113,7 +113,7 @@ export class Node {
       );
     const server = this.#makeServer(config, machine, ready);
     const resolutionMs = this.#loaded.values['stall-resolution-ms'];
-    server.node.stalls = {
+    server.stalls = {
       engine: new StallWatch(watchStalls(resolutionMs), resolutionMs),
       consensus: new StallWatch(ready.stalls, resolutionMs),
     };
@@ -228,7 +228,7 @@ export class Node {
       name: snapshotterName(values['node-id']),
       clock: this.#clock,
       logger: this.#logger,
-      snapshots: server.node.snapshots,
+      snapshots: server.snapshots,
       leads: () => engine.isLeader,
     });
     this.#snapshotter.start(store.isOwn);
@@ -325,7 +325,7 @@ export class Node {
       openStore: store === undefined ? undefined : () => openNodeStore(store),
       isOwnStore: store?.isOwn === true,
       pieces: new PeerPieces({
-        members: () => server.node.group.others.map(({ name, host, peerPort }) => ({ name, host, port: peerPort })),
+        members: () => server.group.others.map(({ name, host, peerPort }) => ({ name, host, port: peerPort })),
         clusterSecret: values['cluster-secret'],
         clusterId,
         name: `node ${values['node-id']}`,

@@ -10,15 +10,17 @@ import { pushKeyPositions } from '../commands/table.ts';
 import type { SessionView, ServerHost } from './host.ts';
 import { KeyEvents } from './pubsub/key-events.ts';
 
+type Host = Pick<ServerHost, 'engine' | 'failed' | 'pubsub' | 'replicas' | 'sessions' | 'tracking' | 'watching'>;
+
 /**
  * Notes which keys clients may cache. A client knows only a script's declared keys and may cache the reply under them,
  * so they count once the script has read anything.
  */
 class ReadNotes {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   #scriptHasRead = false;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
   }
 
@@ -45,8 +47,8 @@ export interface ListenerFaults {
   readonly caller: (context: CommandContext, thrown: unknown) => void;
 }
 
-export function listenerFaultsOf(server: ServerHost): ListenerFaults {
-  const { pubsub, sessions, tracking, watch } = server;
+export function listenerFaultsOf(server: Host): ListenerFaults {
+  const { pubsub, sessions, tracking, watching } = server;
   const close = (isLost: (session: SessionView) => boolean, thrown: unknown): void => {
     if (thrown instanceof LocalFault) throw thrown;
     for (const session of sessions.values()) if (isLost(session)) server.failed(session, thrown);
@@ -54,12 +56,12 @@ export function listenerFaultsOf(server: ServerHost): ListenerFaults {
   return {
     ofChanges: (thrown) =>
       close((session) => pubsub.isSubscribed(session) || tracking.of(session) !== undefined, thrown),
-    ofWatch: (thrown) => close((session) => watch.monitors.has(session), thrown),
+    ofWatch: (thrown) => close((session) => watching.monitors.has(session), thrown),
     caller: ({ client }, thrown) => close(({ id }) => id === client, thrown),
   };
 }
 
-function keyEvents({ engine, pubsub, tracking }: ServerHost, failed: (thrown: unknown) => void): KeyEvents {
+function keyEvents({ engine, pubsub, tracking }: Host, failed: (thrown: unknown) => void): KeyEvents {
   const { machine } = engine;
   return new KeyEvents({
     // Clients were told of entries from before this start when those were committed.
@@ -82,8 +84,8 @@ export function guarded(run: () => void, failed: (thrown: unknown) => void): voi
   }
 }
 
-export function applyListener(server: ServerHost, faults: ListenerFaults): ApplyListener {
-  const { pubsub, replicas, tracking, watch } = server;
+export function applyListener(server: Host, faults: ListenerFaults): ApplyListener {
+  const { pubsub, replicas, tracking, watching } = server;
   const { stream } = replicas;
   const reads = new ReadNotes(server);
   const events = keyEvents(server, faults.ofChanges);
@@ -96,7 +98,7 @@ export function applyListener(server: ServerHost, faults: ListenerFaults): Apply
     starts: (context) => {
       if (stream.size > 0) guarded(() => stream.starts(context), replicas.failed);
       try {
-        watch.starts(context);
+        watching.starts(context);
       } catch (thrown) {
         faults.caller(context, thrown);
       }
@@ -125,7 +127,7 @@ export function applyListener(server: ServerHost, faults: ListenerFaults): Apply
           (thrown) => faults.caller(context, thrown),
         );
       try {
-        watch.ran(context);
+        watching.ran(context);
       } catch (thrown) {
         faults.caller(context, thrown);
         faults.ofWatch(thrown);

@@ -4,16 +4,18 @@ import type { MemberAddress } from '../base/configuration.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
-import type { HeldState } from '../base/interfaces/link.ts';
+import type { HeldState, LogState } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import type { TokenVerifier } from '../base/interfaces/tokens.ts';
-import type { Audit } from '../commands/acl/audited.ts';
 import type { AccountApi } from '../commands/acl/api.ts';
-import type { User } from '../commands/acl/user.ts';
+import type { Audit } from '../commands/acl/audited.ts';
+import type { Refused, Where } from '../commands/acl/refusals.ts';
+import type { Scope, User } from '../commands/acl/user.ts';
+import type { BlockedApi, GroupApi, PauseApi, ServerApi, SessionApi, WatchApi } from '../commands/api.ts';
 import type { CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
 import type { Migration } from '../commands/migrate.ts';
-import type { ServerApi, SessionApi, WatchApi } from '../commands/api.ts';
 import type { ReplicaApi, StockReplica } from '../commands/replication.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
@@ -33,7 +35,9 @@ import type { Tracking } from './pubsub/tracking.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
 import type { HeldBack } from './sessions/held-back.ts';
 import type { ReplyOrder } from './sessions/reply-order.ts';
+import type { HasModes } from './sessions/session-modes.ts';
 import type { QueuedCommands, Transaction } from './sessions/transaction.ts';
+import type { Snapshots } from './snapshots.ts';
 
 export interface ServerOptions {
   readonly config: Config;
@@ -66,7 +70,7 @@ export interface UsersLook {
   isOver: boolean;
 }
 
-export interface SessionView extends SessionApi {
+export interface SessionView extends SessionApi, HasModes {
   readonly socket: ClientSocket;
   readonly decoder: RequestDecoder;
   readonly order: ReplyOrder;
@@ -77,7 +81,6 @@ export interface SessionView extends SessionApi {
   account: User;
   readonly lastSpec: CommandSpec | undefined;
   inExec: boolean;
-  isGuest: boolean;
   usersLook: UsersLook | undefined;
   readonly closing: boolean;
   readonly closingWhenAnswered: boolean;
@@ -93,8 +96,6 @@ export interface SessionView extends SessionApi {
   allowOutput(bytes: number): void;
   /** Notes that the client has seen the present state. */
   sawState(): void;
-  defer(start: (finish: () => void) => void): void;
-  readonly deferredReply: Reply;
   readonly writer: Reply;
   /** Returns the writer for an earlier command's reply, in the protocol of that time. */
   writerFor(silent: boolean, protocol?: number): Reply;
@@ -144,10 +145,9 @@ export interface CommandWatcher extends WatchApi {
   configured(): void;
 }
 
-/** Server, as its parts see it. */
-export interface ServerHost {
+/** Server, as its parts see it. Each part picks the members that it needs. */
+export interface ServerHost extends ServerApi {
   readonly options: ServerOptions;
-  readonly table: CommandTable;
   readonly stats: Stats;
   readonly log: Logger;
   readonly replyPool: ReplyPool;
@@ -157,6 +157,10 @@ export interface ServerHost {
   readonly accounts: AccountApi<SessionApi> & {
     /** Returns whether a login must wait until this node knows the current users. */
     holds(session: SessionView, args: Args): boolean;
+    /** Returns whether the session's command waits for the current users, which may lift its refusal. */
+    looksAgain(session: SessionView): boolean;
+    scopeOf(session: SessionView): Scope;
+    refused(session: number, user: User, refused: Refused, where: Where): void;
     loggedOut(session: SessionView): void;
     /** Changes the password on all nodes; '': none is needed. */
     setDefaultPassword(password: string, done: (error: string | undefined) => void): void;
@@ -165,38 +169,48 @@ export interface ServerHost {
   };
   readonly sessions: ReadonlyMap<number, SessionView> & { readonly heldBack: HeldBack };
   readonly local: LocalRunner;
-  readonly node: ServerApi & {
-    readonly group: {
-      readonly held: HeldState;
-      readonly log: { readonly bytes: number };
-      isLost(id: number, silentMs: number): boolean;
-      renew(then: () => void): void;
-      member(id: number): MemberAddress | undefined;
-    };
-    readonly pause: {
-      readonly size: number;
-      has(session: number): boolean;
-      holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
-    };
+  readonly gate: {
+    /** Returns the error of a command that must not run. */
+    refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined;
   };
-  readonly blocked: {
+  readonly group: GroupApi & {
+    readonly held: HeldState;
+    readonly log: LogState & { readonly firstIndex: number };
+    readonly others: readonly MemberAddress[];
+    readonly hasReplicasToWrite: boolean;
+    isLost(id: number, silentMs: number): boolean;
+    renew(then: () => void): void;
+    member(id: number): MemberAddress | undefined;
+  };
+  readonly snapshots: Snapshots;
+  readonly pause: PauseApi & {
     readonly size: number;
     has(session: number): boolean;
-    whenSettled(session: SessionView | undefined, then: () => void): void;
-    unblock(session: number, withError: boolean): boolean;
+    holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
+  };
+  readonly blocked: BlockedApi & {
+    readonly size: number;
+    has(session: number): boolean;
     closed(session: number): void;
     readonly reads: { begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void };
   };
+  /** Highest memory use of the keyspace seen so far. */
+  readonly memoryPeak: number;
+  /** Longest pauses of the two threads; undefined in a simulated node. */
+  readonly stalls: NodeStalls | undefined;
   readonly clientMemory: {
     hold(session: SessionView): void;
     grew(bytes: number): void;
     closesForOutput(session: SessionView, gathering?: number): boolean;
   };
-  readonly memory: { holds(session: SessionView, spec: CommandSpec, args: Args): boolean };
+  readonly memory: {
+    refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined;
+    holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
+  };
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
   readonly tracking: Tracking<SessionView>;
-  readonly watch: CommandWatcher;
+  readonly watching: CommandWatcher;
   readonly replicas: ReplicaApi<SessionView> & {
     has(session: SessionView): boolean;
     heldBytes(session: SessionView): number;
@@ -206,13 +220,8 @@ export interface ServerHost {
     watch(keyspace: Keyspace): void;
     readonly failed: (thrown: unknown) => void;
   };
-  /** Set by DEBUG PAUSE-CRON. */
-  isCronPaused: boolean;
   readonly inputScheduler: { isOver(nowMs: number): boolean; leave(session: SessionView): void };
-  monotonicMs(): number;
   newDecoder(): RequestDecoder;
-  /** Returns the error of a command that must not run. */
-  refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined;
   isOverOutputLimit(session: SessionView, bytes: number): boolean;
   /** Closes a connection after a fault that concerns only its client. */
   failed(session: SessionView, thrown: unknown): void;

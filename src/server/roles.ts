@@ -8,16 +8,18 @@
 import type { RoleApi, ServerMode } from '../commands/shard.ts';
 import type { SessionView, ServerHost } from './host.ts';
 
+type Host = Pick<ServerHost, 'engine' | 'options' | 'sessions'>;
+
 type SessionId = Pick<SessionView, 'id'>;
 
 export class Roles implements RoleApi {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #toldReplica = new WeakSet<SessionId>();
   /** Connections still to be closed: this node leads, and they were told that it is a replica. */
   #misled: SessionView[] = [];
   #led = false;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
   }
 

@@ -1,52 +1,61 @@
-// Accepts clients, decides which commands are refused, and is the engine's host: finds the session that each reply
-// belongs to. Owns the sessions. LocalCommands runs reads and session commands, NodePort node-wide ones.
+// Puts the parts of the server together, accepts clients, and is the engine's host: finds the session that each reply
+// belongs to. Owns the sessions. CommandGate decides which commands are refused; LocalCommands runs reads and session
+// commands.
 //
 // Invariants:
 // - Input of a client can close only its own connection.
 // - A read runs only after `engine.reads` has admitted it, with the time given then.
 import type { MemberAddress } from '../base/configuration.ts';
-import { INLINE_BYTES_MAX, MULTIBULK_COUNT_MAX } from '../base/limits.ts';
 import type { ClientEvents, ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { MemberVersion } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
-import { refusalOf } from '../commands/acl/refusals.ts';
-import { Errors } from '../commands/errors.ts';
-import type { ServerApi, SessionApi } from '../commands/api.ts';
-import { otherDatabaseFault, slotOf } from '../commands/slots.ts';
-import type { CommandSpec } from '../commands/spec.ts';
+import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
+import { INLINE_BYTES_MAX, MULTIBULK_COUNT_MAX } from '../base/limits.ts';
+import type { DebugApi, ServerApi, SessionApi } from '../commands/api.ts';
+import { valuesFault } from '../commands/dump/check.ts';
+import type { MemoryFigures } from '../commands/memory.ts';
+import type { Migration } from '../commands/migrate.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { EngineHost } from '../engine/engine-options.ts';
 import type { Engine } from '../engine/engine.ts';
-import type { Args } from '../resp/args.ts';
 import { RequestDecoder } from '../resp/decoder.ts';
 import { GuardedReply } from '../resp/guarded-reply.ts';
 import { ReplyPool, ReplyTooLong } from '../resp/reply-pool.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from './apply-listener.ts';
-import { tlsPortOf } from './config/directives.ts';
+import { RunningConfig } from './config/running-config.ts';
 import { Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
 import type { SessionView, ServerHost, ServerOptions } from './host.ts';
+import { ClusterStatus } from './info/cluster-status.ts';
 import { CommandWatch } from './info/command-watch.ts';
-import { holdsBefore } from './info/metrics-source.ts';
+import { infoSource, memoryOf } from './info/info-source.ts';
+import { buildInfo } from './info/info.ts';
 import { Stats } from './info/stats.ts';
 import { Maintenance } from './maintenance.ts';
 import { MemoryGate } from './memory-gate.ts';
-import { NodePort } from './node-port.ts';
 import { PeerQuestions } from './peer-questions.ts';
-import { makePubSub, makeTracking, subscribedFault } from './pubsub/client-feeds.ts';
+import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import { Replicas } from './replicas/replicas.ts';
+import { Roles } from './roles.ts';
 import { Accounts } from './sessions/accounts.ts';
-import { BlockedClients } from './sessions/blocked-clients.ts';
-import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
 import { Admission } from './sessions/admission.ts';
+import { BlockedClients } from './sessions/blocked-clients.ts';
+import { ClientList } from './sessions/client-list.ts';
+import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
+import { ClientPause } from './sessions/client-pause.ts';
+import { CommandGate } from './sessions/command-gate.ts';
 import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
+import { SessionMode } from './sessions/session-modes.ts';
 import { Session } from './sessions/session.ts';
 import { Sessions } from './sessions/sessions.ts';
+import { ShardView } from './shard-view.ts';
+import { Shutdown } from './shutdown.ts';
+import { Snapshots } from './snapshots.ts';
 
 /** First machine version whose members understand messages between engines. */
 const PEER_ENGINES_SINCE = 3;
@@ -72,10 +81,23 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Set by `attach`. */
   expiry!: Expiry;
   memory!: MemoryGate<Session>;
-  readonly node: NodePort;
+  readonly version: string;
+  readonly runId: string;
+  readonly startedAtMs: number;
+  memoryPeak = 0;
+  stalls: NodeStalls | undefined;
+  readonly gate: CommandGate = new CommandGate(this, this.#admission);
+  readonly clients: ClientList = new ClientList(this);
+  readonly config: RunningConfig = new RunningConfig(this);
+  readonly pause: ClientPause = new ClientPause(this);
+  readonly shutdown: Shutdown;
+  readonly group: ClusterStatus;
+  readonly shards: ShardView;
+  readonly roles: Roles;
+  readonly snapshots: Snapshots;
   readonly accounts: Accounts;
   readonly local: LocalCommands;
-  readonly watch: CommandWatch;
+  readonly watching: CommandWatch;
   readonly replicas: Replicas;
   #nextSession = 1;
   /** Writer for the reply of the record being applied, and its client. */
@@ -84,7 +106,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   #dirty: Session[] = [];
   #resuming: Session[] = [];
   #lastCronMs = 0;
-  isCronPaused = false;
+  #isCronPaused = false;
   readonly inputScheduler: InputScheduler<Session>;
   #stopped = false;
 
@@ -96,9 +118,21 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.pubsub = makePubSub(this);
     this.questions = new PeerQuestions(options.clock, (to, bytes) => this.engine.requests.toEngine(to, bytes));
     this.tracking = makeTracking(this);
-    this.watch = new CommandWatch(this);
+    this.watching = new CommandWatch(this);
     this.replicas = new Replicas(this);
-    this.node = new NodePort(this);
+    this.version = options.version;
+    this.runId = options.runId;
+    this.startedAtMs = this.wallMs();
+    this.shutdown = new Shutdown(options);
+    this.group = new ClusterStatus(this, options.members);
+    this.shards = new ShardView(this);
+    this.roles = new Roles(this);
+    this.snapshots = new Snapshots({
+      machine: () => this.engine.machine,
+      hasObjectStore: options.config.hasObjectStore,
+      startedAtMs: this.startedAtMs,
+      monotonicMs: () => this.monotonicMs(),
+    });
     this.accounts = new Accounts(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
     this.inputScheduler = new InputScheduler(
@@ -112,7 +146,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   attach(engine: Engine): void {
     this.#engine = engine;
     engine.machine.scripting.stats = this.stats;
-    engine.isShortOfReplicas = () => !this.node.group.hasReplicasToWrite;
+    engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
     engine.machine.listener = applyListener(this, this.#faults);
@@ -126,7 +160,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       eviction,
       clock,
       () => this.stats.commands,
-      () => this.node.snapshots.wantsCheckpoint,
+      () => this.snapshots.wantsCheckpoint,
     );
     this.#lastCronMs = this.monotonicMs();
     this.#scheduleCron();
@@ -138,6 +172,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   get keyspace(): Keyspace {
     return this.engine.machine.keyspace;
+  }
+
+  wallMs(): number {
+    return this.options.clock.wallMs();
   }
 
   monotonicMs(): number {
@@ -226,7 +264,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   #silence(session: SessionView): void {
     this.pubsub.local.removeAll(session);
     this.tracking.stop(session);
-    this.watch.monitors.remove(session);
+    this.watching.monitors.remove(session);
     this.replicas.left(session);
   }
 
@@ -259,116 +297,43 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   /** Returns whether the session is sent more than replies. */
   #listens(session: Session): boolean {
-    return this.pubsub.isSubscribed(session) || this.watch.monitors.has(session) || this.replicas.has(session);
+    return (session.modes & (SessionMode.subscribed | SessionMode.monitor | SessionMode.replica)) !== 0;
   }
 
-  // --- checks before a command runs
+  // --- ServerApi
 
-  /** Returns the error of a command that must not run. */
-  refusal(session: Session, spec: CommandSpec | undefined, args: Args): string | undefined {
-    if (session.isGuest || spec?.group === 'holdfast') {
-      const turnedAway = this.#admission.look(session, spec);
-      if (turnedAway !== undefined) return turnedAway;
-    }
-    if (spec === undefined) return this.#admission.closesForHttp(session, args) ? '' : this.table.unknownFault(args);
-    const arity = this.table.argumentsFault(spec, args);
-    if (arity !== undefined) return arity;
-    const { account, authenticated } = session;
-    if (!(authenticated && account.isFree) && !spec.flags.includes('no_auth')) {
-      if (!authenticated && !this.accounts.isOpen) {
-        if (!this.accounts.knowsUsers) return Errors.loading;
-        this.accounts.looksAgain(session);
-        return Errors.noAuth;
-      }
-      // Linearizable reads are judged when they run.
-      if (
-        !account.isFree &&
-        (spec.class !== 'read' || session.transaction.active || session.readConsistency.kind !== 'linearizable')
-      ) {
-        const refused = refusalOf(account, this.table, spec, args, 'toplevel', this.accounts.scopeOf(session));
-        if (refused !== undefined) {
-          if (!this.accounts.knowsUsers) return Errors.loading;
-          if (!this.accounts.looksAgain(session))
-            this.accounts.refused(session.id, account, refused, session.transaction.active ? 'multi' : 'toplevel');
-          return refused.text;
-        }
-      }
-    }
-    if (session.transaction.active && spec.insideExec === 'refuse')
-      return 'ERR Command not allowed inside a transaction';
-    if (this.pubsub.isSubscribed(session)) {
-      const fault = subscribedFault(session, this.table.fullName(spec));
-      if (fault !== undefined) return fault;
-    }
-    if (spec.class !== 'session' && (this.watch.monitors.has(session) || this.replicas.has(session)))
-      return "ERR Replica can't interact with the keyspace";
-    const elsewhere = this.node.shards.clusterEnabled ? otherDatabaseFault(spec, args) : undefined;
-    if (elsewhere !== undefined) return elsewhere;
-    if ((this.engine.loading || this.node.group.held.isHolding) && !this.#runsWhileLoading(spec))
-      return this.#loadingError;
-    if ((spec.machineVersion ?? 0) > this.engine.machine.version)
-      return this.engine.logVersion.refusal(spec.machineVersion!, this.table.fullName(spec));
-    const later = spec.laterOptions;
-    if (later !== undefined && later.machineVersion > this.engine.machine.version) {
-      const option = later.find(args);
-      if (option !== undefined)
-        return this.engine.logVersion.refusal(later.machineVersion, `${this.table.fullName(spec)} ${option}`);
-    }
-    const { transaction } = session;
-    if (spec.class !== 'write') {
-      const runsWrites =
-        spec.class === 'session' &&
-        (spec.name === 'exec' ? transaction.hasWrite && !transaction.aborted : spec.flags.includes('write'));
-      return runsWrites ? this.#writeRefusal(session, spec, args) : undefined;
-    }
-    const refused = this.#writeRefusal(session, spec, args);
-    if (refused !== undefined) return refused;
-    // EXEC checks the syntax of queued commands, as in Redis.
-    return transaction.active ? undefined : spec.validate?.(args);
+  after(delayMs: number, callback: () => void): void {
+    this.options.clock.after(delayMs, () => {
+      callback();
+      this.flush();
+    });
   }
 
-  /**
-   * Refuses publications while loading: this node doesn't know yet which members it reaches, and their subscribers
-   * would miss them.
-   */
-  #runsWhileLoading({ flags }: CommandSpec): boolean {
-    return flags.includes('loading') && (!flags.includes('may_replicate') || this.node.group.others.length === 0);
+  migrate(migration: Migration, done: (text: string) => void): void {
+    const settled = (text: string): void => {
+      done(text);
+      this.flush();
+    };
+    if (this.options.migrate === undefined) settled('ERR this node reaches no other servers');
+    else this.options.migrate(migration, settled);
   }
 
-  get #loadingError(): string {
-    const held = holdsBefore(this.node.group.held);
-    return held === undefined ? Errors.loading : `LOADING ${held}`;
+  info(session: SessionApi | undefined, sections: readonly string[]): string {
+    return buildInfo(infoSource(this, session), sections);
   }
 
-  #writeRefusal(session: Session, spec: CommandSpec, args: Args): string | undefined {
-    const {
-      engine,
-      options: {
-        config: { values },
-      },
-    } = this;
-    if (engine.logFailure !== undefined && engine.leader === 0) {
-      const { reason, isLasting } = engine.logFailure;
-      return `MISCONF the log of this node cannot be written (${reason}); it takes no writes until ${isLasting ? 'it is mended and restarted' : 'there is room on its disk'}`;
-    }
-    // Only clients in cluster mode send READONLY, to a supposed replica. One that writes here doesn't know the new
-    // leader yet.
-    const redirects = values['follower-writes'] !== 'forward' || (this.node.shards.clusterEnabled && session.readonly);
-    if (redirects && !engine.isLeader && engine.leader !== 0) {
-      const leader = this.node.group.member(engine.leader);
-      if (values['follower-writes'] === 'error' || leader === undefined)
-        return "READONLY You can't write against a read only replica.";
-      return `MOVED ${slotOf(spec, args)} ${leader.host}:${session.socket.isTls ? tlsPortOf(values, leader.clientPort) : leader.clientPort}`;
-    }
-    if (engine.gracefulStop.refusesWrites) return Errors.stopping;
-    if (spec.essential !== true) {
-      // Scripts lack the `write` flag: they may read, and learn of this when they write.
-      if ((spec.name === 'exec' || spec.flags.includes('write')) && !this.node.group.hasReplicasToWrite)
-        return Errors.noReplicas;
-      if (engine.logQuota.isFull) return Errors.logFull;
-    }
-    return this.memory.refusal(session, spec, args);
+  memoryFigures(): MemoryFigures {
+    return memoryOf(this, this.options.process());
   }
+
+  readonly debug: DebugApi = {
+    setActiveExpire: (enabled) => void (this.expiry.active = enabled),
+    pauseCron: (isPaused) => void (this.#isCronPaused = isPaused),
+    valuesFault: () => {
+      const { keyspace, settings, version } = this.engine.machine;
+      return valuesFault({ keyspace, settings, machineVersion: version });
+    },
+  };
 
   // --- EngineHost
 
@@ -415,11 +380,11 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   server(): ServerApi {
-    return this.node;
+    return this;
   }
 
   membersChanged(members: readonly MemberAddress[]): void {
-    this.node.group.membersChanged(members);
+    this.group.membersChanged(members);
   }
 
   peersMet(others: readonly MemberVersion[]): void {
@@ -443,8 +408,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   stateChanged(): void {
     this.blocked.compare(this.monotonicMs());
     this.blocked.reads.stateChanged();
-    this.node.shards.stateChanged();
-    this.node.roles.stateChanged();
+    this.shards.stateChanged();
+    this.roles.stateChanged();
     for (const session of this.sessions.values()) this.resumeSoon(session);
     this.flush();
   }
@@ -487,7 +452,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
         this.guard(session, () => session.process());
       }
     }
-    guarded(() => this.watch.monitors.send(), this.#faults.ofWatch);
+    guarded(() => this.watching.monitors.send(), this.#faults.ofWatch);
     const dirty = this.#dirty;
     if (dirty.length === 0) return;
     this.#dirty = [];
@@ -502,7 +467,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   #scheduleCron(): void {
     this.options.clock.after(1000 / this.options.config.values.hz, () => {
       if (this.#stopped) return;
-      if (!this.isCronPaused) this.#cron();
+      if (!this.#isCronPaused) this.#cron();
       this.#scheduleCron();
     });
   }
@@ -513,7 +478,13 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#lastCronMs = now;
     const { values } = this.options.config;
     this.#maintenance!.cron(now);
-    this.node.cron(now);
+    this.config.cron();
+    this.pause.cron(now);
+    if (this.engine.machine.bootstrapped) this.memoryPeak = Math.max(this.memoryPeak, this.keyspace.usedBytes);
+    if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();
+    this.group.cron(now);
+    this.shards.cron(now);
+    this.roles.cron();
     this.accounts.cron();
     this.#admission.cron(now);
     this.clientMemory.cron();
@@ -521,7 +492,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.pubsub.cron(now);
     this.tracking.trim();
     this.replicas.cron(now);
-    this.watch.latency.took('aof-fsync-always', this.engine.timings.takeSlowestSyncMs());
+    this.watching.latency.took('aof-fsync-always', this.engine.timings.takeSlowestSyncMs());
     if (values.timeout > 0) {
       for (const session of this.sessions.values()) {
         const isQuiet = now - session.lastActiveMs > values.timeout * 1000 && session.order.pendingWrites === 0;

@@ -14,6 +14,8 @@ import type { Shard, ShardNode, ShardApi } from '../commands/shard.ts';
 import { tlsPortOf } from './config/directives.ts';
 import type { ServerHost } from './host.ts';
 
+type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'pubsub' | 'sessions'>;
+
 interface Waiter {
   readonly deadlineMs: number;
   readonly tell: () => void;
@@ -24,13 +26,13 @@ const WAIT_ELECTIONS = 4;
 const LOOPBACK = /^(127\.|::1$|localhost$)/;
 
 export class ShardView implements ShardApi {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #ids = new Map<number, string>();
   #waiters: Waiter[] = [];
   /** Last known leader. */
   #leader: MemberAddress | undefined;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
   }
 
@@ -59,10 +61,12 @@ export class ShardView implements ShardApi {
   }
 
   look(session: SessionApi, leader: 'next' | 'last', done: (shard: Shard) => void): void {
-    const { engine, node, options, sessions } = this.#server;
+    const { engine, group, options, sessions } = this.#server;
     const socket = sessions.get(session.id)?.socket;
     const tell = (): void =>
-      node.members((members) => done(this.#shardOf(members, socket, leader === 'last' ? this.#leader?.id : undefined)));
+      group.members((members) =>
+        done(this.#shardOf(members, socket, leader === 'last' ? this.#leader?.id : undefined)),
+      );
     if (engine.leader !== 0 || leader === 'last') tell();
     else
       this.#waiters.push({
@@ -72,10 +76,10 @@ export class ShardView implements ShardApi {
   }
 
   stateChanged(): void {
-    const { engine, node } = this.#server;
+    const { engine, group } = this.#server;
     if (engine.leader === 0) return;
     this.#tell(() => true);
-    const leader = node.group.member(engine.leader);
+    const leader = group.member(engine.leader);
     const before = this.#leader;
     if (leader === undefined || leader.id === before?.id) return;
     this.#leader = leader;

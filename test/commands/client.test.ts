@@ -179,7 +179,7 @@ describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
   test.each(same)('%j %j %j %j %j', async (...words) => {
     const given = words.filter((word) => word !== undefined);
     const node = new SessionHarness();
-    expect(node.wire(...given) + node.server.later.take()).toBe(await redis.one(...given));
+    expect(node.wire(...given) + node.session.deferredReply.take()).toBe(await redis.one(...given));
   });
 
   test('a line of CLIENT LIST has the same fields in the same order', async () => {

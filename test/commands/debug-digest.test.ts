@@ -6,7 +6,7 @@ import { Harness } from './harness.ts';
 
 function newNode(): Harness {
   const node = new Harness();
-  const server = { configGet: () => [['enable-debug-command', 'yes']] } as unknown as ServerApi;
+  const server = { config: { get: () => [['enable-debug-command', 'yes']] } } as unknown as ServerApi;
   node.context.attach({} as unknown as SessionApi, server);
   return node;
 }

@@ -33,7 +33,7 @@ describe('server commands', () => {
     expect(node.run('wait', '0', '0')).toBe(1);
     node.session.inExec = true;
     expect(node.run('wait', '2', '0')).toBe(1);
-    expect(node.server.deferring).toBe(false);
+    expect(node.session.deferring).toBe(false);
   });
 
   test('WAIT counts voters only: neither a learner nor one that leaves could save the write', () => {
@@ -55,7 +55,7 @@ describe('server commands', () => {
     node.session.lastIndex = 42;
     expect(node.run('wait', '2', '250')).toBeUndefined();
     expect(node.server.calls).toEqual(['wait 2 250']);
-    expect(node.server.deferring).toBe(true);
+    expect(node.session.deferring).toBe(true);
     node.server.onWaited!(1);
     expect(node.deferred()).toBe(1);
   });
@@ -85,7 +85,7 @@ describe('server commands', () => {
     expect(node.fail('shutdown', 'abort')).toBe('ERR No shutdown in progress.');
     expect(node.run('shutdown', 'nosave', 'now', 'force')).toBeUndefined();
     expect(node.server.shutdownUnderWay).toBe(true);
-    expect(node.server.deferring).toBe(true);
+    expect(node.session.deferring).toBe(true);
     expect(node.run('shutdown', 'abort')).toBe('OK');
     expect(node.deferred()).toEqual({ error: 'ERR Errors trying to SHUTDOWN. Check logs.' });
   });
@@ -112,14 +112,14 @@ describe('CONFIG', () => {
     expect(node.server.calls).toEqual(['configSet [["maxmemory","1"],["timeout","2"]]']);
     node.server.configSetError = 'ERR no';
     expect(node.fail('config', 'set', 'maxmemory', '1')).toBe('ERR no');
-    expect(node.server.deferring).toBe(false);
+    expect(node.session.deferring).toBe(false);
   });
 
   test('SET of machine state replies when it is applied', () => {
     const node = new SessionHarness();
     node.server.configSetLater = true;
     expect(node.run('config', 'set', 'hash-max-listpack-entries', '1')).toBeUndefined();
-    expect(node.server.deferring).toBe(true);
+    expect(node.session.deferring).toBe(true);
     node.server.finishConfigSet!(undefined);
     expect(node.deferred()).toBe('OK');
     node.run('config', 'set', 'hash-max-listpack-entries', '1');
@@ -271,11 +271,11 @@ describe('HOLDFAST', () => {
 describe('DEBUG', () => {
   test('only as enable-debug-command says', () => {
     const node = new SessionHarness();
-    node.server.config.set('enable-debug-command', 'no');
+    node.server.directives.set('enable-debug-command', 'no');
     expect(node.fail('debug', 'sleep', '0')).toMatch(
       /^ERR DEBUG command not allowed\. If the enable-debug-command option is set to "local"/,
     );
-    node.server.config.set('enable-debug-command', 'local');
+    node.server.directives.set('enable-debug-command', 'local');
     expect(node.run('debug', 'sleep', '0')).toBe('OK');
   });
 
@@ -286,9 +286,9 @@ describe('DEBUG', () => {
     node.server.timers[0]!.callback();
     expect(node.deferred()).toBe('OK');
     node.session.inExec = true;
-    expect([node.run('debug', 'sleep', '1'), node.server.deferring]).toEqual(['OK', true]);
+    expect([node.run('debug', 'sleep', '1'), node.session.deferring]).toEqual(['OK', true]);
     node.server.timers.at(-1)!.callback();
-    expect(node.server.deferring).toBe(false);
+    expect(node.session.deferring).toBe(false);
   });
 
   test('SET-ACTIVE-EXPIRE', () => {

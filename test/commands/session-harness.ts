@@ -37,7 +37,6 @@ import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { transactionCommands } from '../../src/commands/transactions.ts';
 import { Args } from '../../src/resp/args.ts';
-import type { Reply } from '../../src/resp/reply.ts';
 import { LatencyEvents } from '../../src/server/info/latency-events.ts';
 import { SlowLog } from '../../src/server/info/slow-log.ts';
 import { PubSub } from '../../src/server/pubsub/pubsub.ts';
@@ -77,6 +76,9 @@ export class FakeSession implements SessionApi {
   type: ClientInfo['type'] = 'normal';
   lastCommand = '';
   flags = '';
+  modes = 0;
+  readonly deferredReply = new RecordedReply();
+  deferring = false;
   readonly calls: string[] = [];
 
   constructor(id: number) {
@@ -116,6 +118,10 @@ export class FakeSession implements SessionApi {
     };
   }
 
+  defer(start: (finish: () => void) => void): void {
+    this.deferring = true;
+    start(() => (this.deferring = false));
+  }
   beginMulti(): void {
     this.inMulti = true;
   }
@@ -191,13 +197,13 @@ export class FakeServer implements ServerApi {
   readonly runId = 'a'.repeat(40);
   readonly startedAtMs = 0;
   requirePass = '';
-  readonly tracking = new Tracking<SessionApi>({
+  readonly tracking = new Tracking<FakeSession>({
     client: (id) => this.sessions.find((session) => session.id === id),
     isSubscribed: () => false,
     push: () => undefined,
     keysMax: () => 0,
   });
-  readonly pubsub = new PubSub<SessionApi>({
+  readonly pubsub = new PubSub<FakeSession>({
     clock: {
       wallMs: () => 0,
       monotonicMs: () => 0,
@@ -229,7 +235,7 @@ export class FakeServer implements ServerApi {
   };
   status: RaftStatus = THREE;
   sessions: FakeSession[] = [];
-  config = new Map<string, string>([['enable-debug-command', 'yes']]);
+  directives = new Map<string, string>([['enable-debug-command', 'yes']]);
   /** Set: configSet calls back only through `finishConfigSet`. */
   configSetLater = false;
   finishConfigSet: ((error: string | undefined) => void) | undefined;
@@ -237,9 +243,6 @@ export class FakeServer implements ServerApi {
   rewriteError: string | undefined;
   shutdownUnderWay = false;
   readonly calls: string[] = [];
-  /** What the last deferred command wrote, and whether it has finished. */
-  readonly later = new RecordedReply();
-  deferring = false;
   onAborted: (() => void) | undefined;
   onWaited: ((count: number) => void) | undefined;
   onTransferred: ((error: string | undefined) => void) | undefined;
@@ -274,32 +277,6 @@ export class FakeServer implements ServerApi {
       secret: (digits) => '0'.repeat(digits),
       file: undefined,
     };
-  }
-  clients(): Iterable<ClientInfo> {
-    return this.sessions.map((session) => session.info);
-  }
-  clientById(id: number): SessionApi | undefined {
-    return this.sessions.find((session) => session.id === id);
-  }
-  killClients(filter: ClientFilter): number {
-    const { skipId, ...rest } = filter;
-    const killed = this.sessions.filter(
-      (session) =>
-        session.id !== skipId &&
-        Object.entries(rest).every(([field, value]) => session.info[field as keyof ClientInfo] === value),
-    );
-    this.sessions = this.sessions.filter((session) => !killed.includes(session));
-    return killed.length;
-  }
-  pauseClients(untilMonotonicMs: number, writesOnly: boolean, done: () => void): void {
-    this.calls.push(`pause ${untilMonotonicMs} ${writesOnly}`);
-    done();
-  }
-  unpauseClients(): void {
-    this.calls.push('unpause');
-  }
-  raft(): RaftStatus {
-    return this.status;
   }
   migrate(migration: Migration, done: (text: string) => void): void {
     this.calls.push(`migrate ${migration.keys.length} to ${migration.host}:${migration.port}`);
@@ -366,91 +343,118 @@ export class FakeServer implements ServerApi {
       libraryBytes: 60,
     };
   }
-  configGet(patterns: readonly string[]): ReadonlyArray<readonly [string, string]> {
-    return [...this.config].filter(([name]) => patterns.includes(name));
-  }
-  configFault(): string | undefined {
-    return this.configSetError;
-  }
 
-  configSet(pairs: ReadonlyArray<readonly [string, string]>, done: (error: string | undefined) => void): void {
-    this.calls.push(`configSet ${JSON.stringify(pairs)}`);
-    if (this.configSetLater) this.finishConfigSet = done;
-    else done(this.configSetError);
-  }
-  configRewrite(): string | undefined {
-    return this.rewriteError;
-  }
-  resetStats(): void {
-    this.calls.push('resetStats');
-  }
-  shutdown(aborted: () => void): void {
-    this.shutdownUnderWay = true;
-    this.onAborted = aborted;
-  }
-  abortShutdown(): boolean {
-    const was = this.shutdownUnderWay;
-    this.shutdownUnderWay = false;
-    this.onAborted?.();
-    return was;
-  }
-  waitReplicas(_session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void {
-    this.calls.push(`wait ${replicas} ${timeoutMs}`);
-    this.onWaited = done;
-  }
-  whenSettled(_id: number, then: () => void): void {
-    then();
-  }
-  unblockClient(id: number, withError: boolean): boolean {
-    this.calls.push(`unblock ${id} ${withError}`);
-    return id === 7;
-  }
-  defer(_session: SessionApi, start: (finish: () => void) => void): void {
-    this.deferring = true;
-    start(() => (this.deferring = false));
-  }
-  deferredReply(): Reply {
-    return this.later;
-  }
+  readonly clients = {
+    all: (): Iterable<ClientInfo> => {
+      return this.sessions.map((session) => session.info);
+    },
+    byId: (id: number): SessionApi | undefined => {
+      return this.sessions.find((session) => session.id === id);
+    },
+    kill: (filter: ClientFilter): number => {
+      const { skipId, ...rest } = filter;
+      const killed = this.sessions.filter(
+        (session) =>
+          session.id !== skipId &&
+          Object.entries(rest).every(([field, value]) => session.info[field as keyof ClientInfo] === value),
+      );
+      this.sessions = this.sessions.filter((session) => !killed.includes(session));
+      return killed.length;
+    },
+  };
+  readonly pause = {
+    begin: (untilMonotonicMs: number, writesOnly: boolean, done: () => void): void => {
+      this.calls.push(`pause ${untilMonotonicMs} ${writesOnly}`);
+      done();
+    },
+    end: (): void => {
+      this.calls.push('unpause');
+    },
+  };
+  readonly blocked = {
+    whenSettled: (_id: number, then: () => void): void => {
+      then();
+    },
+    unblock: (id: number, withError: boolean): boolean => {
+      this.calls.push(`unblock ${id} ${withError}`);
+      return id === 7;
+    },
+  };
+  readonly group = {
+    status: (): RaftStatus => {
+      return this.status;
+    },
+    wait: (_session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void => {
+      this.calls.push(`wait ${replicas} ${timeoutMs}`);
+      this.onWaited = done;
+    },
+    transfer: (target: string | undefined, done: (error: string | undefined) => void): void => {
+      this.calls.push(`transfer ${target ?? 'any'}`);
+      this.onTransferred = done;
+    },
+    members: (done: (members: readonly GroupMember[]) => void): void => {
+      done(
+        this.status.members.map((member, i) => ({
+          ...member,
+          id: i + 1,
+          peerPort: member.clientPort + 10_000,
+          incarnation: `d${i + 1}`,
+        })),
+      );
+    },
+    change: (change: MemberChange, done: (error: string | undefined) => void): void => {
+      this.calls.push(`change ${JSON.stringify(change)}`);
+      this.onTransferred = done;
+    },
+    refuse: (at: { index: number; record: number }, done: (error: string | undefined) => void): void => {
+      this.calls.push(`refuse ${at.index} ${at.record}`);
+      this.onTransferred = done;
+    },
+  };
+  readonly config = {
+    get: (patterns: readonly string[]): ReadonlyArray<readonly [string, string]> => {
+      return [...this.directives].filter(([name]) => patterns.includes(name));
+    },
+    fault: (): string | undefined => {
+      return this.configSetError;
+    },
+    set: (pairs: ReadonlyArray<readonly [string, string]>, done: (error: string | undefined) => void): void => {
+      this.calls.push(`configSet ${JSON.stringify(pairs)}`);
+      if (this.configSetLater) this.finishConfigSet = done;
+      else done(this.configSetError);
+    },
+    rewrite: (): string | undefined => {
+      return this.rewriteError;
+    },
+    resetStats: (): void => {
+      this.calls.push('resetStats');
+    },
+  };
+  readonly shutdown = {
+    request: (aborted: () => void): void => {
+      this.shutdownUnderWay = true;
+      this.onAborted = aborted;
+    },
+    abort: (): boolean => {
+      const was = this.shutdownUnderWay;
+      this.shutdownUnderWay = false;
+      this.onAborted?.();
+      return was;
+    },
+  };
+  readonly debug = {
+    setActiveExpire: (enabled: boolean): void => {
+      this.calls.push(`activeExpire ${enabled}`);
+    },
+    pauseCron: (isPaused: boolean): void => {
+      this.calls.push(`pauseCron ${isPaused}`);
+    },
+    valuesFault: (): string | undefined => {
+      return undefined;
+    },
+  };
   after(delayMs: number, callback: () => void): void {
     this.timers.push({ delayMs, callback });
-  }
-  commandSpecs(): Iterable<CommandSpec> {
-    return this.table.specs;
-  }
-  findCommand(name: string): CommandSpec | undefined {
-    return this.table.lookupName(name);
-  }
-  transferLeadership(target: string | undefined, done: (error: string | undefined) => void): void {
-    this.calls.push(`transfer ${target ?? 'any'}`);
-    this.onTransferred = done;
-  }
-  members(done: (members: readonly GroupMember[]) => void): void {
-    done(
-      this.status.members.map((member, i) => ({
-        ...member,
-        id: i + 1,
-        peerPort: member.clientPort + 10_000,
-        incarnation: `d${i + 1}`,
-      })),
-    );
-  }
-  changeMembers(change: MemberChange, done: (error: string | undefined) => void): void {
-    this.calls.push(`change ${JSON.stringify(change)}`);
-    this.onTransferred = done;
-  }
-  refuseRecord(at: { index: number; record: number }, done: (error: string | undefined) => void): void {
-    this.calls.push(`refuse ${at.index} ${at.record}`);
-    this.onTransferred = done;
-  }
-  setActiveExpire(enabled: boolean): void {
-    this.calls.push(`activeExpire ${enabled}`);
-  }
-  pauseCron(isPaused: boolean): void {
-    this.calls.push(`pauseCron ${isPaused}`);
-  }
-  valuesFault(): string | undefined {
-    return undefined;
   }
 }
 
@@ -505,7 +509,7 @@ export class SessionHarness {
 
   /** What the deferred command has answered; throws while it waits. */
   deferred(): ReplyValue {
-    if (this.server.deferring) throw new Error('the deferred command has not finished');
-    return parseReply(this.server.later.take());
+    if (this.session.deferring) throw new Error('the deferred command has not finished');
+    return parseReply(this.session.deferredReply.take());
   }
 }

@@ -20,7 +20,7 @@ function write(node: ManualNode, ...commands: string[]): ManualSocket {
 
 describe('a part of the listener that fails', () => {
   const listeners: ReadonlyArray<readonly [who: string, begin: string, breaks: (node: ManualNode) => void]> = [
-    ['monitors', 'MONITOR', (node) => vi.spyOn(node.server.watch.monitors, 'tell').mockImplementation(fails)],
+    ['monitors', 'MONITOR', (node) => vi.spyOn(node.server.watching.monitors, 'tell').mockImplementation(fails)],
     ['replicas', 'SYNC', (node) => vi.spyOn(node.server.replicas.stream, 'ran').mockImplementation(fails)],
     ['subscribers', 'SUBSCRIBE c', (node) => vi.spyOn(node.server.pubsub.local, 'deliver').mockImplementation(fails)],
     [
@@ -54,7 +54,7 @@ describe('a part of the listener that fails', () => {
     const [monitor, subscriber, other] = [node.connect(), node.connect(), node.connect()];
     monitor.send('MONITOR');
     subscriber.send('SUBSCRIBE c');
-    vi.spyOn(node.server.watch.monitors, 'send').mockImplementation(fails);
+    vi.spyOn(node.server.watching.monitors, 'send').mockImplementation(fails);
     vi.spyOn(node.server.pubsub, 'applied').mockImplementation(fails);
     write(node, 'SET a 1');
     vi.restoreAllMocks();

@@ -424,7 +424,7 @@ test('a report cannot break the lines of INFO', () => {
 
 test('a node whose store is its own is told when the cluster has no snapshotter, and when it has another one', () => {
   const node = ManualNode.leader();
-  const { snapshots } = node.server.node;
+  const { snapshots } = node.server;
   const client = node.connect();
   expect(info(client)).toMatchObject({ snapshotter_state: 'none' });
   expect(snapshots.isUntended).toBe(false);

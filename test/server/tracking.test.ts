@@ -171,11 +171,12 @@ describe('the table', () => {
   interface Fake {
     readonly id: number;
     readonly protocol: 3;
+    modes: number;
   }
   const clients = new Map<number, Fake>();
   const choice = { redirect: 0, isBroadcast: false, prefixes: [], isOptIn: false, isOptOut: false, isNoLoop: false };
   function connect(table: Tracking<Fake>, id: number): Fake {
-    const client: Fake = { id, protocol: 3 };
+    const client: Fake = { id, protocol: 3, modes: 0 };
     clients.set(id, client);
     table.start(client, choice);
     return client;

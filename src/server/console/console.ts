@@ -15,6 +15,21 @@ import type { Words } from './local-client.ts';
 import { type Login, Logins, type Seen } from './logins.ts';
 import { SAMPLE_FIELDS } from './samples.ts';
 
+type Host = Pick<
+  ServerHost,
+  | 'accounts'
+  | 'engine'
+  | 'group'
+  | 'info'
+  | 'log'
+  | 'monotonicMs'
+  | 'options'
+  | 'questions'
+  | 'sessions'
+  | 'stats'
+  | 'table'
+>;
+
 const ROOT = '/console/';
 /** Topic of questions between nodes, for the charts of all. The question is a page's query. */
 const SAMPLES = 'samples';
@@ -28,7 +43,7 @@ export interface Asset {
 }
 
 export interface ConsoleOptions {
-  readonly server: ServerHost;
+  readonly server: Host;
   readonly events: ClientEvents;
   /** 'index.html' is the page. */
   readonly asset: (name: string) => Asset | undefined;
@@ -75,9 +90,9 @@ export class Console implements HttpApp {
     this.#logins = new Logins(options.server, options.events);
     this.#history = new History(options.server, options.historyFile);
     this.#history.start(() => this.#logins.cron());
-    const { node, questions } = options.server;
+    const { questions } = options.server;
     questions.answerWith(SAMPLES, (query) => JSON.stringify(this.#samples(new URLSearchParams(query))));
-    questions.answerWith(INFO, (sections) => node.info(undefined, sections.split(' ')));
+    questions.answerWith(INFO, (sections) => options.server.info(undefined, sections.split(' ')));
   }
 
   owns(path: string): boolean {
@@ -113,7 +128,7 @@ export class Console implements HttpApp {
     const {
       hostName,
       server: {
-        node,
+        group,
         options: {
           config: { values },
         },
@@ -123,7 +138,7 @@ export class Console implements HttpApp {
       hostName,
       ...values['http-names'],
       ...values['http-bind'],
-      ...node.raft().members.map(({ host }) => host),
+      ...group.status().members.map(({ host }) => host),
     ];
     return new Set(names.map((name) => name.toLowerCase()));
   }
@@ -135,12 +150,12 @@ export class Console implements HttpApp {
           config: { values },
           nodeId,
         },
-        node,
+        group,
       },
     } = this.#options;
     return {
       user: login.user,
-      node: node.group.member(nodeId)?.name ?? values['node-id'],
+      node: group.member(nodeId)?.name ?? values['node-id'],
       // Both ports are equally far apart on all members.
       httpPortOffset: values['http-port'] - clientPortOf(values),
       historyIsNotKept: this.#history.notKept,
@@ -215,10 +230,10 @@ export class Console implements HttpApp {
 
   /** Returns the answers by node. Nodes without a console have none. */
   async #askOthers(topic: string, question: string, read: (answer: string) => unknown): Promise<object> {
-    const { node, questions } = this.#options.server;
+    const { group, questions } = this.#options.server;
     const answers = await questions.ask(topic, question);
     return Object.fromEntries(
-      Array.from(answers, ([id, answer]) => [node.group.member(id)?.name ?? String(id), read(answer)]),
+      Array.from(answers, ([id, answer]) => [group.member(id)?.name ?? String(id), read(answer)]),
     );
   }
 

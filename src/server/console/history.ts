@@ -4,6 +4,8 @@ import { errorText } from '../../base/errors.ts';
 import type { ServerHost } from '../host.ts';
 import { Sampler, Samples, type Sample } from './samples.ts';
 
+type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options' | 'sessions' | 'stats'>;
+
 const LIVE_EVERY_MS = 2000;
 const LIVE_SAMPLES = (15 * 60_000) / LIVE_EVERY_MS;
 const KEPT_EVERY_MS = 60_000;
@@ -22,7 +24,7 @@ export interface HistoryFile {
 export class History {
   readonly #live = new Samples(LIVE_SAMPLES);
   readonly #kept = new Samples(KEPT_SAMPLES);
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #liveSampler: Sampler;
   readonly #keptSampler: Sampler;
   #file: HistoryFile | undefined;
@@ -31,7 +33,7 @@ export class History {
   notKept: string;
 
   /** `file`: the file, or the reason why there is none. */
-  constructor(server: ServerHost, file: HistoryFile | string) {
+  constructor(server: Host, file: HistoryFile | string) {
     this.#server = server;
     this.#liveSampler = new Sampler(server);
     this.#keptSampler = new Sampler(server);

@@ -6,6 +6,8 @@ import type { RespValue } from '../../resp/reply-parser.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 import { LocalClient, type Words } from './local-client.ts';
 
+type Host = Pick<ServerHost, 'accounts' | 'monotonicMs' | 'options' | 'sessions'>;
+
 /** Limit of logins. One more ends the one unused for longest. */
 export const LOGINS_MAX = 64;
 export const LOGIN_IDLE_MS_MAX = 30 * 60_000;
@@ -122,12 +124,12 @@ export interface Seen {
 type Place = Pick<LocalClient, 'remoteAddr' | 'localAddr' | 'isLoopback'>;
 
 export class Logins {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #events: ClientEvents;
   readonly #byToken = new Map<string, Login>();
   readonly #tries = new Map<string, { count: number; readonly untilMs: number }>();
 
-  constructor(server: ServerHost, events: ClientEvents) {
+  constructor(server: Host, events: ClientEvents) {
     this.#server = server;
     this.#events = events;
   }

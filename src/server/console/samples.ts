@@ -4,6 +4,8 @@ import { assert } from '../../base/assert.ts';
 import { greatest } from '../../base/extremes.ts';
 import type { ServerHost } from '../host.ts';
 
+type Host = Pick<ServerHost, 'engine' | 'group' | 'options' | 'sessions' | 'stats'>;
+
 /** Fields in the order of a sample's numbers. Rates are per second since the last sample. */
 export const SAMPLE_FIELDS = [
   /** Unix time in seconds. */
@@ -44,7 +46,7 @@ interface Counters {
   readonly outputBytes: number;
 }
 
-function countersOf({ engine, options, stats }: ServerHost): Counters {
+function countersOf({ engine, options, stats }: Host): Counters {
   let [reads, writes, usec] = [0, 0, 0];
   const steps = new Map<number, number>();
   for (const [command, stat] of stats.byCommand) {
@@ -89,10 +91,10 @@ function p99Of(now: ReadonlyMap<number, number>, before: ReadonlyMap<number, num
 }
 
 export class Sampler {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   #before: Counters;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
     this.#before = countersOf(server);
   }
@@ -125,7 +127,7 @@ export class Sampler {
       grown('outputBytes') / seconds,
       keys,
       grown('ledEntries') === 0 ? 0 : grown('fsyncUs') / grown('ledEntries'),
-      server.node.group.log.bytes,
+      server.group.log.bytes,
     ];
     assert(sample.length === SAMPLE_FIELDS.length, 'a sample has all fields');
     return sample;

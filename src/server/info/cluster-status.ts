@@ -1,11 +1,13 @@
 // Shows the Raft group to the server: members, their progress, and requests that only consensus can carry out (WAIT,
 // leadership transfers, changes of members). Owns the last status from consensus, and the clients in WAIT.
 import type { MemberAddress } from '../../base/configuration.ts';
-import type { LogPlace } from '../../base/log-place.ts';
 import type { HeldState, LogState, MemberChange, MemberState } from '../../base/interfaces/link.ts';
+import type { LogPlace } from '../../base/log-place.ts';
 import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts';
 import { acknowledged } from '../../commands/server-admin.ts';
 import type { ServerHost } from '../host.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'flush' | 'monotonicMs' | 'options' | 'replicas' | 'sessions'>;
 
 interface Waiter {
   readonly session: number;
@@ -24,7 +26,7 @@ const STATUS_IDLE_MS = 1000;
 const STATUS_WAITING_MS = 10;
 
 export class ClusterStatus {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   #members: readonly MemberAddress[];
   #states: readonly MemberState[] = [];
   #changing = false;
@@ -45,7 +47,7 @@ export class ClusterStatus {
   #statusPending = false;
   #waiters: Waiter[] = [];
 
-  constructor(server: ServerHost, members: readonly MemberAddress[]) {
+  constructor(server: Host, members: readonly MemberAddress[]) {
     this.#server = server;
     this.#members = members;
   }

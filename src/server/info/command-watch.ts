@@ -4,9 +4,9 @@
 // - Nothing here affects what is applied.
 // - A command that can't take long costs no look at the clock, unless such short times are asked for (isExact).
 import { assert } from '../../base/assert.ts';
+import type { SessionApi, WatchApi } from '../../commands/api.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
-import type { SessionApi, WatchApi } from '../../commands/api.ts';
 import type { CommandHistogram } from '../../commands/watching.ts';
 import type { Args } from '../../resp/args.ts';
 import { secretsOf } from '../config/secrets.ts';
@@ -16,6 +16,11 @@ import { Monitors } from '../sessions/monitors.ts';
 import { LatencyEvents } from './latency-events.ts';
 import { keptWords, SlowLog } from './slow-log.ts';
 import type { CommandStat } from './stats.ts';
+
+type Host = Pick<
+  ServerHost,
+  'clientMemory' | 'failed' | 'markDirty' | 'monotonicMs' | 'options' | 'sessions' | 'stats' | 'table'
+>;
 
 /** Sizes above which even a command of constant time may take long. */
 const QUICK_ARGUMENTS_MAX = 64;
@@ -27,7 +32,7 @@ export class CommandWatch implements CommandWatcher {
   readonly latency: LatencyEvents;
   readonly monitors: Monitors;
   leastMs = Infinity;
-  readonly #server: ServerHost;
+  readonly #server: Host;
   /** Start of the command being applied; −1: it is not timed. */
   #startMs = -1;
   #command: CommandDeclaration | undefined;
@@ -35,7 +40,7 @@ export class CommandWatch implements CommandWatcher {
   /** Connections whose command continues after its handler has returned. */
   readonly #heldUp = new Set<SessionApi>();
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     const { clock, config } = server.options;
     const wallMs = (): number => clock.wallMs();
     this.#server = server;

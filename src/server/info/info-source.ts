@@ -1,17 +1,13 @@
 // Gathers the values of INFO. info.ts puts them into Redis's words.
 import type { HeldState } from '../../base/interfaces/link.ts';
-import type { NodeStalls } from '../../base/interfaces/stall-meter.ts';
 import type { Users } from '../../commands/acl/users.ts';
-import type { MemoryFigures } from '../../commands/memory.ts';
 import type { SessionApi } from '../../commands/api.ts';
+import type { MemoryFigures } from '../../commands/memory.ts';
 import type { StockReplica } from '../../commands/replication.ts';
 import type { ServerMode } from '../../commands/shard.ts';
 import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
-import type { Roles } from '../roles.ts';
-import type { ShardView } from '../shard-view.ts';
-import type { SnapshotInfo, Snapshots } from '../snapshots.ts';
-import type { ClusterStatus } from './cluster-status.ts';
+import type { SnapshotInfo } from '../snapshots.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
 
 export interface InfoServer {
@@ -202,19 +198,8 @@ export interface InfoWriteStep {
   readonly share: number;
 }
 
-/** Parts of the node that the server does not own. */
-export interface InfoNode {
-  readonly group: ClusterStatus;
-  readonly shards: ShardView;
-  readonly roles: Roles;
-  readonly snapshots: Snapshots;
-  readonly stalls: NodeStalls | undefined;
-  readonly startedAtMs: number;
-  readonly memoryPeak: number;
-}
-
 /** Gathers the figures. `session`: the client that asks; undefined for metrics. */
-export function infoSource(server: ServerHost, node: InfoNode, session?: SessionApi): InfoSource {
+export function infoSource(server: ServerHost, session?: SessionApi): InfoSource {
   const { options, engine, stats, sessions } = server;
   const { values } = options.config;
   const facts = options.process();
@@ -224,9 +209,9 @@ export function infoSource(server: ServerHost, node: InfoNode, session?: Session
   }));
   return {
     server: {
-      mode: node.roles.modeOf(session),
-      isMaster: node.roles.isMaster,
-      clusterEnabled: node.shards.clusterEnabled,
+      mode: server.roles.modeOf(session),
+      isMaster: server.roles.isMaster,
+      clusterEnabled: server.shards.clusterEnabled,
       ioThreads: values['io-threads'],
       holdfastVersion: options.version,
       os: facts.os,
@@ -236,7 +221,7 @@ export function infoSource(server: ServerHost, node: InfoNode, session?: Session
       tcpPort: clientPortOf(values),
       tls: options.tls?.(),
       wallMs: options.clock.wallMs(),
-      uptimeMs: options.clock.wallMs() - node.startedAtMs,
+      uptimeMs: options.clock.wallMs() - server.startedAtMs,
       hz: values.hz,
       executable: facts.executable,
       configFile: options.config.file,
@@ -247,18 +232,18 @@ export function infoSource(server: ServerHost, node: InfoNode, session?: Session
       maxClients: values.maxclients,
       maxInputBuffer: buffers.reduce((most, { input }) => Math.max(most, input), 0),
       maxOutputBuffer: buffers.reduce((most, { output }) => Math.max(most, output), 0),
-      blocked: server.blocked.size + server.node.pause.size,
+      blocked: server.blocked.size + server.pause.size,
     },
-    memory: memoryOf(server, node, facts),
+    memory: memoryOf(server, facts),
     persistence: {
       loading: engine.loading,
       logWritable: engine.logFailure === undefined,
-      snapshots: node.snapshots.info(),
-      log: logOf(node),
+      snapshots: server.snapshots.info(),
+      log: logOf(server),
     },
-    stats: statsOf(server, node),
+    stats: statsOf(server),
     cpu: { systemSeconds: facts.systemCpuSeconds, userSeconds: facts.userCpuSeconds },
-    raft: raftOf(server, node),
+    raft: raftOf(server),
     followers: server.replicas.followers,
     errors: stats.errorCodes,
     commands: commandsOf(server),
@@ -267,7 +252,7 @@ export function infoSource(server: ServerHost, node: InfoNode, session?: Session
   };
 }
 
-function logOf({ group, snapshots }: InfoNode): InfoPersistence['log'] {
+function logOf({ group, snapshots }: ServerHost): InfoPersistence['log'] {
   const { bytes, bytesMax, isFull, heldBy, heldAt, heldEntries, heldBytes } = group.log;
   // Consensus learns of a published snapshot when this node finds it in its object store.
   const isUnfound = heldBy === 0 && (snapshots.published?.index ?? 0) > heldAt;
@@ -276,7 +261,7 @@ function logOf({ group, snapshots }: InfoNode): InfoPersistence['log'] {
   return { bytes, bytesMax, isFull, waitsFor, entriesBehind: heldEntries, bytesBehind: heldBytes };
 }
 
-export function memoryOf(server: ServerHost, { memoryPeak }: InfoNode, facts: ProcessFacts): InfoMemory {
+export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
   const { options, engine, sessions } = server;
   const { scripts, libraries } = engine.machine.scripting;
   const keyspace = engine.machine.bootstrapped ? engine.machine.keyspace : undefined;
@@ -285,7 +270,7 @@ export function memoryOf(server: ServerHost, { memoryPeak }: InfoNode, facts: Pr
   for (const session of sessions.values()) clientBytes += session.info.totalBytes;
   return {
     usedBytes,
-    peakBytes: Math.max(memoryPeak, usedBytes),
+    peakBytes: Math.max(server.memoryPeak, usedBytes),
     residentBytes: facts.rssBytes,
     reservedBytes: keyspace?.reservedBytes ?? 0,
     startupBytes: 0,
@@ -304,7 +289,7 @@ export function memoryOf(server: ServerHost, { memoryPeak }: InfoNode, facts: Pr
   };
 }
 
-function statsOf(server: ServerHost, { stalls }: InfoNode): InfoStats {
+function statsOf(server: ServerHost): InfoStats {
   const {
     engine,
     stats,
@@ -332,13 +317,13 @@ function statsOf(server: ServerHost, { stalls }: InfoNode): InfoStats {
     errorReplies: stats.errors,
     readsProcessed: stats.reads,
     writesProcessed: stats.writes,
-    engineStallMsMax: stalls?.engine.stallMsMax ?? 0,
-    consensusStallMsMax: stalls?.consensus.stallMsMax ?? 0,
+    engineStallMsMax: server.stalls?.engine.stallMsMax ?? 0,
+    consensusStallMsMax: server.stalls?.consensus.stallMsMax ?? 0,
   };
 }
 
-function raftOf({ engine }: ServerHost, node: InfoNode): InfoRaft {
-  const raft = node.group.status();
+function raftOf({ engine, group }: ServerHost): InfoRaft {
+  const raft = group.status();
   return {
     nodeId: raft.nodeName,
     state: raft.role,
@@ -349,12 +334,12 @@ function raftOf({ engine }: ServerHost, node: InfoNode): InfoRaft {
     appliedIndex: raft.appliedIndex,
     lastIndex: raft.lastIndex,
     offset: raft.offset,
-    log: node.group.log,
+    log: group.log,
     voters: raft.members.filter((member) => member.role === 'voter').length,
     learners: raft.members.filter((member) => member.role === 'learner').length,
     changing: raft.changing,
-    held: node.group.held,
-    heldCommand: heldCommand(node.group.held, engine.machine.users),
+    held: group.held,
+    heldCommand: heldCommand(group.held, engine.machine.users),
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,
     waitsFor: engine.logVersion.waitsFor().map(({ name }) => name),

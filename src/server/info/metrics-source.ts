@@ -1,7 +1,7 @@
 // Gathers the metrics that INFO lacks.
 import type { HeldState } from '../../base/interfaces/link.ts';
 import type { ServerHost } from '../host.ts';
-import { infoSource, type InfoNode, type InfoSource } from './info-source.ts';
+import { infoSource, type InfoSource } from './info-source.ts';
 
 export interface CommandLatency {
   /** Such as "get" or "config|get". */
@@ -25,11 +25,11 @@ export interface MetricsSource {
   readonly notReady: string | undefined;
 }
 
-export function metricsSource(server: ServerHost, node: InfoNode): MetricsSource {
-  const { slowLog, latency } = server.watch;
+export function metricsSource(server: ServerHost): MetricsSource {
+  const { slowLog, latency } = server.watching;
   const [newest] = slowLog.newest(1);
   return {
-    info: infoSource(server, node),
+    info: infoSource(server),
     latencies: Array.from(server.stats.byCommand, ([spec, { calls, usec, histogram }]) => ({
       name: server.table.fullName(spec),
       family: spec.group,
@@ -51,9 +51,9 @@ export const holdsBefore = ({ at, isHolding }: HeldState): string | undefined =>
     : `this node holds before record ${at.record} of entry ${at.index}, which ended a process; INFO raft says what it waits for`;
 
 /** Returns why clients should use another node; undefined: this one serves reads and writes. */
-export function whyNotReady({ engine, node }: ServerHost): string | undefined {
+export function whyNotReady({ engine, group }: ServerHost): string | undefined {
   if (engine.logFailure !== undefined) return `the log of this node cannot be written: ${engine.logFailure.reason}`;
-  const held = holdsBefore(node.group.held);
+  const held = holdsBefore(group.held);
   if (held !== undefined) return held;
   if (engine.loading || !engine.machine.bootstrapped) return 'the data are being loaded';
   return engine.leader === 0 ? 'no leader is known: there is no majority, or it is being elected' : undefined;

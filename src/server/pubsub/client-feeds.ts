@@ -3,6 +3,11 @@ import type { SessionView, ServerHost } from '../host.ts';
 import { PubSub } from './pubsub.ts';
 import { Tracking } from './tracking.ts';
 
+type Host = Pick<
+  ServerHost,
+  'clientMemory' | 'engine' | 'failed' | 'log' | 'markDirty' | 'options' | 'pubsub' | 'replicas' | 'sessions'
+>;
+
 /** Commands allowed to subscribers in RESP2, where other replies could be taken for messages. */
 const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
   'subscribe',
@@ -18,7 +23,11 @@ const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
 /** Bytes behind unknown replies above which the output limit is checked at once. */
 const HELD_BYTES_MAX = 1024 * 1024;
 
-export function push(server: ServerHost, session: SessionView, frame: Uint8Array): void {
+export function push(
+  server: Pick<Host, 'clientMemory' | 'failed' | 'markDirty'>,
+  session: SessionView,
+  frame: Uint8Array,
+): void {
   if (session.closing) return;
   try {
     session.order.push(frame);
@@ -30,7 +39,7 @@ export function push(server: ServerHost, session: SessionView, frame: Uint8Array
   }
 }
 
-export function makePubSub(server: ServerHost): PubSub<SessionView> {
+export function makePubSub(server: Host): PubSub<SessionView> {
   return new PubSub<SessionView>({
     clock: server.options.clock,
     boot: () => server.engine.origin.boot,
@@ -51,7 +60,7 @@ export function makePubSub(server: ServerHost): PubSub<SessionView> {
   });
 }
 
-export function makeTracking(server: ServerHost): Tracking<SessionView> {
+export function makeTracking(server: Host): Tracking<SessionView> {
   return new Tracking<SessionView>({
     client: (id) => server.sessions.get(id),
     isSubscribed: (session) => server.pubsub.isSubscribed(session),

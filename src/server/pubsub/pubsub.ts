@@ -12,7 +12,7 @@ import type {
 import { InboundPublications } from './inbound-publications.ts';
 import { decodePubSubMessage, encodeCount, encodeCounted, encodeReceived } from './messages.ts';
 import { OutboundPublications } from './outbound-publications.ts';
-import { type Delivery, Subscriptions } from './subscriptions.ts';
+import { type Delivery, type Subscriber, Subscriptions } from './subscriptions.ts';
 
 /** Longest wait for another node's answer. */
 const ANSWER_MS_MAX = 1000;
@@ -35,7 +35,7 @@ interface Question {
   readonly done: (counts: ReadonlyMap<string, number>) => void;
 }
 
-export class PubSub<S extends SessionApi> implements PubSubApi {
+export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   readonly #options: PubSubOptions<S>;
   readonly local = new Subscriptions<S>();
   readonly #inbound = new InboundPublications();
@@ -73,7 +73,7 @@ export class PubSub<S extends SessionApi> implements PubSubApi {
   }
 
   isSubscribed(session: S): boolean {
-    return this.local.clients > 0 && this.local.has(session);
+    return this.local.has(session);
   }
 
   /** Publishes to this node's subscribers. Apply calls it on every node. */

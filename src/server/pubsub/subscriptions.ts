@@ -2,11 +2,12 @@
 // hold any bytes.
 //
 // What must hold: both tables agree; neither has names without clients or clients without names.
-import { globMatch } from '../../commands/glob.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/api.ts';
+import { globMatch } from '../../commands/glob.ts';
+import { SessionMode, type HasModes } from '../sessions/session-modes.ts';
 import { messageFrames } from './frames.ts';
 
-export interface Subscriber {
+export interface Subscriber extends HasModes {
   readonly protocol: 2 | 3;
 }
 
@@ -54,7 +55,7 @@ export class Subscriptions<S extends Subscriber> {
   }
 
   has(client: S): boolean {
-    return this.#clients.has(client);
+    return (client.modes & SessionMode.subscribed) !== 0;
   }
 
   size(kind: SubscriptionKind): number {
@@ -80,6 +81,7 @@ export class Subscriptions<S extends Subscriber> {
     let own = this.#clients.get(client);
     if (own === undefined)
       this.#clients.set(client, (own = { channel: new Set(), pattern: new Set(), shard: new Set(), bytes: 0 }));
+    client.modes |= SessionMode.subscribed;
     if (!own[kind].has(name)) own.bytes += bytesOf(name);
     own[kind].add(name);
     const table = this.#listeners[kind];
@@ -94,7 +96,7 @@ export class Subscriptions<S extends Subscriber> {
     if (own?.[kind].delete(name) === true) {
       own.bytes -= bytesOf(name);
       this.#unlist(client, kind, name);
-      if (own.channel.size + own.pattern.size + own.shard.size === 0) this.#clients.delete(client);
+      if (own.channel.size + own.pattern.size + own.shard.size === 0) this.removeAll(client);
     }
     return this.#countOf(client, kind);
   }
@@ -111,6 +113,7 @@ export class Subscriptions<S extends Subscriber> {
     const own = this.#clients.get(client);
     if (own === undefined) return;
     this.#clients.delete(client);
+    client.modes &= ~SessionMode.subscribed;
     for (const kind of ['channel', 'pattern', 'shard'] as const)
       for (const name of own[kind]) this.#unlist(client, kind, name);
   }

@@ -10,9 +10,10 @@
 // Names of keys are latin1 and without their database, as in Redis.
 import { MiB, TRACKING_TABLE_BYTES_MAX } from '../../base/limits.ts';
 import type { Tracked, TrackingChoice, TrackingApi } from '../../commands/api.ts';
+import { SessionMode, type HasModes } from '../sessions/session-modes.ts';
 import type { Frames } from './frames.ts';
 
-export interface TrackingSession {
+export interface TrackingSession extends HasModes {
   readonly id: number;
   readonly protocol: 2 | 3;
 }
@@ -89,6 +90,7 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
     if (choice.isBroadcast && prefixes.length === 0) prefixes.push('');
     const bytes = prefixes.reduce((sum, { length }) => sum + length + PREFIX_BYTES, 0);
     this.#states.set(client, { ...choice, prefixes, caches: false, isBroken: false, bytes });
+    client.modes |= SessionMode.tracking;
     for (const text of prefixes) {
       const known = this.#prefixes.get(text);
       if (known !== undefined) {
@@ -116,6 +118,7 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
     const state = this.#states.get(client);
     if (state === undefined) return;
     this.#states.delete(client);
+    client.modes &= ~SessionMode.tracking;
     for (const text of state.prefixes) {
       const prefix = this.#prefixes.get(text);
       prefix?.clients.delete(client);

@@ -8,16 +8,31 @@
 // - Replicas with all data receive the same bytes. Each counts them from the offset in its FULLRESYNC, so all arrive at
 //   `master_repl_offset`.
 import { LocalFault } from '../../base/assert.ts';
-import { KiB, MiB } from '../../base/limits.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
+import { KiB, MiB } from '../../base/limits.ts';
 import { REDIS_VERSION } from '../../commands/connection.ts';
 import type { ReplicaApi, ReplicaTraits, StockReplica } from '../../commands/replication.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 import { push } from '../pubsub/client-feeds.ts';
+import { SessionMode } from '../sessions/session-modes.ts';
 import { Dump } from './dump.ts';
 import { type Follower, ReplicaStream } from './stream.ts';
+
+type Host = Pick<
+  ServerHost,
+  | 'clientMemory'
+  | 'engine'
+  | 'failed'
+  | 'flush'
+  | 'group'
+  | 'keyspace'
+  | 'log'
+  | 'markDirty'
+  | 'monotonicMs'
+  | 'options'
+>;
 
 /** Length of a slice, and of the rest after it: a dump takes at most half of the event loop's time. */
 const SLICE_MS = 2;
@@ -53,7 +68,7 @@ interface Replica extends Follower {
 }
 
 export class Replicas implements ReplicaApi<SessionView> {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #traits = new WeakMap<SessionView, ReplicaTraits>();
   readonly #all = new Map<SessionView, Replica>();
   readonly stream: ReplicaStream;
@@ -63,7 +78,7 @@ export class Replicas implements ReplicaApi<SessionView> {
   #beyondIndex = 0;
   #pingedMs = 0;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
     this.stream = new ReplicaStream(() => server.engine.machine.timeMs, this.failed);
   }
@@ -78,7 +93,7 @@ export class Replicas implements ReplicaApi<SessionView> {
   };
 
   has(session: SessionView): boolean {
-    return this.#all.size > 0 && this.#all.has(session);
+    return (session.modes & SessionMode.replica) !== 0;
   }
 
   /** Returns the bytes waiting outside the connection's output buffer. */
@@ -142,6 +157,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       takes: (bytes) => !server.clientMemory.closesForOutput(session, bytes),
     };
     this.#all.set(session, replica);
+    session.modes |= SessionMode.replica;
     this.stream.add(replica, keyspace);
     server.log.info({ client: session.socket.remoteAddr, id: session.id }, 'a replica is sent all data');
     if (mark !== undefined) push(server, session, Buffer.concat([Buffer.from('$EOF:'), mark, Buffer.from('\r\n')]));
@@ -152,7 +168,8 @@ export class Replicas implements ReplicaApi<SessionView> {
     const replica = this.#all.get(session);
     if (replica === undefined) return;
     this.#all.delete(session);
-    if (this.#all.size === 0) this.#beyondIndex = this.#offset - this.#server.node.raft().lastIndex;
+    session.modes &= ~SessionMode.replica;
+    if (this.#all.size === 0) this.#beyondIndex = this.#offset - this.#server.group.status().lastIndex;
     this.stream.remove(replica);
     const hashes = replica.datedHashes();
     if (hashes === 0 || replica.heardMs !== 0 || replica.traits.isFileOnly === true) return;

@@ -8,16 +8,16 @@
 //   node with users in its files serves nobody.
 import { errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
+import type { AccountApi, RefusedEntry, UserFileApi } from '../../commands/acl/api.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databases.ts';
-import type { AccountApi, RefusedEntry, UserFileApi } from '../../commands/acl/api.ts';
 import type { Refused, Where } from '../../commands/acl/refusals.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
 import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
 import type { Users, UsersWatcher } from '../../commands/acl/users.ts';
+import type { SessionApi } from '../../commands/api.ts';
 import { clientLine } from '../../commands/client.ts';
 import { Errors } from '../../commands/errors.ts';
-import type { SessionApi } from '../../commands/api.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import type { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
@@ -27,6 +27,11 @@ import { Auditor } from '../info/auditor.ts';
 import { RefusedLog } from './refused-log.ts';
 import { TokenLogins } from './token-logins.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
+
+type Host = Pick<
+  ServerHost,
+  'blocked' | 'engine' | 'flush' | 'monotonicMs' | 'options' | 'pubsub' | 'resumeSoon' | 'sessions' | 'table'
+>;
 
 /** First machine version with users. */
 const USERS_SINCE = 3;
@@ -49,7 +54,7 @@ interface Refusal {
 }
 
 export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #refused: RefusedLog;
   readonly #tokens: TokenLogins;
   readonly #auditor: Auditor;
@@ -58,7 +63,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   #isSeeding = false;
   #hasCompared = false;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
     this.#refused = new RefusedLog(() => server.options.config.values['acllog-max-len']);
     this.#tokens = new TokenLogins(server);

@@ -7,11 +7,14 @@
 //
 // What must hold: clients leave file descriptors to the log, the peers and the snapshotter (DESCRIPTORS_KEPT).
 import { assert } from '../../base/assert.ts';
-import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
+import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import type { SessionView, ServerHost } from '../host.ts';
+import { SessionMode } from './session-modes.ts';
+
+type Host = Pick<ServerHost, 'accounts' | 'log' | 'monotonicMs' | 'options' | 'sessions' | 'stats'>;
 
 /**
  * Connections that may count as the snapshotter's. A snapshotter has two to each member, and each member may have one
@@ -37,12 +40,12 @@ const PROTECTED =
   'if the network is trusted, and connect again.';
 
 export class Admission {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #guests = new Set<SessionView>();
   readonly #snapshotters = new Set<SessionView>();
   #attackToldUntilMs = -Infinity;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
   }
 
@@ -86,7 +89,7 @@ export class Admission {
       return;
     }
     this.#guests.add(session);
-    session.isGuest = true;
+    session.modes |= SessionMode.guest;
   }
 
   left(session: SessionView): void {
@@ -98,9 +101,9 @@ export class Admission {
   look(session: SessionView, spec: CommandSpec | undefined): string | undefined {
     if (session.authenticated && isSnapshotters(spec) && this.#snapshotters.size < SNAPSHOTTER_CONNECTIONS_MAX) {
       this.#snapshotters.add(session);
-      if (session.isGuest) this.#takeIn(session);
+      if (this.#guests.has(session)) this.#takeIn(session);
     }
-    if (!session.isGuest || spec?.flags.includes('no_auth') === true) return undefined;
+    if (!this.#guests.has(session) || spec?.flags.includes('no_auth') === true) return undefined;
     if (this.#hasRoom) {
       this.#takeIn(session);
       return undefined;
@@ -112,7 +115,7 @@ export class Admission {
 
   #takeIn(session: SessionView): void {
     this.#guests.delete(session);
-    session.isGuest = false;
+    session.modes &= ~SessionMode.guest;
     this.#server.stats.connections++;
   }
 

@@ -10,6 +10,22 @@ import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 import { BlockedReads } from './blocked-reads.ts';
 
+type Host = Pick<
+  ServerHost,
+  | 'engine'
+  | 'fail'
+  | 'failed'
+  | 'flush'
+  | 'group'
+  | 'guard'
+  | 'keyspace'
+  | 'local'
+  | 'monotonicMs'
+  | 'options'
+  | 'resumeSoon'
+  | 'sessions'
+>;
+
 const COMPARE_MS = 100;
 /** Silence of a member after which the leader ends the waits of its clients. */
 const LEASE_MS = 2000;
@@ -26,7 +42,7 @@ interface Slot {
 }
 
 export class BlockedClients {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   /** Blocked reads, which the machine doesn't know. */
   readonly reads: BlockedReads;
   readonly #slots = new Map<number, Slot>();
@@ -36,7 +52,7 @@ export class BlockedClients {
   #isEndingLost = false;
   #isLeaving = false;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
     this.reads = new BlockedReads(server);
   }
@@ -100,8 +116,8 @@ export class BlockedClients {
   /**
    * Runs `then` once it is known whether this client is blocked: its command may still be on its way through the log.
    */
-  whenSettled(session: SessionView | undefined, then: () => void): void {
-    this.#unsettled.push({ session, then });
+  whenSettled(id: number, then: () => void): void {
+    this.#unsettled.push({ session: this.#server.sessions.get(id), then });
     this.settle();
   }
 
@@ -187,13 +203,13 @@ export class BlockedClients {
     this.#isEndingLost = true;
     if (lost.every(({ node }) => node === ownNode)) return this.#endLost(lost);
     // A client may wait through a member that has just come back.
-    this.#server.node.group.renew(() =>
+    this.#server.group.renew(() =>
       this.#endLost(lost.filter(({ node }) => node === ownNode || this.#isOfLostMember(node))),
     );
   }
 
   #isOfLostMember(node: number): boolean {
-    return this.#server.engine.isLeader && this.#server.node.group.isLost(node, LEASE_MS);
+    return this.#server.engine.isLeader && this.#server.group.isLost(node, LEASE_MS);
   }
 
   #endLost(lost: readonly WaitingSession[]): void {

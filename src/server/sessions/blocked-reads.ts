@@ -14,6 +14,11 @@ import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 
+type Host = Pick<
+  ServerHost,
+  'engine' | 'failed' | 'flush' | 'guard' | 'keyspace' | 'local' | 'monotonicMs' | 'options' | 'resumeSoon'
+>;
+
 /** Longest delay that a timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -31,7 +36,7 @@ interface BlockedRead {
 const nameOf = (db: number, key: string): string => `${db}:${key}`;
 
 export class BlockedReads implements KeyChanges {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #all = new Map<number, BlockedRead>();
   readonly #byKey = new Map<string, Map<BlockedRead, number>>();
   /** Reads that may have an answer now. */
@@ -43,7 +48,7 @@ export class BlockedReads implements KeyChanges {
     for (const { session } of [...this.#all.values()]) this.#server.failed(session, thrown);
   });
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
   }
 

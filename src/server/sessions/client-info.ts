@@ -2,6 +2,11 @@
 import type { ClientInfo, Tracked } from '../../commands/api.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 
+type Host = Pick<
+  ServerHost,
+  'blocked' | 'local' | 'monotonicMs' | 'pause' | 'pubsub' | 'replicas' | 'table' | 'tracking' | 'watching'
+>;
+
 /** Returns the memory of a connection: commands, unread replies, watched keys, subscriptions. */
 export function memoryOf(
   session: SessionView,
@@ -20,7 +25,7 @@ export function memoryOf(
   );
 }
 
-export function clientInfo(session: SessionView, server: ServerHost): ClientInfo {
+export function clientInfo(session: SessionView, server: Host): ClientInfo {
   const { transaction, decoder, socket, unsentBytes } = session;
   const nowMs = server.monotonicMs();
   // The running command still counts as buffered, as in Redis.
@@ -38,9 +43,9 @@ export function clientInfo(session: SessionView, server: ServerHost): ClientInfo
     idleSeconds: Math.floor((nowMs - session.lastActiveMs) / 1000),
     flags: flagsOf(
       session,
-      server.blocked.has(session.id) || server.node.pause.has(session.id),
+      server.blocked.has(session.id) || server.pause.has(session.id),
       isSubscribed,
-      server.watch.monitors.has(session) ? 'O' : server.replicas.has(session) ? 'S' : '',
+      server.watching.monitors.has(session) ? 'O' : server.replicas.has(session) ? 'S' : '',
       tracked,
     ),
     db: session.db,

@@ -11,6 +11,11 @@ import { MiB, REPLY_BYTES_MAX, REPLY_BYTES_MIN } from '../../base/limits.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 import { memoryOf } from './client-info.ts';
 
+type Host = Pick<
+  ServerHost,
+  'isOverOutputLimit' | 'log' | 'options' | 'pubsub' | 'replicas' | 'sessions' | 'stats' | 'tracking'
+>;
+
 /** Initial limit of unsent bytes above which a connection's input waits. */
 export const OUTPUT_ALLOWANCE_BYTES = 16 * MiB;
 /** Share of the machine's memory, if maxmemory-clients is not set. */
@@ -20,7 +25,7 @@ const MACHINE_SHARE = 1 / 4;
 const LOOK_BYTES = 64 * MiB;
 
 export class ClientMemory {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   #grownBytes = 0;
   readonly #machineBytes: number;
   /**
@@ -28,7 +33,7 @@ export class ClientMemory {
    */
   readonly #held = new Map<SessionView, number | undefined>();
 
-  constructor(server: ServerHost, machineBytes: number) {
+  constructor(server: Host, machineBytes: number) {
     this.#server = server;
     this.#machineBytes = machineBytes;
   }

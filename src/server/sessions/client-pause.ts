@@ -4,25 +4,28 @@ import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 
+type Host = Pick<ServerHost, 'blocked' | 'engine' | 'flush' | 'monotonicMs' | 'options' | 'resumeSoon' | 'sessions'>;
+
 /** Interval between checks for writes under way. */
 const LOOK_MS = 5;
 
 export class ClientPause {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   #untilMs = 0;
   #isOfWrites = false;
   /** Clients whose next command waits. Some may be gone. */
   readonly #waiting = new Set<number>();
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
   }
 
   /** Begins a pause, or makes the present one longer or stricter. */
-  begin(untilMs: number, isOfWrites: boolean): void {
+  begin(untilMs: number, isOfWrites: boolean, done: () => void): void {
     const isInForce = this.#isInForce;
     this.#isOfWrites = isOfWrites && (!isInForce || this.#isOfWrites);
     this.#untilMs = isInForce ? Math.max(this.#untilMs, untilMs) : untilMs;
+    this.#whenAnswered(untilMs, done);
   }
 
   get #isInForce(): boolean {
@@ -30,7 +33,7 @@ export class ClientPause {
   }
 
   /** Calls `done` when this node's clients have the answers to their writes under way, at the latest at `untilMs`. */
-  whenAnswered(untilMs: number, done: () => void): void {
+  #whenAnswered(untilMs: number, done: () => void): void {
     const {
       blocked,
       options: { clock },
@@ -39,7 +42,7 @@ export class ClientPause {
     for (const session of sessions.values()) {
       if (session.order.pendingWrites === 0 || blocked.has(session.id)) continue;
       if (this.#server.monotonicMs() >= untilMs) break;
-      clock.after(LOOK_MS, () => this.whenAnswered(untilMs, done));
+      clock.after(LOOK_MS, () => this.#whenAnswered(untilMs, done));
       return;
     }
     done();

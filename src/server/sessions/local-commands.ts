@@ -4,6 +4,7 @@ import { assert } from '../../base/assert.ts';
 import { Prng } from '../../base/prng.ts';
 import { refusalIn } from '../../commands/acl/refusals.ts';
 import { valueTypes } from '../../commands/all.ts';
+import type { ServerApi } from '../../commands/api.ts';
 import { CommandContext } from '../../commands/context.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
@@ -16,8 +17,14 @@ import { expiredKey, type ExpiredKey } from '../expiry.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 import type { QueuedCommands } from './transaction.ts';
 
+type Host = ServerApi &
+  Pick<
+    ServerHost,
+    'blocked' | 'engine' | 'expiry' | 'keyspace' | 'log' | 'options' | 'stats' | 'tracking' | 'watching'
+  >;
+
 export class LocalCommands {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   #context: CommandContext | undefined;
   readonly #emptyKeyspace: Keyspace;
   readonly #readArgs = new Args();
@@ -28,7 +35,7 @@ export class LocalCommands {
   runningArgs = new Args();
   runningSession: SessionView | undefined;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
     const { entropy, config } = server.options;
     this.#random = new Prng(entropy.uint32(), entropy.uint32());
@@ -46,12 +53,12 @@ export class LocalCommands {
   runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
     const mark = markOf(reply);
-    const told = this.#server.watch.monitors.mark;
+    const told = this.#server.watching.monitors.mark;
     context.mayWait = true;
     this.#runCounted(context, spec, args);
     if (context.expiredSeen) {
       truncate(reply, mark);
-      this.#server.watch.monitors.takeBack(told);
+      this.#server.watching.monitors.takeBack(told);
       return true;
     }
     context.listener?.ran(context);
@@ -81,7 +88,7 @@ export class LocalCommands {
     }
     reply.array(queued.count);
     const args = this.#readArgs;
-    const told = this.#server.watch.monitors.mark;
+    const told = this.#server.watching.monitors.mark;
     session.inExec = true;
     try {
       for (let at = 0, i = 0; i < queued.count; i++) {
@@ -95,7 +102,7 @@ export class LocalCommands {
           continue;
         }
         truncate(reply, mark);
-        this.#server.watch.monitors.takeBack(told);
+        this.#server.watching.monitors.takeBack(told);
         session.db = db;
         return true;
       }
@@ -110,7 +117,7 @@ export class LocalCommands {
     this.runningSession = session;
     this.#runCounted(this.#prepare(session, reply, this.#server.engine.machine.timeMs, session.db), spec, args);
     this.runningSession = undefined;
-    const { monitors } = this.#server.watch;
+    const { monitors } = this.#server.watching;
     if (monitors.size > 0) monitors.tellInTurn(session, spec, args);
     if (spec.group !== 'connection' && !session.transaction.active) this.#server.tracking.choose(session, false);
   }
@@ -167,15 +174,15 @@ export class LocalCommands {
     context.mayWait = false;
     context.waitsHere = undefined;
     this.#expiredAtMs = context.nowMs;
-    context.attach(session, this.#server.node);
+    context.attach(session, this.#server);
     return context;
   }
 
   #runCounted(context: CommandContext, spec: CommandSpec, args: Args): void {
     const { reply } = context;
-    const { stats, watch } = this.#server;
+    const { stats, watching } = this.#server;
     const stat = stats.ofCommand(spec);
-    const isWatched = watch.times(stat, args);
+    const isWatched = watching.times(stat, args);
     const startMs = isWatched || stat.timesNext ? this.#server.monotonicMs() : -1;
     const errors = reply.errors;
     context.args = args;
@@ -185,7 +192,7 @@ export class LocalCommands {
     if (context.expiredSeen) return;
     const elapsedMs = startMs < 0 ? -1 : this.#server.monotonicMs() - startMs;
     stat.count(elapsedMs, reply.errors > errors, !isWatched);
-    if (elapsedMs >= watch.leastMs) watch.took(context, elapsedMs);
+    if (elapsedMs >= watching.leastMs) watching.took(context, elapsedMs);
   }
 
   #guarded(spec: CommandSpec, context: CommandContext): void {

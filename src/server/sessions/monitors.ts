@@ -9,6 +9,7 @@ import { Args } from '../../resp/args.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import { secretsOf } from '../config/secrets.ts';
 import type { SessionView } from '../host.ts';
+import { SessionMode } from './session-modes.ts';
 
 /** Bytes of a command's arguments that a line shows. */
 const SHOWN_BYTES_MAX = 1024 * 1024;
@@ -26,7 +27,7 @@ export interface MonitorsHost {
 
 export class Monitors {
   readonly #host: MonitorsHost;
-  readonly #connections = new Set<SessionView>();
+  readonly #sessions = new Set<SessionView>();
   #lines = new ReplyWriter();
   /** Lines of commands that the running script has called. They follow the script's own line. */
   #called = new ReplyWriter();
@@ -37,19 +38,21 @@ export class Monitors {
   }
 
   get size(): number {
-    return this.#connections.size;
+    return this.#sessions.size;
   }
 
-  has(connection: SessionView): boolean {
-    return this.#connections.has(connection);
+  has(session: SessionView): boolean {
+    return this.#sessions.has(session);
   }
 
-  add(connection: SessionView): void {
-    this.#connections.add(connection);
+  add(session: SessionView): void {
+    this.#sessions.add(session);
+    session.modes |= SessionMode.monitor;
   }
 
-  remove(connection: SessionView): void {
-    this.#connections.delete(connection);
+  remove(session: SessionView): void {
+    this.#sessions.delete(session);
+    session.modes &= ~SessionMode.monitor;
     if (this.size === 0) this.#forget();
   }
 
@@ -85,7 +88,7 @@ export class Monitors {
     const bytes = this.#lines.pendingBytes + this.#called.pendingBytes;
     if (bytes < this.#askedBytes + ASKED_BYTES) return;
     this.#askedBytes = bytes;
-    for (const connection of this.#connections) if (!this.#host.takes(connection, bytes)) this.remove(connection);
+    for (const session of this.#sessions) if (!this.#host.takes(session, bytes)) this.remove(session);
   }
 
   /** Shows a session command after earlier ones whose replies are not known yet. */
@@ -119,7 +122,7 @@ export class Monitors {
     const frame = Buffer.concat(buffers);
     for (const buffer of buffers) this.#lines.recycle(buffer);
     this.#askedBytes = 0;
-    for (const connection of this.#connections) this.#host.push(connection, frame);
+    for (const session of this.#sessions) this.#host.push(session, frame);
   }
 
   #line(origin: string, command: CommandDeclaration, args: Args): string {

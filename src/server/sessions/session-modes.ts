@@ -1,28 +1,14 @@
-// Modes that a connection has chosen, such as no replies, and the initial state, which RESET restores.
-import type { SessionView, ServerHost } from '../host.ts';
-import { LINEARIZABLE } from './waiting-reads.ts';
+// Modes that change which commands a session may run, or who must hear of them. They share one word, `session.modes`,
+// so that an ordinary command needs one comparison for all of them. The owner of a mode sets and clears its bit.
+export const SessionMode = {
+  /** Admitted beyond maxclients until it identifies itself (admission.ts). */
+  guest: 1,
+  subscribed: 2,
+  monitor: 4,
+  replica: 8,
+  tracking: 16,
+} as const;
 
-/** Returns whether the client wants no reply to this command. Ends a mode that holds for one command. */
-export function takeSilence(session: SessionView): boolean {
-  if (session.replyMode === 'on') return false;
-  if (session.replyMode === 'skip-next' || session.replyMode === 'skip') session.replyMode = 'on';
-  return true;
-}
-
-export function resetSession(session: SessionView, server: ServerHost): void {
-  server.pubsub.local.removeAll(session);
-  server.tracking.stop(session);
-  server.watch.monitors.remove(session);
-  session.transaction.discard();
-  session.replyMode = 'on';
-  session.db = 0;
-  session.name = '';
-  session.protocol = 2;
-  session.readConsistency = LINEARIZABLE;
-  session.readonly = false;
-  session.noEvict = false;
-  session.noTouch = false;
-  server.accounts.loggedOut(session);
-  session.account = server.engine.machine.users.default;
-  session.authenticated = server.accounts.isOpen;
+export interface HasModes {
+  modes: number;
 }

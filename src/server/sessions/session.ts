@@ -25,7 +25,7 @@ import type { ServerHost, UsersLook } from '../host.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
-import { resetSession, takeSilence } from './session-modes.ts';
+import { SessionMode } from './session-modes.ts';
 import { TransactionRunner } from './transaction-runner.ts';
 import { loggedForm, recordFault, Transaction } from './transaction.ts';
 import { LINEARIZABLE, WaitingReads, type Ticket, type WaitingReadsHost } from './waiting-reads.ts';
@@ -62,8 +62,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   lastSpec: CommandSpec | undefined;
   lastIndex = 0;
   closing = false;
-  /** Client admitted beyond maxclients until it identifies itself (admission.ts). */
-  isGuest = false;
+  modes = 0;
   /** Set while a command waits because its refusal may rest on outdated users (accounts.ts). */
   usersLook: UsersLook | undefined;
   inExec = false;
@@ -238,20 +237,20 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const spec = this.transaction.active ? found : (found?.alone ?? found);
     if (this.order.isFull || this.#runner.holds(spec)) return this.#stall(args, start, end);
     const refusal =
-      server.refusal(this, spec, args) ?? (spec?.class === 'write' ? recordFault(end - start) : undefined);
+      server.gate.refusal(this, spec, args) ?? (spec?.class === 'write' ? recordFault(end - start) : undefined);
     if (refusal !== undefined) {
       return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(spec, refusal);
     }
     assert(spec !== undefined, 'a command that is not refused is known');
     if (
-      server.node.pause.holds(this, spec, args) ||
-      server.memory.holds(this, spec, args) ||
+      server.pause.holds(this, spec, args) ||
+      (spec.class !== 'read' && server.memory.holds(this, spec, args)) ||
       (spec.logsIn === true && server.accounts.holds(this, args))
     )
       return this.#stall(args, start, end);
     if (spec.forLog !== undefined) {
       if (!this.transaction.active && this.#holdsWrite()) return this.#stall(args, start, end);
-      const logged = loggedForm(spec, args, server.node, this, server.engine.machine.users);
+      const logged = loggedForm(spec, args, server, this, server.engine.machine.users);
       if (typeof logged === 'string') return this.#refuse(spec, logged);
       [args, start, end] = [logged, 0, logged.bytes.length];
     }
@@ -260,7 +259,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       if (spec.name === 'select' && server.engine.machine.bootstrapped)
         this.transaction.select(args.integer(1), server.keyspace.databases);
       this.#count(spec);
-      this.order.answer(takeSilence(this), (reply) => reply.simple('QUEUED'));
+      this.order.answer(this.#takeSilence(), (reply) => reply.simple('QUEUED'));
       return true;
     }
     switch (spec.class) {
@@ -277,7 +276,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
         if (spec.ahead !== true && !this.order.idle) {
           if (spec.inTurn !== true) return this.#stall(args, start, end);
           this.#count(spec);
-          server.local.runInTurn(this, spec, copyBytes(args.bytes, start, end), takeSilence(this));
+          server.local.runInTurn(this, spec, copyBytes(args.bytes, start, end), this.#takeSilence());
           return true;
         }
         if (spec.name === 'exec' && this.transaction.hasWrite && this.#holdsWrite())
@@ -293,6 +292,13 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     return this.#reads.unresolved || sessions.heldBack.holds(engine, this.id, this.order.pendingWrites);
   }
 
+  /** Returns whether the client wants no reply to this command. Ends a mode that holds for one command. */
+  #takeSilence(): boolean {
+    if (this.replyMode === 'on') return false;
+    if (this.replyMode === 'skip-next' || this.replyMode === 'skip') this.replyMode = 'on';
+    return true;
+  }
+
   #count(spec: CommandSpec): void {
     this.lastSpec = spec;
     this.#server.stats.commands++;
@@ -301,7 +307,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #refuse(spec: CommandSpec | undefined, text: string): true {
     if (spec !== undefined) this.#server.stats.ofCommand(spec).rejected++;
     const error = this.transaction.refuse(spec, text);
-    this.order.answer(takeSilence(this), (reply) => reply.error(error));
+    this.order.answer(this.#takeSilence(), (reply) => reply.error(error));
     return true;
   }
 
@@ -325,7 +331,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   // --- writes
 
   #sendWrite(spec: CommandSpec, args: Args, start: number, end: number): void {
-    const sequence = this.order.next(this.#server.stats.ofCommand(spec), takeSilence(this));
+    const sequence = this.order.next(this.#server.stats.ofCommand(spec), this.#takeSilence());
     if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) this.#runner.waitForAll();
     const engine = this.#server.engine;
     const isGiven = end - start >= LARGE_COMMAND_BYTES && engine.flushNow() && this.decoder.giveAway(args.bytes);
@@ -373,8 +379,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   // --- reads
 
   #read(spec: CommandSpec, args: Args, start: number, end: number): void {
-    const silent = takeSilence(this);
-    if (spec.waitsWhen?.(args) === true || this.#server.tracking.of(this)?.caches === true) this.#runner.waitForAll();
+    const silent = this.#takeSilence();
+    const caches = (this.modes & SessionMode.tracking) !== 0 && this.#server.tracking.of(this)!.caches;
+    if (caches || spec.waitsWhen?.(args) === true) this.#runner.waitForAll();
     if (this.order.idle && this.#reads.admit(this.readConsistency)) {
       const { admittedMs } = this.#reads;
       const expired = this.#server.local.runRead(this, spec, args, this.writerFor(silent), admittedMs, this.db);
@@ -416,7 +423,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #runSession(spec: CommandSpec, args: Args): void {
     this.#reads.look();
     const before = this.replyMode;
-    const silent = before !== 'on' && takeSilence(this) && spec.name !== 'reply';
+    const silent = before !== 'on' && this.#takeSilence() && spec.name !== 'reply';
     this.#silentCommand = silent;
     this.order.answer(silent, (reply) => {
       this.#reply = reply;
@@ -472,7 +479,22 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   }
 
   reset(): void {
-    resetSession(this, this.#server);
+    const server = this.#server;
+    server.pubsub.local.removeAll(this);
+    server.tracking.stop(this);
+    server.watching.monitors.remove(this);
+    this.transaction.discard();
+    this.replyMode = 'on';
+    this.db = 0;
+    this.name = '';
+    this.protocol = 2;
+    this.readConsistency = LINEARIZABLE;
+    this.readonly = false;
+    this.noEvict = false;
+    this.noTouch = false;
+    server.accounts.loggedOut(this);
+    this.account = server.engine.machine.users.default;
+    this.authenticated = server.accounts.isOpen;
   }
 
   closeAfterReply(): void {
@@ -485,7 +507,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
    * at once.
    */
   inputEnded(): void {
-    if (this.#server.blocked.has(this.id) || this.#server.node.pause.has(this.id)) return this.close();
+    if (this.#server.blocked.has(this.id) || this.#server.pause.has(this.id)) return this.close();
     this.inputHasEnded = true;
     this.#server.markDirty(this);
   }

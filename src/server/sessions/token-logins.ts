@@ -8,6 +8,8 @@ import type { Args } from '../../resp/args.ts';
 import { secretsOf } from '../config/secrets.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 
+type Host = Pick<ServerHost, 'flush' | 'options' | 'resumeSoon' | 'table'>;
+
 /** Three parts in base64url, the first of which is JSON. No password looks like this. */
 const FORM = /^eyJ[\w-]*\.[\w-]+\.[\w-]*$/;
 
@@ -17,14 +19,14 @@ interface Checked {
 }
 
 export class TokenLogins {
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #tokens: TokenVerifier | undefined;
   /** Last token of each connection, until it is used. */
   readonly #checked = new WeakMap<SessionView, Checked>();
   readonly #endsMs = new Map<SessionView, number>();
   #nextEndMs = Infinity;
 
-  constructor(server: ServerHost) {
+  constructor(server: Host) {
     this.#server = server;
     this.#tokens = server.options.tokens;
   }

@@ -12,19 +12,21 @@ import type { ReplyOrder } from './reply-order.ts';
 import { recordFault } from './transaction.ts';
 import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
 
+type Host = Pick<ServerHost, 'engine' | 'keyspace' | 'local' | 'stats'>;
+
 /** Commands that end or use WATCHes. */
 const AFTER_WATCH: readonly string[] = ['exec', 'discard', 'unwatch'];
 
 export class TransactionRunner {
   readonly #session: SessionView;
-  readonly #server: ServerHost;
+  readonly #server: Host;
   readonly #order: ReplyOrder;
   readonly #reads: WaitingReads;
   /** WATCHes whose versions are not read yet. */
   #watching = 0;
   #waitsForAll = false;
 
-  constructor(session: SessionView, server: ServerHost, order: ReplyOrder, reads: WaitingReads) {
+  constructor(session: SessionView, server: Host, order: ReplyOrder, reads: WaitingReads) {
     this.#session = session;
     this.#server = server;
     this.#order = order;

@@ -38,18 +38,18 @@ export function recordFault(bytes: number): string | undefined {
 export function loggedForm(
   { forLog, name }: CommandSpec,
   args: Args,
-  node: ServerApi,
+  server: ServerApi,
   session: SessionApi,
   users: Users,
 ): Args | string {
-  const words = forLog!(args, node, users, session);
+  const words = forLog!(args, server, users, session);
   if (typeof words === 'string') return words;
   const bytes = commandFrame(words);
   const logged = new Args();
   assert(parseRequestInto(logged, bytes, 0, bytes.length), 'what is written here parses');
   const fault = recordFault(bytes.length);
   if (fault !== undefined) return fault;
-  if (name !== 'debug') node.accounts.changesUsers(session, words);
+  if (name !== 'debug') server.accounts.changesUsers(session, words);
   return logged;
 }
 

@@ -82,7 +82,7 @@ describe('MONITOR', () => {
       resp(['EVAL', 'for i = 1, 100 do redis.call("GET", ARGV[1]) end return 1', '0', 'x'.repeat(100_000)]),
     );
     node.commitAll();
-    expect([watcher.closing, node.server.watch.monitors.size, client.take()]).toEqual([true, 0, ':1\r\n']);
+    expect([watcher.closing, node.server.watching.monitors.size, client.take()]).toEqual([true, 0, ':1\r\n']);
   });
 
   test('what a client writes stays text on one line, and passwords are not shown', () => {
@@ -142,7 +142,7 @@ describe('MONITOR', () => {
     lines(watcher);
     watcher.send('RESET', 'GET a');
     expect(watcher.take()).toBe('+RESET\r\n$-1\r\n');
-    expect(node.server.watch.monitors.size).toBe(0);
+    expect(node.server.watching.monitors.size).toBe(0);
   });
 });
 

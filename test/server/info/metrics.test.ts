@@ -16,7 +16,7 @@ const root = fileURLToPath(new URL('../../..', import.meta.url));
 const rulesFile = path.join(root, 'config/prometheus-alerts.yml');
 const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
 const NO_PROMTOOL = 'promtool is not installed (Debian: prometheus)';
-const metricsOf = ({ server }: ManualNode): string => metricsText(metricsSource(server, server.node));
+const metricsOf = ({ server }: ManualNode): string => metricsText(metricsSource(server));
 
 function busyNode(): ManualNode {
   const node = ManualNode.leader('--maxmemory', '100mb');

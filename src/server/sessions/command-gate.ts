@@ -1,0 +1,143 @@
+// Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
+import { refusalOf } from '../../commands/acl/refusals.ts';
+import { Errors } from '../../commands/errors.ts';
+import { otherDatabaseFault, slotOf } from '../../commands/slots.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
+import type { Args } from '../../resp/args.ts';
+import { tlsPortOf } from '../config/directives.ts';
+import type { ServerHost, SessionView } from '../host.ts';
+import { holdsBefore } from '../info/metrics-source.ts';
+import { subscribedFault } from '../pubsub/client-feeds.ts';
+import type { Admission } from './admission.ts';
+import { SessionMode } from './session-modes.ts';
+
+type Host = Pick<ServerHost, 'accounts' | 'engine' | 'group' | 'memory' | 'options' | 'shards' | 'table'>;
+
+export class CommandGate {
+  readonly #server: Host;
+  readonly #admission: Admission;
+
+  constructor(server: Host, admission: Admission) {
+    this.#server = server;
+    this.#admission = admission;
+  }
+
+  /** Returns the error of a command that must not run. */
+  refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined {
+    const { table } = this.#server;
+    if ((session.modes & SessionMode.guest) !== 0 || spec?.group === 'holdfast') {
+      const turnedAway = this.#admission.look(session, spec);
+      if (turnedAway !== undefined) return turnedAway;
+    }
+    if (spec === undefined) return this.#admission.closesForHttp(session, args) ? '' : table.unknownFault(args);
+    return (
+      table.argumentsFault(spec, args) ??
+      (session.authenticated && session.account.isFree ? undefined : this.#rightsRefusal(session, spec, args)) ??
+      (session.modes === 0 && !session.transaction.active ? undefined : this.#modeRefusal(session, spec)) ??
+      this.#nodeRefusal(spec, args) ??
+      (spec.class === 'read' ? undefined : this.#changeRefusal(session, spec, args))
+    );
+  }
+
+  #rightsRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
+    if (spec.flags.includes('no_auth')) return undefined;
+    const { accounts, table } = this.#server;
+    const { account, transaction } = session;
+    if (!session.authenticated && !accounts.isOpen) {
+      if (!accounts.knowsUsers) return Errors.loading;
+      accounts.looksAgain(session);
+      return Errors.noAuth;
+    }
+    // Linearizable reads are judged when they run.
+    const isJudgedLater =
+      spec.class === 'read' && !transaction.active && session.readConsistency.kind === 'linearizable';
+    if (account.isFree || isJudgedLater) return undefined;
+    const refused = refusalOf(account, table, spec, args, 'toplevel', accounts.scopeOf(session));
+    if (refused === undefined) return undefined;
+    if (!accounts.knowsUsers) return Errors.loading;
+    if (!accounts.looksAgain(session))
+      accounts.refused(session.id, account, refused, transaction.active ? 'multi' : 'toplevel');
+    return refused.text;
+  }
+
+  #modeRefusal(session: SessionView, spec: CommandSpec): string | undefined {
+    if (session.transaction.active && spec.insideExec === 'refuse')
+      return 'ERR Command not allowed inside a transaction';
+    if ((session.modes & SessionMode.subscribed) !== 0) {
+      const fault = subscribedFault(session, this.#server.table.fullName(spec));
+      if (fault !== undefined) return fault;
+    }
+    if (spec.class !== 'session' && (session.modes & (SessionMode.monitor | SessionMode.replica)) !== 0)
+      return "ERR Replica can't interact with the keyspace";
+    return undefined;
+  }
+
+  #nodeRefusal(spec: CommandSpec, args: Args): string | undefined {
+    const { engine, group, shards, table } = this.#server;
+    const elsewhere = shards.clusterEnabled ? otherDatabaseFault(spec, args) : undefined;
+    if (elsewhere !== undefined) return elsewhere;
+    if ((engine.loading || group.held.isHolding) && !this.#runsWhileLoading(spec)) return this.#loadingError;
+    if ((spec.machineVersion ?? 0) > engine.machine.version)
+      return engine.logVersion.refusal(spec.machineVersion!, table.fullName(spec));
+    const later = spec.laterOptions;
+    if (later === undefined || later.machineVersion <= engine.machine.version) return undefined;
+    const option = later.find(args);
+    return option && engine.logVersion.refusal(later.machineVersion, `${table.fullName(spec)} ${option}`);
+  }
+
+  /** Judges writes, and session commands that cause writes. */
+  #changeRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
+    const { transaction } = session;
+    if (spec.class === 'session') {
+      const runsWrites =
+        spec.name === 'exec' ? transaction.hasWrite && !transaction.aborted : spec.flags.includes('write');
+      return runsWrites ? this.#writeRefusal(session, spec, args) : undefined;
+    }
+    // EXEC checks the syntax of queued commands, as in Redis.
+    return this.#writeRefusal(session, spec, args) ?? (transaction.active ? undefined : spec.validate?.(args));
+  }
+
+  /**
+   * Refuses publications while loading: this node doesn't know yet which members it reaches, and their subscribers
+   * would miss them.
+   */
+  #runsWhileLoading({ flags }: CommandSpec): boolean {
+    return flags.includes('loading') && (!flags.includes('may_replicate') || this.#server.group.others.length === 0);
+  }
+
+  get #loadingError(): string {
+    const held = holdsBefore(this.#server.group.held);
+    return held === undefined ? Errors.loading : `LOADING ${held}`;
+  }
+
+  #writeRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
+    const {
+      engine,
+      options: {
+        config: { values },
+      },
+    } = this.#server;
+    if (engine.logFailure !== undefined && engine.leader === 0) {
+      const { reason, isLasting } = engine.logFailure;
+      return `MISCONF the log of this node cannot be written (${reason}); it takes no writes until ${isLasting ? 'it is mended and restarted' : 'there is room on its disk'}`;
+    }
+    // Only clients in cluster mode send READONLY, to a supposed replica. One that writes here doesn't know the new
+    // leader yet.
+    const redirects =
+      values['follower-writes'] !== 'forward' || (this.#server.shards.clusterEnabled && session.readonly);
+    if (redirects && !engine.isLeader && engine.leader !== 0) {
+      const leader = this.#server.group.member(engine.leader);
+      if (values['follower-writes'] === 'error' || leader === undefined)
+        return "READONLY You can't write against a read only replica.";
+      return `MOVED ${slotOf(spec, args)} ${leader.host}:${session.socket.isTls ? tlsPortOf(values, leader.clientPort) : leader.clientPort}`;
+    }
+    if (engine.gracefulStop.refusesWrites) return Errors.stopping;
+    if (spec.essential !== true) {
+      // Scripts lack the `write` flag: they may read, and learn of this when they write.
+      if ((spec.name === 'exec' || spec.flags.includes('write')) && !this.#server.group.hasReplicasToWrite)
+        return Errors.noReplicas;
+      if (engine.logQuota.isFull) return Errors.logFull;
+    }
+    return this.#server.memory.refusal(session, spec, args);
+  }
+}
