@@ -49,7 +49,7 @@ async function startWithSnapshot(nodes, keys) {
   await loadStrings(leader, keys);
   await snapshotOf(nodes[0]);
   await until('the cut of the logs', 60_000, () =>
-    nodes.every((node) => node.logged('the log is cut: a published snapshot holds what was before') !== undefined),
+    nodes.every((node) => node.logged('the log was compacted up to a published snapshot') !== undefined),
   );
   return leader;
 }
@@ -118,7 +118,7 @@ async function round({ leader, joiner, load, windows, from }) {
     throw new Error('the leader changed under load, so the figures mean nothing; run again');
   if (joiner.logged('the snapshot is in place') === undefined)
     throw new Error('the new member did not start from the snapshot');
-  if (from === 'peer' && joiner.logged('a snapshot is fetched from a peer, and whole') === undefined)
+  if (from === 'peer' && joiner.logged('a snapshot was fetched from a peer and verified') === undefined)
     throw new Error('the new member did not have the snapshot from a peer');
   return { ...times, cpuSeconds: cpu, bytes, loadSeconds: joiner.logged('the snapshot is loaded').seconds };
 }

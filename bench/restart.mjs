@@ -52,9 +52,7 @@ async function takeSnapshot(node, keys) {
   await node.start({ snapshotter: true });
   await node.untilFollowed();
   const made = await node.takeSnapshot();
-  await until('the cut of the log', 60_000, () =>
-    node.logged('the log is cut: a published snapshot holds what was before'),
-  );
+  await until('the cut of the log', 60_000, () => node.logged('the log was compacted up to a published snapshot'));
   const random = new Random(99);
   await load({ port: node.port, count: Math.ceil(keys * BEHIND_SHARE), command: () => stringOf(random.below(keys)) });
   return made;

@@ -62,7 +62,7 @@ export function decodeConfiguration(kind: number, bytes: Uint8Array): Configurat
   };
   if (parsed.op !== 'configure') return undefined;
   const configuration = configurationFrom(parsed);
-  assert(configuration !== undefined && configuration.voters.length > 0, 'a configuration in the log is sound');
+  assert(configuration !== undefined && configuration.voters.length > 0, 'a configuration in the log must be valid');
   return configuration;
 }
 

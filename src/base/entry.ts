@@ -57,7 +57,7 @@ export function writeEntryHeader(
   recordCount: number,
   timeMs: number,
 ): void {
-  assert(entry.length >= ENTRY_HEADER_BYTES, 'an entry has room for its header');
+  assert(entry.length >= ENTRY_HEADER_BYTES, 'an entry must have room for its header');
   entry.fill(0, 0, ENTRY_HEADER_BYTES);
   entry[4] = ENTRY_FORMAT_VERSION;
   entry[5] = kind;

@@ -94,15 +94,15 @@ export const REPLY_BYTES_MIN = 1 * GiB;
  */
 export const REPLY_BYTES_MAX = 2 * GiB;
 
-assert(BULK_BYTES_DEFAULT < REPLY_BYTES_MIN, 'a longest string can be read');
-assert(RECORD_BYTES_MAX + 64 <= ENTRY_BYTES_MAX, 'a largest record fits in an entry');
-assert(BULK_BYTES_DEFAULT < RECORD_BYTES_MAX, 'a longest string fits in a record');
-assert(LOG_CACHE_BYTES >= INFLIGHT_BYTES_MAX, 'what is on its way to a follower is in memory');
+assert(BULK_BYTES_DEFAULT < REPLY_BYTES_MIN, 'the longest string must be readable');
+assert(RECORD_BYTES_MAX + 64 <= ENTRY_BYTES_MAX, 'the largest record must fit in an entry');
+assert(BULK_BYTES_DEFAULT < RECORD_BYTES_MAX, 'the longest string must fit in a record');
+assert(LOG_CACHE_BYTES >= INFLIGHT_BYTES_MAX, 'entries in flight to a follower must fit in the cache');
 assert(
   HTTP_CONNECTIONS_MAX + HTTP_PROBES_MAX <= DESCRIPTORS_KEPT / 2,
-  'connections to the HTTP port leave descriptors to the log and the peers',
+  'HTTP connections must leave file descriptors for the log and the peers',
 );
-assert(PEER_CHUNK_BYTES_MAX <= PEER_MESSAGE_BYTES_MAX, 'a chunk is no larger than a message');
+assert(PEER_CHUNK_BYTES_MAX <= PEER_MESSAGE_BYTES_MAX, 'a chunk must not be larger than a message');
 
 /**
  * Most keys, and most bytes of commands, that all clients waiting in blocking commands may hold together, on every

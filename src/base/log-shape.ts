@@ -60,7 +60,7 @@ export class LogShape {
         entry.length >= ENTRY_HEADER_BYTES && entry.length <= ENTRY_BYTES_MAX,
         () => `entry ${expected} has ${entry.length} bytes`,
       );
-      assert(entryIndex(entry) === expected, () => `entry ${entryIndex(entry)} where ${expected} is due`);
+      assert(entryIndex(entry) === expected, () => `entry ${entryIndex(entry)} where ${expected} was expected`);
       assert(entryTerm(entry) >= term, () => `entry ${expected} of term ${entryTerm(entry)} after term ${term}`);
       term = entryTerm(entry);
       expected++;

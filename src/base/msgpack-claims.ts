@@ -37,7 +37,7 @@ export function honestMsgpack(bytes: Uint8Array): Uint8Array {
     else if (STRINGS[type] !== undefined) at += length(STRINGS[type]) + (type >= 0xc7 && type <= 0xc9 ? 1 : 0);
     else if (CONTAINERS[type] !== undefined) expected += length(CONTAINERS[type]) * (type >= 0xde ? 2 : 1);
     else at += FIXED[type - 0xc0]!;
-    if (type === 0xc1 || at + expected - 1 > bytes.length) throw new Error('it claims more than there is');
+    if (type === 0xc1 || at + expected - 1 > bytes.length) throw new Error('a length exceeds the remaining data');
   }
   return bytes;
 }

@@ -125,7 +125,7 @@ export function rowText({
           ? 'a long string'
           : wordText(bytes);
   const who = client === null ? String(node ?? 'a node') : `${String(node)} client ${String(client)}`;
-  const what = command === null ? 'elements have run out' : String(command);
+  const what = command === null ? 'elements expired' : String(command);
   const isSame = what.toUpperCase().split(' ', 1)[0] === cause;
   return `${String(time)}  ${String(index)}  ${who}  db ${String(db ?? '*')}  ${what}${isSame ? '' : ` (${String(cause)})`}  -> ${after}`;
 }
@@ -172,7 +172,7 @@ export function* readChanges(
   to: RestoreTarget | undefined,
 ): Generator<ChangeRow> {
   if (!fs.existsSync(file))
-    throw new OperationalError('CONFIG', `command line: --in: ${file} is not there; --out FILE makes one`);
+    throw new OperationalError('CONFIG', `command line: --in: ${file} does not exist; create it with --out FILE`);
   const database = openSqlite(file, true);
   try {
     const bounds = [...boundOf('>=', from), ...boundOf('<=', to)];

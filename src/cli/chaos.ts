@@ -24,13 +24,13 @@ const wrong = (text: string): OperationalError => new OperationalError('CONFIG',
 function durationOf(text: string): number {
   const [, number = '', unit = ''] = /^(\d{1,9})([smh]?)$/.exec(text.toLowerCase()) ?? [];
   const ms = Number(number) * UNITS[unit as keyof typeof UNITS];
-  if (number === '' || ms === 0) throw wrong(`--duration is a time such as 90s, 30m or 2h, not '${text}'`);
+  if (number === '' || ms === 0) throw wrong(`--duration must be a time such as 90s, 30m or 2h, not '${text}'`);
   return ms;
 }
 
 function numberOf(name: string, text: string, min: number, max: number): number {
   if (!/^\d{1,10}$/.test(text) || Number(text) < min || Number(text) > max)
-    throw wrong(`--${name} is a whole number from ${min} to ${max}, not '${text}'`);
+    throw wrong(`--${name} must be a whole number from ${min} to ${max}, not '${text}'`);
   return Number(text);
 }
 
@@ -43,7 +43,7 @@ function listOf<Name extends string>(
   return text.split(',').map((word) => {
     const name = names.find((each) => each === word.trim().toLowerCase());
     if (name === undefined)
-      throw wrong(`--${option} is a list of ${names.join(', ')}; '${word.trim()}' is none of them`);
+      throw wrong(`--${option} must be a list of ${names.join(', ')}; '${word.trim()}' is unknown`);
     return name;
   });
 }
@@ -54,7 +54,7 @@ function makeFolder(dir: string, seed: number): string {
     fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
     return folder;
   } catch (thrown) {
-    throw new OperationalError('DATA_DIR', `${folder} cannot be made: ${errorText(thrown)}`, { cause: thrown });
+    throw new OperationalError('DATA_DIR', `${folder} cannot be created: ${errorText(thrown)}`, { cause: thrown });
   }
 }
 
@@ -68,17 +68,16 @@ interface TargetOptions {
 function targetOf(args: string[], faults: string | undefined, nodes: string | undefined): TargetOptions | undefined {
   const [addresses, start, stop] = ['target', 'start', 'stop'].map((name) => takeOption(args, name));
   if (addresses === undefined) {
-    if (start !== undefined || stop !== undefined)
-      throw wrong('--start and --stop are for a cluster given with --target');
+    if (start !== undefined || stop !== undefined) throw wrong('--start and --stop need --target');
     return undefined;
   }
-  if ((start === undefined) !== (stop === undefined)) throw wrong('--start and --stop come together');
+  if ((start === undefined) !== (stop === undefined)) throw wrong('--start and --stop must be given together');
   const misplaced = [
     faults === undefined ? undefined : '--faults',
     nodes === undefined ? undefined : '--nodes',
     args[0],
   ].find((word) => word !== undefined);
-  if (misplaced !== undefined) throw wrong(`${misplaced} is for a cluster of its own, not with --target`);
+  if (misplaced !== undefined) throw wrong(`${misplaced} cannot be used with --target`);
   if (start === undefined || stop === undefined) return { addresses, commands: undefined, faults: [] };
   return { addresses, commands: { start, stop }, faults: ['kill-leader'] };
 }
@@ -156,10 +155,10 @@ function report(run: ChaosRun, files: readonly string[]): string {
     summary(run),
     ...(faults.size === 0 ? [] : [`faults: ${[...faults].map(([name, count]) => `${name} ${count}`).join(', ')}`]),
     `longest time without an answer: ${(longestGapMs / 1000).toFixed(1)} s`,
-    ...(counts.undecided === 0 ? [] : [`histories that take too long to judge: ${counts.undecided}`]),
+    ...(counts.undecided === 0 ? [] : [`histories too long to check: ${counts.undecided}`]),
     ...findings.map(({ workload, text }) => `VIOLATED ${workload}: ${text}`),
     findings.length === 0
-      ? 'verdict: nothing that was promised was broken'
+      ? 'verdict: no guarantee was violated'
       : 'verdict: BROKEN; the nodes, their logs and the history are kept',
     ...files,
   ];

@@ -96,10 +96,10 @@ function configuration({ values, file, passedOver }: Facts): Finding[] {
   const warning = hasPeers
     ? clusterSecretWarning(values['cluster-secret'], values['peer-bind'][0] ?? '127.0.0.1')
     : undefined;
-  const rest = passedOver.length === 0 ? '' : `; directives of Redis that mean nothing here: ${passedOver.join(', ')}`;
+  const rest = passedOver.length === 0 ? '' : `; ignored Redis directives: ${passedOver.join(', ')}`;
   return [
     ok(check, `${file ?? 'the command line and the defaults'} can be used${rest}`),
-    ...(warning === undefined ? [] : [note(check, `${warning}; set the same long random one on every node`)]),
+    ...(warning === undefined ? [] : [note(check, `${warning}; set the same long random secret on every node`)]),
   ];
 }
 
@@ -112,7 +112,8 @@ function software({ release, system, running }: Facts): Finding[] {
     return [
       note(
         check,
-        `the node runs release ${running.release} on Node.js ${running.nodeVersion}, and here are release ${release} and v${system.nodeVersion}; restart it to have it run these`,
+        `the node runs release ${running.release} on Node.js ${running.nodeVersion}, but release ${release} ` +
+          `and v${system.nodeVersion} are installed; restart the node to use them`,
       ),
     ];
   }
@@ -126,15 +127,16 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
   if (!directory.isWritable) {
     const what =
       place === dir
-        ? `${dir} is not for this user to read and write`
-        : `${dir} is not there, and this user cannot make it in ${place}`;
-    return [problem(check, `${what}; make it belong to the user that runs the node, and run this as that user`)];
+        ? `${dir} is not readable and writable for this user`
+        : `${dir} does not exist, and this user cannot create it in ${place}`;
+    return [problem(check, `${what}; give it to the user that runs the node, and run doctor as that user`)];
   }
   if (foreign.length > 0)
     found.push(
       problem(
         check,
-        `${foreign.join(', ')} in ${dir} belong to another user than the directory: the node may not get at them; run chown -R, with the directory's owner`,
+        `${foreign.join(', ')} in ${dir} have a different owner than the directory, so the node may be denied ` +
+          "access; run chown -R with the directory's owner",
       ),
     );
   if (typeof identity === 'string') found.push(problem(check, identity));
@@ -142,13 +144,12 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
     found.push(
       problem(
         check,
-        `${dir} holds a log without identity.json; if holdfast init did not finish, empty the directory and repeat it, else restore the file from a copy`,
+        `${dir} holds a log without identity.json; if holdfast init did not finish, empty the directory and ` +
+          'repeat it, otherwise restore the file from a copy',
       ),
     );
   else if (identity === undefined)
-    found.push(
-      note(check, `${dir} holds no node yet; check that its disk is mounted, then make one with holdfast init`),
-    );
+    found.push(note(check, `${dir} holds no node yet; check that its disk is mounted, then run holdfast init`));
   else {
     const clusterId = values['cluster-id'];
     const fault = otherOwner(dir, identity, {
@@ -160,23 +161,25 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
       found.push(
         note(
           check,
-          `${dir} waits to be taken in again by the other members (${identity.rejoining.reason}); start the node while a majority of them runs`,
+          `${dir} is waiting to rejoin the cluster (${identity.rejoining.reason}); start the node while a ` +
+            'majority of the members is running',
         ),
       );
   }
   if (otherUser !== undefined)
-    found.push(note(check, `${dir} belongs to user ${otherUser}, who is not who runs this; run holdfast as that user`));
+    found.push(note(check, `${dir} belongs to user ${otherUser}, not to the current user; run holdfast as that user`));
   if (directory.setAside.length > 0)
     found.push(
       note(
         check,
-        `${dir} has damaged logs that were set aside: ${directory.setAside.join(', ')}; check the disk, and remove them when nobody needs them`,
+        `${dir} has damaged logs that were set aside: ${directory.setAside.join(', ')}; check the disk, and ` +
+          'remove them when they are no longer needed',
       ),
     );
   return orOk(
     found,
     check,
-    typeof identity === 'object' ? `${dir} is of node ${identity.nodeName} in cluster ${identity.clusterId}` : dir,
+    typeof identity === 'object' ? `${dir} belongs to node ${identity.nodeName} in cluster ${identity.clusterId}` : dir,
   );
 }
 
@@ -185,13 +188,14 @@ function encryption({ running, keys: { ids, fileIds, currentId, fault } }: Facts
   const needed = [...new Set([...ids, ...fileIds])].filter((id) => id !== undefined);
   if (fault !== undefined) return [problem(check, fault)];
   if (currentId === undefined && needed.length === 0) return [];
-  const keys = `what is in this directory needs ${needed.length === 0 ? 'no key so far' : `${needed.length === 1 ? 'key' : 'keys'} ${needed.join(', ')}`}`;
-  const how = (id: string | undefined): string => (id === undefined ? 'in the clear' : `with ${id}`);
+  const keys = `this directory needs ${needed.length === 0 ? 'no key so far' : `${needed.length === 1 ? 'key' : 'keys'} ${needed.join(', ')}`}`;
+  const how = (id: string | undefined): string => (id === undefined ? 'unencrypted' : `with ${id}`);
   if (typeof running !== 'string' && ids.at(-1) !== currentId) {
     return [
       note(
         check,
-        `${keys}, and the node still writes its log ${how(ids.at(-1))}; restart it to have it write ${how(currentId)}`,
+        `${keys}, and the node still writes its log ${how(ids.at(-1))}; restart it to write the log ` +
+          `${how(currentId)}`,
       ),
     ];
   }
@@ -199,7 +203,8 @@ function encryption({ running, keys: { ids, fileIds, currentId, fault } }: Facts
     return [
       note(
         check,
-        `${keys}, and a part of the log is from before and in the clear; that goes when the log is cut, behind the next snapshots`,
+        `${keys}, and an older part of the log is unencrypted; that part is removed when the log is compacted ` +
+          'after the next snapshots',
       ),
     ];
   return [ok(check, keys)];
@@ -209,22 +214,20 @@ function fileSystem({ directory: { place, fileSystem: type } }: Facts): Finding[
   const check = 'file system';
   const unsafe = UNSAFE_FILE_SYSTEMS.get(type);
   if (unsafe !== undefined)
-    return [
-      problem(
-        check,
-        `${place} is on ${unsafe}, where what was synced may be gone after a crash; set dir to a disk of this machine`,
-      ),
-    ];
+    return [problem(check, `${place} is on ${unsafe}, which can lose synced data in a crash; set dir to a local disk`)];
   if (type === OVERLAY)
-    return [note(check, `${place} is in a container's own layer, and goes with the container; mount a volume there`)];
+    return [
+      note(check, `${place} is in a container's own layer, and is deleted with the container; mount a volume there`),
+    ];
   if (type === FUSE)
     return [
       note(
         check,
-        `${place} is on a file system in user space (FUSE), which may not keep what was synced; set dir to a disk of this machine unless you know that it does`,
+        `${place} is on a file system in user space (FUSE), which may lose synced data; set dir to a local ` +
+          'disk unless you know that it is safe',
       ),
     ];
-  return [ok(check, `${place} is on none that is known to lose what was synced`)];
+  return [ok(check, `${place} is not on a file system known to lose synced data`)];
 }
 
 function diskSpace({ values, directory, configuredStore, store }: Facts): Finding[] {
@@ -243,14 +246,16 @@ function diskSpace({ values, directory, configuredStore, store }: Facts): Findin
     return [
       problem(
         check,
-        `${free}, and the log, of ${sizeText(logBytes)}, may grow to ${sizeText(needed)}; make room, or use a larger disk`,
+        `${free}, and the log, now ${sizeText(logBytes)}, may grow to ${sizeText(needed)}; free some space, or ` +
+          'use a larger disk',
       ),
     ];
   if (isShared && freeBytes - kept < snapshot) {
     return [
       problem(
         check,
-        `${free}, of which ${sizeText(Math.round(kept))} are kept for the log: the next snapshot, of about ${sizeText(snapshot)}, has no room; make room, or set object-store to another disk or a bucket`,
+        `${free}, of which ${sizeText(Math.round(kept))} are reserved for the log: the next snapshot, about ` +
+          `${sizeText(snapshot)}, does not fit; free some space, or set object-store to another disk or a bucket`,
       ),
     ];
   }
@@ -258,7 +263,8 @@ function diskSpace({ values, directory, configuredStore, store }: Facts): Findin
     return [
       note(
         check,
-        `${free}, so the disk is full before the log reaches log-disk-bytes-max (${sizeText(limit)}), should snapshots ever fail for long; set that to less than ${sizeText(room)}, and writes are refused before`,
+        `${free}, so if snapshots keep failing, the disk fills up before the log reaches log-disk-bytes-max ` +
+          `(${sizeText(limit)}); set it to less than ${sizeText(room)}, so that writes are refused first`,
       ),
     ];
   return [ok(check, `${free}, the log has ${sizeText(logBytes)}`)];
@@ -266,20 +272,23 @@ function diskSpace({ values, directory, configuredStore, store }: Facts): Findin
 
 function diskSyncs({ values, syncs }: Facts): Finding[] {
   const check = 'disk speed';
-  if (typeof syncs === 'string') return [note(check, `it could not be tried: ${syncs}`)];
+  if (typeof syncs === 'string') return [note(check, `it could not be measured: ${syncs}`)];
   const median = syncs[syncs.length >> 1] ?? 0;
   const worst = syncs.at(-1) ?? 0;
   const ms = (value: number): string => `${value < 10 ? value.toFixed(2) : Math.round(value)} ms`;
-  const text = `a synced write takes ${ms(median)}, the worst of ${syncs.length} took ${ms(worst)}: a client that waits for each of its writes makes at most ${Math.round(1000 / Math.max(median, 0.01))} a second`;
+  const text =
+    `a synced write takes ${ms(median)}, the worst of ${syncs.length} took ${ms(worst)}: a client that waits ` +
+    `for each reply makes at most ${Math.round(1000 / Math.max(median, 0.01))} writes per second`;
   const election = values['election-timeout-ms'];
   if (worst >= election)
     return [
       problem(
         check,
-        `${text}, and a leader that stalls so for election-timeout-ms (${election}) loses the leadership; use a faster disk, or find out who else keeps it busy`,
+        `${text}, and a leader that stalls for election-timeout-ms (${election}) loses its leadership; use a ` +
+          'faster disk, or find out what else keeps it busy',
       ),
     ];
-  return [median >= SLOW_SYNC_MS ? note(check, `${text}; an SSD does far better`) : ok(check, text)];
+  return [median >= SLOW_SYNC_MS ? note(check, `${text}; an SSD is much faster`) : ok(check, text)];
 }
 
 function clock({ system, members }: Facts): Finding[] {
@@ -294,12 +303,13 @@ function clock({ system, members }: Facts): Finding[] {
     found.push(
       problem(
         check,
-        `the clock of ${name} is ${apart} this machine's, and keys expire by the leader's; run chrony or another NTP client on every machine`,
+        `the clock of ${name} is ${apart} this machine's, and keys expire by the leader's clock; run chrony or ` +
+          'another NTP client on every machine',
       ),
     );
   }
   if (system.isClockSynchronised === false)
-    found.push(note(check, 'the kernel says that nothing keeps this clock right; run chrony or another NTP client'));
+    found.push(note(check, 'the kernel reports that the clock is not synchronised; run chrony or another NTP client'));
   const alike =
     compared === 0
       ? ''
@@ -307,18 +317,20 @@ function clock({ system, members }: Facts): Finding[] {
   return orOk(
     found,
     check,
-    `${system.isClockSynchronised === undefined ? 'whether it is synchronised cannot be known here' : 'synchronised'}${alike}`,
+    `${system.isClockSynchronised === undefined ? 'synchronisation cannot be checked here' : 'synchronised'}${alike}`,
   );
 }
 
 function clients({ values, system, running }: Facts): Finding[] {
   const check = 'open files';
   const wanted = values.maxclients;
-  const advice = `for more raise the limit on open files to ${wanted + DESCRIPTORS_KEPT}: LimitNOFILE= in the systemd unit, else ulimit -n`;
+  const advice =
+    `to allow more, raise the limit on open files to ${wanted + DESCRIPTORS_KEPT}: LimitNOFILE= in the systemd ` +
+    'unit, otherwise ulimit -n';
   if (typeof running !== 'string') {
     return [
       running.clientsMax < wanted
-        ? note(check, `the node takes ${running.clientsMax} clients and not maxclients (${wanted}); ${advice}`)
+        ? note(check, `the node accepts ${running.clientsMax} clients, fewer than maxclients (${wanted}); ${advice}`)
         : ok(check, `enough for ${running.clientsMax} clients`),
     ];
   }
@@ -327,10 +339,11 @@ function clients({ values, system, running }: Facts): Finding[] {
     return [
       note(
         check,
-        `started like this command, the node may open ${system.openFiles} files and takes ${possible} clients, not maxclients (${wanted}); ${advice}`,
+        `with the limits of this shell, the node may open ${system.openFiles} files and accepts ${possible} ` +
+          `clients, fewer than maxclients (${wanted}); ${advice}`,
       ),
     ];
-  return [ok(check, `enough for maxclients (${wanted}), where the node is started like this command`)];
+  return [ok(check, `enough for maxclients (${wanted}), if the node starts with the limits of this shell`)];
 }
 
 function memory({ values, system, running, configuredStore }: Facts): Finding[] {
@@ -339,15 +352,15 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
   const copies = hasSnapshotter ? 2 : 1;
   const besides = NODE_BYTES + (hasSnapshotter ? SNAPSHOTTER_BYTES : 0);
   const whose = hasSnapshotter ? 'the node and its snapshotter' : 'the node';
-  const there = `there are ${sizeText(system.memoryBytes)}`;
+  const there = `${sizeText(system.memoryBytes)} are available`;
   const most = Math.floor((system.memoryBytes - besides) / copies / MiB);
   if (most <= 0)
-    return [problem(check, `${there}, and ${whose} need ${sizeText(besides)} without any data; give them more`)];
+    return [problem(check, `${there}, and ${whose} need ${sizeText(besides)} without any data; add memory`)];
   const used = typeof running === 'string' ? 0 : running.usedBytes;
   // Maxmemory belongs to the cluster, so a running node knows the value in force.
   const limit = typeof running === 'string' ? values.maxmemory : running.maxMemoryBytes;
   const data = used === 0 ? '' : `; the data take ${sizeText(used)}`;
-  const advice = `set maxmemory to at most ${most}mb${hasSnapshotter ? ', have the snapshotter elsewhere,' : ''} or add memory`;
+  const advice = `set maxmemory to at most ${most}mb${hasSnapshotter ? ', run the snapshotter elsewhere,' : ''} or add memory`;
   if (used > most * MiB)
     return [
       problem(
@@ -359,7 +372,8 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
     return [
       note(
         check,
-        `${there}${data}; no maxmemory is set, and the system ends the node when its data have filled them; set it to at most ${most}mb`,
+        `${there}${data}; maxmemory is not set, so the kernel kills the node when memory runs out; set it to ` +
+          `at most ${most}mb`,
       ),
     ];
   if (limit > most * MiB)
@@ -379,29 +393,32 @@ function kernel({ system }: Facts): Finding[] {
     found.push(
       note(
         check,
-        'vm.overcommit_memory is 2: the kernel may refuse memory while some is free, and a node ends that gets none; set it to 0, for no node ever forks its data',
+        'vm.overcommit_memory is 2: the kernel may refuse an allocation while memory is free, and the node ' +
+          'then exits; set it to 0, since a node never forks',
       ),
     );
   if (system.hugePages === 'never')
     found.push(
       note(
         check,
-        'transparent huge pages are off, which costs a twentieth of the CPU; write madvise to /sys/kernel/mm/transparent_hugepage/enabled',
+        'transparent huge pages are off, which costs about 5% more CPU; write madvise to ' +
+          '/sys/kernel/mm/transparent_hugepage/enabled',
       ),
     );
   if ((system.swappedBytes ?? 0) > 0)
     found.push(
       note(
         check,
-        `${sizeText(system.swappedBytes ?? 0)} of the node are swapped out, and commands wait for them; add memory or lower maxmemory, and turn swap off or set vm.swappiness to 1`,
+        `${sizeText(system.swappedBytes ?? 0)} of the node's memory are swapped out, which delays commands; ` +
+          'add memory or lower maxmemory, and turn swap off or set vm.swappiness to 1',
       ),
     );
   const known = [
     system.overcommit === undefined ? '' : `vm.overcommit_memory ${system.overcommit}`,
     system.hugePages === undefined ? '' : `transparent huge pages ${system.hugePages}`,
-    system.swappedBytes === undefined ? '' : 'nothing of the node swapped out',
+    system.swappedBytes === undefined ? '' : 'no node memory swapped out',
   ].filter((text) => text !== '');
-  return orOk(found, check, known.join(', ') || 'its settings cannot be read here');
+  return orOk(found, check, known.join(', ') || "the kernel's settings cannot be read here");
 }
 
 function processors({ system: { cpus } }: Facts): Finding[] {
@@ -410,7 +427,8 @@ function processors({ system: { cpus } }: Facts): Finding[] {
     cpus < CPUS_NEEDED
       ? note(
           'CPU',
-          `${text}, and it has work for two: clients and data, the log and the snapshotter; give it more where it has much to do`,
+          `${text}, but it can use two: one for clients and data, one for the log and the snapshotter; add a ` +
+            'CPU if the node is busy',
         )
       : ok('CPU', text),
   ];
@@ -418,28 +436,28 @@ function processors({ system: { cpus } }: Facts): Finding[] {
 
 function ports({ running, directory: { holder }, ports: tried }: Facts): Finding[] {
   const check = 'ports';
-  if (typeof running !== 'string') return [ok(check, `this node runs, as process ${running.pid}, and has them`)];
+  if (typeof running !== 'string')
+    return [ok(check, `this node is running as process ${running.pid} and listens on them`)];
   const found = tried.flatMap(({ directive, address, error }): Finding[] => {
     if (error === undefined) return [];
     if (error === 'EADDRINUSE' && holder !== undefined) return [];
     if (error === 'EADDRINUSE')
       return [
-        problem(check, `${directive}: ${address} is taken by another program; stop that, or set another ${directive}`),
+        problem(
+          check,
+          `${directive}: ${address} is in use by another program; stop that program, or set another ${directive}`,
+        ),
       ];
     if (error === 'EACCES')
-      return [problem(check, `${directive}: this user may not listen on ${address}; set one above 1023`)];
-    return [
-      problem(
-        check,
-        `${directive}: nothing can listen on ${address} (${error}); give an address that this machine has`,
-      ),
-    ];
+      return [problem(check, `${directive}: this user may not listen on ${address}; use a port above 1023`)];
+    return [problem(check, `${directive}: cannot listen on ${address} (${error}); use an address of this machine`)];
   });
   if (holder !== undefined)
     found.push(
       problem(
         check,
-        `process ${holder} runs in the data directory, and tells this command nothing: ${running}; look at its log, for it may still be starting, or set requirepass (or masteruser and masterauth) to what the cluster has`,
+        `process ${holder} is running in the data directory, but does not answer: ${running}; check its log, ` +
+          "as it may still be starting, or set requirepass (or masteruser and masterauth) to the cluster's login",
       ),
     );
   return orOk(
@@ -453,7 +471,7 @@ function ports({ running, directory: { holder }, ports: tried }: Facts): Finding
 
 function members({ release, running, directory: { holder, identity, logBytes }, members: others }: Facts): Finding[] {
   const check = 'members';
-  if (others.length === 0) return [ok(check, 'this node is alone')];
+  if (others.length === 0) return [ok(check, 'this node is the only member')];
   const isSilent = ({ failure }: MemberFacts): boolean =>
     failure !== undefined && failure.fault === undefined && failure.kind === 'lost';
   // Members of a new cluster start one after the other: until this node has run, the others may be missing.
@@ -468,7 +486,8 @@ function members({ release, running, directory: { holder, identity, logBytes }, 
       return [
         (isExpected ? problem : note)(
           check,
-          `${name} does not answer on ${peerAddress} (${failure?.text ?? ''}); start it, or look for a firewall or a wrong address between`,
+          `${name} does not answer on ${peerAddress} (${failure?.text ?? ''}); start it, or check the firewall ` +
+            'and the address',
         ),
       ];
     // The member has proved itself, and only takes no observers now.
@@ -478,17 +497,18 @@ function members({ release, running, directory: { holder, identity, logBytes }, 
       return [
         note(
           check,
-          `${name} answers on ${peerAddress}, and tells clients on ${clientAddress} nothing, so its release and clock are not known: ${answer}`,
+          `${name} answers on ${peerAddress}, but not on its client address ${clientAddress}, so its release ` +
+            `and clock are unknown: ${answer}`,
         ),
       ];
     return answer.release === release
       ? []
-      : [note(check, `${name} runs release ${answer.release}, and here is ${release}; finish the upgrade`)];
+      : [note(check, `${name} runs release ${answer.release}, and this machine has ${release}; finish the upgrade`)];
   });
   return orOk(
     found,
     check,
-    `${others.map(({ name }) => name).join(', ')} answered, of this cluster and with release ${release}`,
+    `${others.map(({ name }) => name).join(', ')} answered, in this cluster and with release ${release}`,
   );
 }
 
@@ -498,7 +518,8 @@ function objectStore({ configuredStore, store }: Facts): Finding[] {
     return [
       note(
         check,
-        'none: no snapshot is made, and the log grows up to log-disk-bytes-max; set object-store to a directory or a bucket',
+        'none: no snapshots are made, and the log grows up to log-disk-bytes-max; set object-store to a ' +
+          'directory or a bucket',
       ),
     ];
   const { location, isOwn, isMissing, fault } = store;
@@ -507,14 +528,15 @@ function objectStore({ configuredStore, store }: Facts): Finding[] {
     return [
       note(
         check,
-        `${location} is on the disk of the node, and no backup; set object-store to another disk or a bucket`,
+        `${location} is on the node's own disk, so it is not a backup; set object-store to another disk or a bucket`,
       ),
     ];
   return [
     isMissing
       ? note(
           check,
-          `${location} is not there yet, and is made with the first snapshot; if it is to be a share or another disk, mount that first`,
+          `${location} does not exist yet, and is created with the first snapshot; if it belongs on a share or ` +
+            'another disk, mount that first',
         )
       : ok(check, `${location} can be read and written`),
   ];
@@ -525,10 +547,10 @@ function certificates({ values, nowMs, tls }: Facts): Finding[] {
   if (tls === undefined) return [];
   if ('problem' in tls) return [problem(check, `${tls.directive}: ${tls.problem}`)];
   const days = Math.floor((tls.expiresMs - nowMs) / DAY_MS);
-  const text = `${values['tls-cert-file']} ends in ${days} ${days === 1 ? 'day' : 'days'}`;
+  const text = `${values['tls-cert-file']} expires in ${days} ${days === 1 ? 'day' : 'days'}`;
   return [
     days <= ENDS_SOON_DAYS
-      ? note(check, `${text}; replace the file, and the node takes the new one by itself`)
+      ? note(check, `${text}; replace the file, and the node reloads it automatically`)
       : ok(check, text),
   ];
 }
@@ -538,6 +560,8 @@ function tokens({ values, tokenKeys }: Facts): Finding[] {
   if ('problem' in tokenKeys) return [problem(check, `${tokenKeys.directive}: ${tokenKeys.problem}`)];
   if (tokenKeys.length === 0) return [];
   if (values['token-audience'] === '')
-    return [note(check, 'whatever the issuer signs for any service opens this one too; set token-audience')];
+    return [
+      note(check, 'a token that the issuer signs for any other service is accepted here too; set token-audience'),
+    ];
   return [ok(check, `${values['token-key-file']} can be used, keys: ${tokenKeys.length}`)];
 }

@@ -140,7 +140,9 @@ export function keyFacts(dir: string, keys: LogKeys): KeyFacts {
   const fileIds = [...new Set(['objects', 'fetched'].flatMap((name) => keyIdsBelow(path.join(dir, name))))];
   const missing = fileIds.find((id) => attempt(() => keys.has(id)) !== true);
   if (missing !== undefined)
-    fault ??= `snapshots in ${dir} are encrypted with key ${JSON.stringify(missing)}, which is not there; give object-store-key-file the file that has it`;
+    fault ??=
+      `snapshots in ${dir} are encrypted with key ${JSON.stringify(missing)}, which is missing; set ` +
+      'object-store-key-file to the file that has it';
   return { ids, fileIds, currentId, fault };
 }
 

@@ -75,7 +75,7 @@ export const askOwnNode = (values: Readonly<ConfigValues>): Promise<NodeAnswer |
   askNode(ownClientAddress(values));
 
 async function askNode(address: RespAddress): Promise<NodeAnswer | string> {
-  if (address.port === 0 && address.path === undefined) return 'it has no port for clients';
+  if (address.port === 0 && address.path === undefined) return 'it has no client port';
   try {
     return await RespClient.during(address, ANSWER_MS, answerOf);
   } catch (thrown) {
@@ -154,7 +154,7 @@ async function greet(
     timings: { handshakeTimeoutMs: ANSWER_MS, idleTimeoutMs: ANSWER_MS },
   });
   const failure = await connection.opened;
-  connection.end({ kind: 'lost', text: 'nothing more is asked' });
+  connection.end({ kind: 'lost', text: 'the check is finished' });
   return failure;
 }
 
@@ -208,7 +208,7 @@ export async function storeFacts(
         while (!fs.existsSync(above)) above = path.dirname(above);
         const fault = isWritable(above)
           ? undefined
-          : `${location} is not there, and this user cannot make it in ${above}`;
+          : `${location} does not exist, and this user cannot create it in ${above}`;
         return { location, isOwn, isMissing: true, fault, newestSnapshotBytes: undefined };
       }
     }

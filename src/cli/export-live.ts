@@ -72,10 +72,11 @@ class Export {
     if (info.get('role') !== 'master')
       throw new OperationalError(
         'CONFIG',
-        `${there.address} is a replica of ${info.get('master_host')}:${info.get('master_port')}; REPLICAOF NO ONE there ends that`,
+        `${there.address} is a replica of ${info.get('master_host')}:${info.get('master_port')}; run REPLICAOF ` +
+          'NO ONE there first',
       );
     if ((await keysOf(there)).size > 0 && !flushes)
-      throw new OperationalError('CONFIG', `${there.address} is not empty; --flush deletes what it has`);
+      throw new OperationalError('CONFIG', `${there.address} is not empty; --flush deletes its data`);
     await there.ask('CONFIG', 'SET', 'masterauth', this.#here.isLoggedIn ? password : '');
     await there.ask('CONFIG', 'SET', 'masteruser', user ?? '');
     if (tls !== undefined) await there.ask('CONFIG', 'SET', 'tls-replication', 'yes');
@@ -92,7 +93,8 @@ class Export {
       if (!isUp && !isSent && !isTold && performance.now() - startedMs > REACH_MS_MAX) {
         throw new OperationalError(
           'PEER',
-          `${this.#there.address} does not get the data from ${this.#from.host}:${this.#from.port}: can it reach that address, and log in there? Its log says more. REPLICAOF NO ONE there ends its tries`,
+          `${this.#there.address} is not receiving data from ${this.#from.host}:${this.#from.port}. Check that ` +
+            'it can reach that address and log in; its log has details. REPLICAOF NO ONE there stops its retries',
         );
       }
       if (!isUp) {
@@ -107,7 +109,10 @@ class Export {
       if (behind === undefined) continue;
       if (!isTold) {
         this.line.clear();
-        print(`all data are there; ${this.#there.address} follows${this.#cutsOver ? '' : `. ${this.#order.invite()}`}`);
+        print(
+          `all data are copied; ${this.#there.address} is ` +
+            `replicating${this.#cutsOver ? '' : `. ${this.#order.invite()}`}`,
+        );
         isTold = true;
       }
       this.line.show(() => `following: ${sizeText(behind)} behind`);
@@ -122,7 +127,8 @@ class Export {
       if (!this.#there.closed) throw thrown;
       throw new OperationalError(
         'PEER',
-        `${errorText(thrown)}. If it ended while it was sent all data: its log says why, and so does that of ${this.#from.host}:${this.#from.port}; hashes whose fields have deadlines need Redis 7.4 or Valkey 9`,
+        `${errorText(thrown)}. If the server stopped during the full sync, check its log and the log of ` +
+          `${this.#from.host}:${this.#from.port}; hashes with expiring fields need Redis 7.4 or Valkey 9`,
         { cause: thrown },
       );
     }
@@ -158,10 +164,12 @@ class Export {
       );
       this.line.clear();
       print(
-        `cut over: ${this.#there.address} has all, and is a master\n${tableText([['database', 'keys here', 'keys there'], ...rows.map((row) => row.map(String))])}`,
+        `cut over: ${this.#there.address} has all data, and is a master\n` +
+          `${tableText([['database', 'keys here', 'keys there'], ...rows.map((row) => row.map(String))])}`,
       );
       print(
-        'Writes wait here for an hour. Point the clients there, then stop the nodes; to take all back: CLIENT UNPAUSE on each',
+        'Writes are paused here for an hour. Point the clients at the new server, then stop the nodes. To roll ' +
+          'back, run CLIENT UNPAUSE on each node',
       );
     } catch (thrown) {
       await onAll('CLIENT', 'UNPAUSE');
@@ -190,7 +198,9 @@ class Export {
       if (performance.now() - startedMs > CUT_OVER_MS_MAX)
         throw new OperationalError(
           'PEER',
-          `not all was there within ${CUT_OVER_MS_MAX / 1000} s (the log is at ${now}, ${behind ?? 'all'} bytes are behind): writes go on here, and ${this.#there.address} still follows. Run this again`,
+          `the target did not catch up within ${CUT_OVER_MS_MAX / 1000} s (the log is at ${now}, ` +
+            `${behind ?? 'all'} bytes are behind): writes resume here, and ${this.#there.address} is still ` +
+            'replicating. Run this command again',
         );
     }
   }

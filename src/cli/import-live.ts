@@ -61,7 +61,7 @@ export async function importLive(words: string[]): Promise<void> {
       check: (report) => {
         if (report.leftOut.length === 0) return;
         if (!skips) throw unsupported(control.address, report);
-        says(`left out:\n${report.leftOut.map((each) => `  ${leftOutText(each)}`).join('\n')}`);
+        says(`skipped:\n${report.leftOut.map((each) => `  ${leftOutText(each)}`).join('\n')}`);
       },
       receives: (bytes, total) =>
         line.show(() =>
@@ -70,11 +70,11 @@ export async function importLive(words: string[]): Promise<void> {
       writes: (keys, total) => line.show(() => bar(keys, total, `wrote ${keys} of ${total} keys`)),
       follows: (report) =>
         says(
-          `${report === undefined ? 'going on where the import was' : `${report.keys} keys are here`}; following ${control.address}${cutsOver ? '' : `. ${order.invite()}`}`,
+          `${report === undefined ? 'resuming the import' : `${report.keys} keys were copied`}; following ${control.address}${cutsOver ? '' : `. ${order.invite()}`}`,
         ),
       waits,
       leavesOut: onceEach(
-        (name) => says(`left out from now on: ${name.toUpperCase()}, which Holdfast does not have`),
+        (name) => says(`skipped from now on: ${name.toUpperCase()}, which Holdfast does not support`),
         (name) => skips && !known.has(name) && !isRepeated(name),
       ),
     });
@@ -113,7 +113,9 @@ async function demandKnown(control: RespClient, known: ReadonlySet<string>): Pro
   if (unknown.length === 0) return;
   throw new OperationalError(
     'CONFIG',
-    `clients of ${control.address} have written by ${unknown.join(', ').toUpperCase()}, which Holdfast does not have: the import would end at the next such command. Nothing was copied; --skip-unsupported leaves these commands out, and what they change`,
+    `clients of ${control.address} have used ${unknown.join(', ').toUpperCase()}, which Holdfast does not ` +
+      'support: the import would fail at the next such command. Nothing was copied; --skip-unsupported skips ' +
+      'these commands and their changes',
   );
 }
 
@@ -124,11 +126,12 @@ async function demandSource(control: RespClient): Promise<void> {
   const server = await infoOf(control, 'server');
   const valkey = server.get('valkey_version');
   const program =
-    valkey === undefined ? `redis-server ${server.get('redis_version') ?? 'of no version'}` : `Valkey ${valkey}`;
+    valkey === undefined ? `redis-server ${server.get('redis_version') ?? 'of unknown version'}` : `Valkey ${valkey}`;
   if (!FOLLOWED.test(program)) {
     throw new OperationalError(
       'CONFIG',
-      `${control.address} is ${program}, and only redis-server 7 and 8 and Valkey up to 9 can be followed live; a dump moves it in: redis-cli --rdb dump.rdb, then holdfast import dump.rdb`,
+      `${control.address} is ${program}, and only redis-server 7 and 8 and Valkey up to 9 can be followed ` +
+        'live; import a dump instead: redis-cli --rdb dump.rdb, then holdfast import dump.rdb',
     );
   }
   const info = await infoOf(control, 'replication');
@@ -136,7 +139,8 @@ async function demandSource(control: RespClient): Promise<void> {
   if (info.get('role') === 'master' || server.has('holdfast_version')) return;
   throw new OperationalError(
     'CONFIG',
-    `${control.address} is itself a replica, of ${info.get('master_host')}:${info.get('master_port')}: import from there, where writes can be made to wait`,
+    `${control.address} is itself a replica, of ${info.get('master_host')}:${info.get('master_port')}: import ` +
+      'from that master, where writes can be paused',
   );
 }
 
@@ -146,7 +150,7 @@ async function demandEmpty(client: RespClient): Promise<void> {
   const where = [...there].map(([db, keys]) => `${keys} keys in database ${db}`).join(', ');
   throw new OperationalError(
     'CONFIG',
-    `${client.address} is not empty (${where}), and no import is to be gone on with; --flush deletes all that is there first`,
+    `${client.address} is not empty (${where}), and there is no import to resume; --flush deletes its data first`,
   );
 }
 
@@ -207,7 +211,7 @@ class CutOver {
     this.close();
     this.#writers = tries.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
     const failed = tries.find((each) => each.status === 'rejected');
-    return failed && `writes can't be made to wait on every node of the source: ${errorText(failed.reason)}`;
+    return failed && `writes cannot be paused on every node of the source: ${errorText(failed.reason)}`;
   }
 
   close(): void {
@@ -258,7 +262,8 @@ class CutOver {
     }
     if (!live.isOver)
       says(
-        `not all was here within ${CUT_OVER_MS_MAX / 1000} s: writes go on at ${control.address}, and so does the import. It tries again`,
+        `the import did not catch up within ${CUT_OVER_MS_MAX / 1000} s: writes resume at ${control.address}, ` +
+          'and the import continues. The cut-over will be retried',
       );
   }
 
@@ -271,7 +276,9 @@ class CutOver {
       this.#writers.map((writer) =>
         writer
           .ask('CLIENT', 'UNPAUSE')
-          .catch((fault: unknown) => this.#options.says(`writes still wait at ${writer.address}: ${errorText(fault)}`)),
+          .catch((fault: unknown) =>
+            this.#options.says(`writes are still paused at ${writer.address}: ${errorText(fault)}`),
+          ),
       ),
     );
   }
@@ -292,13 +299,18 @@ class CutOver {
         ...rows.filter(([, theirs, ours]) => theirs + ours > 0).map((row) => row.map(String)),
       ]);
       if (rows.some(([, theirs, ours]) => (this.#options.skips ? theirs < ours : theirs !== ours)))
-        throw new OperationalError('PEER', `the numbers of keys differ; did others write here meanwhile?\n${table}`);
+        throw new OperationalError(
+          'PEER',
+          `the key counts differ; check whether another client wrote here during the import\n${table}`,
+        );
       await target.apply([], undefined);
       print(
-        `cut over: all that ${address} has is here${this.#options.skips ? ', but for what was left out' : ''}\n${table}`,
+        `cut over: all data of ${address} are ` +
+          `here${this.#options.skips ? ', except for what was skipped' : ''}\n${table}`,
       );
       print(
-        'Writes wait there for an hour, on every node. Point the clients here, then stop it; to take all back: CLIENT UNPAUSE there, on each node',
+        'Writes are paused on every node of the source for an hour. Point the clients here, then stop the ' +
+          'source. To roll back, run CLIENT UNPAUSE on each of its nodes',
       );
     } catch (thrown) {
       await this.#unpause();

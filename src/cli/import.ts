@@ -33,7 +33,7 @@ export async function importDump(args: readonly string[]): Promise<void> {
       const where = [...before].map(([db, keys]) => `${keys} keys in database ${db}`).join(', ');
       throw new OperationalError(
         'CONFIG',
-        `${client.address} is not empty (${where}); give --force to write the dump's keys over what is there`,
+        `${client.address} is not empty (${where}); use --force to overwrite existing keys with those of the dump`,
       );
     }
     const loaded = await load(file, await databasesOf(client), line);
@@ -52,7 +52,9 @@ export async function importDump(args: readonly string[]): Promise<void> {
 export function unsupported(file: string, { leftOut }: Pick<LoadedFile, 'leftOut'>): OperationalError {
   return new OperationalError(
     'CONFIG',
-    `${file} has what Holdfast has no place for yet:\n${leftOut.map((each) => `  ${leftOutText(each)}`).join('\n')}\nnothing was sent; --skip-unsupported loads the rest`,
+    `${file} has data that Holdfast does not support:\n` +
+      `${leftOut.map((each) => `  ${leftOutText(each)}`).join('\n')}\nnothing was sent; --skip-unsupported loads ` +
+      'the rest',
   );
 }
 
@@ -149,7 +151,8 @@ class Sender {
           words[1] instanceof Uint8Array ? JSON.stringify(Buffer.from(words[1]).toString('latin1').slice(0, 64)) : '';
         this.#failed = new OperationalError(
           'PEER',
-          `${this.#client.address} answered ${command} ${key} with: ${error}; ${this.#keys} keys had been sent. Empty the target, or go on with --force once the cause is gone`,
+          `${this.#client.address} answered ${command} ${key} with: ${error}; ${this.#keys} keys had been ` +
+            'sent. Fix the cause, then empty the target or retry with --force',
         );
       },
       (thrown: unknown) => {
@@ -165,7 +168,7 @@ async function resultText(
   wasEmpty: boolean,
 ): Promise<string> {
   const there = await keysOf(client);
-  const rows: string[][] = [['database', 'in the file', 'there now']];
+  const rows: string[][] = [['database', 'in the file', 'in the target']];
   const wrong: number[] = [];
   const nowMs = Date.now();
   for (let number = 0; number < keyspace.databases; number++) {
@@ -178,12 +181,14 @@ async function resultText(
   if (wrong.length > 0) {
     throw new OperationalError(
       'PEER',
-      `the dump was sent, but the counts differ in database ${wrong.join(', ')}; did others write meanwhile?\n${tableText(rows)}`,
+      `the dump was sent, but the counts differ in database ${wrong.join(', ')}; check whether another client ` +
+        'wrote during the import\n' +
+        `${tableText(rows)}`,
     );
   }
   const left = [...leftOut.map(leftOutText), ...remarks];
   const functions = functionLibraries.length;
-  return `imported ${keys} keys${functions === 0 ? '' : ` and ${functions} function libraries`} of ${what}\n${tableText(rows)}${left.length === 0 ? '' : `\nleft out:\n${left.map((line) => `  ${line}`).join('\n')}`}`;
+  return `imported ${keys} keys${functions === 0 ? '' : ` and ${functions} function libraries`} of ${what}\n${tableText(rows)}${left.length === 0 ? '' : `\nskipped:\n${left.map((line) => `  ${line}`).join('\n')}`}`;
 }
 
 function expiredBy(keyspace: Keyspace, db: Database, nowMs: number): number {

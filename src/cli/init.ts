@@ -37,25 +37,29 @@ export async function join(
   if (self === undefined) {
     throw new OperationalError(
       'CONFIG',
-      `node-id: the cluster at ${through} has no member ${name}, but ${members.map((member) => member.name).join(', ')}; add it first: holdfast addnode ${name} HOST:PEERPORT/PORT --to ${through}`,
+      `node-id: the cluster at ${through} has no member ${name}, only ` +
+        `${members.map((member) => member.name).join(', ')}; add it first: holdfast addnode ${name} ` +
+        `HOST:PEERPORT/PORT --to ${through}`,
     );
   }
   if (values['cluster-id'] !== '' && values['cluster-id'] !== clusterId) {
     throw new OperationalError(
       'CONFIG',
-      `cluster-id: it is ${values['cluster-id']}, and ${through} belongs to cluster ${clusterId}`,
+      `cluster-id: it is ${values['cluster-id']}, but ${through} belongs to cluster ${clusterId}`,
     );
   }
   if (self.peerPort !== peerPortOf(values)) {
     throw new OperationalError(
       'CONFIG',
-      `peer-port: this node would listen on ${peerPortOf(values)}, and the cluster at ${through} expects ${name} on ${self.host}:${self.peerPort}`,
+      `peer-port: this node would listen on ${peerPortOf(values)}, but the cluster at ${through} expects ` +
+        `${name} on ${self.host}:${self.peerPort}`,
     );
   }
   if (self.incarnation !== '' && !rejoin) {
     throw new OperationalError(
       'CONFIG',
-      `${name} was met with data directory ${self.incarnation}; if that is lost, add --rejoin yes, and the others take it in again`,
+      `${name} is known with data directory ${self.incarnation}; if that directory is lost, add --rejoin yes ` +
+        'to rejoin the cluster',
     );
   }
   return joinWith(

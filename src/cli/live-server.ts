@@ -17,7 +17,8 @@ export async function serverOf(url: string, prefix: 'source-' | 'target-', words
     // Don't show the URL: it may have a password.
     throw new OperationalError(
       'CONFIG',
-      'command line: the URL is none; write redis://user:password@host:port, with %XX for special characters of the password',
+      'command line: the URL is invalid; write redis://user:password@host:port, with %XX for special ' +
+        'characters of the password',
       { cause: thrown },
     );
   }
@@ -25,20 +26,20 @@ export async function serverOf(url: string, prefix: 'source-' | 'target-', words
   if (hostname === '' || (pathname !== '' && pathname !== '/'))
     throw new OperationalError(
       'CONFIG',
-      'command line: write redis://user:password@host:port, without a database: all of them go along',
+      'command line: write redis://user:password@host:port, without a database: all databases are copied',
     );
   const user = decodeURIComponent(parsed.username);
   const isTls = protocol === 'rediss:';
   if (!isTls && Object.keys(files).length > 0)
     throw new OperationalError(
       'CONFIG',
-      `command line: --${prefix}cacert, --${prefix}cert and --${prefix}key go with rediss://`,
+      `command line: --${prefix}cacert, --${prefix}cert and --${prefix}key need rediss://`,
     );
   const secret = await takeSecret(words, prefix);
   if (secret !== undefined && parsed.password !== '')
     throw new OperationalError(
       'CONFIG',
-      `command line: the password is in the URL, and another one is given: one of them is enough`,
+      'command line: the password is given both in the URL and by an option; give only one',
     );
   return {
     host: hostname.replace(/^\[(.*)\]$/, '$1'),

@@ -18,7 +18,7 @@ function wholeNumber(text: string | undefined, fallback: number, name: string, m
   if (!/^\d+$/.test(text) || value < min || value > max) {
     throw new OperationalError(
       'CONFIG',
-      `command line: --${name} is a whole number from ${min} to ${max}, not '${text}'`,
+      `command line: --${name} must be a whole number from ${min} to ${max}, not '${text}'`,
     );
   }
   return value;
@@ -51,7 +51,8 @@ export async function local(words: readonly string[]): Promise<void> {
     const which = busy.length === 1 ? `port ${busy[0]} is` : `ports ${busy.join(', ')} are`;
     throw new OperationalError(
       'LISTEN',
-      `${which} in use on this machine, by another Holdfast or Redis perhaps; stop that, or give another --port (0: any that are free)`,
+      `${which} in use on this machine, perhaps by another Holdfast or Redis; stop it, or use another --port ` +
+        '(0: any free ports)',
     );
   }
   makeDirectory(dir);
@@ -104,7 +105,8 @@ class LocalNodes {
     this.#running.delete(name);
     if (!this.isStopping) {
       process.stderr.write(
-        `holdfast: node ${name} ended (${how}); ${again ? `it starts again in ${RESTART_MS / 1000} s` : 'it stays down until you start all again'}\n`,
+        `holdfast: node ${name} exited (${how}); ` +
+          `${again ? `restarting it in ${RESTART_MS / 1000} s` : 'it stays down until you restart the cluster'}\n`,
       );
       if (again)
         this.#restarts.set(
@@ -144,7 +146,7 @@ const quoted = (file: string): string => (/^[\w./-]+$/.test(file) ? file : `'${f
 function tlsHint({ ca, clientCert, clientKey }: LocalTls, port: number): string {
   return (
     `    redis-cli -p ${port} --tls --cacert ${quoted(ca)}\n` +
-    `Clients trust ${ca}; one that is to show a certificate has ${clientCert} and ${clientKey}.\n`
+    `Clients trust ${ca}; the client certificate and key are ${clientCert} and ${clientKey}.\n`
   );
 }
 
@@ -152,7 +154,7 @@ function makeDirectory(dir: string): void {
   try {
     fs.mkdirSync(dir, { recursive: true, mode: 0o700 });
   } catch (thrown) {
-    throw new OperationalError('DATA_DIR', `${dir} cannot be made: ${errorText(thrown)}`, { cause: thrown });
+    throw new OperationalError('DATA_DIR', `${dir} cannot be created: ${errorText(thrown)}`, { cause: thrown });
   }
 }
 

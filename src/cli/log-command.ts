@@ -22,7 +22,7 @@ const wrong = (text: string): OperationalError => new OperationalError('CONFIG',
 
 export async function logCommand(args: readonly string[]): Promise<void> {
   const [verb, ...words] = args;
-  if (verb !== 'query') throw wrong(`log ${verb ?? ''} is nothing; there is log query`);
+  if (verb !== 'query') throw wrong(`log ${verb ?? ''} is not a command; use log query`);
   const from = takeMoment(words, 'from');
   const to = takeMoment(words, 'to');
   const key = takeOption(words, 'key');
@@ -31,11 +31,13 @@ export async function logCommand(args: readonly string[]): Promise<void> {
   const name = key === undefined ? undefined : Buffer.from(key).toString('latin1');
   if (made !== undefined) {
     if (name === undefined || file !== undefined || words.length > 0)
-      throw wrong('log query --in FILE goes with --key, --from and --to only');
+      throw wrong('log query --in FILE accepts only --key, --from and --to');
     return answerFrom(path.resolve(made), name, from, to);
   }
   if (name === undefined && file === undefined)
-    throw wrong('log query needs --key K, whose changes it prints, or --out FILE, an SQLite file for all of them');
+    throw wrong(
+      'log query needs --key K to print the changes of one key, or --out FILE to write all changes to an SQLite file',
+    );
   await query(words, { from, to, name, file: file === undefined ? undefined : path.resolve(file) });
 }
 
@@ -46,7 +48,8 @@ function takeMoment(words: string[], option: 'from' | 'to'): RestoreTarget | und
   const timeMs = momentOf(text);
   if (timeMs === undefined)
     throw wrong(
-      `--${option} is a moment with its zone, such as 2026-01-31T12:00:00Z, or an index of the log, not '${text}'; an object store is named with --store`,
+      `--${option} must be a time with its zone, such as 2026-01-31T12:00:00Z, or a log index, not '${text}'; ` +
+        'use --store to name an object store',
     );
   return { kind: 'time', timeMs };
 }
@@ -82,7 +85,7 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
   });
   try {
     await follow(words, to, teller, events, out);
-    line.show(() => 'making the index');
+    line.show(() => 'building the index');
     changes?.finish();
   } catch (thrown) {
     changes?.abandon();
@@ -151,7 +154,7 @@ class Teller implements Onlooker {
   get account(): string {
     const machine = this.#machine;
     if (machine === undefined || this.#firstIndex === 0)
-      return `the log ends before that${machine === undefined ? '' : `, at entry ${machine.appliedIndex} of ${timeText(machine.timeMs)}`}`;
+      return `the log ends before that range${machine === undefined ? '' : `, at entry ${machine.appliedIndex} of ${timeText(machine.timeMs)}`}`;
     return `of entries ${this.#firstIndex} to ${machine.appliedIndex}, up to ${timeText(machine.timeMs)}`;
   }
 

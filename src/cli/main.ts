@@ -13,13 +13,13 @@ function explain(name: string): void {
 }
 
 const noCommand = (name: string): OperationalError =>
-  new OperationalError('CONFIG', `command line: there is no command '${name}'\n\n${overview()}`);
+  new OperationalError('CONFIG', `command line: unknown command '${name}'\n\n${overview()}`);
 
 async function makeDirectory(args: readonly string[]): Promise<void> {
   const { file, directives } = split(args);
   const rejoin = takeOption(directives, 'rejoin');
   if (rejoin !== undefined && rejoin !== 'yes' && rejoin !== 'no') {
-    throw new OperationalError('CONFIG', `command line: --rejoin is yes or no, not '${rejoin}'`);
+    throw new OperationalError('CONFIG', `command line: --rejoin must be yes or no, not '${rejoin}'`);
   }
   const through = takeOption(directives, 'join');
   const { init, join } = await import('./init.ts');
@@ -28,8 +28,8 @@ async function makeDirectory(args: readonly string[]): Promise<void> {
       ? init(file, directives, rejoin === 'yes')
       : await join(file, directives, through, rejoin === 'yes');
   process.stdout.write(
-    `made the data directory of node ${identity.nodeName} in cluster ${identity.clusterId}` +
-      `${identity.rejoining !== null ? '; it asks its peers to be taken in again when it starts' : ''}\n`,
+    `created the data directory of node ${identity.nodeName} in cluster ` +
+      `${identity.clusterId}${identity.rejoining !== null ? '; it rejoins the cluster when it starts' : ''}\n`,
   );
 }
 

@@ -142,8 +142,9 @@ export async function addNode(args: readonly string[]): Promise<void> {
   try {
     await client.ask('HOLDFAST', 'ADDNODE', name, address);
     print(
-      `${name} is a member of the cluster, and learns. On its machine: holdfast init FILE --join ${client.address}, then holdfast serve FILE. ` +
-        `It votes by itself once it has caught up; holdfast members shows that.`,
+      `${name} was added to the cluster as a learner. On its machine: holdfast init FILE --join ` +
+        `${client.address}, then holdfast serve FILE. It becomes a voter once it has caught up; check with ` +
+        'holdfast members.',
     );
   } finally {
     client.close();
@@ -155,7 +156,7 @@ export async function moveNode(args: readonly string[]): Promise<void> {
   const client = await connectLeader(words, 'movenode');
   try {
     await client.ask('HOLDFAST', 'MOVENODE', name, address);
-    print(`all members look for ${name} at ${address} from now on.`);
+    print(`all members now connect to ${name} at ${address}.`);
   } finally {
     client.close();
   }
@@ -170,7 +171,9 @@ export async function removeNode(args: readonly string[]): Promise<void> {
   const client = await connectLeader(words, 'removenode');
   try {
     await client.ask('HOLDFAST', 'REMOVENODE', name, ...(isForced ? ['FORCE'] : []));
-    print(`${name} is no member of the cluster any more; its node stops by itself, and its directory is of no use.`);
+    print(
+      `${name} was removed from the cluster; its node stops by itself, and its data directory cannot be used again.`,
+    );
   } finally {
     client.close();
   }

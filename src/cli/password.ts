@@ -12,7 +12,7 @@ export async function takeSecret(words: string[], prefix: '' | 'source-' | 'targ
   const file = takeOption(words, `${prefix}password-file`);
   const isAsked = takeFlag(words, `${prefix}askpass`);
   if (file !== undefined && isAsked)
-    throw wrong(`--${prefix}password-file and --${prefix}askpass: one of them is enough`);
+    throw wrong(`--${prefix}password-file and --${prefix}askpass cannot be used together`);
   if (file !== undefined) return firstLineOf(file, `--${prefix}password-file`);
   return isAsked ? askSecret(prefix === '' ? 'Password: ' : `Password of the ${prefix.slice(0, -1)}: `) : undefined;
 }
@@ -27,7 +27,7 @@ function firstLineOf(file: string, option: string): string {
     });
   }
   const [line = ''] = text.split(/\r?\n/);
-  if (line === '') throw wrong(`${option}: the first line of ${file} is to be the password, and is empty`);
+  if (line === '') throw wrong(`${option}: the first line of ${file} must be the password, but is empty`);
   return line;
 }
 

@@ -20,7 +20,7 @@ export async function rescue(args: readonly string[]): Promise<void> {
   if (!existsSync(identityPath(dir)))
     throw new OperationalError(
       'CONFIG',
-      `${dir} is no data directory of a node: name it with --dir, or give the node's configuration`,
+      `${dir} is not a node's data directory: name one with --dir, or give the node's configuration`,
     );
   const request = requestRescue(dir);
   for (let waitedMs = 0; !request.isDone(); waitedMs += LOOK_MS) {
@@ -28,13 +28,16 @@ export async function rescue(args: readonly string[]): Promise<void> {
       request.withdraw();
       throw new OperationalError(
         'PEER',
-        `no node has made the user within ${PATIENCE_MS / 1000} s: one has to run with ${dir}, and the cluster to have a majority; the node's log says more`,
+        `no node created the user within ${PATIENCE_MS / 1000} s: a node must be running in ${dir}, and the ` +
+          "cluster must have a majority; check the node's log",
       );
     }
     await sleep(LOOK_MS);
   }
   process.stdout.write(
-    `The user ${RESCUE_USER} may do everything, on all nodes:\n\n  redis-cli -p ${clientPortOf(values)} --user ${RESCUE_USER} --pass ${request.password}\n\n` +
-      `Give the others new passwords (ACL SETUSER default resetpass '>new'), then ACL DELUSER ${RESCUE_USER}.\n`,
+    `The user ${RESCUE_USER} has all permissions, on all nodes:\n` +
+      `\n  redis-cli -p ${clientPortOf(values)} --user ${RESCUE_USER} --pass ${request.password}\n` +
+      "\nSet new passwords for the other users (ACL SETUSER default resetpass '>new'), then ACL DELUSER " +
+      `${RESCUE_USER}.\n`,
   );
 }

@@ -133,7 +133,7 @@ async function ofNode(
     } = node;
     out(`node ${nodeName} of cluster ${clusterId} in ${nodeDir}`);
     for (const text of node.account) out(text);
-    if (store !== undefined) out(`with what ${store.location} has of that cluster`);
+    if (store !== undefined) out(`with that cluster's data in ${store.location}`);
     if (dryRun) return undefined;
     assertEmpty(dir);
     const archive = store === undefined ? undefined : new Restore(store, clusterId, table, logger, timeText);
@@ -160,7 +160,7 @@ function takeOrder(words: string[], isAll: boolean): Order {
   const isOne = (toTime === undefined) !== (toIndex === undefined);
   const isNone = toTime === undefined && toIndex === undefined;
   if (!isOne && !(isNone && isAll)) throw wrong('restore needs either --to-time 2026-01-31T12:00:00Z or --to-index N');
-  if (dir === undefined && !dryRun) throw wrong('restore needs --dir NEW, a directory that is not there yet');
+  if (dir === undefined && !dryRun) throw wrong('restore needs --dir NEW, a directory that does not exist yet');
   return {
     target: isNone ? undefined : targetOf(toTime, toIndex, wrong),
     dir: path.resolve(dir ?? '.'),
@@ -181,7 +181,8 @@ function nodesOf(text: string | undefined): Order['nodes'] {
   if (!isNumber && !areNames)
     throw new OperationalError(
       'CONFIG',
-      `command line: --nodes is a whole number from 1 to ${NODES_MAX}, or as many names such as n1,n3,n4, not '${text}'`,
+      `command line: --nodes must be a whole number from 1 to ${NODES_MAX}, or a list of names such as ` +
+        `n1,n3,n4, not '${text}'`,
     );
   return isNumber ? Number(text) : names;
 }
@@ -194,12 +195,12 @@ function targetOf(
   if (toIndex !== undefined) {
     const index = Number(toIndex);
     if (!/^\d+$/.test(toIndex) || index < 1 || !Number.isSafeInteger(index))
-      throw wrong(`--to-index is an index of the log, not '${toIndex}'`);
+      throw wrong(`--to-index must be a log index, not '${toIndex}'`);
     return { kind: 'index', index };
   }
   const timeMs = momentOf(toTime ?? '');
   if (timeMs === undefined)
-    throw wrong(`--to-time is a moment with its zone, such as 2026-01-31T12:00:00Z, not '${toTime ?? ''}'`);
+    throw wrong(`--to-time must be a time with its zone, such as 2026-01-31T12:00:00Z, not '${toTime ?? ''}'`);
   return { kind: 'time', timeMs };
 }
 
@@ -212,7 +213,7 @@ function assertEmpty(dir: string): void {
   );
   const what = isCutShort
     ? 'holds a restore that did not finish: remove it'
-    : 'is there and not empty; restore only makes new directories, so give another --dir';
+    : 'exists and is not empty; restore only creates new directories, so use another --dir';
   throw new OperationalError('DATA_DIR', `${dir} ${what}`);
 }
 
@@ -225,20 +226,18 @@ function planText({ snapshot, segments, reachesTo }: RestorePlan): string {
   const [first, last] = [segments[0], segments.at(-1)];
   const log =
     first === undefined || last === undefined
-      ? 'no archived log behind it'
+      ? 'no archived log after it'
       : `${segments.length} segments of log, entries ${first.firstIndex} to ${last.lastIndex}, ${sizeText(bytes)}`;
-  return `from ${base}\n     ${log}; the archive reaches to entry ${reachesTo}`;
+  return `from ${base}\n     ${log}; the archive ends at entry ${reachesTo}`;
 }
 
 function accountText({ machine, digest, entriesReplayed, next, endsEarly, plan }: Restored): string {
   const lines = [
     `restored to entry ${machine.appliedIndex} of ${timeText(machine.timeMs)}, term ${machine.appliedTerm}: ${entriesReplayed} entries replayed, ${keysOf(machine)} keys, digest ${digest}`,
   ];
-  if (next !== undefined) lines.push(`left out: entry ${next.index} of ${timeText(next.timeMs)} and all behind it`);
+  if (next !== undefined) lines.push(`left out: entry ${next.index} of ${timeText(next.timeMs)} and all later entries`);
   if (endsEarly && plan.target.kind === 'time')
-    lines.push(
-      `the archive ends here, before ${timeText(plan.target.timeMs)}: what was written in between is not in it`,
-    );
+    lines.push(`the archive ends here, before ${timeText(plan.target.timeMs)}: later writes are not restored`);
   return lines.join('\n');
 }
 
@@ -247,7 +246,7 @@ function survivedText({ machine, digest, from, entriesReplayed, next, remarks }:
     ...remarks,
     `restored from ${from}, and ${entriesReplayed} entries of this node's log: to entry ${machine.appliedIndex} of ${timeText(machine.timeMs)}, term ${machine.appliedTerm}, ${keysOf(machine)} keys, digest ${digest}`,
   ];
-  if (next !== undefined) lines.push(`left out: entry ${next.index} of ${timeText(next.timeMs)} and all behind it`);
+  if (next !== undefined) lines.push(`left out: entry ${next.index} of ${timeText(next.timeMs)} and all later entries`);
   return lines.join('\n');
 }
 
@@ -275,8 +274,8 @@ function makeDirectories(
     if (code === undefined) throw thrown;
     const advice =
       code === 'ENOSPC' || code === 'EDQUOT'
-        ? `each of the ${members.length} nodes needs room for the data: make room, or give another --dir`
-        : 'give a --dir that this user can write to';
+        ? `each of the ${members.length} nodes needs space for the data: free some space, or use another --dir`
+        : 'use a --dir that this user can write to';
     throw new OperationalError('DATA_DIR', `${root} cannot be written: ${errorText(thrown)}; ${advice}`, {
       cause: thrown,
     });
@@ -315,20 +314,25 @@ function writeDirectories(
     replaceSynced(file, `${file}.tmp`, encodeRestoreMeta(meta));
   }
   return [
-    `made ${dirs.join(', ')} for the new cluster ${clusterId}, ${sizeText(writer.bytes)} each, digest ${meta.digest}`,
+    `created ${dirs.join(', ')} for the new cluster ${clusterId}, ${sizeText(writer.bytes)} each, digest ` +
+      `${meta.digest}`,
     `start it here with: holdfast local --nodes ${members.length} --dir ${root}`,
-    'or take each directory to its machine, and there: holdfast init FILE, holdfast serve FILE',
+    'or copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE',
     membersText(members),
   ];
 }
 
 function membersText(members: readonly RestoredMember[]): string {
   const names = members.flatMap(({ name }) => name ?? []);
-  if (names.length === 0) return `its members are the ${members.length} that peers names, alike in every FILE`;
+  if (names.length === 0)
+    return `its members are the ${members.length} named by peers, which must be the same in every FILE`;
   const located = members.map(({ name, host, peerPort }) =>
     host === undefined ? (name ?? '') : `${name}=${host}:${peerPort}`,
   );
-  return `its members are ${located.join(', ')}; peers in FILE names the same ones, where they are now, or nobody if they are where they were`;
+  return (
+    `its members are ${located.join(', ')}; if their addresses have changed, list the same members with the ` +
+    'new addresses in peers in FILE'
+  );
 }
 
 function* chunksOf(writer: SnapshotWriter, line: ProgressLine): Generator<Uint8Array> {

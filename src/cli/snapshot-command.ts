@@ -47,7 +47,7 @@ export async function snapshotCommand(args: readonly string[]): Promise<void> {
     default:
       throw new OperationalError(
         'CONFIG',
-        `command line: snapshot ${verb ?? ''} is nothing; there are list, verify, export and create`,
+        `command line: snapshot ${verb ?? ''} is not a command; use list, verify, export or create`,
       );
   }
 }
@@ -79,8 +79,11 @@ function archiveText({ segments, snapshots }: Catalog): string {
   const oldest = soundSnapshots({ segments, snapshots }).at(-1);
   const chain = segmentChain(segments, oldest?.index ?? 0);
   const bytes = segments.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
-  const gap = chain.hasGap ? `, then a gap: what is behind it is in reach only from a later snapshot` : '';
-  return `archive: ${segments.length} segments, ${sizeText(bytes)}; every entry from ${oldest?.index ?? 0} to ${chain.lastIndex} is in reach${gap}`;
+  const gap = chain.hasGap ? ', then a gap: entries after it can be restored only from a later snapshot' : '';
+  return (
+    `archive: ${segments.length} segments, ${sizeText(bytes)}; every entry from ${oldest?.index ?? 0} to ` +
+    `${chain.lastIndex} can be restored${gap}`
+  );
 }
 
 /** Takes --index, or else the newest complete snapshot. */
@@ -93,7 +96,8 @@ function takeSnapshot(catalog: Catalog, words: string[]): SoundSnapshot {
   const broken = catalog.snapshots.find((one: StoredSnapshot) => one.index === Number(text))?.fault;
   throw new OperationalError(
     'SNAPSHOT',
-    `there is no whole snapshot${text === undefined ? '' : ` at index ${text}${broken === undefined ? '' : ` (${broken})`}`}; there are: ${there}`,
+    `there is no complete snapshot${text === undefined ? '' : ` at index ${text}${broken === undefined ? '' : ` (${broken})`}`}; ` +
+      `available: ${there}`,
   );
 }
 
@@ -120,7 +124,8 @@ async function verify(words: string[]): Promise<void> {
     if (faults > 0)
       throw new OperationalError(
         'SNAPSHOT',
-        `${faults} of the above ${faults === 1 ? 'does' : 'do'} not hold: look after ${store.location}, and have a new snapshot made (holdfast snapshot create)`,
+        `${faults} of the above ${faults === 1 ? 'does' : 'do'} not verify: check ${store.location}, and ` +
+          'create a new snapshot (holdfast snapshot create)',
       );
   } finally {
     line.clear();
@@ -185,7 +190,7 @@ class Verification {
         if (!isSnapshotFault(thrown)) throw thrown;
         // Later entries can't be applied: only read the rest.
         machine = undefined;
-        if (!this.#broken.has(segment.key)) this.fault(`${segment.key}: does not hold: ${thrown.message}`);
+        if (!this.#broken.has(segment.key)) this.fault(`${segment.key}: verification failed: ${thrown.message}`);
         this.#broken.add(segment.key);
       }
       this.#read.add(segment.key);
@@ -194,7 +199,7 @@ class Verification {
     this.#line.clear();
     this.#lastIndex = chain.lastIndex;
     if (nextIndex === undefined ? chain.hasGap : chain.lastIndex < nextIndex)
-      this.fault(`archive: entries are missing behind ${chain.lastIndex}`);
+      this.fault(`archive: entries are missing after ${chain.lastIndex}`);
   }
 
   /** Returns undefined if the snapshot is damaged. */
@@ -214,7 +219,7 @@ class Verification {
       return machine;
     } catch (thrown) {
       if (!isSnapshotFault(thrown)) throw thrown;
-      this.fault(`${folder}: does not hold: ${thrown.message}`);
+      this.fault(`${folder}: verification failed: ${thrown.message}`);
       return undefined;
     }
   }
@@ -223,7 +228,8 @@ class Verification {
   end(): void {
     if (this.#broken.size === 0)
       print(
-        `archive: ${this.#read.size} segments applied, entries ${this.#firstIndex ?? 1} to ${this.#lastIndex} are whole`,
+        `archive: ${this.#read.size} segments applied, entries ${this.#firstIndex ?? 1} to ${this.#lastIndex} ` +
+          'are intact',
       );
   }
 }
@@ -287,7 +293,7 @@ async function create(words: string[]): Promise<void> {
     for (;;) {
       const reply = client.send(['SAVE']);
       client.flush();
-      line.show(() => 'waiting until the snapshotter has made a snapshot, and it is published');
+      line.show(() => 'waiting for the snapshot to be written and published');
       const error = errorOf(await reply);
       if (error === undefined) break;
       // A snapshot begun earlier may lack the latest writes.

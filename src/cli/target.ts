@@ -21,7 +21,7 @@ export async function takeTarget(words: string[], option: 'to' | 'from' = 'to'):
   const files = takeTlsFiles(words, '');
   const isTls = takeFlag(words, 'tls');
   if (!isTls && Object.keys(files).length > 0)
-    throw new OperationalError('CONFIG', 'command line: --cacert, --cert and --key go with --tls');
+    throw new OperationalError('CONFIG', 'command line: --cacert, --cert and --key need --tls');
   const own = config === undefined ? undefined : ownClientAddress(loadConfig(nodeConfigFiles, config, []).values);
   return {
     ...(at === undefined ? own! : { ...parseAddress(at, ''), tls: own?.tls }),
@@ -40,7 +40,7 @@ async function takeLogin(words: string[], own: Login | undefined): Promise<Login
   if (shown !== undefined && secret !== undefined)
     throw new OperationalError(
       'CONFIG',
-      'command line: --password: another option gives the password too, and one is enough',
+      'command line: --password: another option also gives the password; give only one',
     );
   const password = shown ?? secret;
   if (password !== undefined) return { user, password };

@@ -79,14 +79,15 @@ class Rolling {
         const left = order.slice(order.indexOf(name));
         throw new OperationalError(
           'PEER',
-          `${errorText(thrown)}\nNot restarted, or not back: ${left.join(', ')}. The other members serve on; once ${name} is well, run this again`,
+          `${errorText(thrown)}\nNot restarted, or not back: ${left.join(', ')}. The other members keep ` +
+            `serving; once ${name} is healthy, run this command again`,
           { cause: thrown },
         );
       } finally {
         this.#line.clear();
       }
     }
-    print(`all members were restarted, and vote\n${tableText(rows)}`);
+    print(`all members were restarted and are voting\n${tableText(rows)}`);
   }
 
   async #restart(name: string): Promise<string[]> {
@@ -96,12 +97,12 @@ class Rolling {
     this.#line.clear();
     print(`restarting ${name}`);
     await this.#runCommand(name, address);
-    const after = await this.#until(`${name} to come back as another process`, async () => {
+    const after = await this.#until(`${name} to come back as a new process`, async () => {
       const now = await processAt(address);
       return now.runId === before.runId ? undefined : now;
     });
     const { commitIndex } = await this.#until('a leader', () => this.#view());
-    await this.#until(`${name} to have caught up and to vote`, async () => {
+    await this.#until(`${name} to catch up and vote`, async () => {
       const member = (await this.#view())?.members.find((one) => one.name === name);
       return member !== undefined && member.connected && member.role === 'voter' && member.matchIndex >= commitIndex;
     });
@@ -112,7 +113,7 @@ class Rolling {
   /** Lets a leader hand over before it stops: writes wait for a moment, and none is refused. */
   async #handOver(name: string): Promise<void> {
     if ((await this.#until('a leader', () => this.#view())).leader !== name) return;
-    await this.#until(`${name} to hand over the leadership`, async () => {
+    await this.#until(`${name} to transfer leadership`, async () => {
       const view = await this.#view();
       if (view === undefined) return undefined;
       if (view.leader !== name) return true;
@@ -173,7 +174,7 @@ class Rolling {
     );
     child.stderr.destroy();
     if (code !== 0)
-      throw new OperationalError('CONFIG', `the command of --restart ended with ${code} for ${name}: ${said.trim()}`);
+      throw new OperationalError('CONFIG', `the --restart command exited with ${code} for ${name}: ${said.trim()}`);
   }
 }
 
@@ -200,6 +201,7 @@ function demandWhole({ members }: View): void {
   if (away.length > 0)
     throw new OperationalError(
       'CONFIG',
-      `nothing was restarted: ${away.join(', ')} ${away.length === 1 ? 'does' : 'do'} not vote. Have all members vote first (holdfast members)`,
+      `nothing was restarted: ${away.join(', ')} ${away.length === 1 ? 'does' : 'do'} not vote. All members ` +
+        'must be voting first (holdfast members)',
     );
 }

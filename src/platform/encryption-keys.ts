@@ -38,10 +38,10 @@ export class EncryptionKeys {
       const where = `${path}, line ${at + 1}`;
       const [id = '', encoded = ''] = words;
       // Messages must never contain the key.
-      if (words.length !== 2) throw refuse(`${where}: a line is an id and a key, not ${words.length} words`);
+      if (words.length !== 2) throw refuse(`${where}: a line must be an id and a key, not ${words.length} words`);
       if (!ID.test(id))
-        throw refuse(`${where}: an id has 1 to 63 letters, digits and . _ -, the first a letter or a digit`);
-      if (keys.has(id)) throw refuse(`${where}: key ${id} is there twice; a new key needs an id of its own`);
+        throw refuse(`${where}: an id must have 1 to 63 letters, digits and . _ -, and begin with a letter or a digit`);
+      if (keys.has(id)) throw refuse(`${where}: key ${id} appears twice; a new key needs its own id`);
       newest = { id, key: decodeKey(encoded, `${where}: key ${id}`) };
       keys.set(id, newest.key);
     });
@@ -65,7 +65,7 @@ export function readEncryptionKeys(path: string): EncryptionKeys {
     text = fs.readFileSync(path, 'utf8');
   } catch (thrown) {
     throw refuse(
-      `the key file ${path} cannot be read: ${errorText(thrown)}; check the path and who may read it`,
+      `the key file ${path} cannot be read: ${errorText(thrown)}; check the path and its permissions`,
       thrown,
     );
   }
@@ -77,7 +77,7 @@ function decodeKey(encoded: string, what: string): Uint8Array {
   const key = isHex ? Buffer.from(encoded, 'hex') : Buffer.from(encoded, 'base64');
   const isBase64 = /^[A-Za-z0-9+/]{43}=$/.test(encoded);
   if ((!isHex && !isBase64) || key.length !== KEY_BYTES)
-    throw refuse(`${what}: a key is 32 bytes, as 64 hex digits or as 44 characters of base64`);
+    throw refuse(`${what}: a key must be 32 bytes, as 64 hex digits or as 44 characters of base64`);
   return key;
 }
 

@@ -29,7 +29,7 @@ export class NodeClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): Timer {
-    assert(delayMs <= DELAY_MS_MAX, () => `a timer of ${delayMs} ms is longer than a timer can be`);
+    assert(delayMs <= DELAY_MS_MAX, () => `a timer of ${delayMs} ms exceeds the maximum delay`);
     return new NodeTimer(delayMs, callback);
   }
 

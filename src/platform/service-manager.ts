@@ -7,9 +7,9 @@ export function tellServiceManager(logger: Logger): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return;
   const child = spawn('systemd-notify', ['--ready'], { stdio: 'ignore' });
   const failed = (reason: string): void =>
-    logger.warn({ reason }, 'systemd was not told that this node serves, and may go on waiting for it');
+    logger.warn({ reason }, 'systemd could not be notified that this node is ready, and may keep waiting for it');
   child.once('error', (error) => failed(error.message));
   child.once('exit', (code, signal) => {
-    if (code !== 0) failed(signal ?? `systemd-notify ended with code ${code}`);
+    if (code !== 0) failed(signal ?? `systemd-notify exited with code ${code}`);
   });
 }

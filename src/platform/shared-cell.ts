@@ -30,7 +30,7 @@ export class SharedCellWriter implements LeaseCellWriter {
   readonly #doubleWords = new Int32Array(this.#double.buffer);
 
   constructor(cell: SharedArrayBuffer) {
-    assert(cell.byteLength === WORDS * 4, 'the shared cell has its size');
+    assert(cell.byteLength === WORDS * 4, 'the shared cell has the wrong size');
     this.#words = new Int32Array(cell);
   }
 
@@ -63,7 +63,7 @@ export class SharedCellReader implements LeaseCellReader {
   readonly #doubleWords = new Int32Array(this.#double.buffer);
 
   constructor(cell: SharedArrayBuffer) {
-    assert(cell.byteLength === WORDS * 4, 'the shared cell has its size');
+    assert(cell.byteLength === WORDS * 4, 'the shared cell has the wrong size');
     this.#words = new Int32Array(cell);
     this.load();
   }

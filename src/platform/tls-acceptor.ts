@@ -125,7 +125,7 @@ export class TlsAcceptor {
       this.#options.admit(socket);
       return;
     }
-    this.#options.trouble(`TLS: ${socket.remoteAddress} is turned away: ${fault}`);
+    this.#options.trouble(`TLS: ${socket.remoteAddress} is rejected: ${fault}`);
     const entering = this.#entering.get(addresses)!;
     clearTimeout(entering.timer);
     entering.timer = setTimeout(() => this.#drop(addresses), REFUSAL_MS_MAX);
@@ -139,7 +139,7 @@ export class TlsAcceptor {
     if (asks === 'no') return undefined;
     const shown = socket.getPeerX509Certificate();
     if (shown === undefined)
-      return asks === 'yes' ? `this port asks for a client certificate (${this.#options.directive})` : undefined;
+      return asks === 'yes' ? `this port requires a client certificate (${this.#options.directive})` : undefined;
     // This node's own processes show its certificate, which may be valid for servers only.
     if (socket.authorized || shown.raw.equals(identity.certificate.raw)) return undefined;
     return `the client certificate is not accepted: ${String(socket.authorizationError)}`;

@@ -56,7 +56,7 @@ export function segmentBytes(entries: readonly Uint8Array[]): number {
  */
 export function* encodeSegment(clusterId: string, entries: readonly Uint8Array[]): Generator<Uint8Array> {
   const [first, last] = [entries[0], entries.at(-1)];
-  assert(first !== undefined && last !== undefined, 'a segment has at least one entry');
+  assert(first !== undefined && last !== undefined, 'a segment must have at least one entry');
   const header = encodeHeader({
     clusterId,
     firstIndex: entryIndex(first),
@@ -81,7 +81,7 @@ export function* encodeSegment(clusterId: string, entries: readonly Uint8Array[]
   for (const [at, entry] of entries.entries()) {
     assert(
       entryIndex(entry) === entryIndex(first) + at,
-      () => `entry ${entryIndex(entry)} where ${entryIndex(first) + at} is due`,
+      () => `entry ${entryIndex(entry)} where ${entryIndex(first) + at} was expected`,
     );
     if (used + 4 + entry.length > PIECE_BYTES) yield finish();
     writeUint32(piece, used, entry.length);
@@ -153,13 +153,14 @@ export async function readSegmentHeader(source: AsyncIterable<Uint8Array>, where
 function fault(where: string, offset: number, what: string): OperationalError {
   return new OperationalError(
     'OBJECT_DAMAGED',
-    `${where}, byte ${offset}: ${what}; it was changed or cut off in the store or on the way`,
+    `${where}, byte ${offset}: ${what}; it was changed or truncated in the store or in transit`,
   );
 }
 
 function decodeHeader(bytes: Uint8Array, where: string): SegmentHeader {
   assertNotSealed(bytes, where);
-  if (!MAGIC.subarray(0, -1).every((byte, at) => bytes[at] === byte)) throw fault(where, 0, 'this is no log segment');
+  if (!MAGIC.subarray(0, -1).every((byte, at) => bytes[at] === byte))
+    throw fault(where, 0, 'this is not a log segment');
   if (bytes[7] !== MAGIC[7])
     throw new OperationalError(
       'OBJECT_DAMAGED',
@@ -191,10 +192,10 @@ async function* readEntries(bytes: Bytes, header: SegmentHeader, where: string):
       const entry = await bytes.take(length, `entry ${index}`);
       const wrong =
         entryFault(entry) ??
-        (index > header.lastIndex ? `an entry behind the last one, ${header.lastIndex}` : undefined) ??
-        (entryIndex(entry) === index ? undefined : `entry ${entryIndex(entry)} where ${index} is due`) ??
+        (index > header.lastIndex ? `an entry after the last one, ${header.lastIndex}` : undefined) ??
+        (entryIndex(entry) === index ? undefined : `entry ${entryIndex(entry)} where ${index} was expected`) ??
         (index === header.firstIndex && (entryTerm(entry) !== term || entryTimeMs(entry) !== timeMs)
-          ? 'the first entry is not the one that the header tells of'
+          ? 'the first entry does not match the header'
           : undefined) ??
         (entryTerm(entry) < term ? `entry ${index} of term ${entryTerm(entry)} after term ${term}` : undefined) ??
         (entryTimeMs(entry) < timeMs ? `entry ${index} of time ${entryTimeMs(entry)} after ${timeMs}` : undefined);
@@ -204,7 +205,7 @@ async function* readEntries(bytes: Bytes, header: SegmentHeader, where: string):
     }
     await readFooter(bytes, header, where, index - header.firstIndex);
     if (term !== header.lastTerm || timeMs !== header.lastTimeMs)
-      throw fault(where, 0, 'the last entry is not the one that the header tells of');
+      throw fault(where, 0, 'the last entry does not match the header');
   } finally {
     await bytes.stop();
   }
@@ -215,11 +216,11 @@ async function readFooter(bytes: Bytes, header: SegmentHeader, where: string, en
   const count = readUint32(await bytes.take(4, 'the number of entries'), 0);
   const expected = header.lastIndex - header.firstIndex + 1;
   if (entries !== expected || count !== expected)
-    throw fault(where, offset, `${entries} entries (it says ${count}) where the header tells of ${expected}`);
+    throw fault(where, offset, `${entries} entries (it says ${count}) where the header says ${expected}`);
   const crc = bytes.crc;
   if (readUint32(await bytes.take(4, 'the checksum'), 0) !== crc)
-    throw fault(where, bytes.offset - 4, 'the checksum of the whole does not match');
-  if (!(await bytes.isAtEnd())) throw fault(where, bytes.offset, 'bytes behind the end');
+    throw fault(where, bytes.offset - 4, "the segment's checksum does not match");
+  if (!(await bytes.isAtEnd())) throw fault(where, bytes.offset, 'extra bytes after the end');
 }
 
 /** Reads pieces of any length, and tracks the offset and the CRC. */

@@ -93,7 +93,7 @@ export class Archiver {
       while (this.#fillingBytes >= SEGMENT_TARGET_BYTES) await signal.wait();
       assert(
         entryIndex(entry) === this.#receivedIndex + 1,
-        () => `entry ${entryIndex(entry)} comes behind ${this.#receivedIndex}`,
+        () => `entry ${entryIndex(entry)} does not follow ${this.#receivedIndex}`,
       );
       if (this.#filling.length === 0) this.#fillingSinceMs = this.#nowMs;
       this.#oldestMs ??= this.#nowMs;
@@ -219,7 +219,8 @@ export async function openSegment(
     await stop();
     throw new OperationalError(
       'OBJECT_DAMAGED',
-      `${key} holds entries ${header.firstIndex} to ${header.lastIndex} of cluster ${header.clusterId}, which is not what its name says`,
+      `${key} holds entries ${header.firstIndex} to ${header.lastIndex} of cluster ${header.clusterId}, which ` +
+        'does not match its name',
     );
   }
   return entries[Symbol.asyncIterator]();

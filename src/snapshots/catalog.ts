@@ -107,7 +107,7 @@ async function readSnapshot(
   const base = { folder, index, objects, modifiedMs: greatest(objects.map(({ modifiedMs }) => modifiedMs)) };
   const entry = objects.find(({ key }) => key === folder + MANIFEST);
   if (entry === undefined)
-    return { ...base, manifest: undefined, fault: 'it has no manifest: it is being written, or its writer has died' };
+    return { ...base, manifest: undefined, fault: 'it has no manifest: it is being written, or its writer crashed' };
   try {
     if (entry.storedBytes > 2 * MANIFEST_BYTES_MAX)
       return { ...base, manifest: undefined, fault: `${entry.key} has ${entry.storedBytes} bytes` };
@@ -128,8 +128,8 @@ function snapshotFault(
   index: number,
   objects: readonly ListedObject[],
 ): string | undefined {
-  if (manifest.clusterId !== clusterId) return `its manifest is of cluster ${manifest.clusterId}`;
-  if (manifest.index !== index) return `its manifest is of index ${manifest.index}`;
+  if (manifest.clusterId !== clusterId) return `its manifest is for cluster ${manifest.clusterId}`;
+  if (manifest.index !== index) return `its manifest is for index ${manifest.index}`;
   const there = new Set(objects.map(({ key }) => key));
   const missing = manifest.parts.find(({ key }) => !there.has(key));
   return missing === undefined ? undefined : `${missing.key} is missing`;
@@ -207,7 +207,7 @@ export function planRetention(
 ): RetentionPlan {
   assert(
     rules.snapshotsMin >= 1 && rules.windowMs >= 0 && rules.unpublishedMs >= 0,
-    'retention keeps at least one snapshot',
+    'retention must keep at least one snapshot',
   );
   const bases = catalog.snapshots.filter(({ manifest, index }) => manifest !== undefined && index <= publishedIndex);
   const newest = bases.at(-1);
@@ -215,9 +215,7 @@ export function planRetention(
     const warnings =
       publishedIndex === 0
         ? []
-        : [
-            `the published snapshot at index ${publishedIndex} is not in the store, or does not hold: nothing is deleted`,
-          ];
+        : [`the published snapshot at index ${publishedIndex} is missing or damaged: nothing is deleted`];
     return { deletions: [], kept: [...catalog.snapshots], reachesBackToMs: undefined, warnings };
   }
   const timeOf = (snapshot: StoredSnapshot): number => snapshot.manifest?.timeMs ?? 0;
@@ -263,7 +261,7 @@ export function planRetention(
   const warnings = warningsOf(catalog, oldest);
   assert(
     !bases.some(({ folder, index }) => index === publishedIndex && deletions.some((key) => key.startsWith(folder))),
-    'the newest published snapshot stays',
+    'the newest published snapshot must be kept',
   );
   return {
     deletions,
@@ -281,12 +279,13 @@ function warningsOf(catalog: Catalog, oldest: StoredSnapshot): string[] {
   const chain = segmentChain(catalog.segments, oldest.index);
   const warnings = chain.hasGap
     ? [
-        `the archive has a gap behind index ${chain.lastIndex}: moments behind it are out of reach until the next snapshot`,
+        `the archive has a gap after index ${chain.lastIndex}: later points in time cannot be restored until ` +
+          'the next snapshot',
       ]
     : [];
   for (const snapshot of catalog.snapshots) {
     if (snapshot.fault !== undefined && hasManifest(snapshot))
-      warnings.push(`snapshot ${snapshot.folder} does not hold: ${snapshot.fault}`);
+      warnings.push(`snapshot ${snapshot.folder} is unusable: ${snapshot.fault}`);
   }
   return warnings;
 }

@@ -125,7 +125,7 @@ export class Retries {
           if (this.#faults.get(own) !== reason)
             this.#logger.warn(
               { what, reason },
-              'the object store fails; serving goes on, this is tried again until it works',
+              'an object store request failed; the node keeps serving, and the request is retried',
             );
           this.#faults.set(own, reason);
           this.#signal.fire();

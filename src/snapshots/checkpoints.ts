@@ -50,6 +50,9 @@ export class AwaitedCheckpoint {
     if (this.#behind === 0 || appliedIndex < this.#behind) return '';
     this.#lateSinceMs ??= nowMs;
     if (nowMs - this.#lateSinceMs < LATE_MS) return '';
-    return `a snapshot waits for a checkpoint of the log behind entry ${this.#behind}, and none comes: see whether the cluster has a leader with a majority, and that it runs this release`;
+    return (
+      `a snapshot is waiting for a log checkpoint after entry ${this.#behind}: check that the cluster has a ` +
+      'leader with a majority, and that the leader runs this release'
+    );
   }
 }

@@ -188,7 +188,7 @@ export class SnapshotRestore {
     const report = this.#reader.end();
     this.#loading.ms = undefined;
     if (this.#isSummedElsewhere) {
-      assert(sums !== undefined, 'whoever sums the file says what it came to');
+      assert(sums !== undefined, "the file's checksums must be provided");
       if (report.checksum !== undefined && report.checksum !== sums.crc64)
         throw new RdbError(WRONG_CHECKSUM, report.bytes - CHECKSUM_BYTES);
       this.#addStrings(sums.strings);
@@ -209,7 +209,10 @@ export class SnapshotRestore {
 
   #addStrings(strings: FileSums['strings']): void {
     if (typeof strings === 'string')
-      throw new OperationalError('SNAPSHOT', `the strings of the RDB file cannot be added up: ${strings}`);
+      throw new OperationalError(
+        'SNAPSHOT',
+        `the digest of the strings in the RDB file cannot be computed: ${strings}`,
+      );
     const { keyspace } = this.#machine;
     for (const { database, low, high } of strings) keyspace.database(database).addDigest(low, high);
   }
@@ -223,7 +226,7 @@ export class SnapshotRestore {
     ] as const;
     for (const [name, value] of pairs) {
       const own = report.aux.get(name);
-      if (own !== value) throw sidecarFault(`its ${name} is ${value}, that of the RDB file ${own ?? 'not there'}`);
+      if (own !== value) throw sidecarFault(`its ${name} is ${value}, but the RDB file's is ${own ?? 'missing'}`);
     }
     if (report.bytes !== rdbBytes)
       throw sidecarFault(`it belongs to an RDB file of ${rdbBytes} bytes, not ${report.bytes}`);
@@ -232,7 +235,7 @@ export class SnapshotRestore {
   #keyAt(database: number, position: number): Handle {
     const { keyspace } = this.#machine;
     if (database >= keyspace.databases || position >= keyspace.database(database).size)
-      throw sidecarFault('it names a key that is not there');
+      throw sidecarFault('it names a key that does not exist');
     return keyspace.database(database).at(position);
   }
 

@@ -44,7 +44,7 @@ export interface SnapshotManifest {
 
 export function encodeManifest(manifest: SnapshotManifest): Uint8Array {
   const fault = manifestFault(manifest);
-  if (fault !== undefined) throw new OperationalError('SNAPSHOT', `this is no manifest: ${fault}`);
+  if (fault !== undefined) throw new OperationalError('SNAPSHOT', `invalid manifest: ${fault}`);
   const { clusterId, index, term, timeMs, machineVersion, digest, createdMs, release, encryptionKeyId } = manifest;
   const parts = manifest.parts.map(({ name, key, bytes, sha256 }) => ({ name, key, bytes, sha256 }));
   const snapshot = JSON.stringify({
@@ -72,7 +72,7 @@ export function decodeManifest(bytes: Uint8Array, where: string): SnapshotManife
   } catch (thrown) {
     throw damaged(where, errorText(thrown));
   }
-  if (!isRecord(file)) throw damaged(where, 'it is no JSON object');
+  if (!isRecord(file)) throw damaged(where, 'it is not a JSON object');
   if (file['format'] !== MANIFEST_FORMAT_VERSION) {
     throw new OperationalError(
       'OBJECT_DAMAGED',
@@ -88,7 +88,7 @@ export function decodeManifest(bytes: Uint8Array, where: string): SnapshotManife
 }
 
 function damaged(where: string, what: string): OperationalError {
-  return new OperationalError('OBJECT_DAMAGED', `${where} is no valid manifest (${what}); use another snapshot`);
+  return new OperationalError('OBJECT_DAMAGED', `${where} is not a valid manifest (${what}); use another snapshot`);
 }
 
 const isHex =
@@ -123,7 +123,7 @@ function manifestFault(x: unknown): string | undefined {
   const parts: unknown = x['parts'];
   if (!Array.isArray(parts) || parts.length === 0) return 'it has no parts';
   for (const part of parts as unknown[]) {
-    if (!isRecord(part)) return 'a part is no object';
+    if (!isRecord(part)) return 'a part is not an object';
     for (const [name, isRight] of Object.entries(PART_FIELDS))
       if (!isRight(part[name])) return `${name} of a part is ${JSON.stringify(part[name])}`;
   }

@@ -24,12 +24,12 @@ export class ReplayReport implements MachineReport {
   handlerThrew(command: string, index: number, error: unknown): void {
     this.#logger.error(
       { command, index, error },
-      'a write command failed inside, the same on every node: please report this',
+      'internal error in a write command, the same on every node: please report this',
     );
   }
 
   diverged(index: number, own: string, leader: string): void {
-    this.#divergence ??= `the log's checkpoint at index ${index} has digest ${leader}, and replaying the log to there gives ${own}`;
+    this.#divergence ??= `the log's checkpoint at index ${index} has digest ${leader}, but replaying the log gives ${own}`;
   }
 
   /** Throws if a checkpoint did not match. */
@@ -37,8 +37,9 @@ export class ReplayReport implements MachineReport {
     if (this.#divergence === undefined) return;
     throw new OperationalError(
       'SNAPSHOT',
-      `${this.#divergence}: that is not the cluster's data, so nothing is published or restored of it. Begin again: a fault of this machine's memory does not come twice. ` +
-        "If this does, keep the object store and a node's directory for a bug report",
+      `${this.#divergence}: the result is not the cluster's data, so it is not published or restored. Try ` +
+        "again, in case of a memory fault on this machine. If it fails again, keep the object store and a node's " +
+        'directory for a bug report',
     );
   }
 }
@@ -50,7 +51,8 @@ export function applyEntry(machine: Machine, entry: Uint8Array, where: string, s
   if (entryTerm(entry) < machine.appliedTerm || entryTimeMs(entry) < machine.timeMs) {
     throw new OperationalError(
       'OBJECT_DAMAGED',
-      `${where}: entry ${index} has term ${entryTerm(entry)} and time ${entryTimeMs(entry)} behind an entry of term ${machine.appliedTerm} and time ${machine.timeMs}; it belongs to another log`,
+      `${where}: entry ${index} has term ${entryTerm(entry)} and time ${entryTimeMs(entry)} after an entry of ` +
+        `term ${machine.appliedTerm} and time ${machine.timeMs}; it belongs to another log`,
     );
   }
   if (entryMachineVersion(entry) > MACHINE_VERSION) {

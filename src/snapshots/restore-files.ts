@@ -56,7 +56,8 @@ export function decodeRestoreMeta(text: string, where: string): RestoreMeta {
   const damaged = (what: string): OperationalError =>
     new OperationalError(
       'DATA_DIR',
-      `${where} is damaged (${what}); look after this disk, and where the node has nothing else to start from, run holdfast restore again into a new directory`,
+      `${where} is damaged (${what}); check this disk, and if the node has no other snapshot to start from, ` +
+        'run holdfast restore again into a new directory',
     );
   let file: unknown;
   try {
@@ -64,7 +65,7 @@ export function decodeRestoreMeta(text: string, where: string): RestoreMeta {
   } catch (thrown) {
     throw damaged(errorText(thrown));
   }
-  if (typeof file !== 'object' || file === null) throw damaged('it is no JSON object');
+  if (typeof file !== 'object' || file === null) throw damaged('it is not a JSON object');
   const { format, clusterId, index, term, timeMs, digest, members } = file as Record<string, unknown>;
   if (format !== RESTORE_FORMAT_VERSION) {
     throw new OperationalError(

@@ -204,13 +204,15 @@ export class Restore {
     if (target.kind === 'index' && lastIndex < target.index) {
       throw new OperationalError(
         'SNAPSHOT',
-        `${this.#what} reaches to entry ${lastIndex}${isCutShort ? ', behind which entries are missing' : ''}, not to ${target.index}; choose an earlier one`,
+        `${this.#what} ends at entry ${lastIndex}${isCutShort ? ', after which entries are missing' : ''}, ` +
+          `before ${target.index}; choose an earlier entry`,
       );
     }
     if (target.kind === 'time' && isCutShort && !(await this.#hasEntryBehind(chain.segments, target.timeMs))) {
       throw new OperationalError(
         'SNAPSHOT',
-        `${this.#what} has no entries behind ${lastIndex} until later ones: that moment may lie in what is missing; choose an earlier one, or entry ${lastIndex}`,
+        `${this.#what} has a gap after entry ${lastIndex}: that time may be inside the gap; choose an earlier ` +
+          `time, or entry ${lastIndex}`,
       );
     }
     const last = target.kind === 'index' ? target.index : await this.#lastSegmentIndex(chain.segments, target.timeMs);
@@ -223,7 +225,7 @@ export class Restore {
   }
 
   get #what(): string {
-    return `what ${this.#store.location} has of cluster ${this.#clusterId}`;
+    return `the backup in ${this.#store.location} of cluster ${this.#clusterId}`;
   }
 
   #outOfReach({ snapshots }: Catalog, target: RestoreTarget, oldest: SoundSnapshot | undefined): OperationalError {
@@ -236,13 +238,15 @@ export class Restore {
     if (oldest === undefined)
       return new OperationalError(
         'SNAPSHOT',
-        `${this.#what} is no snapshot that holds and no log from the beginning; check --from, --cluster and --key-file${why}`,
+        `${this.#what} has no usable snapshot and no log from the beginning; check --from, --cluster and ` +
+          `--key-file${why}`,
       );
     const { index, timeMs } = oldest.manifest;
     const wanted = target.kind === 'index' ? `entry ${target.index}` : this.#timeText(target.timeMs);
     return new OperationalError(
       'SNAPSHOT',
-      `${this.#what} reaches back to entry ${index} of ${this.#timeText(timeMs)}, not to ${wanted}; choose a later one${why}`,
+      `${this.#what} begins at entry ${index} of ${this.#timeText(timeMs)}, after ${wanted}; choose a later ` +
+        `one${why}`,
     );
   }
 
@@ -259,7 +263,7 @@ export class Restore {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const segment = segments[middle];
-      assert(segment !== undefined, 'a segment of the chain');
+      assert(segment !== undefined, 'the segment must be in the chain');
       if ((await this.#header(segment)).firstTimeMs <= timeMs) low = middle + 1;
       else high = middle;
     }
@@ -278,7 +282,7 @@ export class Restore {
   #leaveOut({ key, message }: DamagedSegment): void {
     this.#logger.warn(
       { segment: key, reason: message },
-      'an archived segment does not hold: the restore is tried without it',
+      'an archived segment is damaged: trying the restore without it',
     );
     this.#damaged.add(key);
   }
@@ -301,7 +305,7 @@ export class Restore {
     if (!isSnapshotFault(thrown)) throw thrown;
     this.#logger.warn(
       { folder, reason: thrown.message },
-      'a snapshot in the object store cannot be loaded: an older one is taken',
+      'a snapshot in the object store cannot be loaded: trying an older one',
     );
     this.#damaged.add(folder);
   }
@@ -333,10 +337,7 @@ export class Restore {
       if (next !== undefined) break;
     }
     if (!machine.bootstrapped)
-      throw new OperationalError(
-        'SNAPSHOT',
-        `at that point the cluster had nothing yet: its log began after it; choose a later one`,
-      );
+      throw new OperationalError('SNAPSHOT', "that point is before the start of the cluster's log; choose a later one");
     const endsEarly = target.kind === 'time' && next === undefined;
     return {
       machine,

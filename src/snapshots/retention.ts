@@ -60,7 +60,7 @@ export class Retention {
       if (reason !== this.#fault)
         logger.warn(
           { reason, minutes: RETRY_MS / 60_000 },
-          'what is older than the retention cannot be deleted now; it is tried again',
+          'backups older than the retention cannot be deleted now; will retry',
         );
       this.#fault = reason;
       return false;
@@ -72,8 +72,7 @@ export class Retention {
     const catalog = await readCatalog(store, clusterId);
     const plan = planRetention(catalog, publishedIndex, rules, clock.wallMs());
     const warnings = plan.warnings.join('; ');
-    if (warnings !== '' && warnings !== this.#warned)
-      logger.warn({ warnings }, 'the object store is not as it should be');
+    if (warnings !== '' && warnings !== this.#warned) logger.warn({ warnings }, 'the object store is inconsistent');
     this.#warned = warnings;
     for (const key of plan.deletions) {
       signal.check();
@@ -84,7 +83,7 @@ export class Retention {
     const reachesBackTo = plan.reachesBackToMs === undefined ? 'unknown' : plan.reachesBackToMs;
     logger.info(
       { objects: plan.deletions.length, leftovers, reachesBackToMs: reachesBackTo },
-      'deleted what is older than the retention',
+      'deleted backups older than the retention',
     );
   }
 }

@@ -81,9 +81,11 @@ export class SameLog {
     if (entryIndex(entry) === index && entryTerm(entry) === term && entryTimeMs(entry) === timeMs) return;
     throw new OperationalError(
       'SNAPSHOT',
-      `${what} is of another log: entry ${index} is there of term ${term} and log time ${timeMs}, and in the log of the nodes of term ${entryTerm(entry)} and log time ${entryTimeMs(entry)}. ` +
-        "Was the cluster made anew under the old one's id, or did its nodes go back to an earlier state? Nothing is archived: give the new cluster an object-store or a cluster-id of its own, " +
-        'or move the old folder away; holdfast restore still has what is in it',
+      `${what} belongs to another log: entry ${index} has term ${term} and log time ${timeMs} there, but the ` +
+        `nodes have term ${entryTerm(entry)} and log time ${entryTimeMs(entry)}. The cluster may have been ` +
+        'recreated with the same id, or its nodes rolled back to an earlier state. Nothing is archived: give the ' +
+        'new cluster its own object-store or cluster-id, or move the old folder away; holdfast restore can still ' +
+        'read it',
     );
   }
 
@@ -96,7 +98,10 @@ export class SameLog {
     }
     this.#shortSinceMs ??= nowMs;
     if (nowMs - this.#shortSinceMs < SHORT_LOG_MS) return '';
-    return `the archive reaches to entry ${index}, and the log of ${status.nodeName} only to ${status.commitIndex}: it is of another cluster with the same id, or the nodes went back; nothing is archived`;
+    return (
+      `the archive ends at entry ${index}, but the log of ${status.nodeName} ends at ${status.commitIndex}: the ` +
+      'archive belongs to another cluster with the same id, or the nodes were rolled back; nothing is archived'
+    );
   }
 }
 

@@ -8,6 +8,6 @@ export function assertNotSealed(bytes: Uint8Array, where: string): void {
   if (Buffer.from(bytes.subarray(0, MAGIC.length)).toString('latin1') !== MAGIC) return;
   throw new OperationalError(
     'ENCRYPTION_KEY',
-    `${where} is encrypted, and no key file is named; give it (object-store-key-file, or --key-file)`,
+    `${where} is encrypted, but no key file is set; set object-store-key-file, or use --key-file`,
   );
 }

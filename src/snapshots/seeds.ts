@@ -21,7 +21,7 @@ export async function loadSeed(
     } catch (thrown) {
       logger.error(
         { index: seed.index, reason: errorText(thrown) },
-        'a snapshot on this disk cannot be read: it is passed over',
+        'a snapshot on this disk cannot be read: it is ignored',
       );
     }
   }

@@ -54,7 +54,7 @@ export class KeyList {
 
   add(database: number, position: number, ...numbers: readonly number[]): void {
     if (database !== this.#database) {
-      assert(database > this.#database, 'databases come in order');
+      assert(database > this.#database, 'databases must be in order');
       this.#varints.put(0);
       this.#varints.put(database);
       this.#database = database;
@@ -140,7 +140,8 @@ export function encodeSidecar(sidecar: Sidecar): Uint8Array<ArrayBuffer> {
 export function decodeSidecar(bytes: Uint8Array): Sidecar {
   const end = bytes.length - CRC_BYTES;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (end < HEAD_AT || Buffer.from(bytes.subarray(0, 8)).toString('latin1') !== MAGIC) throw sidecarFault('it is none');
+  if (end < HEAD_AT || Buffer.from(bytes.subarray(0, 8)).toString('latin1') !== MAGIC)
+    throw sidecarFault('it is not a state file');
   const crc = new Crc64();
   crc.update(bytes, 0, end);
   if (!crc.matches(bytes, end)) throw sidecarFault('its checksum does not match its bytes');
@@ -148,7 +149,7 @@ export function decodeSidecar(bytes: Uint8Array): Sidecar {
   if (version !== SIDECAR_VERSION)
     throw sidecarFault(`it has version ${version}, and this release reads ${SIDECAR_VERSION}`);
   let at = HEAD_AT + view.getUint32(12, true);
-  if (at > end) throw sidecarFault('its head is longer than the file');
+  if (at > end) throw sidecarFault('its header is longer than the file');
   const head = headFrom(Buffer.from(bytes.subarray(HEAD_AT, at)).toString('utf8'));
   const section = (): Uint8Array => {
     if (at + 4 > end || at + 4 + view.getUint32(at, true) > end)
@@ -158,7 +159,7 @@ export function decodeSidecar(bytes: Uint8Array): Sidecar {
     return bytes.subarray(start, at);
   };
   const sidecar = { ...head, enlarged: section(), keyVersions: section(), absentVersions: section() };
-  if (at !== end) throw sidecarFault('it has bytes that belong to nothing');
+  if (at !== end) throw sidecarFault('it has extra bytes');
   return sidecar;
 }
 
@@ -230,7 +231,7 @@ function headFrom(text: string): SidecarHead {
   try {
     head = JSON.parse(text) as Head;
   } catch {
-    throw sidecarFault('its head is no JSON');
+    throw sidecarFault('its header is not JSON');
   }
   const { index, term, timeMs, checkpoint, databases, settings, machineVersion, digest, rdbBytes, rdbChecksum } = head;
   const numbers = [
@@ -246,20 +247,20 @@ function headFrom(text: string): SidecarHead {
   ];
   const hashKey = new Uint8Array(Buffer.from(String(head.hashKey), 'hex'));
   if (!numbers.every(Number.isSafeInteger) || hashKey.length !== 16 || !Array.isArray(settings))
-    throw sidecarFault('its head lacks something');
+    throw sidecarFault('its header lacks a field');
   if (!(databases >= 1 && databases <= DATABASES_MAX) || !(settings as readonly unknown[]).every(isSetting))
-    throw sidecarFault('its head has what no machine has');
+    throw sidecarFault('its header has an invalid value');
   const published = publishedFrom(head.published);
   if (head.published !== undefined && published === undefined)
-    throw sidecarFault('its record of the snapshot before is damaged');
+    throw sidecarFault('its record of the previous snapshot is damaged');
   const configuration = configurationAtFrom(head.configuration);
   if (head.configuration !== undefined && configuration === undefined)
-    throw sidecarFault('what it says of the members is damaged');
+    throw sidecarFault('its list of members is damaged');
   const waiters = (head.waiters ?? []).map((waiter) => ({
     ...waiter,
     command: new Uint8Array(Buffer.from(waiter.command, 'base64')),
   }));
-  if (!waiters.every(isWaiter)) throw sidecarFault('what it says of waiting clients is damaged');
+  if (!waiters.every(isWaiter)) throw sidecarFault('its list of blocked clients is damaged');
   const scripting = scriptingFrom(head);
   const users = usersFrom(head.users);
   const state = {
@@ -295,7 +296,7 @@ function scriptingFrom({ scripts = [], libraries = [] }: Head): ScriptingRecord 
   const isLibrary = ({ name, functions }: FunctionLibrary): boolean =>
     typeof name === 'string' && Array.isArray(functions) && functions.length > 0;
   if (!scripts.every(isSourced) || !libraries.every((library) => isSourced(library) && isLibrary(library)))
-    throw sidecarFault('what it says of scripts is damaged');
+    throw sidecarFault('its list of scripts is damaged');
   return { scripts: scripts.map(fromBase64), libraries: libraries.map(fromBase64) };
 }
 
@@ -312,7 +313,7 @@ function usersFrom(record: UsersRecord | undefined): UsersRecord | undefined {
   const isUser = ({ name, number, rules }: UsersRecord['users'][number]): boolean =>
     typeof name === 'string' && Number.isSafeInteger(number) && typeof rules === 'string';
   if (!Number.isSafeInteger(record.last) || !Array.isArray(record.users) || !record.users.every(isUser))
-    throw sidecarFault('what it says of users is damaged');
+    throw sidecarFault('its list of users is damaged');
   return recoded(record, 'base64', 'latin1');
 }
 

@@ -175,7 +175,7 @@ export class SnapshotterRun {
 
   async #begin(): Promise<void> {
     const { store, clusterId, logger, rules } = this.#options;
-    const catalog = await this.#retries.run('reading what is in the object store', () => readCatalog(store, clusterId));
+    const catalog = await this.#retries.run('listing the object store', () => readCatalog(store, clusterId));
     const machine = await this.#restore(catalog);
     const segments = catalog.segments.filter(({ key }) => !this.#memory.damaged.has(key));
     const chain = segmentChain(segments, machine.appliedIndex);
@@ -193,7 +193,7 @@ export class SnapshotterRun {
       machine.appliedIndex,
     );
     this.#sameLog = new SameLog(
-      await this.#retries.run('looking where the archive ends', () => lastPlace(store, chain.segments, machine)),
+      await this.#retries.run('finding the end of the archive', () => lastPlace(store, chain.segments, machine)),
     );
     this.#take(machine);
     this.#state = 'following';
@@ -225,7 +225,7 @@ export class SnapshotterRun {
         if (!isSnapshotFault(thrown)) throw thrown;
         logger.error(
           { folder, reason: thrown.message },
-          'a snapshot in the object store cannot be loaded: an older one is taken',
+          'a snapshot in the object store cannot be loaded: trying an older one',
         );
       }
     }
@@ -277,7 +277,7 @@ export class SnapshotterRun {
     this.#feed = feed;
     this.#signal.check();
     const sameLog = must(this.#sameLog);
-    await sameLog.prove(feed, `what ${this.#options.store.location} has of cluster ${this.#options.clusterId}`);
+    await sameLog.prove(feed, `the backup in ${this.#options.store.location} of cluster ${this.#options.clusterId}`);
     if (!sameLog.proven) return;
     this.#members.prove();
     this.#signal.fire();
@@ -293,8 +293,10 @@ export class SnapshotterRun {
       const { store, clusterId } = this.#options;
       throw new OperationalError(
         'LOG_CUT',
-        `${errorText(thrown)}; what ${store.location} has of cluster ${clusterId} ends at entry ${archiver.receivedIndex}, so nothing leads from there to here. ` +
-          `Is this the object store that the cluster has used so far? If it is to be a new one, copy cluster-${clusterId}/ from the old one into it first`,
+        `${errorText(thrown)}; the backup in ${store.location} of cluster ${clusterId} ends at entry ` +
+          `${archiver.receivedIndex}, so the entries in between are missing. Check that this is the object store ` +
+          `that the cluster has used so far. To move to a new store, first copy cluster-${clusterId}/ from the ` +
+          'old one into it',
         { cause: thrown },
       );
     }
@@ -392,7 +394,7 @@ export class SnapshotterRun {
         verifyMs: Math.round(clock.monotonicMs() - writtenMs),
         folder: written.folder,
       },
-      'a snapshot was written, and loaded again as it was written',
+      'a snapshot was written and verified',
     );
   }
 
@@ -434,7 +436,7 @@ export class SnapshotterRun {
     const waitMs = backoffMs(++this.#memory.failures + 3);
     this.#memory.notBeforeMs = clock.wallMs() + waitMs;
     this.#schedule.notBeforeMs = this.#memory.notBeforeMs;
-    logger.warn({ reason, seconds: Math.round(waitMs / 1000) }, 'a snapshot could not be made; it is tried again');
+    logger.warn({ reason, seconds: Math.round(waitMs / 1000) }, 'a snapshot failed; will retry');
     this.#fault = reason;
   }
 
@@ -496,7 +498,8 @@ export class SnapshotterRun {
       logger.info({ index, checkpoint, digest }, 'a checkpoint of the log confirms the snapshot');
     } else {
       this.#postpone(
-        `the checkpoint of the log at entry ${checkpoint} says nothing of the one at entry ${index}, as may be when the leader changes; so nothing confirms the snapshot`,
+        `the log checkpoint at entry ${checkpoint} does not cover the one at entry ${index}, which can happen ` +
+          'after a leader change; the snapshot is not confirmed',
       );
       await this.#discard(folder);
     }
@@ -526,7 +529,7 @@ export class SnapshotterRun {
         if (++failures === 1)
           logger.warn(
             { index: snapshot.index, reason: thrown.message },
-            'a snapshot cannot be published now; it is tried again',
+            'a snapshot cannot be published now; will retry',
           );
         await this.#signal.sleep(backoffMs(failures));
       }
@@ -540,7 +543,7 @@ export class SnapshotterRun {
       const beganMs = clock.monotonicMs();
       const shortLog = this.#sameLog?.shortLog(this.#feed?.status(), clock.monotonicMs()) ?? '';
       if (shortLog !== '' && this.#shortLog === '')
-        logger.error({ reason: shortLog }, 'the archive is not of this log');
+        logger.error({ reason: shortLog }, 'the archive does not belong to this log');
       this.#shortLog = shortLog;
       const late = this.#awaited.fault(this.#appliedIndex, beganMs);
       if (late !== '' && this.#late === '') logger.warn({ reason: late }, 'a snapshot waits for the log');

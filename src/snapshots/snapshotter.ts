@@ -85,7 +85,7 @@ export class Snapshotter {
       memory.notBeforeMs = clock.wallMs() + backoffMs(memory.failures + 3);
       logger.error(
         { folder: thrown.folder, reason: thrown.message },
-        'a snapshot that was just written does not hold: it is not published, and made again',
+        'a new snapshot failed verification: it is not published, and will be written again',
       );
       return true;
     }

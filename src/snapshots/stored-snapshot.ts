@@ -102,7 +102,8 @@ export function assertNamed(
   if (manifest.clusterId !== clusterId || manifest.index !== index || manifest.term !== term) {
     throw new OperationalError(
       'SNAPSHOT',
-      `${key} is of entry ${manifest.index}/${manifest.term} of cluster ${manifest.clusterId}; ${index}/${term} of cluster ${clusterId} was named`,
+      `${key} is for entry ${manifest.index}/${manifest.term} of cluster ${manifest.clusterId}; ` +
+        `${index}/${term} of cluster ${clusterId} was expected`,
     );
   }
   if (manifest.machineVersion > MACHINE_VERSION) {
@@ -126,7 +127,10 @@ const SIDECAR_BYTES_MAX = 1024 ** 3;
 export function sourceOf(store: ObjectStore, manifest: SnapshotManifest): SnapshotSource {
   const [data, state] = [partOf(manifest, 'data'), partOf(manifest, 'state')];
   if (state.bytes > SIDECAR_BYTES_MAX)
-    throw new OperationalError('OBJECT_DAMAGED', `${state.key} has ${state.bytes} bytes, which no state file has`);
+    throw new OperationalError(
+      'OBJECT_DAMAGED',
+      `${state.key} has ${state.bytes} bytes, which is not a valid size for a state file`,
+    );
   return {
     sidecar: () => readObject(store, state.key, { bytes: state.bytes, sha256: state.sha256 }),
     rdb: () => store.get(data.key, { bytes: data.bytes, sha256: data.sha256 }),

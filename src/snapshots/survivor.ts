@@ -89,11 +89,14 @@ export class Survivor {
     const startIndex = machine.appliedIndex;
     const next = start.next ?? this.#replay(machine, target, events);
     if (!machine.bootstrapped)
-      throw new OperationalError('SNAPSHOT', `${this.#options.log.place}: at that point the cluster had nothing yet`);
+      throw new OperationalError(
+        'SNAPSHOT',
+        `${this.#options.log.place}: that point is before the start of the cluster's log`,
+      );
     if (target?.kind === 'index' && machine.appliedIndex < target.index) {
       throw new OperationalError(
         'SNAPSHOT',
-        `what is left of the log reaches to entry ${machine.appliedIndex}, not to ${target.index}; choose an earlier one`,
+        `the surviving log ends at entry ${machine.appliedIndex}, before ${target.index}; choose an earlier entry`,
       );
     }
     return {
@@ -169,7 +172,7 @@ export class Survivor {
         if (start?.kind === 'time' && machine.timeMs > start.timeMs) continue;
         return { machine, from: `the snapshot of entry ${seed.index} on this disk` };
       } catch (thrown) {
-        faults.push(`the one of entry ${seed.index}: ${errorText(thrown)}`);
+        faults.push(`the snapshot of entry ${seed.index}: ${errorText(thrown)}`);
       }
     }
     if (log.base.index === 0)
@@ -185,7 +188,8 @@ export class Survivor {
         : `; ${this.#remarks.join('; ')}`;
     throw new OperationalError(
       'SNAPSHOT',
-      `${log.place} begins behind entry ${log.base.index}, so a snapshot of that entry or a later one is needed for that moment, and ${why}${archived}`,
+      `${log.place} begins after entry ${log.base.index}, so that point needs a snapshot of that entry or a ` +
+        `later one, and ${why}${archived}`,
     );
   }
 
@@ -201,13 +205,15 @@ export class Survivor {
     const term = log.term(from);
     if (term === undefined) {
       this.#remarks.push(
-        `the log on this disk begins behind entry ${log.base.index}, and nothing leads there from entry ${from}: it adds nothing`,
+        `the log on this disk begins after entry ${log.base.index}, which leaves a gap from entry ${from}: it ` +
+          'adds nothing',
       );
       return undefined;
     }
     if (term !== machine.appliedTerm) {
       this.#remarks.push(
-        `the log on this disk has another entry ${from} than the archive, which was committed: what stands there and behind it never was, and is left out`,
+        `the log on this disk differs from the archive at entry ${from}: its entries from there on were never ` +
+          'committed, and are left out',
       );
       return undefined;
     }

@@ -121,7 +121,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...well, running: { ...answer, release: '1.1.0' } },
     'note',
     'versions',
-    /runs release 1\.1\.0.*restart it/,
+    /runs release 1\.1\.0.*restart the node/,
   ],
   [
     'a directory of nobody',
@@ -163,7 +163,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...well, directory: { ...directory, isWritable: false } },
     'problem',
     'data directory',
-    /not for this user/,
+    /not readable and writable for this user/,
   ],
   [
     'files that root has made',
@@ -194,14 +194,14 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...well, keys: { ids: ['k1'], fileIds: ['k0'], currentId: 'k2', fault: undefined } },
     'note',
     'encryption',
-    /needs keys k1, k0, and the node still writes its log with k1; restart it to have it write with k2$/,
+    /needs keys k1, k0, and the node still writes its log with k1; restart it to write the log with k2$/,
   ],
   [
     'a log that is encrypted in part',
     { ...well, keys: { fileIds: [], ids: [undefined, 'k1', 'k2'], currentId: 'k2', fault: undefined } },
     'note',
     'encryption',
-    /needs keys k1, k2, and a part of the log is .*in the clear; that goes when/,
+    /needs keys k1, k2, and an older part of the log is .*unencrypted; that part is removed when/,
   ],
   [
     'tmpfs',
@@ -222,7 +222,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...well, directory: { ...directory, freeBytes: GiB } },
     'problem',
     'disk space',
-    /1\.00 GiB are free.*make room/,
+    /1\.00 GiB are free.*free some space/,
   ],
   [
     'a log limit beyond the disk',
@@ -238,7 +238,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'disk speed',
     /takes 15 ms, the worst of 3 took 30 ms.*at most 67 a second/,
   ],
-  ['a disk that stalls', { ...well, syncs: [1, 1, 600] }, 'problem', 'disk speed', /loses the leadership/],
+  ['a disk that stalls', { ...well, syncs: [1, 1, 600] }, 'problem', 'disk speed', /loses its leadership/],
   [
     'a member whose clock is ahead',
     { ...well, members: [{ ...member, answer: { ...answer, aheadMs: 2500 } }] },
@@ -281,7 +281,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'memory',
     /up to maxmemory \(5\.00 GiB\)/,
   ],
-  ['no maxmemory', { ...well, running: { ...answer, maxMemoryBytes: 0 } }, 'note', 'memory', /no maxmemory is set/],
+  ['no maxmemory', { ...well, running: { ...answer, maxMemoryBytes: 0 } }, 'note', 'memory', /maxmemory is not set/],
   [
     'hardly any memory',
     { ...well, system: { ...system, memoryBytes: 100 * MiB } },
@@ -304,7 +304,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...stopped, ports: [{ directive: 'port', address: '*:6379', error: 'EADDRINUSE' }] },
     'problem',
     'ports',
-    /^port: \*:6379 is taken/,
+    /^port: \*:6379 is in use/,
   ],
   [
     'an address of another machine',
@@ -365,7 +365,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'object store',
     /^access denied/,
   ],
-  ['snapshots beside the data', { ...well, ...ownStore }, 'note', 'object store', /no backup/],
+  ['snapshots beside the data', { ...well, ...ownStore }, 'note', 'object store', /not a backup/],
   ['tokens for any service', { ...well, tokenKeys: [{}] }, 'note', 'tokens', /set token-audience$/],
   [
     'no keys of tokens',
@@ -399,7 +399,7 @@ test('a snapshot beside the data leaves room for the log', () => {
   expect(space).toEqual({
     check: 'disk space',
     level: 'problem',
-    text: expect.stringContaining('the next snapshot, of about 2.00 GiB, has no room; ') as string,
+    text: expect.stringContaining('the next snapshot, about 2.00 GiB, does not fit; ') as string,
   });
 });
 
@@ -460,7 +460,7 @@ test('the command looks at this machine, and leaves all as it was', async () => 
   onTestFinished(() => void other.close());
   expect(await finding('ports')).toMatchObject({
     level: 'problem',
-    text: expect.stringContaining(`127.0.0.1:${port} is taken by another program`) as string,
+    text: expect.stringContaining(`127.0.0.1:${port} is in use by another program`) as string,
   });
   expect((await run(undefined, ...words)).code).toBe(1);
 });

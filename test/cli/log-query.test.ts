@@ -114,10 +114,10 @@ describe('log query --key', () => {
     expect(await run(...store, '--key', 'K')).toEqual([expect.stringMatching(/^0 changes; of entries 4 to 4/)]);
     expect(await refusal(...store)).toContain('needs --key K');
     expect(await refusal(...store, '--key', 'k', '--from', './objects')).toContain(
-      'an object store is named with --store',
+      'use --store to name an object store',
     );
-    expect(await refusal(...store, '--key', 'k', '--to', '99')).toContain('reaches to entry 4, not to 99');
-    expect(await refusal('--in', 'x', '--out', 'y', '--key', 'k')).toContain('--in FILE goes with');
+    expect(await refusal(...store, '--key', 'k', '--to', '99')).toContain('ends at entry 4, before 99');
+    expect(await refusal('--in', 'x', '--out', 'y', '--key', 'k')).toContain('--in FILE accepts only');
   });
 });
 

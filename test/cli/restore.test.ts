@@ -91,7 +91,7 @@ describe('holdfast restore', () => {
     expect(
       init(undefined, ['--dir', path.join(to, 'n1'), '--node-id', 'n1', '--peers', 'n1=a:1,n2=b:2'], false).clusterId,
     ).not.toBe('c');
-    expect(await refusal(...from, '--to-index', String(index), '--dir', to)).toContain('is there and not empty');
+    expect(await refusal(...from, '--to-index', String(index), '--dir', to)).toContain('exists and is not empty');
   });
 
   test('an end in the middle leaves nothing that a node begins from', async () => {
@@ -159,7 +159,7 @@ describe('holdfast restore', () => {
     });
     onTestFinished(() => copy.mockRestore());
     expect(await refusal(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '2')).toMatch(
-      /new cannot be written: ENOSPC.*each of the 2 nodes needs room/,
+      /new cannot be written: ENOSPC.*each of the 2 nodes needs space/,
     );
     copy.mockRestore();
     expect(fs.readdirSync(to)).toEqual([]);
@@ -178,7 +178,7 @@ describe('holdfast restore', () => {
       '2026-01-31T25:00:00Z',
     ]) {
       expect(await refusal(...from, '--to-time', time, '--dir', to), time).toContain(
-        '--to-time is a moment with its zone',
+        '--to-time must be a time with its zone',
       );
     }
     expect(await refusal(...from, '--dir', to)).toContain('either --to-time');
@@ -254,7 +254,7 @@ describe('the members of a restored cluster', () => {
       /names east, and .* was restored for east, west. Name them in peers with their addresses/,
     );
     expect(initIn(path.join(dir, 'named/east'), 'east', '--peers', 'west=a:1,east=b:1').nodeId).toBe(1);
-    expect(await restoreTo('more', '5')).toContain('its members are the 5 that peers names');
+    expect(await restoreTo('more', '5')).toContain('its members are the 5 named by peers');
     expect(() => initIn(path.join(dir, 'more/n1'), 'n1')).toThrow(/names n1, and .* was restored for 5 members/);
     await restoreTo('one', '1');
     expect(initIn(path.join(dir, 'one/n1'), 'other').members).toHaveLength(1);

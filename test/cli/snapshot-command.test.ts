@@ -39,7 +39,7 @@ test('verify fails where a snapshot, a segment or the chain does not hold, and g
   const { snapshots, segments } = await readCatalog(store, 'c');
   expect(await run('verify', '--all', '--from', dir)).toMatchObject({
     failure: '',
-    output: expect.stringMatching(/as written[\s\S]*are whole/) as string,
+    output: expect.stringMatching(/as written[\s\S]*are intact/) as string,
   });
   const [first, second] = snapshots;
   const behind = segments.filter(({ firstIndex }) => firstIndex > first!.index);
@@ -48,17 +48,17 @@ test('verify fails where a snapshot, a segment or the chain does not hold, and g
   flipBit(path.join(dir, behind[0]!.key), 150, 1);
   flipBit(path.join(dir, `${second!.folder}manifest.json`), 60, 1);
   const { output, failure } = await run('verify', '--all', '--from', dir);
-  expect(failure).toMatch(/^3 of the above do not hold: look after .*snapshot create/);
-  expect(output).toContain(`${first!.folder}: does not hold: `);
+  expect(failure).toMatch(/^3 of the above do not verify: check .*snapshot create/);
+  expect(output).toContain(`${first!.folder}: verification failed: `);
   expect(output).toContain(`${second!.folder}: `);
-  expect(output).toContain(`${behind[0]!.key}: does not hold: ${behind[0]!.key}, byte `);
+  expect(output).toContain(`${behind[0]!.key}: verification failed: ${behind[0]!.key}, byte `);
   expect(output).toContain(`${snapshots[2]!.folder}: loaded`);
   fs.rmSync(path.join(dir, behind[1]!.key));
   expect((await run('verify', '--all', '--from', dir)).output).toContain(
-    `archive: entries are missing behind ${behind[0]!.lastIndex}`,
+    `archive: entries are missing after ${behind[0]!.lastIndex}`,
   );
   // The newest alone, which holds, with what is behind it.
-  expect((await run('verify', '--index', String(snapshots[2]!.index), '--from', dir)).output).toContain('are whole');
+  expect((await run('verify', '--index', String(snapshots[2]!.index), '--from', dir)).output).toContain('are intact');
 });
 
 test('verify finds a segment that is whole and belongs to another log, as a restore does', async () => {
@@ -70,13 +70,13 @@ test('verify finds a segment that is whole and belongs to another log, as a rest
   while (other.lastIndex < lastIndex) other.run(0, ['INCR', 'other']);
   await store.put(key, encodeSegment('c', other.entries.slice(firstIndex - 1, lastIndex)));
   const { output, failure } = await run('verify', '--all', '--from', dir);
-  expect(failure).toMatch(/^1 of the above does not hold/);
-  expect(output).toContain(`${key}: does not hold: ${key}: entry ${firstIndex} has term `);
+  expect(failure).toMatch(/^1 of the above does not verify/);
+  expect(output).toContain(`${key}: verification failed: ${key}: entry ${firstIndex} has term `);
   const restoring = new Restore(store, 'c', table, silentLogger, String).run(
     { kind: 'index', index: lastIndex },
     { progress: () => {} },
   );
-  await expect(restoring).rejects.toThrow(`reaches to entry ${firstIndex - 1}`);
+  await expect(restoring).rejects.toThrow(`ends at entry ${firstIndex - 1}`);
 });
 
 test('export gives no name to what does not hold, and says where it cannot write', async () => {

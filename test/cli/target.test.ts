@@ -61,7 +61,7 @@ describe('the login', () => {
     });
     expect(words).toEqual([]);
     await expect(serverOf('redis://:p@old', 'target-', ['--target-password-file', file('q')])).rejects.toThrow(
-      'the password is in the URL, and another one is given',
+      'the password is given both in the URL and by an option',
     );
   });
 
@@ -70,13 +70,13 @@ describe('the login', () => {
       '--password-file: /none cannot be read: ENOENT',
     );
     await expect(login('--to', 'db:1', '--password-file', file('\nx'))).rejects.toThrow(
-      /--password-file: the first line of \S+ is to be the password, and is empty/,
+      /--password-file: the first line of \S+ must be the password, but is empty/,
     );
     await expect(login('--to', 'db:1', '--password-file', file('x'), '--password', 'y')).rejects.toThrow(
-      '--password: another option gives the password too',
+      '--password: another option also gives the password',
     );
     await expect(login('--to', 'db:1', '--password-file', file('x'), '--askpass')).rejects.toThrow(
-      '--password-file and --askpass: one of them is enough',
+      '--password-file and --askpass cannot be used together',
     );
   });
 });

@@ -115,5 +115,5 @@ test('holdfast rescue: a way in for whoever has the machine, when nobody has a p
   expect(await client.ask('ACL', 'SETUSER', 'default', 'on', 'nopass')).toBe('OK');
   client.close();
   expect(existsSync(join(node.dir, 'rescue-request'))).toBe(false);
-  expect((await runHoldfast(['rescue', '--dir', cluster.dir])).output).toMatch(/is no data directory of a node/);
+  expect((await runHoldfast(['rescue', '--dir', cluster.dir])).output).toMatch(/is not a node's data directory/);
 });

@@ -78,7 +78,7 @@ test('a member that comes back under another address is found by all, by its nam
   ]);
   expect(moved).toEqual({
     exit: { code: 0, signal: null },
-    output: `all members look for n3 at 127.0.0.3:${peerPort}/${n3.port} from now on.\n`,
+    output: `all members now connect to n3 at 127.0.0.3:${peerPort}/${n3.port}.\n`,
   });
   n3.start('--peer-bind', '127.0.0.3', '--peer-port', String(peerPort));
   await allMeet();

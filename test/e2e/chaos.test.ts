@@ -56,10 +56,10 @@ test('a disk that fails before its node serves ends no run', async () => {
 });
 
 test.each([
-  [['--duration', 'soon'], "--duration is a time such as 90s, 30m or 2h, not 'soon'"],
-  [['--faults', 'kill,flood'], `--faults is a list of ${FAULT_NAMES.join(', ')}; 'flood' is none of them`],
-  [['--workloads', 'work'], "'work' is none of them"],
-  [['--nodes', '9'], "--nodes is a whole number from 1 to 7, not '9'"],
+  [['--duration', 'soon'], "--duration must be a time such as 90s, 30m or 2h, not 'soon'"],
+  [['--faults', 'kill,flood'], `--faults must be a list of ${FAULT_NAMES.join(', ')}; 'flood' is unknown`],
+  [['--workloads', 'work'], "'work' is unknown"],
+  [['--nodes', '9'], "--nodes must be a whole number from 1 to 7, not '9'"],
 ])('%j is refused', async (words, message) => {
   const { exit, output } = await runHoldfast(['chaos', ...words]);
   expect(exit.code).toBe(1);

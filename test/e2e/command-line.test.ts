@@ -65,8 +65,8 @@ test('a mistake on the command line names the directive', async () => {
   );
   expect(await fails('init', '--peers', 'n2=127.0.0.1:1,n3=127.0.0.1:2', '--dir', scratch())).toMatch(/n1.*n2, n3/);
   expect(await fails('serve', '--peer-bind', '0.0.0.0')).toMatch(/cluster-secret/);
-  expect(await fails('local', '--nodes', '12')).toMatch(/--nodes is a whole number from 1 to 7, not '12'/);
-  expect(await fails('srve')).toMatch(/there is no command 'srve'/);
+  expect(await fails('local', '--nodes', '12')).toMatch(/--nodes must be a whole number from 1 to 7, not '12'/);
+  expect(await fails('srve')).toMatch(/unknown command 'srve'/);
   expect(await fails('serve', path.join(scratch(), 'missing.conf'))).toMatch(/missing\.conf/);
 });
 
@@ -93,7 +93,7 @@ test('init happens once; a directory belongs to one node, and to one process', a
   expect(await fails('serve', ...other)).toMatch(new RegExp(`is in use by process ${node.running.pid}; stop it first`));
   expect(await node.ask('SET', 'undisturbed', 'yes')).toBe('OK');
   expect(await node.stop()).toEqual({ code: 0, signal: null });
-  expect(await fails('init', ...node.directives)).toMatch(/holds a node already; a directory is initialised once/);
+  expect(await fails('init', ...node.directives)).toMatch(/holds a node already; a directory is initialised only once/);
   other[other.indexOf('--node-id') + 1] = 'n9';
   expect(await fails('serve', ...other)).toMatch(/belongs to node n1, not n9/);
 });
@@ -102,7 +102,7 @@ test('doctor knows the node that runs, and its members', async () => {
   const cluster = await startCluster({ nodes: 2, directives: ['--cluster-secret', 'of-these-two-nodes-alone'] });
   const node = cluster.node(0);
   const { exit, output } = await runHoldfast(['doctor', ...node.directives]);
-  expect(output).toMatch(new RegExp(`^ok +ports +this node runs, as process ${node.running.pid},`, 'm'));
+  expect(output).toMatch(new RegExp(`^ok +ports +this node is running as process ${node.running.pid},`, 'm'));
   expect(output).toMatch(/^ok +members +n2 answered/m);
   expect(exit.code).toBe(/^problem /m.test(output) ? 1 : 0);
   const other = await runHoldfast(['doctor', ...node.directives, '--cluster-secret', 'of-others']);
@@ -139,7 +139,7 @@ test('a file as redis.conf has it: quotes, units, include; the command line wins
     `# ours\nport ${port}\nbind 127.0.0.1\ndir "${dir}/d\\x61ta"\npeer-port ${port + 10_000}\nMAXMEMORY 1gb\ninclude more.conf\n`,
   );
   const init = await runHoldfast(['init', file]);
-  expect(init.output).toMatch(/^made the data directory of node n1 in cluster [0-9a-f]{16}\n$/);
+  expect(init.output).toMatch(/^created the data directory of node n1 in cluster [0-9a-f]{16}\n$/);
   const process = new HoldfastProcess(['serve', file, '--maxclients', '55']);
   onTestFinished(async () => {
     process.kill('SIGKILL');

@@ -10,9 +10,8 @@ import { TestNode } from './lib/node-process.ts';
 import { ErrorReply } from './lib/resp.ts';
 import { until } from './lib/until.ts';
 
-const CANNOT_WRITE = /ERROR.*the log cannot be written: this node acknowledges nothing from now on/;
-const NO_ROOM =
-  /ERROR.*the disk is full: this node acknowledges nothing and leaves the cluster to the others until there is room/;
+const CANNOT_WRITE = /ERROR.*the log cannot be written: this node stops acknowledging writes/;
+const NO_ROOM = /ERROR.*the disk is full: this node acknowledges nothing until there is space/;
 
 /** The leader's disk fails under this load: it says so, acknowledges nothing more, and the others go on without it. */
 async function expectToStepAside(
@@ -129,7 +128,7 @@ test('a full disk under the leader: no acknowledgement after it, the others go o
   const remount = spawnSync('mount', ['-o', 'remount,size=400m', mountPoint], { encoding: 'utf8' });
   expect(remount.status, remount.stderr).toBe(0);
   // Nobody restarts it.
-  await failing.running.says(/the disk has room for the log again: this node goes on/);
+  await failing.running.says(/the disk has space for the log again: this node resumes/);
   await failing.waitReady();
   await load.more(300);
   await cluster.lead(failing);

@@ -78,15 +78,15 @@ test('a directory of its own keeps the data, on other ports too', async () => {
 });
 
 test('what is wrong is said, and leaves nothing', async () => {
-  await expect(startCluster({ nodes: 9 })).rejects.toThrow('nodes is a whole number from 1 to 7, not 9');
+  await expect(startCluster({ nodes: 9 })).rejects.toThrow('nodes must be a whole number from 1 to 7, not 9');
   const untyped = startCluster as (options: unknown) => Promise<Cluster>;
   await expect(untyped({ node: 3 })).rejects.toThrow(
-    'there is no option node; there are nodes, directory and directives',
+    'unknown option node; the options are nodes, directory and directives',
   );
-  await expect(untyped(3)).rejects.toThrow('the options are an object, not 3');
-  await expect(untyped({ directory: '' })).rejects.toThrow('directory is the path of a folder, not ""');
+  await expect(untyped(3)).rejects.toThrow('the options must be an object, not 3');
+  await expect(untyped({ directory: '' })).rejects.toThrow('directory must be the path of a folder, not ""');
   await expect(untyped({ directives: 'maxmemory 1' })).rejects.toThrow(
-    'directives is an object of names and values, not "maxmemory 1"',
+    'directives must be an object of names and values, not "maxmemory 1"',
   );
   await expect(startCluster({ directives: { port: 1 } })).rejects.toThrow('the cluster sets the directive port itself');
   await expect(startCluster({ directives: { maxmemory: 'lots' } })).rejects.toThrow(

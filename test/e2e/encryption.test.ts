@@ -61,7 +61,7 @@ test(
     const leader = await cluster.leader();
     await write(leader, 3000);
     expect(await leader.ask('SAVE')).toBe('OK');
-    await until('every log to be cut', () => cluster.nodes.every((node) => /the log is cut/.test(node.output)));
+    await until('every log to be cut', () => cluster.nodes.every((node) => /the log was compacted/.test(node.output)));
     await write(leader, 100);
     const { dump } = await cluster.agree();
     await Promise.all(cluster.nodes.map((node) => node.kill9()));
@@ -102,15 +102,15 @@ test(
     expect(filesWith(node.dir, `${VALUE}\r\n`)).toEqual([]);
     fs.appendFileSync(keyFile, newLine('2026-02'));
     expect(await doctor(...encrypted)).toMatch(
-      /needs key 2026-01, and the node still writes its log with 2026-01; restart it to have it write with 2026-02/,
+      /needs key 2026-01, and the node still writes its log with 2026-01; restart it to write the log with 2026-02/,
     );
     await restart(node, ...encrypted);
     await node.ask('INCR', 'counter');
     expect(await doctor(...encrypted)).toMatch(
-      /needs keys 2026-01, 2026-02, and a part of the log is from before and in the clear/,
+      /needs keys 2026-01, 2026-02, and an older part of the log is unencrypted/,
     );
 
-    expect(await refusal()).toMatch(/is encrypted with key "2026-01", and no key file is named/);
+    expect(await refusal()).toMatch(/is encrypted with key "2026-01", but no key file is set/);
     const both = fs.readFileSync(keyFile, 'utf8');
     fs.writeFileSync(keyFile, both.replace(first, ''));
     expect(await refusal(...encrypted)).toMatch(
@@ -118,7 +118,7 @@ test(
     );
     fs.writeFileSync(keyFile, both.replace(first, newLine('2026-01')));
     expect(await refusal(...encrypted)).toMatch(
-      /is encrypted with key "2026-01", and what .*keys has under that id is another key/,
+      /is encrypted with key "2026-01", but .*keys has a different key under that id/,
     );
     fs.writeFileSync(keyFile, both);
 
@@ -138,7 +138,7 @@ test(
         60_000,
       );
     expect((await restore()).output).toMatch(
-      /is encrypted with key "2026-01", and no key file is named; give it \(object-store-key-file, or --key-file\)/,
+      /is encrypted with key "2026-01", but no key file is set; set object-store-key-file, or use --key-file/,
     );
     expect((await restore('--key-file', keyFile)).output).toMatch(/13 keys/);
   },

@@ -27,13 +27,13 @@ test('a dump of Valkey 9 with values of modules and functions, then an append-on
   const refused = await runHoldfast(words);
   expect(refused.exit.code).toBe(1);
   expect(refused.output).toBe(
-    `holdfast: ${file} has what Holdfast has no place for yet:\n  1 values of the module AAAAAAAAA: "jobs"\nnothing was sent; --skip-unsupported loads the rest\n`,
+    `holdfast: ${file} has data that Holdfast does not support:\n  1 values of the module AAAAAAAAA: "jobs"\nnothing was sent; --skip-unsupported loads the rest\n`,
   );
   expect(await cluster.node(0).ask('DBSIZE')).toBe(0);
   const loaded = await runHoldfast([...words, '--skip-unsupported']);
   expect(loaded.exit.code, loaded.output).toBe(0);
   expect(loaded.output).toMatch(
-    /^imported 1 keys and 1 function libraries of an RDB file of version 80\n[^]*left out:\n {2}1 values of the module AAAAAAAAA: "jobs"\n$/,
+    /^imported 1 keys and 1 function libraries of an RDB file of version 80\n[^]*skipped:\n {2}1 values of the module AAAAAAAAA: "jobs"\n$/,
   );
   expect(await cluster.node(0).ask('GET', 'greeting')).toBe('hello');
   expect(await cluster.node(0).ask('FCALL', 'one', 0)).toBe(1);
@@ -46,7 +46,7 @@ test('a dump of Valkey 9 with values of modules and functions, then an append-on
   const followed = await runHoldfast(['import', log, ...words.slice(2), '--force']);
   expect(followed.exit.code, followed.output).toBe(0);
   expect(followed.output).toMatch(
-    /^imported 1 keys of an append-only file\n[^]*left out:\n {2}a last command or transaction that was cut off: 12 bytes behind byte 21 of a\.1\.incr\.aof\n$/,
+    /^imported 1 keys of an append-only file\n[^]*skipped:\n {2}a truncated last command or transaction: 12 bytes after byte 21 of a\.1\.incr\.aof\n$/,
   );
   expect(await cluster.node(0).ask('GET', 'n')).toBe('42');
 });

@@ -31,7 +31,7 @@ test(
     await survivor.kill9();
     const { exit, output } = await runHoldfast(args, 60_000);
     expect(exit.code, output).toBe(0);
-    expect(output).toMatch(/reaches to entry \d+ of .*MAY BE MISSING.*2000 keys/s);
+    expect(output).toMatch(/ends at entry \d+ of .*MAY BE MISSING.*2000 keys/s);
 
     const restored = await Cluster.make({ nodeDir: (place) => path.join(root, `n${place + 1}`) });
     try {

@@ -240,7 +240,7 @@ test.skipIf(oracleMissing !== undefined)(
 
     const second = startImport(source, cluster, '--cut-over');
     await expectEnd(second, 0);
-    expect(second.output).toMatch(/^going on where the import was/);
+    expect(second.output).toMatch(/^resuming the import/);
     expect(await length()).toBe(6);
 
     await source.one('CLIENT', 'UNPAUSE');
@@ -249,7 +249,7 @@ test.skipIf(oracleMissing !== undefined)(
     expect(refused.output).toMatch(/is not empty \(1 keys in database 0\)/);
     const anew = startImport(source, cluster, '--cut-over', '--flush');
     await expectEnd(anew, 0);
-    expect(anew.output).toMatch(/^1 keys are here/);
+    expect(anew.output).toMatch(/^1 keys were copied/);
     expect(await length()).toBe(6);
   },
 );
@@ -268,10 +268,10 @@ test.skipIf(oracleMissing !== undefined)(
     expect(first.output).toMatch(/answered VADD vectors with: ERR unknown command/);
     const again = startImport(source, cluster);
     await expectEnd(again, 1);
-    expect(again.output).toMatch(/^going on where the import was[^]*answered VADD vectors with: ERR unknown command/);
+    expect(again.output).toMatch(/^resuming the import[^]*answered VADD vectors with: ERR unknown command/);
 
     const anew = startImport(source, cluster, '--flush', '--skip-unsupported');
-    await anew.says(/^1 keys are here/);
+    await anew.says(/^1 keys were copied/);
     await source.wire([
       ['VADD', 'vectors'],
       ['SET', 'last', 1],
@@ -280,7 +280,7 @@ test.skipIf(oracleMissing !== undefined)(
     anew.kill('SIGUSR2');
     await expectEnd(anew, 0);
     expect(anew.output).toMatch(
-      /left out from now on: VADD, which Holdfast does not have\n[^]*is here, but for what was left out/,
+      /skipped from now on: VADD, which Holdfast does not support\n[^]*are here, except for what was skipped/,
     );
     expect(await cluster.node(0).ask('GET', 'vectors')).toBe('1');
   },
@@ -295,7 +295,7 @@ test('an older server is refused, with what to do instead', async () => {
   const { exit, output } = await runHoldfast(['import', `redis://127.0.0.1:${port}`, '--to', '127.0.0.1:1']);
   expect(exit.code).toBe(1);
   expect(output).toMatch(
-    /is redis-server 6\.2\.14, and only redis-server 7 and 8 and Valkey up to 9 can be followed live; a dump moves it in/,
+    /is redis-server 6\.2\.14, and only redis-server 7 and 8 and Valkey up to 9 can be followed live; import a dump instead/,
   );
 });
 
@@ -323,7 +323,7 @@ test.skipIf(oracleMissing !== undefined)(
     ]);
     onTestFinished(() => run.kill('SIGKILL'));
     await write(50);
-    await run.says(/all data are there/);
+    await run.says(/all data are copied/);
     await write(50);
     run.kill('SIGUSR2');
     await expectEnd(run, 0);

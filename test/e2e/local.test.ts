@@ -60,7 +60,7 @@ test('a start prints no log where nothing is wrong; a killed node comes back; th
   const pid = Number(/process_id:(\d+)/.exec((await client.ask('INFO', 'server')) as string)?.[1]);
   expect(fs.readFileSync(`/proc/${pid}/cmdline`, 'latin1')).not.toContain(secret);
   process.kill(pid, 'SIGKILL');
-  await local.says(/node n1 ended \(SIGKILL\); it starts again in 3 s[^]*node n1 is back/);
+  await local.says(/node n1 exited \(SIGKILL\); restarting it in 3 s[^]*node n1 is back/);
   const again = await RespClient.connect(port);
   expect(await again.ask('INCR', 'writes')).toBe(1);
   // The connection ends without a reply.

@@ -65,9 +65,9 @@ test(
     const [follower] = await cluster.followers();
     const acked = new Map<string, string>();
     expect(await fill(leader, acked, 'a')).toMatch(FULL);
-    expect(leader.output).toMatch(/the log nears log-disk-bytes-max/);
+    expect(leader.output).toMatch(/the log is close to log-disk-bytes-max/);
     await leader.running.says(
-      /the log has reached log-disk-bytes-max: writes are refused until it can be cut.*waitsFor=.*a snapshot behind entry \d+/,
+      /the log has reached log-disk-bytes-max: writes are refused until it can be compacted.*waitsFor=.*a snapshot after entry \d+/,
     );
 
     // Through a follower too; reads and settings go on, and INFO says what it is.
@@ -108,7 +108,7 @@ test(
         acked.set(key, value);
       }
     });
-    expect(follower!.output).toMatch(/the log is cut/);
+    expect(follower!.output).toMatch(/the log was compacted/);
     expect(acked.size).toBe(KEYS);
     const { dump } = await cluster.agree();
     for (const [key, value] of acked) expect(JSON.stringify(dump.get(`0/${key}`))).toContain(value);

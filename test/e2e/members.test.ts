@@ -53,7 +53,7 @@ async function votes(through: TestNode, name: string): Promise<void> {
 
 async function stopsRemoved(node: TestNode): Promise<void> {
   await until(`${node.name} to stop`, () => !node.alive);
-  expect(node.output).toMatch(/this node was removed from the cluster and stops/);
+  expect(node.output).toMatch(/this node was removed from the cluster and is stopping/);
   expect(node.process?.exit?.code).toBe(0);
 }
 
@@ -85,7 +85,7 @@ test(
     load.start();
     await until(
       'every node to have cut its log',
-      () => cluster.nodes.every((node) => /the log is cut/.test(node.output)),
+      () => cluster.nodes.every((node) => /the log was compacted/.test(node.output)),
       { everyMs: 50 },
     );
 
@@ -181,7 +181,10 @@ test('a cluster of one grows to three, and survives its first node', { timeout: 
   await last.kill9();
   removeWhole(last.dir);
   const { exit, output } = await runHoldfast(['init', ...last.directives, '--join', `127.0.0.1:${first.port}`]);
-  expect([exit.code, output]).toEqual([1, expect.stringMatching(/n3 was met with data directory .* add --rejoin yes/)]);
+  expect([exit.code, output]).toEqual([
+    1,
+    expect.stringMatching(/n3 is known with data directory .* add --rejoin yes/),
+  ]);
   await last.init('--join', `127.0.0.1:${first.port}`, '--rejoin', 'yes');
   last.start();
   await until('n3 to be a member again', () => /this node is a full member again/.test(last.output));
@@ -277,7 +280,7 @@ test('what is not so is refused, with the reason', { timeout: 120_000 }, async (
   expect(output).toMatch(/has no member n4.*add it first/);
   // While its replacement learns, the removal of a voter would leave two, of which neither may fail.
   expect(await refusal('HOLDFAST', 'ADDNODE', 'n4', addressOf(fourth))).toBe('OK');
-  expect(await refusal('HOLDFAST', 'REMOVENODE', follower!.name)).toMatch(/could bear one failure less/);
+  expect(await refusal('HOLDFAST', 'REMOVENODE', follower!.name)).toMatch(/would tolerate one failure less/);
   expect(await refusal('HOLDFAST', 'REMOVENODE', 'n4')).toBe('OK');
   // Without one of the others the rest would be no majority.
   await follower!.kill9();
@@ -285,7 +288,7 @@ test('what is not so is refused, with the reason', { timeout: 120_000 }, async (
   await until('the leader to notice', async () => (await connections(leader)).get(follower!.name) === false);
   expect(await refusal('HOLDFAST', 'REMOVENODE', leader.name)).toMatch(/there would be no majority/);
   expect(await refusal('HOLDFAST', 'ADDNODE', 'n4', addressOf(fourth))).toBe('OK');
-  expect(await refusal('HOLDFAST', 'ADDNODE', 'n5', '127.0.0.1:19998')).toMatch(/n4 still learns/);
+  expect(await refusal('HOLDFAST', 'ADDNODE', 'n5', '127.0.0.1:19998')).toMatch(/n4 is still a learner/);
   expect(await refusal('HOLDFAST', 'REMOVENODE', 'n4')).toBe('OK');
   expect(Object.keys(await roles(leader)).sort()).toEqual(['n1', 'n2', 'n3']);
 });

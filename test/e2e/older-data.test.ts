@@ -29,7 +29,7 @@ test.each([...commits])('a node goes on with the data directory and the object s
   await demandAll(cluster, expected);
   expect(await node.ask('SAVE')).toBe('OK');
   const { output } = await runHoldfast(['snapshot', 'verify', '--all', '--from', store]);
-  expect(output).toContain('are whole');
+  expect(output).toContain('are intact');
 });
 
 test.each([...commits])('a cluster is restored from the object store of %s', async (commit) => {

@@ -8,7 +8,7 @@ import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
-const CUT = /the log is cut/;
+const CUT = /the log was compacted/;
 const DIRECTIVES = ['--log-keep-bytes', '0', '--log-keep-bytes-max', '0'];
 
 async function write(node: TestNode, keys: number): Promise<void> {
@@ -27,7 +27,7 @@ test(
     expect(await leader.ask('SAVE')).toBe('OK');
     await until('every log to be cut', () => cluster.nodes.every((node) => CUT.test(node.output)));
     expect(cluster.nodes.filter((node) => /snapshotter started/.test(node.output))).toEqual([leader]);
-    expect(leader.output).not.toMatch(/this node does not find in its object store/);
+    expect(leader.output).not.toMatch(/this node's object store/);
     await write(leader, 10);
     const { dump } = await cluster.agree();
 
@@ -41,7 +41,8 @@ test(
     removeWhole(path.join(lost.dir, 'fetched'));
     for (const node of cluster.nodes) node.start();
     await cluster.waitReady(90_000);
-    for (const node of [spoiled, lost]) expect(node.output).toMatch(/what this node starts from is damaged or gone/);
+    for (const node of [spoiled, lost])
+      expect(node.output).toMatch(/the snapshot that this node starts from is damaged or missing/);
     expect((await cluster.agree()).dump).toEqual(dump);
   },
 );

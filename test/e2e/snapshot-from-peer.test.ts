@@ -11,9 +11,9 @@ import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
 const MiB = 1024 * 1024;
-const CUT = /the log is cut/;
+const CUT = /the log was compacted/;
 const IN_PLACE = /the snapshot is in place/;
-const WHOLE = /a snapshot is fetched from a peer, and whole/;
+const WHOLE = /a snapshot was fetched from a peer and verified/;
 const KEYS = 400;
 const VALUE_BYTES = 100_000;
 
@@ -96,7 +96,7 @@ test(
     expect(third.output.slice(from)).not.toMatch(WHOLE);
     from = third.output.length;
     third.start();
-    await says(third, /the fetch of a snapshot from a peer goes on where it was/, from);
+    await says(third, /resuming the fetch of a snapshot from a peer/, from);
     await says(third, IN_PLACE, from);
     await third.waitReady();
     await until('it to be a member again', () => /this node is a full member again/.test(third.output));

@@ -7,7 +7,7 @@ import { startCluster, tempDir, type Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
-const CUT = /the log is cut/;
+const CUT = /the log was compacted/;
 const IN_PLACE = /the snapshot is in place/;
 
 async function start(): Promise<Cluster> {

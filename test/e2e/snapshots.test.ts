@@ -109,9 +109,11 @@ test.skipIf(!hasRedis)(
     );
     const store = path.join(dir, 'a', 'objects');
     expect(await tool('snapshot', 'list', '--from', store)).toMatch(
-      /verified when it was made[\s\S]*every entry from \d+ to \d+ is in reach/,
+      /verified when it was made[\s\S]*every entry from \d+ to \d+ can be restored/,
     );
-    expect(await tool('snapshot', 'verify', '--from', store)).toMatch(/digest [0-9a-f]{16} as written[\s\S]*are whole/);
+    expect(await tool('snapshot', 'verify', '--from', store)).toMatch(
+      /digest [0-9a-f]{16} as written[\s\S]*are intact/,
+    );
     const file = path.join(dir, 'dump.rdb');
     await tool('snapshot', 'export', '--from', store, '--out', file);
     const check = spawnSync('redis-check-rdb', [file], { encoding: 'utf8' });
@@ -162,7 +164,7 @@ test('killed again and again, the snapshotter goes on; a restore gives what was 
   await until('a snapshotter', () => (pids().length > 4 ? true : undefined));
   await until('a snapshot', async () => ((await client.send('SAVE')) === 'OK' ? true : undefined));
   const store = path.join(dir, 'a', 'objects');
-  expect(await tool('snapshot', 'verify', '--all', '--from', store)).toContain('are whole');
+  expect(await tool('snapshot', 'verify', '--all', '--from', store)).toContain('are intact');
   for (const [index, digest] of sums) {
     const made = path.join(dir, `restored-${index}`);
     const output = await tool('restore', '--from', store, '--to-index', String(index), '--dir', made, '--nodes', '1');
@@ -176,7 +178,7 @@ test('killed again and again, the snapshotter goes on; a restore gives what was 
   );
   expect(
     (await runHoldfast(['restore', '--from', store, '--to-index', '999999999', '--dir', path.join(dir, 'x')])).output,
-  ).toMatch(/reaches to entry \d+/);
+  ).toMatch(/ends at entry \d+/);
 
   // The new cluster goes on from there, with an archive of its own.
   const made = path.join(dir, 'restored');
@@ -188,7 +190,7 @@ test('killed again and again, the snapshotter goes on; a restore gives what was 
   await until('a snapshot of the new cluster', async () =>
     (await again.client.send('SAVE')) === 'OK' ? true : undefined,
   );
-  expect(await tool('snapshot', 'verify', '--from', path.join(made, 'objects'))).toContain('are whole');
+  expect(await tool('snapshot', 'verify', '--from', path.join(made, 'objects'))).toContain('are intact');
 });
 
 test('the snapshotter ends with its node, however that ends', async () => {
@@ -217,7 +219,7 @@ test('verify names the segment of another log that a restore refuses', async () 
   await store.put(key, encodeSegment('c', other.entries.slice(firstIndex - 1, lastIndex)));
   const verified = await runHoldfast(['snapshot', 'verify', '--all', '--from', dir]);
   expect(verified.exit).toEqual({ code: 1, signal: null });
-  expect(verified.output).toContain(`${key}: does not hold: ${key}: entry ${firstIndex} has term `);
+  expect(verified.output).toContain(`${key}: verification failed: ${key}: entry ${firstIndex} has term `);
   const restored = await runHoldfast([
     'restore',
     '--from',
@@ -228,5 +230,5 @@ test('verify names the segment of another log that a restore refuses', async () 
     path.join(scratch(), 'new'),
   ]);
   expect(restored.exit).toEqual({ code: 1, signal: null });
-  expect(restored.output).toContain(`reaches to entry ${firstIndex - 1}`);
+  expect(restored.output).toContain(`ends at entry ${firstIndex - 1}`);
 });

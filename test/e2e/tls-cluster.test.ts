@@ -91,7 +91,7 @@ test('one without a certificate of the authority gets nothing, and a member with
   const stranger = nextCa.sign('member');
   // The last of a directive counts.
   const alone = follower.start('--tls-cert-file', stranger.cert, '--tls-key-file', stranger.key);
-  await alone.says(/WARN consensus: handshake with peer failed .*it may not accept this node's certificate/);
+  await alone.says(/WARN consensus: handshake with peer failed .*it may have rejected this node's certificate/);
   await leader.running.says(/connection refused on the peer port .*the client certificate is not accepted/);
   expect(await leader.ask('SET', 'after', '1')).toBe('OK');
   expect(Number((await follower.info()).get('raft_leader_id') ?? 0)).toBe(0);

@@ -121,7 +121,7 @@ test('redis-cli and the libraries, with and without a client certificate', async
   const node = cluster.node(0);
   for (const [name, ask] of ways) {
     expect(await ask(tlsPort, client), name).toMatch(/^(OK|True)\s*$/);
-    expect(await ask(tlsPort, undefined), name).toMatch(/DENIED this port asks for a client certificate/);
+    expect(await ask(tlsPort, undefined), name).toMatch(/DENIED this port requires a client certificate/);
     expect(await ask(tlsPort, expired), name).toMatch(
       /DENIED the client certificate is not accepted: CERT_HAS_EXPIRED/,
     );
@@ -140,7 +140,7 @@ test('redis-cli and the libraries, with and without a client certificate', async
       /invalid username-password pair or user is disabled/,
     );
   expect(await node.ask('CONFIG', 'GET', 'tls-port')).toEqual(['tls-port', String(tlsPort)]);
-  expect(node.output).toMatch(/TLS: 127\.0\.0\.1 is turned away: /);
+  expect(node.output).toMatch(/TLS: 127\.0\.0\.1 is rejected: /);
 });
 
 test('a certificate is replaced under a client that stays, by CONFIG SET and by its file; a wrong one is not', async () => {
@@ -249,7 +249,7 @@ test('three nodes with TLS only: clients are sent to ports that work, and snapsh
   const tls = ['--to', `127.0.0.1:${via}`, '--tls', '--cacert', ca.cert, '--cert', client.cert, '--key', client.key];
   expect((await runHoldfast(['members', ...tls])).output).toMatch(/n1 .*\n.*n2 .*\n.*n3 /);
   expect((await runHoldfast(['members', ...tls.slice(0, 5)])).output).toMatch(
-    /DENIED this port asks for a client certificate/,
+    /DENIED this port requires a client certificate/,
   );
   expect((await runHoldfast(['members', ...tls.slice(0, 3), '--cacert', otherCa.cert])).output).toMatch(
     /its certificate is not trusted: /,
@@ -259,7 +259,7 @@ test('three nodes with TLS only: clients are sent to ports that work, and snapsh
   const fourth = await cluster.another('n4', ['--object-store', '', ...serving(both)]);
   const added = ['--port', '0', '--tls-port', String(fourth.port)];
   expect((await runHoldfast(['addnode', 'n4', `127.0.0.1:${fourth.peerPort}/${fourth.port}`, ...tls])).output).toMatch(
-    /n4 is a member of the cluster/,
+    /n4 was added to the cluster/,
   );
   await fourth.init(...added, '--join', `127.0.0.1:${via}`);
   await fourth.start(...added).says(/ready to serve/);

@@ -38,7 +38,7 @@ test('restarts the followers, then the leader, each once the one before votes ag
     node.start();
   }
   expect(await run.exited, run.output).toEqual({ code: 0, signal: null });
-  expect(run.output).toMatch(/all members were restarted, and vote\n/);
+  expect(run.output).toMatch(/all members were restarted and are voting\n/);
   expect(names.at(-1)).toBe(leader.name);
   expect(new Set(names).size).toBe(3);
   await load.more(100);
@@ -53,12 +53,12 @@ test('stops where a member does not come back, and names it', async () => {
   const failed = await runHoldfast(['upgrade', '--to', to, '--restart', 'echo no such host >&2; exit 3']);
   expect(failed.exit.code).toBe(1);
   expect(failed.output).toMatch(
-    /^holdfast: the command of --restart ended with 3 for n\d: no such host\nNot restarted, or not back: n\d, n\d, n\d\. /m,
+    /^holdfast: the --restart command exited with 3 for n\d: no such host\nNot restarted, or not back: n\d, n\d, n\d\. /m,
   );
   const [follower] = await cluster.followers();
   const late = await runHoldfast(['upgrade', '--to', to, '--wait-seconds', '1', '--restart', 'true']);
   expect(late.exit.code).toBe(1);
-  expect(late.output).toMatch(/waited 1 s for n\d to come back as another process/);
+  expect(late.output).toMatch(/waited 1 s for n\d to come back as a new process/);
   await follower!.kill9();
   await until('the leader to know', async () =>
     (await runHoldfast(['members', '--to', to])).output.includes('not connected'),

@@ -114,7 +114,7 @@ test('a length alone takes no memory', () => {
     'c1',
     '',
   ]) {
-    expect(() => honestMsgpack(Buffer.from(claim, 'hex')), claim).toThrow('it claims more than there is');
+    expect(() => honestMsgpack(Buffer.from(claim, 'hex')), claim).toThrow('a length exceeds the remaining data');
   }
 });
 

@@ -98,7 +98,7 @@ describe('a surviving data directory', () => {
     const before = filesOf(dir);
     const output = await run('--from-node', dir, '--dir', path.join(root, 'all'), '--nodes', '1');
     expect(filesOf(dir)).toEqual(before);
-    expect(output).toContain(`reaches to entry ${last} of ${new Date(log.timeAt(last)).toISOString()}`);
+    expect(output).toContain(`ends at entry ${last} of ${new Date(log.timeAt(last)).toISOString()}`);
     expect(output).toMatch(
       new RegExp(
         `knew of a majority up to entry ${last - 3} .*the 3 entries behind it may or may not have been acknowledged`,
@@ -113,8 +113,8 @@ describe('a surviving data directory', () => {
     expect(restoredTo(path.join(root, 'known'))).toBe(last - 3);
     expect(
       await refusal('--from-node', dir, '--dir', path.join(root, 'more'), '--to-index', String(last + 1)),
-    ).toContain(`reaches to entry ${last}, not to ${last + 1}`);
-    expect(await run('--from-node', dir, '--dry-run')).toMatch(/reaches to entry.*nothing was written/s);
+    ).toContain(`ends at entry ${last}, before ${last + 1}`);
+    expect(await run('--from-node', dir, '--dry-run')).toMatch(/ends at entry.*nothing was written/s);
   });
 
   test('names the members of the new cluster, as its log says at the end', async () => {
@@ -196,7 +196,7 @@ describe('a surviving data directory', () => {
     log.write(20);
     await stoppedNode(dir, log.entries.slice(index), ended + 10, { index, term, timeMs: log.timeAt(index) });
     expect(await refusal('--from-node', dir, '--dir', path.join(root, 'a'))).toMatch(
-      /begins behind entry \d+, so a snapshot .* is needed.*name the object store/,
+      /begins after entry \d+, so that point needs a snapshot .*name the object store/,
     );
     expect(await run('--from-node', dir, '--from', objects, '--dir', path.join(root, 'b'))).toContain(
       `digest ${log.digests.at(-1)}`,
@@ -236,7 +236,7 @@ describe('a surviving data directory', () => {
     });
     await stoppedNode(dir, [...log.entries.slice(0, parted), ...stale], parted);
     const output = await run('--from-node', dir, '--from', objects, '--dir', path.join(root, 'new'));
-    expect(output).toMatch(/has another entry \d+ than the archive, which was committed/);
+    expect(output).toMatch(/differs from the archive at entry \d+: its entries from there on were never committed/);
     expect(output).toContain(`digest ${log.digests[ended]}`);
   });
 });

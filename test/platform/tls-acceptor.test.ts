@@ -144,7 +144,7 @@ test('tls-auth-clients yes: a good certificate gets in, any other is told why', 
   expect(await says(dial(port, read(ca.sign('good'))))).toBe('in');
   expect(admitted.length).toBe(1);
   const refused: [ConnectionOptions, RegExp][] = [
-    [{}, /^-DENIED this port asks for a client certificate \(tls-auth-clients\)\r\n$/],
+    [{}, /^-DENIED this port requires a client certificate \(tls-auth-clients\)\r\n$/],
     [read(ca.sign('over', { days: -1 })), /^-DENIED the client certificate is not accepted: CERT_HAS_EXPIRED\r\n$/],
     [read(otherCa.sign('stranger')), /^-DENIED the client certificate is not accepted: UNABLE_TO_/],
     [

@@ -92,7 +92,9 @@ describe('a segment of the archived log', () => {
       if (at > secondAt + 4 && at < secondAt + 4 + small[1]!.length) expect(text).toContain(`byte ${secondAt}: entry `);
       expect(await refusal(bytes.subarray(0, at)), `cut at ${at}`).toContain(`byte ${at}: it ends in`);
     }
-    expect(await refusal(Buffer.concat([bytes, Buffer.of(0)]))).toContain(`byte ${bytes.length}: bytes behind the end`);
+    expect(await refusal(Buffer.concat([bytes, Buffer.of(0)]))).toContain(
+      `byte ${bytes.length}: extra bytes after the end`,
+    );
   });
 
   test('good entries that do not belong are found', async () => {
@@ -102,10 +104,12 @@ describe('a segment of the archived log', () => {
     const piece = (n: number): Buffer => bytes.subarray(at(n), at(n + 1));
     const head = bytes.subarray(0, ARCHIVE_HEADER_BYTES);
     const end = bytes.subarray(at(4));
-    expect(await refusal(Buffer.concat([head, piece(0), piece(2), piece(3), end]))).toContain('entry 7 where 6 is due');
-    expect(await refusal(Buffer.concat([head, piece(1)]))).toContain('entry 6 where 5 is due');
+    expect(await refusal(Buffer.concat([head, piece(0), piece(2), piece(3), end]))).toContain(
+      'entry 7 where 6 was expected',
+    );
+    expect(await refusal(Buffer.concat([head, piece(1)]))).toContain('entry 6 where 5 was expected');
     expect(await refusal(Buffer.concat([head, piece(0), piece(1), end]))).toContain(
-      '2 entries (it says 4) where the header tells of 4',
+      '2 entries (it says 4) where the header says 4',
     );
     const other = encode([
       entry(5, 2, 1000, 100),
@@ -114,13 +118,15 @@ describe('a segment of the archived log', () => {
       entry(8, 3, 2000, 1),
     ]);
     expect(await refusal(Buffer.concat([head, other.subarray(ARCHIVE_HEADER_BYTES)]))).toMatch(
-      /checksum of the whole|last entry is not/,
+      /segment's checksum|last entry does not match/,
     );
     const falling = Buffer.concat([...encodeSegment('c', [entry(1, 5, 10, 1), entry(2, 4, 10, 1)])]);
     expect(await refusal(falling)).toContain('of term 4 after term 5');
     const back = Buffer.concat([...encodeSegment('c', [entry(1, 5, 10, 1), entry(2, 5, 9, 1)])]);
     expect(await refusal(back)).toContain('of time 9 after 10');
-    expect(() => [...encodeSegment('c', [entry(1, 1, 1, 1), entry(3, 1, 1, 1)])]).toThrow('entry 3 where 2 is due');
+    expect(() => [...encodeSegment('c', [entry(1, 1, 1, 1), entry(3, 1, 1, 1)])]).toThrow(
+      'entry 3 where 2 was expected',
+    );
     expect(() => [...encodeSegment('c', [])]).toThrow('at least one entry');
   });
 

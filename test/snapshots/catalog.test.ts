@@ -134,7 +134,7 @@ describe('what may be deleted', () => {
     for (const lost of [950, 1100])
       expect(planRetention(catalog, lost, rules, 1000 * HOUR)).toMatchObject({
         deletions: [],
-        warnings: [expect.stringContaining(`index ${lost} is not in the store`)],
+        warnings: [expect.stringContaining(`index ${lost} is missing`)],
       });
     const damaged = {
       ...catalog,
@@ -169,7 +169,7 @@ describe('what may be deleted', () => {
     expect(indexesOf(plan.kept)).toEqual([700, 800, 900, 1000]);
     expect(plan.deletions.filter((key) => key.includes('/log/')).at(-1)).toBe(segmentKey('c', 691, 700));
     expect(plan.warnings).toHaveLength(9);
-    expect(plan.warnings[0]).toContain('does not hold: unreadable');
+    expect(plan.warnings[0]).toContain('is unusable: unreadable');
     // With the log from its first entry on, there is a way to every moment of the window: it stays.
     expect(
       planRetention({ ...catalog, segments }, 1000, rules, 10.5 * HOUR).deletions.filter((key) =>

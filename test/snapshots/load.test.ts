@@ -133,7 +133,7 @@ describe('a snapshot whose checksum is added up elsewhere', () => {
     expect(restore(made), `seed ${fresh}`).toEqual(made.digest);
     const restoring = new SnapshotRestore(table, silentReport, () => 0, made.sidecar, { isSummedElsewhere: true });
     restoring.feed(made.rdb);
-    expect(() => restoring.end()).toThrow('says what it came to');
+    expect(() => restoring.end()).toThrow('checksums must be provided');
   });
 
   test('gives access clocks of when it was loaded, that go on afterwards', () => {

@@ -21,22 +21,19 @@ test('a machine is not made of files that do not belong together, or are damaged
   const sidecar = decodeSidecar(first.sidecar);
   const changed = (part: Partial<typeof sidecar>): Uint8Array => encodeSidecar({ ...sidecar, ...part });
   const faults: [Uint8Array, RegExp][] = [
-    [changed({ digest: { low: 1, high: 2 } }), /holdfast-digest is 0000000200000001, that of the RDB file/],
-    [changed({ state: { ...sidecar.state, databases: 1e9 } }), /has what no machine has/],
-    [
-      changed({ state: { ...sidecar.state, settings: [['hash-max-listpack-entries', NaN]] } }),
-      /has what no machine has/,
-    ],
+    [changed({ digest: { low: 1, high: 2 } }), /holdfast-digest is 0000000200000001, but the RDB file's is/],
+    [changed({ state: { ...sidecar.state, databases: 1e9 } }), /has an invalid value/],
+    [changed({ state: { ...sidecar.state, settings: [['hash-max-listpack-entries', NaN]] } }), /has an invalid value/],
     [
       changed({ state: { ...sidecar.state, index: 1 } }),
-      new RegExp(`holdfast-index is 1, that of the RDB file ${index}`),
+      new RegExp(`holdfast-index is 1, but the RDB file's is ${index}`),
     ],
     [
       changed({ state: { ...sidecar.state, settings: [['hash-max-listpack-entries', 9]] } }),
       /has digest [0-9a-f]{16} once loaded, and was written with/,
     ],
     [changed({ state: { ...sidecar.state, machineVersion: MACHINE_VERSION + 1 } }), /needs machine version/],
-    [changed({ enlarged: Uint8Array.of(0, 0, 100) }), /names a key that is not there/],
+    [changed({ enlarged: Uint8Array.of(0, 0, 100) }), /names a key that does not exist/],
     [changed({ enlarged: Uint8Array.of(0, 0, 0x80) }), /a list of keys ends too early/],
     [changed({ keyVersions: Uint8Array.of(0, 0, 1, 1) }), /a list of keys ends too early/],
     [changed({ absentVersions: Uint8Array.of(1) }), /a version of absent keys is damaged/],

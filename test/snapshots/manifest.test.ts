@@ -55,7 +55,7 @@ describe('the manifest', () => {
         const changed = Uint8Array.from(bytes);
         changed[at]! ^= 1 << bit;
         expect(refusal(changed), `byte ${at} bit ${bit}`).toMatch(
-          /^store\/manifest.json (is no valid manifest|has format)/,
+          /^store\/manifest.json (is not a valid manifest|has format)/,
         );
       }
       refusal(bytes.subarray(0, at));

@@ -60,9 +60,9 @@ describe('a restore', () => {
     const world = await archived(freshSeed(), new MemoryStore());
     const { log, store } = world;
     expect(await refusal(world, { kind: 'index', index: log.lastIndex + 1 })).toContain(
-      `reaches to entry ${log.lastIndex}, not to ${log.lastIndex + 1}`,
+      `ends at entry ${log.lastIndex}, before ${log.lastIndex + 1}`,
     );
-    expect(await refusal(world, { kind: 'index', index: 1 })).toContain('had nothing yet');
+    expect(await refusal(world, { kind: 'index', index: 1 })).toContain('before the start of');
     const late = await restoreTo(world, { kind: 'time', timeMs: log.timeMs + 5000 });
     expect(late.endsEarly).toBe(true);
     expect(late.digest).toBe(log.digests[log.lastIndex]);
@@ -72,8 +72,8 @@ describe('a restore', () => {
       store,
       segments.filter(({ lastIndex }) => lastIndex <= first).map(({ key }) => key),
     );
-    expect(await refusal(world, { kind: 'index', index: first - 1 })).toContain(`reaches back to entry ${first} of 20`);
-    expect(await refusal(world, { kind: 'time', timeMs: log.timeAt(2) })).toContain('reaches back to');
+    expect(await refusal(world, { kind: 'index', index: first - 1 })).toContain(`begins at entry ${first} of 20`);
+    expect(await refusal(world, { kind: 'time', timeMs: log.timeAt(2) })).toContain('begins at');
     // A gap: what is before it is in reach, what is behind it only from a later snapshot.
     const [second, third] = [log.published[1]!.index, log.published[2]!.index];
     const behind = segments.filter(({ firstIndex }) => firstIndex > second)[1]!;
@@ -82,10 +82,10 @@ describe('a restore', () => {
       log.digests[behind.firstIndex - 1],
     );
     expect(await refusal(world, { kind: 'index', index: behind.lastIndex })).toContain(
-      'behind which entries are missing',
+      'after which entries are missing',
     );
     expect(await refusal(world, { kind: 'time', timeMs: log.timeAt(behind.lastIndex) })).toContain(
-      'may lie in what is missing',
+      'may be inside the gap',
     );
     expect((await restoreTo(world, { kind: 'index', index: third + 3 })).digest).toBe(log.digests[third + 3]);
   });
@@ -121,17 +121,17 @@ describe('a restore', () => {
     };
     // Right behind the snapshot: nothing leads on from there.
     without(...between.map(({ key }) => key));
-    expect(await refusal(world, target)).toContain(`no entries behind ${second} until later ones`);
+    expect(await refusal(world, target)).toContain(`a gap after entry ${second}:`);
     // And where a later snapshot alone tells that there was more.
     without(...segments.filter((one) => one.lastIndex > second).map(({ key }) => key));
-    expect(await refusal(world, target)).toContain(`no entries behind ${second} until later ones`);
+    expect(await refusal(world, target)).toContain(`a gap after entry ${second}:`);
     // Before the gap all is there.
     without(...segments.filter((one) => one.lastIndex > lastIndex).map(({ key }) => key));
     expect((await restoreTo(world, target)).machine.appliedIndex).toBe(index);
     // A damaged head is as good as no segment.
     without();
     store.damage(between[0]!.key, 20);
-    expect(await refusal(world, target)).toContain(`no entries behind ${second} until later ones`);
+    expect(await refusal(world, target)).toContain(`a gap after entry ${second}:`);
     expect((await restoreTo(world, { kind: 'time', timeMs: log.timeAt(third + 2) })).digest).not.toBe('');
   });
 
@@ -143,7 +143,7 @@ describe('a restore', () => {
         store.objects.set(key, { ...object, content: Buffer.concat([Buffer.from('HOLDENC\x01'), object.content]) });
     }
     expect(await refusal(world, { kind: 'index', index: log.lastIndex })).toMatch(
-      /is encrypted, and no key file is named.*--key-file/,
+      /is encrypted, but no key file is set.*--key-file/,
     );
     for (const key of store.objects.keys()) if (key.endsWith('.segment')) store.objects.delete(key);
     expect(await refusal(world, { kind: 'index', index: log.lastIndex })).toMatch(
@@ -164,7 +164,7 @@ describe('a restore', () => {
     const needed = segments.find(({ firstIndex, lastIndex }) => firstIndex <= index && index <= lastIndex)!;
     store.damage(needed.key, 140);
     expect(await refusal(world, { kind: 'index', index })).toMatch(
-      /reaches to entry \d+, behind which entries are missing/,
+      /ends at entry \d+, after which entries are missing/,
     );
   });
 

@@ -282,7 +282,7 @@ describe('the snapshotter', () => {
     const thrown = await ended;
     expect(thrown).toBeInstanceOf(OperationalError);
     expect((thrown as Error).message).toMatch(
-      /checkpoint at index \d+ has digest [0-9a-f]{16}, and replaying the log to there gives [0-9a-f]{16}/,
+      /checkpoint at index \d+ has digest [0-9a-f]{16}, but replaying the log gives [0-9a-f]{16}/,
     );
     expect(world.log.published).toEqual([]);
     expect(soundSnapshots(await readCatalog(world.store, 'c'))).toEqual([]);
@@ -313,7 +313,7 @@ describe('the snapshotter', () => {
       expect(thrown).toMatchObject({
         code: 'SNAPSHOT',
         message: expect.stringMatching(
-          /checkpoint at index \d+ has digest [0-9a-f]{16}, and replaying the log to there gives [0-9a-f]{16}: that is not the cluster's data, so nothing is published.*Begin again/,
+          /checkpoint at index \d+ has digest [0-9a-f]{16}, but replaying the log gives [0-9a-f]{16}: the result is not the cluster's data, so it is not published.*Try again/,
         ) as string,
       });
       // It was written, and gone again with it; whoever waits hears why.
@@ -340,7 +340,7 @@ describe('the snapshotter', () => {
     const started = world.start();
     const manifests = (): number =>
       [...world.store.objects.keys()].filter((key) => key.endsWith('manifest.json')).length;
-    const sayIt = /a snapshot waits for a checkpoint of the log behind entry \d+, and none comes/;
+    const sayIt = /a snapshot is waiting for a log checkpoint after entry \d+: check/;
     await world.until('told', started, () => sayIt.test(log.progress?.fault ?? ''));
     expect(log.progress!.checkpointBehind).toBe(log.lastIndex);
     // One with a command behind it in the same entry is none to be cut at.
@@ -382,7 +382,7 @@ describe('the snapshotter', () => {
     const cut = log.lastIndex;
     await world.until('written', started, () => log.progress?.state === 'verifying');
     log.checkpoint({ previous: before });
-    await world.until('given up', started, () => /says nothing of the one at entry/.test(log.progress?.fault ?? ''));
+    await world.until('given up', started, () => /does not cover the one at entry/.test(log.progress?.fault ?? ''));
     expect([...world.store.objects.keys()].filter((key) => key.includes('/snapshots/'))).toEqual([]);
     log.givesCheckpoints = true;
     await world.until('published', started, () => world.publishedIndex > cut);
@@ -423,7 +423,7 @@ describe('the snapshotter', () => {
     const anew = new LogModel(new Prng(freshSeed()));
     anew.write(5);
     const another = world.start(store, anew.publisher, { openFeed: () => anew.feed(), membersChanged });
-    await world.until('told', another, () => /reaches to entry/.test(anew.progress?.fault ?? ''));
+    await world.until('told', another, () => /ends at entry/.test(anew.progress?.fault ?? ''));
     expect(told.length).toBe(4);
     await world.stop(another);
   });
@@ -480,14 +480,12 @@ describe('the snapshotter', () => {
     anew.orders = { snapshotIndexMin: 10 };
     const started = world.start(world.store, anew.publisher, { openFeed: () => anew.feed() });
     await world.until('told', started, () =>
-      /reaches to entry \d+, and the log of n1 only to 32/.test(anew.progress?.fault ?? ''),
+      /ends at entry \d+, but the log of n1 ends at 32/.test(anew.progress?.fault ?? ''),
     );
     anew.write(200);
     expect(await started.ended).toMatchObject({
       code: 'SNAPSHOT',
-      message: expect.stringMatching(
-        /is of another log: entry \d+ is there of term.*move the old folder away/,
-      ) as string,
+      message: expect.stringMatching(/belongs to another log: entry \d+ has term.*move the old folder away/) as string,
     });
     expect(anew.published).toEqual([]);
     expect([...world.store.objects]).toEqual([...before]);

@@ -23,14 +23,17 @@ const SEGMENT = /^[A-Za-z0-9][A-Za-z0-9._+=@,-]*$/;
  * begins with a dot.
  */
 export function objectKeyFault(key: string): string | undefined {
-  if (key === '') return 'a key is not empty';
+  if (key === '') return 'a key must not be empty';
   if (key.length > OBJECT_KEY_BYTES_MAX)
-    return `a key has at most ${OBJECT_KEY_BYTES_MAX} characters, not ${key.length}`;
+    return `a key must have at most ${OBJECT_KEY_BYTES_MAX} characters, not ${key.length}`;
   for (const segment of key.split('/')) {
     if (segment.length > SEGMENT_BYTES_MAX)
-      return `a part of a key between slashes has at most ${SEGMENT_BYTES_MAX} characters, not ${segment.length}`;
+      return `a part of a key between slashes must have at most ${SEGMENT_BYTES_MAX} characters, not ${segment.length}`;
     if (!SEGMENT.test(segment)) {
-      return `${JSON.stringify(segment)} is no part of a key: letters, digits and . _ + = @ , - only, the first a letter or a digit`;
+      return (
+        `${JSON.stringify(segment)} is not a valid part of a key: letters, digits and . _ + = @ , - only, the ` +
+        'first a letter or a digit'
+      );
     }
   }
   return undefined;

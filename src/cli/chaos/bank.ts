@@ -55,7 +55,7 @@ export class Bank implements Workload {
     if (total !== EACH * ACCOUNTS.length || balances.some((balance) => !(balance >= 0))) {
       this.#notes.violated({
         workload: this.name,
-        text: `the accounts had ${balances.join(', ')}: ${total} in all, of ${EACH * ACCOUNTS.length}`,
+        text: `the accounts had ${balances.join(', ')}: ${total} in total, expected ${EACH * ACCOUNTS.length}`,
       });
     }
   }

@@ -59,7 +59,7 @@ export class Expiry implements Workload {
     mortal.goneMs = Math.min(goneMs, returnedMs);
     const livedMs = returnedMs - mortal.calledMs;
     if (livedMs < lifeMs - EARLY_MS_MAX)
-      this.#violated(mortal, `${key} was gone after ${Math.round(livedMs)} ms, of ${lifeMs}`);
+      this.#violated(mortal, `${key} was gone after ${Math.round(livedMs)} ms, but its TTL was ${lifeMs} ms`);
   }
 
   #violated(mortal: Mortal, text: string): void {

@@ -126,7 +126,7 @@ export async function* readHistory(path: string): AsyncGenerator<HistoryLine> {
   } catch (thrown) {
     throw new OperationalError(
       'CONFIG',
-      `${path} is no history of a run${number === 0 ? '' : `: line ${number}`}: ${errorText(thrown)}`,
+      `${path} is not a chaos history${number === 0 ? '' : `: line ${number}`}: ${errorText(thrown)}`,
       { cause: thrown },
     );
   }

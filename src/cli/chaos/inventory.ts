@@ -73,11 +73,12 @@ export class Inventory implements Workload {
     );
     const total = [...sold.values()].reduce((sum, count) => sum + count, 0);
     const violated = (text: string): void => this.#notes.violated({ workload: this.name, text: `${stock}: ${text}` });
-    if (left < 0 || left + total !== STOCK) violated(`${total} were sold and ${left} are left, of ${STOCK}`);
+    if (left < 0 || left + total !== STOCK)
+      violated(`${total} were sold and ${left} are left, but the stock was ${STOCK}`);
     const lost = acknowledged.filter((order) => !sold.has(order));
     if (lost.length > 0) violated(`orders acknowledged and lost: ${lost.join(', ')}`);
     const known = new Set(acknowledged);
     const stray = [...sold.keys()].filter((order) => !known.has(order) && !unknown.has(order));
-    if (stray.length > 0) violated(`orders refused, and there all the same: ${stray.join(', ')}`);
+    if (stray.length > 0) violated(`orders refused but stored: ${stray.join(', ')}`);
   }
 }

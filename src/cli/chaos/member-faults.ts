@@ -23,7 +23,8 @@ async function until(what: string, isSo: () => Promise<boolean>): Promise<void> 
     } catch (thrown) {
       reason = `: ${errorText(thrown)}`;
     }
-    if (performance.now() > endMs) throw new NotDone(`${what} did not happen in ${DONE_MS_MAX / 1000} s${reason}`);
+    if (performance.now() > endMs)
+      throw new NotDone(`timed out waiting for ${what} after ${DONE_MS_MAX / 1000} s${reason}`);
     await pause(ASK_MS);
   }
 }

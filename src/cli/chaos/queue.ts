@@ -49,11 +49,11 @@ export class Queue implements Workload {
       [...this.#acknowledged].filter((job) => !found.has(job)),
     );
     violated(
-      'that are there more than once',
+      'stored more than once',
       [...found].filter(([, times]) => times > 1).map(([job]) => job),
     );
     violated(
-      'refused, and there all the same',
+      'refused but stored',
       [...found.keys()].filter((job) => !this.#acknowledged.has(job) && !this.#unknown.has(job)),
     );
   }

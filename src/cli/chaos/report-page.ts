@@ -121,10 +121,10 @@ function overTime(summary: RunSummary): string {
     at: i / decades,
     text: duration(LATENCY_MS_MIN * 10 ** i),
   }));
-  return `<h2>Answers a second</h2>${names(summary)}
+  return `<h2>Answers per second</h2>${names(summary)}
 ${chart(
   summary,
-  'answers a second over time',
+  'answers per second over time',
   line(
     spans.map((span) => perSecond(span) / most),
     'one',
@@ -134,8 +134,8 @@ ${chart(
     { at: 1, text: number(most) },
   ],
 )}${axis(lastMs)}
-<p class="dim">Bands are faults, the darker ones of the leader; hold the pointer over one to see which.</p>
-<h2>Time to an answer: <span class="one">half</span>, <span class="two">99 of 100</span></h2>
+<p class="dim">Each band is a fault. Darker bands hit the leader. Hover over a band to see its name.</p>
+<h2>Latency: <span class="one">p50</span>, <span class="two">p99</span></h2>
 ${chart(
   summary,
   'latency over time',
@@ -154,7 +154,7 @@ ${chart(
 function failovers({ recoveries }: RunSummary): string {
   const kills = recoveries.filter(({ fault, wasLeader }) => wasLeader && (fault === 'kill' || fault === 'kill-leader'));
   const times = kills.flatMap(({ ms }) => ms ?? []).sort((a, b) => a - b);
-  const head = '<h2>Without an acknowledged write after <code>kill -9</code> of the leader</h2>';
+  const head = '<h2>Time without an acknowledged write after <code>kill -9</code> of the leader</h2>';
   const longest = times.at(-1);
   if (longest === undefined)
     return `${head}<p class="dim">The leader was not killed in this run.</p>${byFault(recoveries)}`;
@@ -183,7 +183,11 @@ function byFault(recoveries: RunSummary['recoveries']): string {
     const times = all.flatMap(({ ms }) => ms ?? []).sort((a, b) => a - b);
     return `<tr><td>${escaped(kind)}</td><td class="number">${all.length}</td><td class="number">${duration(quantile(times, 0.5))}</td><td class="number">${duration(times.at(-1))}</td></tr>`;
   });
-  return `<h2>Faults</h2><div class="scroll"><table><tr><th>fault</th><th class="number">times</th><th class="number">without an acknowledged write (half)</th><th class="number">longest</th></tr>${rows.join('')}</table></div>`;
+  return (
+    '<h2>Faults</h2><div class="scroll"><table><tr><th>fault</th><th class="number">times</th><th ' +
+    'class="number">time without an acknowledged write (p50)</th><th ' +
+    `class="number">longest</th></tr>${rows.join('')}</table></div>`
+  );
 }
 
 const clipped = (text: string): string =>
@@ -208,7 +212,7 @@ function finding({ workload, violated, calls = [] }: FindingLine): string {
       : `<div class="scroll"><table><tr><th>client</th><th>node</th><th class="number">sent, ms</th><th class="number">answered</th><th></th><th>command</th><th>answer</th></tr>${shown.map(row).join('')}</table></div>`;
   const more =
     calls.length > shown.length
-      ? `<p class="dim">${calls.length - shown.length} more commands stand in the history.</p>`
+      ? `<p class="dim">${calls.length - shown.length} more commands are in the history.</p>`
       : '';
   return `<div class="finding"><b>${escaped(workload)}</b>: ${escaped(clipped(violated))}${table}${more}</div>`;
 }
@@ -218,10 +222,10 @@ export function reportPage(summary: RunSummary): string {
   const isWhole = end !== undefined;
   const verdict =
     findings.length > 0
-      ? '<span class="bad">Broken: promises did not hold</span>'
+      ? '<span class="bad">Broken: a guarantee was violated</span>'
       : isWhole
-        ? '<span class="good">Nothing that was promised was broken</span>'
-        : '<span class="bad">The run did not end</span>';
+        ? '<span class="good">No guarantee was violated</span>'
+        : '<span class="bad">The run did not finish</span>';
   const facts: ReadonlyArray<readonly [string, string]> = [
     [number(outcomes.answered), 'answered'],
     [number(outcomes.refused), 'refused'],
@@ -234,13 +238,14 @@ export function reportPage(summary: RunSummary): string {
   const about =
     begin === undefined
       ? ''
-      : `Holdfast ${escaped(begin.release)}, ${begin.nodes} node${begin.nodes === 1 ? '' : 's'}, seed ${begin.seed}, begun ${escaped(begin.begun)}; workloads: ${escaped(begin.workloads.join(', '))}`;
+      : `Holdfast ${escaped(begin.release)}, ${begin.nodes} node${begin.nodes === 1 ? '' : 's'}, seed ` +
+        `${begin.seed}, started ${escaped(begin.begun)}; workloads: ${escaped(begin.workloads.join(', '))}`;
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1"><title>Holdfast chaos report</title>
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'"><style>${STYLE}</style></head><body>
 <h1 id="verdict">${verdict}</h1><p class="dim">${about}</p>
 <ul class="facts">${facts.map(([value, name]) => `<li><b>${value}</b>${name}</li>`).join('')}</ul>
-${findings.length === 0 ? '' : `<h2>What was broken</h2>${findings.map(finding).join('')}`}
+${findings.length === 0 ? '' : `<h2>Violations</h2>${findings.map(finding).join('')}`}
 ${lastMs === 0 ? '' : overTime(summary)}
 ${failovers(summary)}
 </body></html>

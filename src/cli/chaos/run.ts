@@ -102,7 +102,7 @@ export class ChaosRun implements Notes {
       if (!gaveUp) throw thrown;
       this.violated({
         workload: 'all',
-        text: `no answer within ${RECOVERY_MS_MAX / 1000} s, though all faults are over`,
+        text: `no answer within ${RECOVERY_MS_MAX / 1000} s after the last fault ended`,
       });
     } finally {
       clearInterval(timer);
@@ -155,7 +155,7 @@ export class ChaosRun implements Notes {
       if (!(await this.#servesAfter(endMs)))
         return this.violated({
           workload: 'all',
-          text: `${RECOVERY_MS_MAX / 1000} s after ${name} was over the cluster does not serve yet`,
+          text: `${RECOVERY_MS_MAX / 1000} s after ${name} ended, the cluster still does not serve`,
         });
     }
   }

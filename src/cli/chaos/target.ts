@@ -38,7 +38,7 @@ export class Target implements Cluster {
       if ((await ask(member, 'DBSIZE')) !== '0')
         throw new OperationalError(
           'CONFIG',
-          `command line: --target: ${member.host}:${member.port} has keys; give a cluster that is empty`,
+          `command line: --target: ${member.host}:${member.port} has keys; use an empty cluster`,
         );
     }
     const isHoldfast = await ask(members[0]!, 'HOLDFAST', 'STATUS').then(
@@ -96,6 +96,6 @@ export class Target implements Cluster {
     this.#running.delete(child);
     child.stderr.destroy();
     if (code !== 0)
-      throw new OperationalError('CONFIG', `--${which} ended with ${code} for ${host}:${port}: ${said.trim()}`);
+      throw new OperationalError('CONFIG', `--${which} exited with ${code} for ${host}:${port}: ${said.trim()}`);
   }
 }

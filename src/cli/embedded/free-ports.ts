@@ -45,5 +45,8 @@ export async function freePorts(nodes: number): Promise<number> {
     )
       return first;
   }
-  throw new OperationalError('LISTEN', `no ${nodes} free ports in a row were found from ${PORT_FIRST} to ${PORT_LAST}`);
+  throw new OperationalError(
+    'LISTEN',
+    `no ${nodes} consecutive free ports were found from ${PORT_FIRST} to ${PORT_LAST}`,
+  );
 }

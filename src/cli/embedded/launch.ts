@@ -44,7 +44,7 @@ export async function launch(options: LaunchOptions) {
   checkForm(options);
   const nodes = options.nodes ?? 1;
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
-    throw wrong(`nodes is a whole number from 1 to ${NODES_MAX}, not ${String(nodes)}`);
+    throw wrong(`nodes must be a whole number from 1 to ${NODES_MAX}, not ${String(nodes)}`);
   const text = fileText(options.directives ?? {});
   const isTemporary = options.directory === undefined;
   const directory = isTemporary ? fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-')) : path.resolve(options.directory);
@@ -70,14 +70,14 @@ const isObject = (value: unknown): boolean => typeof value === 'object' && value
 
 /** Checks types at run time, for programs in JavaScript. */
 function checkForm(options: LaunchOptions): void {
-  if (!isObject(options)) throw wrong(`the options are an object, not ${JSON.stringify(options)}`);
+  if (!isObject(options)) throw wrong(`the options must be an object, not ${JSON.stringify(options)}`);
   const { nodes: _nodes, directory, directives, ...others } = options;
   const [unknown] = Object.keys(others);
-  if (unknown !== undefined) throw wrong(`there is no option ${unknown}; there are nodes, directory and directives`);
+  if (unknown !== undefined) throw wrong(`unknown option ${unknown}; the options are nodes, directory and directives`);
   if (directory !== undefined && (typeof directory !== 'string' || directory === ''))
-    throw wrong(`directory is the path of a folder, not ${JSON.stringify(directory)}`);
+    throw wrong(`directory must be the path of a folder, not ${JSON.stringify(directory)}`);
   if (directives !== undefined && !isObject(directives))
-    throw wrong(`directives is an object of names and values, not ${JSON.stringify(directives)}`);
+    throw wrong(`directives must be an object of names and values, not ${JSON.stringify(directives)}`);
 }
 
 /** Returns a configuration file: values may be any text, and everyone could read them on the command line. */

@@ -79,7 +79,7 @@ export function makeLocalTls(dir: string, nowMs: number): void {
   } catch (thrown) {
     throw new OperationalError(
       'DATA_DIR',
-      `certificates cannot be made in ${path.join(dir, 'tls')}: ${errorText(thrown)}`,
+      `certificates cannot be created in ${path.join(dir, 'tls')}: ${errorText(thrown)}`,
       { cause: thrown },
     );
   }

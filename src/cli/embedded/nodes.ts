@@ -86,7 +86,8 @@ export function planNodes({ dir, nodes, port, snapshots, peers: given, file, dir
     if (made !== undefined && made !== nodes) {
       throw new OperationalError(
         'CONFIG',
-        `${dir} holds a cluster of ${made} node${made === 1 ? '' : 's'}, not ${nodes}; start as many, or give another directory`,
+        `${dir} holds a cluster of ${made} node${made === 1 ? '' : 's'}, not ${nodes}; start that many, or use ` +
+          'another directory',
       );
     }
     const create = known === undefined ? newDirectoryOf(values) : undefined;
@@ -113,7 +114,8 @@ export function planNodes({ dir, nodes, port, snapshots, peers: given, file, dir
     const which = [...clusterIds].map(([name, id]) => `${name} of ${id}`).join(', ');
     throw new OperationalError(
       'CONFIG',
-      `${dir} holds nodes of different clusters (${which}); give --nodes as many as the cluster was made or restored with, or another --dir`,
+      `${dir} holds nodes of different clusters (${which}); set --nodes to the number that the cluster was ` +
+        'created or restored with, or use another --dir',
     );
   }
   return plans;
@@ -205,7 +207,7 @@ export function startNode(
     child.on('message', (message) => {
       if (message === READY) resolve();
     });
-    void ended.then((how) => reject(new Error(`node ${plan.name} ended before it was ready (${how})`)));
+    void ended.then((how) => reject(new Error(`node ${plan.name} exited before it was ready (${how})`)));
   });
   // Prevents an unhandled rejection while no caller awaits it.
   ready.catch(() => {});

@@ -29,9 +29,7 @@ export function partsOf(name: string): FileParts {
   if (fs.statSync(name).isDirectory()) return { files: filesOf(manifestIn(name)), hasCommands: true };
   if (name.endsWith(MANIFEST)) return { files: filesOf(name), hasCommands: true };
   if (/\.\d+\.incr\.aof$/.test(name))
-    throw wrong(
-      `${name} is only what was written since the base of an append-only file: name its folder, which has both`,
-    );
+    throw wrong(`${name} is only an incremental part of an append-only file: name its folder, which also has the base`);
   const head = headOf(name);
   return { files: [name], hasCommands: /^[*#]/.test(head) || IS_BASE.test(head) };
 }
@@ -50,9 +48,7 @@ function manifestIn(folder: string): string {
   const found = fs.readdirSync(folder).filter((each) => each.endsWith(MANIFEST) && !each.startsWith('temp-'));
   if (found.length === 1) return path.join(folder, found[0]!);
   if (found.length === 0)
-    throw wrong(
-      `${folder} is a folder without the manifest of an append-only file: name the server's appendonlydir, or a file`,
-    );
+    throw wrong(`${folder} has no manifest of an append-only file: name the server's appendonlydir, or a file`);
   throw wrong(`${folder} has several append-only files: name one of the manifests ${found.join(', ')}`);
 }
 

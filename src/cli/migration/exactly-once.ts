@@ -73,7 +73,8 @@ export class ExactlyOnce {
       if (seen !== (this.position && positionText(this.position))) {
         throw new OperationalError(
           'CONFIG',
-          `${client.address} is being imported into by another process, or was emptied meanwhile: its key ${IMPORT_KEY} is ${seen ?? 'gone'}`,
+          `${client.address} is being imported into by another process, or was flushed during the import: its ` +
+            `key ${IMPORT_KEY} is ${seen ?? 'gone'}`,
         );
       }
       try {
@@ -124,7 +125,8 @@ export class ExactlyOnce {
         client,
         all[refused]!,
         errorOf(replies[refused + 1]!)!,
-        'nothing of its transaction was applied. Once the cause is gone the same command goes on; with --flush it copies all data anew',
+        'nothing of its transaction was applied. Fix the cause and run the same command to resume, or add ' +
+          '--flush to copy all data again',
       );
       // Notes the refusal, so that --flush does not continue at the same command.
       if (!(thrown instanceof Passing) && this.#seen?.phase === 'following')
@@ -143,7 +145,7 @@ export class ExactlyOnce {
       client,
       all[failed]!,
       errorOf(reply.items[failed]!)!,
-      'the source had applied it, so the data differ from here on: begin again with --flush',
+      'the source had applied it, so the data now differ: start again with --flush',
     );
     throw new OperationalError('PEER', message);
   }

@@ -87,13 +87,15 @@ export class LiveImport {
     if (!link.isFull || position === undefined || this.#options.flushes) return link;
     link.close();
     const why = {
-      following: `${link.address} does not have what it changed since the import last heard of it any more (its repl-backlog-size and repl-backlog-ttl say how much it keeps)`,
-      loading: 'an earlier import ended before its first sync was over',
-      broken: 'a command of an earlier import had another outcome here than at its source',
+      following:
+        `${link.address} no longer has the changes made since the import stopped (repl-backlog-size and ` +
+        'repl-backlog-ttl set how much it keeps)',
+      loading: 'an earlier import stopped during its full sync',
+      broken: 'a command of an earlier import had a different result here than at its source',
     }[position.phase];
     throw new OperationalError(
       'CONFIG',
-      `all data have to be sent again: ${why}. --flush does that, and first deletes all that the cluster has`,
+      `a full sync is needed: ${why}. --flush deletes all data in the cluster and starts one`,
     );
   }
 

@@ -61,11 +61,12 @@ export async function loadFile(
       if (end < size && !isLast)
         throw new OperationalError(
           'CONFIG',
-          `${file}: a command is cut off behind byte ${end}, though another file follows: redis-check-aof mends it`,
+          `${file}: a command is truncated after byte ${end}, but another file follows: repair it with ` +
+            'redis-check-aof',
         );
       if (end < size)
         remarks.push(
-          `a last command or transaction that was cut off: ${size - end} bytes behind byte ${end} of ${path.basename(file)}`,
+          `a truncated last command or transaction: ${size - end} bytes after byte ${end} of ${path.basename(file)}`,
         );
     }
     before += size;
@@ -84,7 +85,7 @@ export async function loadFile(
     leftOut: [...(report?.leftOut ?? []), ...replay.refused.all],
     remarks: [
       ...remarks,
-      ...(expired > 0 ? [`${expired} keys past their deadline`] : []),
+      ...(expired > 0 ? [`${expired} expired keys`] : []),
       ...(report === undefined ? [] : remarksOf(report)),
     ],
   };
@@ -143,7 +144,8 @@ async function readCommands(
         if (!(db < databases))
           throw new OperationalError(
             'CONFIG',
-            `${file}: a command behind byte ${end} is for database ${db}, where there are ${databases} (directive databases)`,
+            `${file}: a command after byte ${end} is for database ${db}, but there are only ${databases} ` +
+              '(directive databases)',
           );
         replay.add(db, command);
       }

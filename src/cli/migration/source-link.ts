@@ -58,7 +58,7 @@ export class SourceLink {
     });
     socket.on('error', (error) => end(errorText(error)));
     socket.on('close', () => end('the connection ended'));
-    socket.on('timeout', () => socket.destroy(new Error('no word from it')));
+    socket.on('timeout', () => socket.destroy(new Error('timed out waiting for data')));
     socket.setTimeout(SILENCE_MS_MAX);
     this.#timer = setInterval(() => this.#tell(), ACKNOWLEDGE_MS);
   }
@@ -141,7 +141,7 @@ export class SourceLink {
       const end = chunk.indexOf(LF);
       text += Buffer.from(chunk.subarray(0, end < 0 ? chunk.length : end)).toString('latin1');
       if (text.length > LINE_BYTES_MAX)
-        throw new OperationalError('PEER', `${this.address} answered as no redis-server does`);
+        throw new OperationalError('PEER', `${this.address} did not answer like a redis-server`);
       if (end < 0) continue;
       this.#giveBack(chunk.subarray(end + 1));
       text = text.trim();

@@ -67,7 +67,8 @@ export class StreamUnits {
       if (result === 'error' || (result === 'command' && decoder.inline && !isRemark(args))) {
         throw new OperationalError(
           'PEER',
-          `${this.#source}: what follows byte ${this.#offset} is no command${result === 'error' ? `: ${decoder.error}` : ''}`,
+          `${this.#source}: the data after byte ${this.#offset} is not a ` +
+            `command${result === 'error' ? `: ${decoder.error}` : ''}`,
         );
       }
       if (result === 'incomplete') return undefined;

@@ -403,7 +403,7 @@ export class Consensus {
     this.#stopping = true;
     this.#options.logger.warn(
       { reason: removal },
-      'this node was removed from the cluster and stops; its directory is of no use any more',
+      'this node was removed from the cluster and is stopping; its data directory cannot be used again',
     );
     this.#stop(removal);
   }
@@ -617,12 +617,12 @@ export class Consensus {
     this.#isAway = reason !== undefined;
     this.#publish();
     if (reason === undefined) {
-      logger.warn({}, 'the disk has room for the log again: this node goes on');
+      logger.warn({}, 'the disk has space for the log again: this node resumes');
       link.send({ type: 'log-mended' });
     } else {
       logger.error(
         { reason },
-        'the disk is full: this node acknowledges nothing and leaves the cluster to the others until there is room for the log',
+        'the disk is full: this node acknowledges nothing until there is space for the log; free some space',
       );
     }
     this.#leaderNotifier.tell();
@@ -634,8 +634,8 @@ export class Consensus {
     this.#options.cell.publish(0, this.#raft.status().term, this.#commit, 0, false);
     this.#options.logger.error(
       { reason },
-      'the log cannot be written: this node acknowledges nothing from now on, gives up leadership and leaves the cluster to the others; ' +
-        'mend the disk (space, hardware), then restart it',
+      'the log cannot be written: this node stops acknowledging writes and gives up leadership; repair the ' +
+        'disk or free some space, then restart the node',
     );
     this.#options.link.send({ type: 'state', role: 'follower', leader: 0, term: this.#raft.status().term });
     this.#options.link.send({ type: 'log-failed', reason, isLasting: true });

@@ -268,7 +268,7 @@ export class HeldRecords {
     if (retries && ended !== undefined && isSamePlace(ended, { index, record }) && !HeldRecords.needsSnapshot(marks)) {
       logger.warn(
         { entry: index, record },
-        'another member could apply the record that ended this node: it is applied again, without a time limit',
+        'another member applied the record that crashed this node: applying it again, without a time limit',
       );
       marks.retry();
     }
@@ -398,7 +398,7 @@ export class HeldRecords {
     if (!result.ok) return 'the log takes no entry now';
     logger.error(
       { entry: place.index, record: place.record, by: byOperator ? 'an operator' : 'the members' },
-      'a record that no node can apply is refused: its client gets an error, and nothing of it happens',
+      'a record that no node can apply is refused: its client gets an error, and it has no effect',
     );
     return '';
   }
@@ -410,7 +410,7 @@ export class HeldRecords {
   refuseByOperator(place: LogPlace): string | undefined {
     if (this.#options.raft.role !== 'leader') return 'this node is not the leader';
     const isHeld = this.state.at !== undefined && isSamePlace(this.state.at, place);
-    if (!isHeld) return `no member holds at entry ${place.index}, record ${place.record}`;
+    if (!isHeld) return `no member is held at entry ${place.index}, record ${place.record}`;
     this.#overruled = place;
     this.#lookAtMs = 0;
     return undefined;
@@ -424,7 +424,8 @@ export class HeldRecords {
     if (at !== undefined) {
       this.#options.logger.error(
         { entry: at.index, record: at.record, ...(reason === '' ? {} : { undecided: reason }) },
-        `${this.isHolding ? 'this node' : 'another member'} holds before a record that ended a process: the members decide whether it is refused, or an operator with HOLDFAST REFUSE`,
+        `${this.isHolding ? 'this node' : 'another member'} is held before a record that crashed a process: ` +
+          'the members decide whether to refuse it, or an operator does with HOLDFAST REFUSE',
       );
     }
   }

@@ -52,7 +52,7 @@ export class LeadershipTransfer {
         (met) =>
           met
             ? this.handOver(target(), done)
-            : done('that member is not ready: it still applies what was committed before, and could serve nobody'),
+            : done('that member is not ready: it is still applying committed entries'),
       );
     }
   }
@@ -62,7 +62,7 @@ export class LeadershipTransfer {
     const { raft } = this.#options;
     const { term } = raft;
     if (!raft.transferLeadership(target)) {
-      done('that member cannot take over: it leads already, does not vote, or is being replaced');
+      done('that member cannot take over: it is already the leader, does not vote, or is being replaced');
     } else {
       this.#await(
         () => raft.term > term || raft.role !== 'leader',

@@ -69,7 +69,7 @@ export class LogCompactor {
     if (term !== undefined && term !== offer.term) {
       logger.error(
         { index: offer.index, term: offer.term, own: term },
-        'a snapshot is published that is not of this log: it is passed over',
+        'a published snapshot does not belong to this log: it is ignored',
       );
       return;
     }
@@ -117,12 +117,13 @@ export class LogCompactor {
     if (this.#starting.has(id) && has < (this.#published?.index ?? 0)) {
       logger.warn(
         { ...fields, follower: memberName(id), has },
-        'the log grows, as a follower that starts from a snapshot needs what came since',
+        'the log is growing: a follower that is loading a snapshot needs the entries after it',
       );
     } else {
       logger.warn(
         fields,
-        'the log grows, as no newer snapshot is published that this node finds in the object store: see the snapshotter, or make room on this disk',
+        'the log is growing: this node finds no newer published snapshot in the object store; check the ' +
+          'snapshotter, or free space on this disk',
       );
     }
   }
@@ -135,7 +136,7 @@ export class LogCompactor {
     log.cut(to);
     logger.info(
       { to, entries, snapshot: this.#published?.index, lastIndex: log.lastIndex },
-      'the log is cut: a published snapshot holds what was before',
+      'the log was compacted up to a published snapshot',
     );
   }
 

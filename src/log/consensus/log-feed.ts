@@ -152,7 +152,7 @@ export class LogFeedServer {
         entries = log.entries(from, commit, FEED_ANSWER_BYTES_MAX);
       } catch (thrown) {
         // The log itself reports damage on disk; an observer's read must not end this node.
-        logger.warn({ from, error: errorText(thrown) }, 'the log cannot be read for an observer; it is sent away');
+        logger.warn({ from, error: errorText(thrown) }, 'the log cannot be read for an observer; it is disconnected');
         observers.dropObserver(observer, 'the log cannot be read here');
         return;
       }

@@ -77,7 +77,7 @@ export class LogLimit {
   #tell(before: number, level: number, bytes: number): void {
     const { logger, held, memberName } = this.#options;
     const { heldBy, heldAt, heldEntries, heldBytes } = held();
-    const waitsFor = heldBy === 0 ? 'a snapshot behind entry' : `${memberName(heldBy)}, which is at entry`;
+    const waitsFor = heldBy === 0 ? 'a snapshot after entry' : `${memberName(heldBy)}, which is at entry`;
     const megabytes = (count: number): number => Math.round(count / MiB);
     const fields = {
       megabytes: megabytes(bytes),
@@ -87,15 +87,16 @@ export class LogLimit {
       megabytesBehind: megabytes(heldBytes),
     };
     if (level === 3)
-      logger.error(fields, 'the log has reached log-disk-bytes-max: writes are refused until it can be cut');
+      logger.error(fields, 'the log has reached log-disk-bytes-max: writes are refused until it can be compacted');
     else if (level === 2 && before < 2)
       logger.warn(
         fields,
-        'the log of this follower has reached log-disk-bytes-max: it goes on taking what the leader sends, and would take no writes as leader',
+        'the log of this follower has reached log-disk-bytes-max: it keeps replicating, but would refuse ' +
+          'writes as leader',
       );
     else if (level === 1 && before < 1)
-      logger.warn(fields, 'the log nears log-disk-bytes-max, at which writes are refused');
+      logger.warn(fields, 'the log is close to log-disk-bytes-max, at which writes are refused');
     else if (before >= 2 && level < 2)
-      logger.warn(fields, 'the log is below log-disk-bytes-max again: writes are taken');
+      logger.warn(fields, 'the log is below log-disk-bytes-max again: writes are accepted');
   }
 }

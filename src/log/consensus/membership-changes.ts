@@ -43,7 +43,7 @@ interface Round {
 }
 
 const UNCERTAIN =
-  'the leader changed while the change was under way: it may or may not come about; HOLDFAST MEMBERS shows who the members are';
+  'the leader changed during the membership change, so its outcome is unknown; check with HOLDFAST MEMBERS';
 
 export class MembershipChanges {
   readonly #options: ChangesOptions;
@@ -72,13 +72,13 @@ export class MembershipChanges {
         request,
         result.reason === 'not-leader'
           ? 'this node is not the leader'
-          : 'another change of members, or of the leader, is under way; try again when it is over',
+          : 'another membership change or leadership transfer is in progress; try again when it has finished',
       );
       return;
     }
     this.#options.logger.info(
       { change: change.kind, peer: change.name, index: result.index },
-      'a change of members begins',
+      'membership change started',
     );
     this.#pending = { request, index: result.index, term: result.term, name: change.name };
   }
@@ -91,10 +91,9 @@ export class MembershipChanges {
     if (members.some((member) => member.name === name)) return `${name} is a member already`;
     const there = members.find((member) => member.host === host && member.peerPort === peerPort);
     if (there !== undefined) return `${host}:${peerPort} is the address of ${there.name}`;
-    if (members.length >= MEMBERS_MAX)
-      return `there are ${members.length} members, and no more than ${MEMBERS_MAX} are taken`;
+    if (members.length >= MEMBERS_MAX) return `there are ${members.length} members, and the maximum is ${MEMBERS_MAX}`;
     const [learner] = learners;
-    if (learner !== undefined) return `${this.#name(learner)} still learns: wait until it votes, or remove it`;
+    if (learner !== undefined) return `${this.#name(learner)} is still a learner: wait until it votes, or remove it`;
     const added: MemberAddress = { id: lastId + 1, name, host, peerPort, clientPort };
     return { voters, learners: [added.id], added };
   }
@@ -126,11 +125,17 @@ export class MembershipChanges {
     if (change.voters.length === 0) return `${name} is the only member that votes`;
     const live = this.#live(change.voters);
     if (live.length * 2 <= change.voters.length && voters.includes(member.id)) {
-      return `without ${name} there would be no majority: of the others only ${live.map((one) => this.#name(one)).join(', ') || 'none'} can be reached`;
+      return (
+        `without ${name} there would be no majority: of the other members only ` +
+        `${live.map((one) => this.#name(one)).join(', ') || 'none'} can be reached`
+      );
     }
     const [learner] = change.learners;
     if (learner !== undefined && isForced !== true && this.#spare(change.voters) < this.#spare(voters)) {
-      return `${this.#name(learner)} still learns: without ${name} the cluster could bear one failure less until it votes. Wait for that (holdfast members), or force it`;
+      return (
+        `${this.#name(learner)} is still a learner: without ${name} the cluster would tolerate one failure less ` +
+        'until it votes. Wait for that (holdfast members), or force the removal'
+      );
     }
     return change;
   }
@@ -172,7 +177,7 @@ export class MembershipChanges {
     if (over)
       logger.info(
         { peer: pending.name, index, voters: configuration.voters.map((id) => this.#name(id)).join(' ') },
-        'the change of members is over',
+        'membership change finished',
       );
     done(pending.request, over ? undefined : UNCERTAIN);
   }
@@ -224,6 +229,6 @@ export class MembershipChanges {
       clock.monotonicMs(),
     );
     if (result.ok)
-      logger.info({ peer: this.#name(id), index: result.index }, 'a new member has caught up and is to vote');
+      logger.info({ peer: this.#name(id), index: result.index }, 'a new member has caught up and becomes a voter');
   }
 }

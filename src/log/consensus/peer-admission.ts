@@ -419,7 +419,8 @@ export class PeerAdmission {
     if (change.op === 'replace') {
       this.#options.logger.warn(
         { peer: this.name(change.node), incarnation: change.incarnation },
-        'a member asks to be taken in again with a new data directory; it counts once the others have agreed',
+        'a member asks to rejoin with a new data directory; it counts towards a majority once the others have ' +
+          'agreed',
       );
     }
   }
@@ -441,15 +442,17 @@ export class PeerAdmission {
     if (node !== id) {
       logger.error(
         { peer: this.name(node) },
-        'a member has lost entries that it had acknowledged: its disk lied, or its directory is an old copy. It counts in nothing until it is ' +
-          'taken in again, which it asks for by itself; one of an earlier release does not, and is sent what it lacks once another node leads',
+        'a member has lost entries that it had acknowledged: its disk lost synced data, or its directory is an ' +
+          'old copy. It does not count towards a majority until it has rejoined, which is automatic. A member of ' +
+          'an earlier release does not rejoin, and catches up after the next leader change',
       );
       return;
     }
     const reason = `the log ends at entry ${raft.lastIndex} or differs from there on, and the leader, ${this.name(raft.leader)}, had this node's word for more`;
     logger.error(
       { reason },
-      'this node has lost entries that it had acknowledged: its disk lied, or its directory is an old copy. It does not vote, and rejoins as a replaced member',
+      'this node has lost entries that it had acknowledged: its disk lost synced data, or its directory is an ' +
+        'old copy. It does not vote, and rejoins as a replaced member',
     );
     this.#rejoining = true;
     this.#ownEntryAt = Infinity;

@@ -88,7 +88,8 @@ export class ClockWatch {
     this.#isLogged = true;
     logger.error(
       { aheadMs },
-      'the clock of this node differs from those of a majority: set it right; until then keys expire by theirs where this node leads',
+      'the clock of this node differs from those of a majority: correct it; until then this node uses their ' +
+        'time to expire keys when it leads',
     );
   }
 }

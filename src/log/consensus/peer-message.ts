@@ -166,25 +166,25 @@ export function decodePeerMessage(
     }
     case 4: {
       const [, node, incarnation, index] = list;
-      if (!isCount(node) || typeof incarnation !== 'string' || !isCount(index)) return 'word of a member is malformed';
+      if (!isCount(node) || typeof incarnation !== 'string' || !isCount(index)) return 'member message is malformed';
       return { kind: 'member', node, incarnation, index };
     }
     case 7: {
       const at = configurationAtFrom({ index: list[1], configuration: parsedJson(list[2]) });
-      return at === undefined ? 'word of a configuration is malformed' : { kind: 'configuration', at };
+      return at === undefined ? 'configuration message is malformed' : { kind: 'configuration', at };
     }
     case 10:
       return isCount(list[1])
         ? { kind: 'self', wallMs: list[1], isReady: list[2] !== false }
-        : 'word of a clock is malformed';
+        : 'clock message is malformed';
     case 12: {
       const message = decodeHeld(list);
-      return message === undefined ? 'word of a record that ended a process is malformed' : { kind: 'held', message };
+      return message === undefined ? 'held-record message is malformed' : { kind: 'held', message };
     }
     case 11:
       return body.length === 1
         ? { kind: 'engine', message: { type: 'from-engine', from, payload: body[0]! } }
-        : "message of the peer's engine is malformed";
+        : 'engine message is malformed';
     default:
       return `unknown kind ${String(list[0])}`;
   }

@@ -45,7 +45,7 @@ function storedConfigurations(store: LogStore, first: Configuration): readonly C
   if (list === undefined)
     throw new OperationalError(
       'DATA_DIR',
-      'what the log store holds of the members cannot be read by this release; use the one that wrote it',
+      'this release cannot read the membership stored in the log; use the release that wrote it',
     );
   return list;
 }

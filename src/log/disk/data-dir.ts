@@ -76,16 +76,16 @@ export function initDataDir(dir: string, init: DataDirInit): DataDirIdentity {
     bootstrap: init.bootstrap,
     settingAside: null,
   };
-  if (!isIdentity(identity)) throw refuse(`${dir}: this is no identity of a node: ${JSON.stringify(identity)}`);
+  if (!isIdentity(identity)) throw refuse(`${dir}: invalid node identity: ${JSON.stringify(identity)}`);
   try {
     makeDirectory(dir);
   } catch (thrown) {
-    throw refuse(`${dir} cannot be made: ${errorText(thrown)}`, thrown);
+    throw refuse(`${dir} cannot be created: ${errorText(thrown)}`, thrown);
   }
   const unlock = lockDirectory(dir);
   try {
     if (fs.existsSync(identityPath(dir)))
-      throw refuse(`${dir} holds a node already; a directory is initialised once in its life`);
+      throw refuse(`${dir} holds a node already; a directory is initialised only once`);
     if (fs.existsSync(join(dir, LOG))) {
       throw refuse(
         `${dir} holds a log without identity.json: either init did not finish (then empty the directory and repeat it) or the identity was lost (then restore it from a copy)`,
@@ -127,7 +127,7 @@ export class DataDir {
   /** Replaces the whole identity. Only for this file; others call updateIdentity. */
   replaceIdentity(identity: DataDirIdentity): void {
     if (this.#unlock === undefined) throw refuse(`${this.path} was released; it cannot be written`);
-    if (!isIdentity(identity)) throw refuse(`${this.path}: this is no identity of a node: ${JSON.stringify(identity)}`);
+    if (!isIdentity(identity)) throw refuse(`${this.path}: invalid node identity: ${JSON.stringify(identity)}`);
     writeIdentity(this.path, identity);
     this.#identity = identity;
   }
@@ -158,7 +158,7 @@ export function otherOwner(
 
 /** Opens and locks the directory of an existing node. Finishes setting a log aside if a crash interrupted that. */
 export function openDataDir(dir: string, expected?: ExpectedOwner): DataDir {
-  if (!fs.existsSync(dir)) throw refuse(`${dir} does not exist; check the path, or make a node with holdfast init`);
+  if (!fs.existsSync(dir)) throw refuse(`${dir} does not exist; check the path, or create a node with holdfast init`);
   readIdentity(dir); // before lockDirectory(), which would leave its file in a directory that is not ours
   const unlock = lockDirectory(dir);
   try {
@@ -167,7 +167,8 @@ export function openDataDir(dir: string, expected?: ExpectedOwner): DataDir {
     if (fault !== undefined) throw refuse(fault);
     if (fs.existsSync(join(dir, OLD_LOG)) && !fs.existsSync(join(dir, LOG))) {
       throw refuse(
-        `${join(dir, OLD_LOG)} is a log in SQLite, as before the first release, and is not read any more; make a new cluster and copy the keys over from the old program`,
+        `${join(dir, OLD_LOG)} is a log in SQLite, a pre-release format that is no longer supported; create a ` +
+          'new cluster and copy the keys over from the old program',
       );
     }
     const dataDir = new DataDir(dir, identity, unlock, mendIdentity(dir, identity));

@@ -53,7 +53,7 @@ export class DataFiles {
         if (stored.length === 0) return;
         const chunk = form.decode(stored);
         if (chunk === undefined)
-          throw new OperationalError('OBJECT_DAMAGED', `${path}: chunk ${number} is not what was encrypted`);
+          throw new OperationalError('OBJECT_DAMAGED', `${path}: chunk ${number} failed authentication`);
         const at = number * CHUNK_BYTES;
         yield chunk.subarray(Math.max(0, from - at), to - at);
       }

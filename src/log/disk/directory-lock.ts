@@ -91,12 +91,13 @@ function lockByCommand(dir: string, fd: number): void {
     if (status === 0) return;
     if (status === 1 && stderr === '') throw IN_USE;
     throw new Error(
-      `${command} ended with ${signal ?? status}${stderr === '' ? '' : `: ${stderr.trim()}`}; is it on a network's file system?`,
+      `${command} exited with ${signal ?? status}${stderr === '' ? '' : `: ${stderr.trim()}`}; check whether ` +
+        'the directory is on a network file system',
     );
   }
   const names = COMMANDS.map(([command]) => command).join(' nor ');
   throw refuse(
-    `${dir} cannot be locked, for neither the command ${names} is there; install flock (package util-linux) or add it to PATH`,
+    `${dir} cannot be locked: neither ${names} was found; install flock (package util-linux) or ` + 'add it to PATH',
   );
 }
 

@@ -128,7 +128,7 @@ export class EncryptedForm implements EntryForm {
 
   #writeNonce(stored: Uint8Array): void {
     this.#drawn ??= randomFillSync(new Uint8Array(DRAWN_BYTES));
-    assert(this.#count < 2 ** 32, 'a segment has fewer entries than there are nonces');
+    assert(this.#count < 2 ** 32, 'a segment must have fewer entries than there are nonces');
     stored.set(this.#drawn);
     writeUint32(stored, DRAWN_BYTES, this.#count++);
   }

@@ -46,9 +46,9 @@ export class EntryPlaces {
   }
 
   find(index: number): EntryPlace {
-    const run = must(rangeAt(this.#runs, index), () => `entry ${index} has no place`);
+    const run = must(rangeAt(this.#runs, index), () => `the position of entry ${index} is unknown`);
     const offset = index < run.from + run.count ? run.offsets[index - run.from] : undefined;
-    return { segment: run.segment, offset: must(offset, () => `entry ${index} has no place`) };
+    return { segment: run.segment, offset: must(offset, () => `the position of entry ${index} is unknown`) };
   }
 
   /** Returns the last index in `segment`, or undefined without entries. */

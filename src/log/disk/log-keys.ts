@@ -23,7 +23,7 @@ export class LogKeys {
    * segments.
    */
   constructor(read: (() => EncryptionKeys) | undefined, encrypts: boolean) {
-    assert(read !== undefined || !encrypts, 'there is a key to encrypt with');
+    assert(read !== undefined || !encrypts, 'an encryption key must be set');
     this.#read = read;
     this.encrypts = encrypts;
   }
@@ -69,15 +69,14 @@ export class LogKeys {
         `${path} is encrypted with key ${JSON.stringify(id)}, ${text}. Nothing was changed`,
       );
     const keys = this.#known;
-    if (keys === undefined) throw refuse('and no key file is named; give it (object-store-key-file, or --key-file)');
+    if (keys === undefined) throw refuse('but no key file is set; set object-store-key-file, or use --key-file');
     const key = keys.byId(id);
     if (key === undefined)
       throw refuse(
         `which is not in ${keys.path} (it has ${keys.ids.map((known) => JSON.stringify(known)).join(', ')}); add the line of that key`,
       );
     const form = EncryptedForm.of(id, key, keyPart);
-    if (form === undefined)
-      throw refuse(`and what ${keys.path} has under that id is another key; put the right one there`);
+    if (form === undefined) throw refuse(`but ${keys.path} has a different key under that id; put the right key there`);
     return form;
   }
 }

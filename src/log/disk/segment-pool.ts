@@ -81,7 +81,7 @@ export class SegmentPool {
     segmentBytes: number,
     { segments, prepared, sealed }: Pick<RecoveredLog, 'segments' | 'prepared' | 'sealed'>,
   ) {
-    assert(segments.length > 0, 'a log has a segment');
+    assert(segments.length > 0, 'a log must have a segment');
     this.#dir = options.path;
     this.#identity = options.identity;
     this.#keys = options.keys;
@@ -206,7 +206,8 @@ export class SegmentPool {
       const isNeeded = this.#syncFailure !== undefined || (this.#prepared === undefined && this.#spares.length === 0);
       if (isNeeded && !this.#closed)
         this.#onTrouble?.(
-          `${this.#dir}: the next segment cannot be made ahead of its use: ${errorText(thrown)}. When this one is full and that has not changed, this node stops acknowledging writes`,
+          `${this.#dir}: the next segment cannot be preallocated: ${errorText(thrown)}. If this still fails ` +
+            'when the current segment is full, this node stops acknowledging writes',
         );
     } finally {
       await making?.abandon().catch(() => {});

@@ -112,7 +112,7 @@ export function readEntry(
     if (length > bytesMax) return undefined;
     const storedBytes = length + form.extraBytes;
     const decoded = form.decode(whole(reader.bytes(segment, offset, storedBytes), storedBytes));
-    if (decoded === undefined) throw damaged(path, `entry at index ${index}: it is not what was encrypted`);
+    if (decoded === undefined) throw damaged(path, `entry at index ${index}: it failed authentication`);
     const entry = copyBytes(decoded);
     const fault =
       entryFault(entry) ?? (entryIndex(entry) === index ? undefined : `its header says index ${entryIndex(entry)}`);

@@ -50,7 +50,7 @@ export class SurvivingLogFile {
   entry(index: number): Uint8Array {
     const entry = must(
       readEntry(this.#reader, this.#found.places.find(index), index, ENTRY_BYTES_MAX),
-      () => `entry ${index} is no longer than an entry may be`,
+      () => `entry ${index} exceeds the maximum entry size`,
     );
     return effectiveEntry(entry, this.#refusals);
   }

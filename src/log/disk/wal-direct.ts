@@ -87,7 +87,7 @@ export class DirectWriter {
       buffer.set(part, to);
       to += part.length;
     }
-    assert(to <= end - start, () => `${to - before} bytes from ${at} on are to end at ${end}`);
+    assert(to <= end - start, () => `${to - before} bytes from ${at} must end at ${end}`);
     buffer.fill(0, to, total);
     let written: number;
     try {
@@ -128,7 +128,8 @@ function readWhole(path: string, bytes: Uint8Array, at: number): void {
   const fd = fs.openSync(path, 'r');
   try {
     const read = fs.readSync(fd, bytes, 0, bytes.length, at);
-    if (read !== bytes.length) throw new Error(`${path}: it ends at ${at + read}, within what was written`);
+    if (read !== bytes.length)
+      throw new Error(`${path}: the file ends at ${at + read}, before the end of the written data`);
   } finally {
     fs.closeSync(fd);
   }

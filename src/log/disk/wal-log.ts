@@ -235,7 +235,7 @@ class SegmentedLog implements WalLog {
   cut(to: number): void {
     assert(
       to >= this.base.index && to <= this.lastIndex,
-      () => `a cut up to ${to} of a log [${this.firstIndex}, ${this.lastIndex}]`,
+      () => `compaction up to ${to} of a log [${this.firstIndex}, ${this.lastIndex}]`,
     );
     if (to === this.base.index) return;
     this.#shape.cut({ index: to, term: this.term(to)!, timeMs: entryTimeMs(this.read(to, to, 0)[0]!) });
@@ -246,7 +246,7 @@ class SegmentedLog implements WalLog {
       flags: 0,
       done: () => undefined,
       state: this.#state(),
-      what: `a cut up to ${to}`,
+      what: `compaction up to ${to}`,
     });
   }
 
@@ -259,7 +259,7 @@ class SegmentedLog implements WalLog {
     assert(!this.#closed, 'reset of a closed log');
     this.#hardState = hardState;
     this.#shape = new LogShape(base);
-    const what = `the start behind a snapshot at ${base.index}`;
+    const what = `the reset to a snapshot at ${base.index}`;
     this.#take({
       entries: [],
       values: this.#remember(meta),
@@ -496,7 +496,9 @@ class SegmentedLog implements WalLog {
   }
 
   #fail(thrown: unknown, what: string): void {
-    const text = `${this.#path}: ${what} failed: ${errorText(thrown)}. This node acknowledges nothing more; mend the disk or free space on it, then restart`;
+    const text =
+      `${this.#path}: ${what} failed: ${errorText(thrown)}. This node stops acknowledging writes; repair the ` +
+      'disk or free space on it, then restart';
     this.#failure = new OperationalError('LOG_WRITE', text, { cause: thrown });
   }
 

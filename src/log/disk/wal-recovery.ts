@@ -158,13 +158,10 @@ class Recovery {
       if (!holds) throw damaged(segment.path, `the frame at byte ${at}: ${what()}`);
     };
     const complete = (head.flags & FrameFlag.complete) !== 0;
-    check(
-      this.shape !== undefined || complete,
-      () => `it is number ${head.number}, and the log before it is not there`,
-    );
+    check(this.shape !== undefined || complete, () => `it is number ${head.number}, and the log before it is missing`);
     check(
       this.shape === undefined || head.number === this.frameNumber + 1,
-      () => `it is number ${head.number} behind number ${this.frameNumber}`,
+      () => `it is number ${head.number} after number ${this.frameNumber}`,
     );
     this.frameNumber = head.number;
     if ((head.flags & FrameFlag.emptied) !== 0) {
@@ -187,7 +184,8 @@ class Recovery {
       check(
         follows,
         () =>
-          `entry ${head.firstIndex} does not follow a log of [${shape.firstIndex}, ${shape.lastIndex}] behind ${head.base.index}`,
+          `entry ${head.firstIndex} does not follow a log of [${shape.firstIndex}, ${shape.lastIndex}] after ` +
+          `${head.base.index}`,
       );
     }
     let term = shape.term(head.firstIndex - 1) ?? 0;
@@ -254,16 +252,17 @@ function recover(
     if (used !== undefined || behind.length > 1) {
       throw damaged(
         segment.path,
-        `the frame at byte ${segment.end} does not verify, and the log goes on in ${(used ?? behind.at(-1))?.path}`,
+        `the frame at byte ${segment.end} does not verify, and the log continues in ` +
+          `${(used ?? behind.at(-1))?.path}`,
       );
     }
     const { shape, state, frameNumber, places, values } = recovery;
     if (shape === undefined || state === undefined)
-      throw damaged(segment.path, `there is no whole frame at byte ${segment.end}`);
+      throw damaged(segment.path, `there is no complete frame at byte ${segment.end}`);
     if (state.base.index < shape.base.index) {
       throw damaged(
         dir,
-        `it begins behind entry ${state.base.index}, but the entries up to ${shape.base.index} are missing`,
+        `it begins after entry ${state.base.index}, but the entries up to ${shape.base.index} are missing`,
       );
     }
     shape.cut(state.base);
@@ -278,7 +277,7 @@ function recover(
       recovery,
     };
   }
-  throw damaged(dir, `${segments.at(-1)?.path ?? 'its first segment'} is sealed, and the segment behind it is missing`);
+  throw damaged(dir, `${segments.at(-1)?.path ?? 'its first segment'} is sealed, and the segment after it is missing`);
 }
 
 /** Returns a description of a torn frame after the last whole one, or undefined. Throws if a whole frame follows it. */
@@ -288,10 +287,10 @@ function tornTail(segment: Segment, reader: SegmentReader): string | undefined {
   if (whole !== undefined) {
     throw damaged(
       segment.path,
-      `the frame at byte ${segment.end} does not verify, and a whole one stands behind it at byte ${whole}`,
+      `the frame at byte ${segment.end} does not verify, and a valid frame follows at byte ${whole}`,
     );
   }
-  return `${segment.path}: the frame at byte ${segment.end} does not verify, and none stands behind it`;
+  return `${segment.path}: the frame at byte ${segment.end} does not verify, and no valid frame follows`;
 }
 
 /**
@@ -300,7 +299,7 @@ function tornTail(segment: Segment, reader: SegmentReader): string | undefined {
  */
 function settle(recovery: Recovery, active: Segment, torn: boolean): void {
   const { lastFrame } = recovery;
-  assert(lastFrame !== undefined, 'a log has a frame');
+  assert(lastFrame !== undefined, 'a log must have a frame');
   const bytes = Buffer.alloc(lastFrame.bytes);
   const read = fs.readSync(lastFrame.segment.fd, bytes, 0, bytes.length, lastFrame.at);
   writeAll(lastFrame.segment.fd, bytes.subarray(0, read), lastFrame.at);
@@ -386,7 +385,7 @@ export function inspectLog(dir: string, keys: LogKeys): InspectedLog {
   const { shape, state, places, values } = recovery;
   if (shape === undefined || state === undefined || state.base.index < shape.base.index) {
     sealed.close();
-    throw damage instanceof Error ? damage : damaged(dir, 'there is no whole frame in it');
+    throw damage instanceof Error ? damage : damaged(dir, 'there is no complete frame in it');
   }
   if (state.base.index > shape.base.index) shape.cut(state.base);
   return {

@@ -79,7 +79,7 @@ export function removeUnfinished(dir: string): void {
 
 function headerOf(place: number, salt: Uint8Array, bytes: number, identity: LogIdentity, form: EntryForm): Buffer {
   const text = Buffer.from(JSON.stringify({ clusterId: identity.clusterId, incarnation: identity.incarnation }));
-  assert(IDENTITY_AT + text.length <= KEY_PART_AT, 'an identity fits in the header of a segment');
+  assert(IDENTITY_AT + text.length <= KEY_PART_AT, 'an identity must fit in the segment header');
   const header = Buffer.alloc(SEGMENT_HEADER_BYTES);
   header.write(MAGIC, 4, 'latin1');
   writeUint32(header, 12, form.keyPart === undefined ? FORMAT_VERSION : ENCRYPTED_FORMAT_VERSION);
@@ -293,7 +293,7 @@ export function openSegment(dir: string, place: number, identity: LogIdentity | 
     const header = Buffer.alloc(SEGMENT_HEADER_BYTES);
     if (fs.readSync(fd, header, 0, header.length, 0) < header.length)
       throw damaged(path, `it is only ${bytes} bytes long`);
-    if (header.toString('latin1', 4, 12) !== MAGIC) throw damaged(path, 'it does not begin as a segment of a log');
+    if (header.toString('latin1', 4, 12) !== MAGIC) throw damaged(path, 'it has no log segment header');
     const crc = crc32(header, 4);
     if (readUint32(header, 0) !== crc)
       throw damaged(path, `the CRC of its header is ${readUint32(header, 0)}, its bytes give ${crc}`);

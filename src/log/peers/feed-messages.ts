@@ -22,9 +22,10 @@ export function encodeFetch(from: number): Uint8Array {
 
 /** Returns the requested index, or a text that says what is wrong. Never throws. */
 export function decodeFetch(fields: readonly unknown[] | undefined, body: readonly Uint8Array[]): number | string {
-  if (fields === undefined || fields.length !== 2 || fields[0] !== FETCH) return 'an observer sent what is no fetch';
+  if (fields === undefined || fields.length !== 2 || fields[0] !== FETCH)
+    return 'an observer sent a message that is not a fetch';
   const from = fields[1];
-  if (body.length > 0 || !isCount(from) || from < 1) return 'an observer sent a fetch that is malformed';
+  if (body.length > 0 || !isCount(from) || from < 1) return 'an observer sent a malformed fetch';
   return from;
 }
 
@@ -39,7 +40,7 @@ export interface NamedAnswer extends FeedAnswer {
 /** Returns the answer, with unchecked entries, or a text that says what is wrong. Never throws. */
 export function decodeAnswer(head: Uint8Array, body: readonly Uint8Array[]): NamedAnswer | string {
   const fields = headFields(head);
-  if (fields === undefined || fields[0] !== ANSWER) return 'it sent what is no answer to a fetch';
+  if (fields === undefined || fields[0] !== ANSWER) return 'it sent a message that is not an answer to a fetch';
   const [, firstIndex, commitIndex, leads, hasLeader, nodeName] = fields;
   if (
     !isCount(firstIndex) ||
@@ -48,7 +49,7 @@ export function decodeAnswer(head: Uint8Array, body: readonly Uint8Array[]): Nam
     typeof hasLeader !== 'boolean' ||
     typeof nodeName !== 'string'
   ) {
-    return 'it sent an answer that is malformed';
+    return 'it sent a malformed answer';
   }
   return {
     entries: body,
@@ -84,10 +85,10 @@ export class FeedOrder {
     for (const entry of entries) {
       const fault = entryFault(entry);
       if (fault !== undefined) return `entry ${next}: ${fault}`;
-      if (entryIndex(entry) !== next) return `it sent entry ${entryIndex(entry)} in the place of ${next}`;
-      if (next > commitIndex) return `it sent entry ${next} and knows only ${commitIndex} to be committed`;
+      if (entryIndex(entry) !== next) return `it sent entry ${entryIndex(entry)} instead of ${next}`;
+      if (next > commitIndex) return `it sent entry ${next}, but its commit index is only ${commitIndex}`;
       if (entryTerm(entry) < term || entryTimeMs(entry) < timeMs)
-        return `entry ${next} is of an earlier term or time than the one before it`;
+        return `entry ${next} has an earlier term or time than the one before it`;
       term = entryTerm(entry);
       timeMs = entryTimeMs(entry);
       next++;

@@ -59,7 +59,7 @@ export class InboundConnection implements ObserverConnection {
         else if (this.#observer) host.observerMessage(head, body);
       },
       ping: () => this.#onPing(),
-      pong: () => this.drop('it sent a pong on a connection that is its own to ping'),
+      pong: () => this.drop('it sent an unexpected pong'),
     });
     const { handshakeTimeoutMs } = timings;
     this.#timer = setTimeout(() => this.drop(`no handshake within ${handshakeTimeoutMs} ms`), handshakeTimeoutMs);
@@ -153,7 +153,7 @@ export class InboundConnection implements ObserverConnection {
     clearTimeout(this.#timer);
     const idleTimeoutMs = this.#timings.idleTimeoutMs * (observer ? OBSERVER_PATIENCE : 1);
     this.#timer = setInterval(() => {
-      if (++this.#silentTicks >= IDLE_TICKS) this.drop(`not heard of for ${idleTimeoutMs} ms`);
+      if (++this.#silentTicks >= IDLE_TICKS) this.drop(`nothing received for ${idleTimeoutMs} ms`);
     }, idleTimeoutMs / IDLE_TICKS);
     // Observers' requests fit in a head, so no body is assembled for them.
     if (observer) {

@@ -40,7 +40,7 @@ export class ObserverBook {
   }
 
   observe(events: ObserverEvents): void {
-    assert(this.#events === undefined, 'observers are served by one');
+    assert(this.#events === undefined, 'the observer handler must be set only once');
     this.#events = events;
   }
 
@@ -94,7 +94,7 @@ export class ObserverBook {
     const connection = this.#byId.get(id);
     if (connection === undefined) return;
     const observer = this.#byConnection.get(connection);
-    assert(observer?.state === 'asked', () => `observer ${id} has asked for what it is answered`);
+    assert(observer?.state === 'asked', () => `observer ${id} must have a pending request`);
     observer.state = 'answering';
     const { head, body } = message();
     connection.send(head, body, () => {

@@ -105,10 +105,10 @@ export class ObserverConnection {
   ask(head: Uint8Array): Promise<AskOutcome> {
     const failure = this.#failure;
     if (failure !== undefined) return Promise.resolve({ failure });
-    assert(this.#settleAsk === undefined, 'one question at a time');
+    assert(this.#settleAsk === undefined, 'only one request may be pending');
     return new Promise((resolve) => {
       this.#settleAsk = resolve;
-      must(this.#wire, 'a question follows the handshake').write([encodeMessage(head)]);
+      must(this.#wire, 'a request must follow the handshake').write([encodeMessage(head)]);
     });
   }
 
@@ -160,7 +160,7 @@ export class ObserverConnection {
     );
     const decoder = new FrameDecoder({
       message: (head, body) => this.#onAnswer(head, body),
-      ping: () => this.end({ kind: 'refused', text: 'it sent a ping on a connection that is ours to ping' }),
+      ping: () => this.end({ kind: 'refused', text: 'it sent an unexpected ping' }),
       pong: () => undefined,
     });
     return (chunk) => {
@@ -193,7 +193,7 @@ export class ObserverConnection {
     this.clusterId = clusterId;
     clearTimeout(this.#timer);
     this.#timer = setInterval(() => {
-      if (++this.#silentTicks >= IDLE_TICKS) this.#lost(`not heard of for ${this.#idleTimeoutMs} ms`);
+      if (++this.#silentTicks >= IDLE_TICKS) this.#lost(`nothing received for ${this.#idleTimeoutMs} ms`);
       else wire.write([PING_FRAME]);
     }, this.#idleTimeoutMs / IDLE_TICKS);
     this.#settleOpened(undefined);
@@ -201,7 +201,7 @@ export class ObserverConnection {
 
   #onAnswer(head: Uint8Array, body: readonly Uint8Array[]): void {
     if (this.#settleAsk === undefined)
-      return this.end({ kind: 'refused', text: `${this.member.name} answered what was not asked` });
+      return this.end({ kind: 'refused', text: `${this.member.name} sent an unrequested answer` });
     this.#settle({ head, body });
   }
 }

@@ -27,7 +27,8 @@ export interface DialOptions {
 
 /** Reason for a connection over TLS that ended before the peer sent a byte. */
 export const UNHEARD =
-  "the peer ended the connection after the TLS handshake: it may not accept this node's certificate, and its log says why";
+  "the peer closed the connection after the TLS handshake: it may have rejected this node's certificate; " +
+  'check its log';
 
 /** Dials; calls `done` once, unless the returned function is called before. */
 export function dialPeer(options: DialOptions, done: (outcome: DialOutcome) => void): () => void {
@@ -74,7 +75,7 @@ function secure(socket: Socket, identity: TlsIdentity, done: (outcome: DialOutco
     if ('fault' in outcome) secured.destroy();
     done(outcome);
   };
-  const lost = (reason: string): void => end({ fault: `no TLS with this peer: ${reason}`, isDistrusted: false });
+  const lost = (reason: string): void => end({ fault: `TLS with this peer failed: ${reason}`, isDistrusted: false });
   secured.on('error', (error: Error) => lost(error.message || String(error)));
   secured.once('close', () => lost('it closed the connection'));
   secured.once('secureConnect', () => {

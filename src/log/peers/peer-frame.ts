@@ -42,7 +42,7 @@ const GATHER_BELOW_BYTES = 4 * KiB;
 const ASSEMBLY_START_BYTES = 1024 * KiB;
 const BULK_META_BYTES_MAX = 8 + 4 * PEER_PARTS_MAX + PEER_HEAD_BYTES_MAX;
 
-assert(BULK_META_BYTES_MAX < PEER_CHUNK_BYTES_MAX, 'the first frame of a bulk message has room for data');
+assert(BULK_META_BYTES_MAX < PEER_CHUNK_BYTES_MAX, 'the first frame of a bulk message must have room for data');
 
 const KIND_MESSAGE = 1;
 const KIND_BULK_FIRST = 2;
@@ -123,7 +123,7 @@ export class BulkEncoder {
 
   /** Returns the next frame, as buffers to be written one after another. */
   next(): Uint8Array[] {
-    assert(!this.done, 'a bulk message has frames left');
+    assert(!this.done, 'a bulk message must have frames left');
     const first = !this.#started;
     const metaBytes = first ? this.#metaBytes : 0;
     const dataBytes = Math.min(this.#bodyBytesLeft, PEER_CHUNK_BYTES_MAX - metaBytes);
@@ -331,7 +331,7 @@ export class FrameDecoder {
     let bytes = 0;
     for (let i = 0; i < partCount; i++) bytes += readUint32(meta, 8 + 4 * i);
     if (bytes + headBytes > this.bulkBytesMax) return `a bulk message claims ${bytes} bytes`;
-    if (this.#dataLeft > bytes) return 'a bulk message brings more bytes than it claims';
+    if (this.#dataLeft > bytes) return 'a bulk message has more bytes than it claims';
     if (this.#dataLeft === 0 && bytes > 0) return 'a bulk message begins without data';
     this.#bulkMeta = meta;
     this.#bulkBytes = bytes;
@@ -342,9 +342,9 @@ export class FrameDecoder {
   }
 
   #continueBulk(): string | undefined {
-    if (this.#bulkMeta === undefined) return 'a bulk message goes on that never began';
-    if (this.#dataLeft === 0) return 'a bulk message goes on without data';
-    if (this.#dataLeft > this.#bulkBytes - this.#bulkFill) return 'a bulk message brings more bytes than it claims';
+    if (this.#bulkMeta === undefined) return 'a bulk message continues that never began';
+    if (this.#dataLeft === 0) return 'a bulk message continues without data';
+    if (this.#dataLeft > this.#bulkBytes - this.#bulkFill) return 'a bulk message has more bytes than it claims';
     this.#inData = true;
     return undefined;
   }

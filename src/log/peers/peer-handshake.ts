@@ -148,7 +148,7 @@ function encodeIntroduction(kind: number, { self, plainFrames }: HandshakeOption
   const clusterId = Buffer.from(self.clusterId, 'utf8');
   assert(
     self.machineVersion >= 1 && self.machineVersion <= MACHINE_VERSION_MAX,
-    () => `machine version ${self.machineVersion} has no place in an introduction`,
+    () => `machine version ${self.machineVersion} does not fit in the handshake`,
   );
   MAGIC.copy(fixed, 0);
   fixed.writeUInt16LE(VERSION, 8);

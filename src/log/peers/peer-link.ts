@@ -224,8 +224,8 @@ export class PeerLink {
   #begin(socket: Socket, isTls: boolean): (chunk: Uint8Array) => void {
     const handshake = new Handshake(this.#host.handshakeOptions(isTls), this.#nodeId, (bytes) => socket.write(bytes));
     const decoder = new FrameDecoder({
-      message: () => this.drop('it sent a message on a connection that is not for its messages'),
-      ping: () => this.drop('it sent a ping on a connection that is ours to ping'),
+      message: () => this.drop('it sent a message on our outgoing connection'),
+      ping: () => this.drop('it sent an unexpected ping'),
       pong: () => {},
     });
     let wire: PeerWire | undefined;
@@ -270,7 +270,7 @@ export class PeerLink {
     this.#turnBytes = 0;
     const { idleTimeoutMs } = this.#host.timings;
     this.#pinger = setInterval(() => {
-      if (++this.#silentTicks >= IDLE_TICKS) this.drop(`not heard of for ${idleTimeoutMs} ms`);
+      if (++this.#silentTicks >= IDLE_TICKS) this.drop(`nothing received for ${idleTimeoutMs} ms`);
       else wire.write([PING_FRAME], this.#onWritten);
     }, idleTimeoutMs / IDLE_TICKS);
     this.#host.report(

@@ -95,7 +95,7 @@ export class PeerLogFeed implements LogFeed {
 
   get #members(): readonly FeedMember[] {
     const members = this.#options.members();
-    assert(members.length > 0, 'a feed has a member to follow');
+    assert(members.length > 0, 'a feed needs a member to follow');
     return members;
   }
 
@@ -106,7 +106,7 @@ export class PeerLogFeed implements LogFeed {
   }
 
   async *entries(from: number): AsyncGenerator<FeedBatch, void, undefined> {
-    assert(!this.#running, 'one reader at a time');
+    assert(!this.#running, 'a feed allows only one reader at a time');
     this.#running = true;
     this.#failures = new Map();
     const order = new FeedOrder(from);
@@ -124,7 +124,7 @@ export class PeerLogFeed implements LogFeed {
     } finally {
       this.#running = false;
       const status = this.#status;
-      this.#drop({ kind: 'lost', text: 'nobody reads' });
+      this.#drop({ kind: 'lost', text: 'the reader has stopped' });
       this.#status = status;
     }
   }
@@ -135,7 +135,7 @@ export class PeerLogFeed implements LogFeed {
       const connection = this.#connection ?? (await this.#connect());
       if (connection === undefined) continue;
       if (!this.#members.some((member) => keyOf(member) === keyOf(connection.member))) {
-        await this.#leave(connection, { kind: 'lost', text: 'it is no member any more' });
+        await this.#leave(connection, { kind: 'lost', text: 'it is no longer a member' });
         continue;
       }
       const outcome = await connection.ask(encodeFetch(order.next));
@@ -163,7 +163,7 @@ export class PeerLogFeed implements LogFeed {
       };
     }
     const fault = order.take(answer);
-    if (fault !== undefined) return { kind: 'refused', text: `${nodeName} sends what is not its log: ${fault}` };
+    if (fault !== undefined) return { kind: 'refused', text: `${nodeName} sent an invalid log: ${fault}` };
     this.#rounds = 0;
     if (hasLeader) this.#leaderlessSinceMs = 0;
     else if (this.#leaderlessSinceMs === 0) this.#leaderlessSinceMs = performance.now();
@@ -212,7 +212,7 @@ export class PeerLogFeed implements LogFeed {
     const level = failure.kind === 'lost' ? 'debug' : 'warn';
     logger[level](
       { member: member.name, address: `${member.host}:${member.port}`, reason: failure.text },
-      'left a member whose log was followed',
+      'stopped following the log of this member',
     );
     this.#failures.set(keyOf(member), failure);
     this.#next++;
@@ -253,5 +253,5 @@ const keyOf = ({ name, host, port }: FeedMember): string => `${name} ${host}:${p
 function feedError({ kind, text }: Failure): OperationalError {
   return kind === 'cut'
     ? new OperationalError('LOG_CUT', `${text}: start from a newer snapshot`)
-    : new OperationalError('PEER', `no member gives its log: ${text}`);
+    : new OperationalError('PEER', `no member can serve its log: ${text}`);
 }

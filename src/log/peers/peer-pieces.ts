@@ -41,7 +41,7 @@ export class PeerPieces implements PieceReader {
   }
 
   async read(request: PieceRequest): Promise<Piece> {
-    assert(!this.#reading, 'one read at a time');
+    assert(!this.#reading, 'only one read may be pending');
     this.#reading = true;
     try {
       return await this.#read(request);
@@ -65,7 +65,7 @@ export class PeerPieces implements PieceReader {
   }
 
   #drop(): void {
-    this.#connection?.end({ kind: 'lost', text: 'nothing more is read' });
+    this.#connection?.end({ kind: 'lost', text: 'the reader is closed' });
     this.#connection = undefined;
   }
 
@@ -83,7 +83,7 @@ export class PeerPieces implements PieceReader {
       if (typeof answer === 'object') absent++;
       reasons.push(`${member.name}: ${typeof answer === 'object' ? answer.absent : answer}`);
     }
-    const text = `no peer gives the snapshot ${request.manifestKey}: ${reasons.join('; ') || 'there is none to ask'}`;
+    const text = `no peer can serve the snapshot ${request.manifestKey}: ${reasons.join('; ') || 'there is no peer to ask'}`;
     throw new OperationalError(absent === all.length ? 'OBJECT_NOT_FOUND' : 'PEER', text);
   }
 

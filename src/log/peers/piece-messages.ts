@@ -31,7 +31,7 @@ export function encodePieceRequest({ manifestKey, manifestSha256, part, from, by
 
 /** Returns the request, or a text that says what is wrong. Never throws. */
 export function decodePieceRequest(fields: readonly unknown[], body: readonly Uint8Array[]): PieceRequest | string {
-  const malformed = 'an observer asked for a piece in a way that is malformed';
+  const malformed = 'an observer sent a malformed request for a snapshot piece';
   const [, manifestKey, manifestSha256, partNumber, from, bytesMax] = fields;
   if (fields.length !== 6 || body.length > 0 || !isCount(partNumber) || !isCount(from) || !isCount(bytesMax))
     return malformed;
@@ -65,10 +65,10 @@ export function decodePieceAnswer(
   { from, bytesMax }: PieceRequest,
 ): PieceAnswer | string {
   const fields = headFields(head);
-  if (fields?.[0] !== PIECE_ANSWER) return 'it sent what is no answer to a request for a piece';
+  if (fields?.[0] !== PIECE_ANSWER) return 'it sent a message that is not a snapshot piece';
   const [, totalBytes, crc, absent] = fields;
   if (!isCount(totalBytes) || !isCount(crc) || typeof absent !== 'string' || body.length > 1)
-    return 'it sent an answer that is malformed';
+    return 'it sent a malformed answer';
   if (absent !== '') return { absent: absent.replace(/[^\x20-\x7e]/g, '?').slice(0, REASON_CHARS_MAX) };
   const bytes = body[0] ?? new Uint8Array(0);
   if (bytes.length > bytesMax || from + bytes.length > totalBytes || (bytes.length === 0 && from < totalBytes)) {

@@ -69,10 +69,11 @@ export interface TcpPeersOptions {
 export function clusterSecretWarning(secret: string, listenHost: string): string | undefined {
   const loopback = listenHost === 'localhost' || listenHost === '::1' || /^127\.\d+\.\d+\.\d+$/.test(listenHost);
   if (secret === '') {
-    if (loopback) return `no cluster-secret is set: any process on this machine can speak as a node of the cluster`;
+    if (loopback) return 'no cluster-secret is set: any process on this machine can act as a node of the cluster';
     throw new OperationalError(
       'CONFIG',
-      `the peer port is to listen on ${listenHost} but no cluster-secret is set: set the same long random cluster-secret on every node, or listen on 127.0.0.1`,
+      `the peer port would listen on ${listenHost} but no cluster-secret is set: set the same long random ` +
+        'cluster-secret on every node, or listen on 127.0.0.1',
     );
   }
   if (!loopback && secret.length < SECRET_CHARS_MIN) {
@@ -102,8 +103,8 @@ export class TcpPeers implements Transport, ObserverTransport {
   #events: TransportEvents | undefined;
 
   constructor(options: TcpPeersOptions) {
-    assert(options.nodeId >= 1, 'a node id is at least 1');
-    assert(/^[0-9a-f]{32}$/.test(options.incarnation), 'an incarnation is 32 hex digits');
+    assert(options.nodeId >= 1, 'a node id must be at least 1');
+    assert(/^[0-9a-f]{32}$/.test(options.incarnation), 'an incarnation must be 32 hex digits');
     this.#options = options;
     this.#observers = new ObserverBook(options.name);
     this.#listenHost = options.listenHost ?? '127.0.0.1';
@@ -113,7 +114,7 @@ export class TcpPeers implements Transport, ObserverTransport {
     this.#self = { nodeId, name, clusterId: checkedClusterId(clusterId), incarnation, rejoining, machineVersion };
     for (const { name: peer, port } of options.peers.values()) {
       if (!(port >= 1 && port <= 65535))
-        throw new OperationalError('CONFIG', `peer ${peer} has port ${port}: a port is 1 to 65535`);
+        throw new OperationalError('CONFIG', `peer ${peer} has port ${port}: a port must be 1 to 65535`);
     }
     this.setPeers(options.peers);
     this.#server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: this.#timings.idleTimeoutMs });
@@ -150,8 +151,8 @@ export class TcpPeers implements Transport, ObserverTransport {
   }
 
   start(events: TransportEvents): void {
-    assert(this.#events === undefined, 'a transport starts once');
-    assert(this.#server.listening, 'listen() comes before start()');
+    assert(this.#events === undefined, 'a transport must be started only once');
+    assert(this.#server.listening, 'listen() must be called before start()');
     this.#events = events;
     for (const link of this.#links.values()) link.dial();
   }
@@ -160,7 +161,7 @@ export class TcpPeers implements Transport, ObserverTransport {
     for (const [id, link] of this.#links) {
       const address = peers.get(id);
       if (address?.host === link.address.host && address.port === link.address.port) continue;
-      const reason = address === undefined ? 'it is no peer any more' : 'it has another address';
+      const reason = address === undefined ? 'it is no longer a peer' : 'its address changed';
       this.#links.delete(id);
       link.drop(reason);
       link.close();
@@ -237,7 +238,7 @@ export class TcpPeers implements Transport, ObserverTransport {
 
   #introduceAgain(self: HandshakeSelf): void {
     this.#self = self;
-    const reason = 'this node introduces itself anew';
+    const reason = 'this node reconnects with a new identity';
     for (const connection of [...this.#pending, ...this.#inbound.values()]) connection.drop(reason);
     for (const link of this.#links.values()) link.drop(reason);
   }
@@ -293,7 +294,7 @@ export class TcpPeers implements Transport, ObserverTransport {
       linkOpened: (peer) => {
         const inbound = this.#inbound.get(peer.nodeId);
         if (inbound !== undefined && !sameIdentity(inbound.peer, peer))
-          inbound.drop('the peer has come back as another incarnation');
+          inbound.drop('the peer reconnected with a new incarnation');
         this.#events?.connected(peer);
       },
       linkLost: (nodeId) => this.#events?.disconnected(nodeId),
@@ -335,14 +336,14 @@ export class TcpPeers implements Transport, ObserverTransport {
     this.#inbound.set(peer.nodeId, connection);
     const link = this.#links.get(peer.nodeId);
     if (link?.peer !== undefined && !sameIdentity(link.peer, peer))
-      link.drop('the peer has come back as another incarnation');
+      link.drop('the peer reconnected with a new incarnation');
     // The peer is up, so dial at once.
     link?.dial();
   }
 }
 
 function checkedClusterId(clusterId: string): string {
-  assert(Buffer.byteLength(clusterId) <= CLUSTER_ID_BYTES_MAX, 'a cluster id is short');
+  assert(Buffer.byteLength(clusterId) <= CLUSTER_ID_BYTES_MAX, 'the cluster id is too long');
   return clusterId;
 }
 

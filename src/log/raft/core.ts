@@ -94,17 +94,20 @@ export class RaftCore {
 
   constructor(config: RaftConfig) {
     const { electionTicks, heartbeatTicks, tickMs, leaseDriftMs, storage } = config;
-    assert(config.id >= 1, 'a node has an id');
-    assert(heartbeatTicks >= 1 && electionTicks > heartbeatTicks, 'an election timeout spans several heartbeats');
+    assert(config.id >= 1, 'a node must have an id');
+    assert(heartbeatTicks >= 1 && electionTicks > heartbeatTicks, 'an election timeout must span several heartbeats');
     assert(
       leaseDriftMs >= 0 && leaseDriftMs < (electionTicks - 1) * tickMs,
-      'the lease is longer than its drift bound',
+      'the lease must be longer than its drift bound',
     );
-    assert(config.inflightMessagesMax >= 1 && config.inflightBytesMax >= 1, 'an append may be on its way');
+    assert(
+      config.inflightMessagesMax >= 1 && config.inflightBytesMax >= 1,
+      'at least one append must be allowed in flight',
+    );
     this.config = config;
     this.id = config.id;
     this.configurations = new ConfigurationHistory(config.configurations);
-    assert(this.configurations.current.index <= storage.lastIndex, 'a configuration is in the log');
+    assert(this.configurations.current.index <= storage.lastIndex, 'a configuration must be in the log');
     this.#countOthers();
     this.term = storage.hardState.term;
     this.vote = storage.hardState.vote;
@@ -112,7 +115,10 @@ export class RaftCore {
     this.loading = config.loading === true;
     const { commit } = storage.hardState;
     this.log = new RaftLog(storage, config.rejoining ? Math.min(commit, storage.lastIndex) : commit);
-    assert(this.log.lastTerm <= this.term || config.rejoining, 'no entry is of a term that the node has not seen');
+    assert(
+      this.log.lastTerm <= this.term || config.rejoining,
+      "the log has an entry from a term later than the node's",
+    );
     this.heartbeatCommitMax = config.rejoining ? 0 : Infinity;
     this.ticksSinceLeader = electionTicks;
     this.voteBlockedTicks = (config.restarted || config.rejoining) && !this.isSingleVoter ? electionTicks : 0;

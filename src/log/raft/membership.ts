@@ -73,7 +73,7 @@ export class ConfigurationHistory {
   #members: readonly NodeId[] = [];
 
   constructor(list: readonly ConfigurationAt[]) {
-    assert(list.length > 0, 'a node has a configuration');
+    assert(list.length > 0, 'a node must have a configuration');
     this.#list = list;
     this.#set(list);
   }
@@ -144,7 +144,7 @@ export class ConfigurationHistory {
   }
 
   #set(list: readonly ConfigurationAt[]): void {
-    assert(list.length > 0, 'the first configuration is never replaced');
+    assert(list.length > 0, 'the first configuration must not be replaced');
     this.#list = list;
     const { configuration } = this.current;
     this.#quorum = quorumOf(configuration);

@@ -57,12 +57,12 @@ function entriesFault(m: Message): string | undefined {
   if (m.logTerm > m.term) return `log term ${m.logTerm} is ahead of term ${m.term}`;
   for (const entry of m.entries) {
     index += 1;
-    if (entry.index !== index) return `entry ${entry.index} stands where ${index} is due`;
+    if (entry.index !== index) return `entry ${entry.index} found where ${index} was expected`;
     if (!isCount(entry.term) || entry.term < term || entry.term > m.term)
       return `entry ${index} has term ${entry.term}`;
     if (entry.bytes.length < ENTRY_HEADER_BYTES) return `entry ${index} is shorter than a header`;
     if (entryTerm(entry.bytes) !== entry.term || entryIndex(entry.bytes) !== index) {
-      return `entry ${index} does not repeat its header`;
+      return `entry ${index} does not match its header`;
     }
     term = entry.term;
   }

@@ -170,7 +170,7 @@ export class RaftNode {
   /** Seals and appends an entry. The core owns the buffer from here on. */
   propose(entry: Uint8Array, nowMs: number): ProposeResult {
     const core = this.#core;
-    assert(entry.length >= ENTRY_HEADER_BYTES, 'an entry begins with its header');
+    assert(entry.length >= ENTRY_HEADER_BYTES, 'an entry must begin with its header');
     this.#observe(nowMs);
     const { leadership } = core;
     if (leadership === undefined) return { ok: false, reason: 'not-leader' };
@@ -284,7 +284,7 @@ export class RaftNode {
    */
   mute(id: NodeId): void {
     const { leadership, muted } = this.#core;
-    assert(id !== this.#core.id, 'a node does not mute itself');
+    assert(id !== this.#core.id, 'a node must not mute itself');
     muted.add(id);
     if (leadership === undefined) return;
     leadership.progress.get(id)?.forgetRounds(leadership.round);

@@ -122,7 +122,8 @@ export function restored(core: RaftCore, base: LogBase, configuration: Configura
  */
 function assertSameHistory({ id, log }: RaftCore, base: LogBase): void {
   const text = (own: string): string =>
-    `node ${id}: a snapshot at entry ${base.index} of term ${base.term} is of another log than this node's, ${own}: is it of another cluster with the same cluster-id?`;
+    `node ${id}: a snapshot at entry ${base.index} of term ${base.term} does not match this node's log, ` +
+    `${own}: check whether another cluster uses the same cluster-id`;
   const own = log.term(base.index);
   if (base.index <= log.commit)
     assert(own === undefined || own === base.term, () => text(`whose entry there is of term ${own}`));

@@ -128,7 +128,7 @@ export class FetchedSnapshots {
   }
 
   async #newest(index: number): Promise<SnapshotReference> {
-    const pieces = must(this.#options.pieces, 'there are peers');
+    const pieces = must(this.#options.pieces, 'peers must be configured');
     try {
       for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
         const snapshot = decodeNewest((await pieces.read(NEWEST_SNAPSHOT)).bytes);
@@ -138,7 +138,7 @@ export class FetchedSnapshots {
     } finally {
       pieces.close();
     }
-    throw new OperationalError('OBJECT_NOT_FOUND', `no peer has a snapshot of entry ${index} or a later one`);
+    throw new OperationalError('OBJECT_NOT_FOUND', `no peer has a snapshot at entry ${index} or later`);
   }
 
   async #fetch(snapshot: SnapshotReference): Promise<FetchedNow> {
@@ -161,7 +161,7 @@ export class FetchedSnapshots {
         for (const part of PARTS) await this.#part(folder, named, part, manifest);
         await this.#complete(folder, meta);
         const seconds = Number(((clock.monotonicMs() - startedMs) / 1000).toFixed(1));
-        logger.info({ index, folder, seconds }, 'a snapshot is fetched from a peer, and whole');
+        logger.info({ index, folder, seconds }, 'a snapshot was fetched from a peer and verified');
       }
       this.#removeUpTo(index, (one) => one !== folder);
       return { folder, meta, manifest, manifestBytes };
@@ -181,7 +181,7 @@ export class FetchedSnapshots {
       let have = 0;
       for (let total = 1; have < total;) {
         const piece = await this.#read(named, MANIFEST, have, PIECE_BYTES_MAX, (bytes) =>
-          bytes > MANIFEST_BYTES_MAX ? `${named.key} is no manifest: it has ${bytes} bytes` : undefined,
+          bytes > MANIFEST_BYTES_MAX ? `${named.key} is not a manifest: it has ${bytes} bytes` : undefined,
         );
         total = piece.totalBytes;
         chunks.push(piece.bytes);
@@ -214,10 +214,10 @@ export class FetchedSnapshots {
 
   #distrust(what: string, attempt: number): void {
     if (attempt >= WHOLE_ATTEMPTS)
-      throw new OperationalError('OBJECT_DAMAGED', `${what} does not have its SHA-256, whoever it is fetched from`);
+      throw new OperationalError('OBJECT_DAMAGED', `${what} has the wrong SHA-256, whichever peer it is fetched from`);
     this.#options.logger.error(
       { what },
-      'what a peer gave of a snapshot does not have its SHA-256: it is fetched again, from another one where there is one',
+      'snapshot data from a peer has the wrong SHA-256: fetching it again, from another peer if possible',
     );
     this.#options.pieces?.distrust();
   }
@@ -229,7 +229,7 @@ export class FetchedSnapshots {
       if (growing.have > 0 && growing.have < total)
         logger.info(
           { part, megabytes: Math.round(growing.have / MiB), of: Math.round(total / MiB) },
-          'the fetch of a snapshot from a peer goes on where it was',
+          'resuming the fetch of a snapshot from a peer',
         );
       let reportedMs = clock.monotonicMs();
       while (growing.have < total) {
@@ -266,7 +266,7 @@ export class FetchedSnapshots {
     fault: (totalBytes: number) => string | undefined,
   ): Promise<Piece> {
     const { clock, logger } = this.#options;
-    const pieces = must(this.#options.pieces, 'there are peers');
+    const pieces = must(this.#options.pieces, 'peers must be configured');
     for (let failures = 1; ; failures++) {
       try {
         const piece = await pieces.read({ manifestKey: named.key, manifestSha256: named.sha256, part, from, bytesMax });
@@ -278,7 +278,7 @@ export class FetchedSnapshots {
         if (!(thrown instanceof OperationalError) || thrown.code !== 'PEER' || failures >= ATTEMPTS) throw thrown;
         logger.warn(
           { part, from, reason: errorText(thrown) },
-          'the fetch of a snapshot from a peer is interrupted; it goes on where it was',
+          'the fetch of a snapshot from a peer was interrupted; it will resume',
         );
         await new Promise<void>(
           (resolve) => void clock.after(Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** (failures - 1)), resolve),
@@ -317,7 +317,7 @@ export class FetchedSnapshots {
       if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT')
         this.#options.logger.error(
           { folder: this.#root, reason: errorText(thrown) },
-          'a snapshot on this disk cannot be read: it is passed over',
+          'a snapshot on this disk cannot be read: it is ignored',
         );
       return [];
     }

@@ -34,7 +34,7 @@ export function usableMeta(folder: string, clusterId: string, logger: Logger): R
     return meta?.clusterId === clusterId ? meta : undefined;
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown;
-    logger.error({ folder, reason: thrown.message }, 'a snapshot on this disk cannot be read: it is passed over');
+    logger.error({ folder, reason: thrown.message }, 'a snapshot on this disk cannot be read: it is ignored');
     return undefined;
   }
 }

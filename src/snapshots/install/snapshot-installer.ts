@@ -124,7 +124,8 @@ export class StoredSnapshots implements SnapshotInstaller {
     if (base.index === 0 || hasPeers || hasStore || this.#local(base).length > 0) return;
     throw new OperationalError(
       'CONFIG',
-      `object-store: the log in ${this.#options.dir} begins behind entry ${base.index}, and what was before is in a snapshot in the object store; name it, as on the other nodes`,
+      `object-store: the log in ${this.#options.dir} begins after entry ${base.index}, and the earlier data is ` +
+        'in a snapshot in the object store; set object-store as on the other nodes',
     );
   }
 
@@ -133,7 +134,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     try {
       this.#removeStale(base);
     } catch (thrown) {
-      logger.warn({ reason: errorText(thrown) }, 'a snapshot of before the log cannot be removed from this disk');
+      logger.warn({ reason: errorText(thrown) }, 'an obsolete snapshot cannot be removed from this disk');
     }
     const attempt = async (failures: number): Promise<void> => {
       try {
@@ -142,7 +143,8 @@ export class StoredSnapshots implements SnapshotInstaller {
         const seconds = backoffMs(failures) / 1000;
         logger.error(
           { reason: errorText(thrown), seconds },
-          'this node starts from a snapshot, and has none that it can use yet; it tries again, and serves nothing until then',
+          'this node needs a snapshot to start, and has no usable one yet; it retries, and serves nothing ' +
+            'until then',
         );
         this.#options.clock.after(seconds * 1000, () => void attempt(failures + 1));
       }
@@ -160,7 +162,8 @@ export class StoredSnapshots implements SnapshotInstaller {
       // Only a warning, since peers may be added.
       logger.warn(
         { index: wanted().index },
-        'a snapshot is published and this node has no object store to find it in: its log is not cut, and grows; set object-store, as on the other nodes',
+        'a snapshot is published, but this node has no object store: its log is not compacted, and grows; set ' +
+          'object-store as on the other nodes',
       );
     }
     const look = async (failures: number): Promise<void> => {
@@ -175,7 +178,8 @@ export class StoredSnapshots implements SnapshotInstaller {
       if (isTold)
         logger.warn(
           { index: snapshot.index, reason, seconds },
-          'a snapshot is published that this node does not find in its object store: its log is not cut, and grows until it does',
+          "a published snapshot is missing from this node's object store: its log is not compacted, and grows " +
+            'until the snapshot is found',
         );
       clock.after(seconds * 1000, () => void look(failures + 1));
     };
@@ -234,7 +238,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     }
     throw new OperationalError(
       'SNAPSHOT',
-      `no snapshot at entry ${base.index} or behind can be loaded: ${faults.join('; ') || 'there is none'}`,
+      `no snapshot at entry ${base.index} or later can be loaded: ${faults.join('; ') || 'there is none'}`,
     );
   }
 
@@ -242,7 +246,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     const snapshot = await this.#fetched.newest(index);
     this.#options.logger.warn(
       { index: snapshot.index, reason: faults.join('; ') },
-      'what this node starts from is damaged or gone: it is fetched from a peer',
+      'the snapshot that this node starts from is damaged or missing: fetching it from a peer',
     );
     return this.#fetchAndLoad(snapshot);
   }
@@ -271,7 +275,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       if (!this.#isElsewhere(thrown)) throw thrown;
       this.#options.logger.info(
         { index: snapshot.index, reason: errorText(thrown) },
-        'this node has no object store that holds the snapshot: it is fetched from a peer',
+        'this node has no object store that holds the snapshot: fetching it from a peer',
       );
     }
     return this.#fetchAndLoad(snapshot);
@@ -317,10 +321,10 @@ export class StoredSnapshots implements SnapshotInstaller {
     const { key, sha256 } = namedManifest(reference);
     const store = await this.#openStore();
     if (store === undefined)
-      throw new OperationalError('CONFIG', 'object-store: none is set on this node; name it, as on the other nodes');
+      throw new OperationalError('CONFIG', 'object-store: not set on this node; set it as on the other nodes');
     const bytes = (await store.head(key))?.bytes;
     if (bytes !== undefined && bytes > MANIFEST_BYTES_MAX)
-      throw new OperationalError('SNAPSHOT', `${key} is no manifest: it has ${bytes} bytes`);
+      throw new OperationalError('SNAPSHOT', `${key} is not a manifest: it has ${bytes} bytes`);
     const manifestBytes = await readObject(store, key, { sha256 });
     const manifest = decodeManifest(manifestBytes, key);
     assertNamed(manifest, key, { index, term, clusterId: this.#options.clusterId });
@@ -374,7 +378,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     if (source.sha256 !== undefined && source.sha256 !== sha256)
       throw new OperationalError(
         'OBJECT_DAMAGED',
-        `the RDB file of ${from} does not have the SHA-256 that its manifest says`,
+        `the RDB file of ${from} does not match the SHA-256 in its manifest`,
       );
     const steps = restore.endInSteps(fileSums);
     let step = steps.next();
@@ -439,7 +443,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     removeSnapshotFolder(folder);
     logger.info(
       { folder },
-      'the snapshot that this node was restored from is removed: the log begins behind a later one',
+      'the snapshot that this node was restored from is removed: the log begins after a later one',
     );
   }
 
@@ -476,7 +480,7 @@ export class StoredSnapshots implements SnapshotInstaller {
           throw thrown;
         logger.warn(
           { object: part.key, bytes, of: part.bytes, reason: errorText(thrown) },
-          'the download of a snapshot is interrupted; it goes on where it was',
+          'the download of a snapshot was interrupted; it will resume',
         );
         await new Promise<void>((resolve) => void clock.after(backoffMs(failures), resolve));
       }

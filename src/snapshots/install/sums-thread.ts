@@ -56,9 +56,7 @@ export class ThreadSums implements ByteSums {
       this.#wake();
     });
     this.#worker.on('error', (error) => this.#fail(error));
-    this.#worker.on('exit', (code) =>
-      this.#fail(new Error(`the thread that adds up checksums ended with code ${code}`)),
-    );
+    this.#worker.on('exit', (code) => this.#fail(new Error(`the checksum thread exited with code ${code}`)));
   }
 
   async add(chunk: Uint8Array): Promise<void> {
@@ -87,7 +85,7 @@ export class ThreadSums implements ByteSums {
   }
 
   async #until(condition: () => boolean): Promise<void> {
-    assert(!this.#closed, 'sums that are closed take nothing');
+    assert(!this.#closed, 'the checksum thread is closed');
     while (!condition()) {
       if (this.#failure !== undefined) throw this.#failure;
       await new Promise<void>((resolve) => (this.#wake = resolve));

@@ -92,7 +92,9 @@ export class DirectoryStore implements ObjectStore {
     if (bavail * bsize >= left) return;
     throw new OperationalError(
       'OBJECT_STORE_FULL',
-      `${what}: the disk has ${Math.round((bavail * bsize) / MiB)} MiB left, and the last ${Math.round(left / MiB)} MiB are kept for the log that is on it too; make room, or set object-store to another disk or a bucket`,
+      `${what}: the disk has ${Math.round((bavail * bsize) / MiB)} MiB left, and the last ` +
+        `${Math.round(left / MiB)} MiB are reserved for the log on the same disk; free some space, or set ` +
+        'object-store to another disk or a bucket',
     );
   }
 
@@ -120,7 +122,7 @@ export class DirectoryStore implements ObjectStore {
           await sliced.append(chunk);
         });
       }
-      const sha256 = check.finish(`what was to be stored as ${path}`, SOURCE_ADVICE);
+      const sha256 = check.finish(`the data for ${path}`, SOURCE_ADVICE);
       const etag = await translated(what, async () => {
         this.#before('sync', key);
         await file.sync();
@@ -161,7 +163,7 @@ export class DirectoryStore implements ObjectStore {
     if (stats?.isSymbolicLink() === true)
       throw new OperationalError(
         'OBJECT_STORE_REFUSED',
-        `${path} is a symbolic link; make it a directory, or mount there what it names`,
+        `${path} is a symbolic link; make it a directory, or mount its target there`,
       );
   }
 
@@ -205,7 +207,7 @@ export class DirectoryStore implements ObjectStore {
       return stats.isFile() ? infoOf(key, stats) : undefined;
     } catch (thrown) {
       if (isMissing(thrown) && (await isThere(this.#root))) return undefined;
-      throw storeError(thrown, `looking at ${path}`);
+      throw storeError(thrown, `checking ${path}`);
     }
   }
 
@@ -280,7 +282,7 @@ export class DirectoryStore implements ObjectStore {
 
   async removeLeftovers(olderThanMs: number): Promise<number> {
     let removed = 0;
-    await translated(`clearing up ${this.#root}`, async () => {
+    await translated(`cleaning up ${this.#root}`, async () => {
       for await (const path of temporaries(this.#root)) {
         if (!(await isLeftover(path, olderThanMs))) continue;
         await fs.rm(path, { force: true });
@@ -335,7 +337,7 @@ async function* readFile(
       if (bytesRead === 0)
         throw new OperationalError(
           'OBJECT_DAMAGED',
-          `${path} was cut off at ${at} of ${fileBytes} bytes while it was read; ${DAMAGED_ADVICE}`,
+          `${path} was truncated at ${at} of ${fileBytes} bytes while it was read; ${DAMAGED_ADVICE}`,
         );
       const filled = chunk.subarray(0, bytesRead);
       check?.update(filled);
@@ -375,7 +377,7 @@ const isThere = (path: string): Promise<boolean> =>
 function notFound(path: string): OperationalError {
   return new OperationalError(
     'OBJECT_NOT_FOUND',
-    `${path} is not there; check the directory of the object store, and whether the object was deleted`,
+    `${path} does not exist; check the directory of the object store, and whether the object was deleted`,
   );
 }
 
@@ -395,8 +397,8 @@ const KINDS: Readonly<Record<string, readonly [OperationalCode, string]>> = {
   EROFS: ['OBJECT_STORE_REFUSED', 'the file system is mounted read-only; mount it for writing'],
   ENOTDIR: ['OBJECT_STORE_REFUSED', 'a part of the path is a file; choose another directory'],
   EEXIST: ['OBJECT_STORE_REFUSED', 'a part of the path is a file; choose another directory'],
-  EISDIR: ['OBJECT_STORE_REFUSED', 'a directory stands where the object belongs; choose another directory'],
-  ENOTEMPTY: ['OBJECT_STORE_REFUSED', 'a directory stands where the object belongs; choose another directory'],
+  EISDIR: ['OBJECT_STORE_REFUSED', "a directory has the object's name; choose another directory"],
+  ENOTEMPTY: ['OBJECT_STORE_REFUSED', "a directory has the object's name; choose another directory"],
 };
 
 function storeError(thrown: unknown, what: string): unknown {
@@ -405,6 +407,7 @@ function storeError(thrown: unknown, what: string): unknown {
   if (code === '') return thrown; // no error of the file system: a bug
   if (code === 'ENOENT' && what.startsWith('reading')) return notFound(what.slice('reading '.length));
   const [kind, advice] =
-    KINDS[code] ?? (['OBJECT_STORE_UNREACHABLE', 'check that the disk is well and the directory is mounted'] as const);
+    KINDS[code] ??
+    (['OBJECT_STORE_UNREACHABLE', 'check that the disk is healthy and the directory is mounted'] as const);
   return new OperationalError(kind, `${what}: ${errorText(thrown)}; ${advice}`, { cause: thrown });
 }

@@ -82,7 +82,7 @@ export class EncryptedStore implements ObjectStore {
           at += part.length;
         }
       }
-      sha256 = check.finish(`what was to be stored as ${key}`, SOURCE_ADVICE);
+      sha256 = check.finish(`the data for ${key}`, SOURCE_ADVICE);
       yield seal.chunk(pending.subarray(0, filled), true);
     }
     const bytes = options.bytes === undefined ? {} : { bytes: storedBytesOf(options.bytes) };
@@ -190,7 +190,8 @@ export class EncryptedStore implements ObjectStore {
     }
     if (!isOurs && this.#plain === 'refused')
       throw damaged(
-        `${this.#what(key)} is not encrypted, or its header is damaged; ${DAMAGED_ADVICE}. If it is from before there was a key, a line "plain" in ${this.#keys.path} has such objects read`,
+        `${this.#what(key)} is not encrypted, or its header is damaged; ${DAMAGED_ADVICE}. If it was written ` +
+          `before encryption was enabled, add a line "plain" to ${this.#keys.path} to allow such objects`,
       );
     return isOurs;
   }
@@ -198,7 +199,9 @@ export class EncryptedStore implements ObjectStore {
   #sizes(key: string, { storedBytes: stored }: ObjectInfo): { stored: number; content: number } {
     const content = stored - ENCRYPTED_HEADER_BYTES - chunkCount(stored) * TAG_BYTES;
     if (content < 0 || storedBytesOf(content) !== stored)
-      throw damaged(`${this.#what(key)} has ${stored} bytes, which no encrypted object has; ${DAMAGED_ADVICE}`);
+      throw damaged(
+        `${this.#what(key)} has ${stored} bytes, which is not a valid size for an encrypted object; ${DAMAGED_ADVICE}`,
+      );
     return { stored, content };
   }
 }
@@ -227,7 +230,7 @@ async function* decrypted(bytes: Reblocker, seal: Sealer, chunks: number, what: 
   try {
     for (let number = 0; number < chunks; number++)
       yield seal.open(await bytes.next(SEALED_CHUNK_BYTES), number === chunks - 1, what);
-    if ((await bytes.next(1)).length > 0) throw damaged(`${what} goes on behind its end; ${DAMAGED_ADVICE}`);
+    if ((await bytes.next(1)).length > 0) throw damaged(`${what} has extra bytes after its end; ${DAMAGED_ADVICE}`);
   } finally {
     await bytes.stop();
   }

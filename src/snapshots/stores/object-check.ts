@@ -39,7 +39,7 @@ export class ContentCheck {
 }
 
 export const DAMAGED_ADVICE =
-  'it was changed or cut off in the store or on the way: verify the snapshots and use another one';
+  'it was changed or truncated in the store or in transit: verify the snapshots and use another one';
 export const SOURCE_ADVICE = 'nothing was stored';
 
 /** Yields the content, and checks it after the last chunk. */

@@ -28,7 +28,7 @@ export function parseObjectStoreUrl(text: string, base = process.cwd()): ObjectS
   if (text.trim() === '') throw refuse(text, 'it is empty; give a directory or s3://bucket/prefix');
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):\/\//.exec(text)?.[1]?.toLowerCase();
   if (scheme === undefined) {
-    if (/^(s3|file):/i.test(text)) throw refuse(text, 'two slashes are missing behind the colon');
+    if (/^(s3|file):/i.test(text)) throw refuse(text, 'two slashes are missing after the colon');
     return { kind: 'directory', path: isAbsolute(text) ? text : resolve(base, text) };
   }
   if (scheme === 'file') {
@@ -49,19 +49,20 @@ function parseS3(text: string): ObjectStoreUrl {
   if (bucket.includes('@'))
     throw refuse(text, 'credentials do not belong here; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile');
   if (bucket.includes(':'))
-    throw refuse(text, 'what follows s3:// is a bucket; give the server as ?endpoint=http://host:port');
+    throw refuse(text, 's3:// must be followed by a bucket; give the server as ?endpoint=http://host:port');
   if (!BUCKET.test(bucket))
     throw refuse(
       text,
-      `${JSON.stringify(bucket)} is no name of a bucket: 3 to 63 lower-case letters, digits, dots and hyphens`,
+      `${JSON.stringify(bucket)} is not a valid bucket name: 3 to 63 lower-case letters, digits, dots and hyphens`,
     );
-  if (url.hash !== '') throw refuse(text, 'a # has no meaning here');
+  if (url.hash !== '') throw refuse(text, 'a # is not allowed');
   const prefix = withoutEnd(decodePath(text, url.pathname).replace(/^\/+/, ''), '/');
   const fault = prefix === '' ? undefined : objectKeyFault(prefix);
   if (fault !== undefined) throw refuse(text, `prefix: ${fault}`);
   for (const name of url.searchParams.keys()) {
-    if (!PARAMETERS.includes(name)) throw refuse(text, `${name} is no parameter; there are ${PARAMETERS.join(', ')}`);
-    if (url.searchParams.getAll(name).length > 1) throw refuse(text, `${name} is there twice`);
+    if (!PARAMETERS.includes(name))
+      throw refuse(text, `${name} is not a parameter; the parameters are ${PARAMETERS.join(', ')}`);
+    if (url.searchParams.getAll(name).length > 1) throw refuse(text, `${name} appears twice`);
   }
   const parameter = (name: string): string | undefined => url.searchParams.get(name) ?? undefined;
   const endpoint = parameter('endpoint');
@@ -92,29 +93,29 @@ function parseEndpoint(text: string, endpoint: string): string {
   try {
     url = new URL(endpoint);
   } catch {
-    throw refuse(text, `endpoint ${JSON.stringify(endpoint)} is no URL; write http://host:port or https://host`);
+    throw refuse(text, `endpoint ${JSON.stringify(endpoint)} is not a URL; write http://host:port or https://host`);
   }
   if (!['http:', 'https:'].includes(url.protocol))
     throw refuse(text, `endpoint ${JSON.stringify(endpoint)} is neither http:// nor https://`);
   if (url.search !== '' || url.hash !== '')
-    throw refuse(text, `endpoint ${JSON.stringify(endpoint)} is a server and perhaps a path, without ? and #`);
+    throw refuse(text, `endpoint ${JSON.stringify(endpoint)} must be a server with an optional path, without ? and #`);
   return withoutEnd(endpoint, '/');
 }
 
 function parseRegion(text: string, region: string | undefined): string | undefined {
   if (region !== undefined && !/^[a-z0-9-]{1,63}$/i.test(region))
-    throw refuse(text, `region ${JSON.stringify(region)} is no name of a region, such as eu-central-1`);
+    throw refuse(text, `region ${JSON.stringify(region)} is not a region name, such as eu-central-1`);
   return region;
 }
 
 function parseYesNo(text: string, name: string, value: string): boolean {
-  if (value !== 'yes' && value !== 'no') throw refuse(text, `${name} is yes or no, not ${JSON.stringify(value)}`);
+  if (value !== 'yes' && value !== 'no') throw refuse(text, `${name} must be yes or no, not ${JSON.stringify(value)}`);
   return value === 'yes';
 }
 
 function parseChecksum(text: string, value: string): S3Checksum {
   if (value !== 'crc32' && value !== 'sha256' && value !== 'none')
-    throw refuse(text, `checksum is crc32, sha256 or none, not ${JSON.stringify(value)}`);
+    throw refuse(text, `checksum must be crc32, sha256 or none, not ${JSON.stringify(value)}`);
   return value;
 }
 
@@ -126,7 +127,7 @@ function parsePartBytes(text: string, value: string | undefined): number {
   if (number === '' || bytes < PART_BYTES_MIN || bytes > PART_BYTES_MAX) {
     throw refuse(
       text,
-      `part-size is from ${PART_BYTES_MIN / MiB}mb to ${PART_BYTES_MAX / MiB}mb, not ${JSON.stringify(value)}`,
+      `part-size must be from ${PART_BYTES_MIN / MiB}mb to ${PART_BYTES_MAX / MiB}mb, not ${JSON.stringify(value)}`,
     );
   }
   return bytes;

@@ -33,36 +33,31 @@ const BY_NAME: Readonly<Record<string, readonly [OperationalCode, string]>> = {
   RequestTimeTooSkewed: ['OBJECT_STORE_REFUSED', CLOCK],
   InvalidObjectState: [
     'OBJECT_STORE_REFUSED',
-    'the object is in an archive class (Glacier, say): restore it from there first, and except this prefix from the lifecycle rule that moves objects to it',
+    'the object is in an archive class (Glacier, say): restore it from there first, and exclude this prefix ' +
+      'from the lifecycle rule that moves objects to it',
   ],
-  NoSuchBucket: ['OBJECT_STORE_REFUSED', 'make the bucket, or correct its name'],
+  NoSuchBucket: ['OBJECT_STORE_REFUSED', 'create the bucket, or correct its name'],
   InvalidBucketName: ['OBJECT_STORE_REFUSED', 'correct the name of the bucket'],
   PermanentRedirect: ['OBJECT_STORE_REFUSED', REGION],
   AuthorizationHeaderMalformed: ['OBJECT_STORE_REFUSED', REGION],
   IllegalLocationConstraintException: ['OBJECT_STORE_REFUSED', REGION],
   NotImplemented: [
     'OBJECT_STORE_REFUSED',
-    "this server lacks a part of S3 that is needed; checksum=none in the object store's URL helps with some",
+    "this server lacks a required S3 feature; checksum=none in the object store's URL may help",
   ],
   NoSuchKey: ['OBJECT_NOT_FOUND', 'check bucket and prefix, and whether the object was deleted'],
   NotFound: ['OBJECT_NOT_FOUND', 'check bucket and prefix, and whether the object was deleted'],
-  NoSuchUpload: ['OBJECT_STORE_UNREACHABLE', 'the server has dropped the upload; it will be made again'],
+  NoSuchUpload: ['OBJECT_STORE_UNREACHABLE', 'the server has dropped the upload; it will be retried'],
   PreconditionFailed: ['OBJECT_DAMAGED', 'the object was replaced while it was read; read it again'],
-  BadDigest: [
-    'OBJECT_DAMAGED',
-    'bytes are changed on their way to the server; check the network and what stands between',
-  ],
-  InvalidDigest: [
-    'OBJECT_DAMAGED',
-    'bytes are changed on their way to the server; check the network and what stands between',
-  ],
+  BadDigest: ['OBJECT_DAMAGED', 'data is corrupted on its way to the server; check the network and any proxy'],
+  InvalidDigest: ['OBJECT_DAMAGED', 'data is corrupted on its way to the server; check the network and any proxy'],
   XAmzContentSHA256Mismatch: [
     'OBJECT_DAMAGED',
-    'bytes are changed on their way to the server; check the network and what stands between',
+    'data is corrupted on its way to the server; check the network and any proxy',
   ],
   XAmzContentChecksumMismatch: [
     'OBJECT_DAMAGED',
-    'bytes are changed on their way to the server; check the network and what stands between',
+    'data is corrupted on its way to the server; check the network and any proxy',
   ],
   InsufficientStorage: ['OBJECT_STORE_FULL', ROOM],
   QuotaExceeded: ['OBJECT_STORE_FULL', ROOM],
@@ -93,7 +88,7 @@ export function s3Error(thrown: unknown, what: string): unknown {
     (isChecksum
       ? ([
           'OBJECT_DAMAGED',
-          'bytes were changed in the store or on their way from it; read again, and verify the snapshots',
+          'data was corrupted in the store or in transit; read again, and verify the snapshots',
         ] as const)
       : undefined) ??
     BY_NAME[name] ??

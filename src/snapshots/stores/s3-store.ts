@@ -198,7 +198,7 @@ export class S3Store implements ObjectStore {
   async put(key: string, source: ByteSource, options: PutOptions = {}): Promise<PutResult> {
     assertKey(key);
     const check = new ContentCheck(options);
-    const what = `what was to be stored as ${this.#name(key)}`;
+    const what = `the data for ${this.#name(key)}`;
     // Content of unknown length has room for PARTS_MAX usual parts.
     const partBytes = Math.max(this.#options.partBytes, Math.ceil((options.bytes ?? 0) / PARTS_MAX / MiB) * MiB);
     const parts = new Parts(source, check, partBytes);
@@ -224,7 +224,7 @@ export class S3Store implements ObjectStore {
         ),
       ),
     );
-    const upload: Upload = { key, uploadId: must(UploadId, 'an upload has an id'), mark };
+    const upload: Upload = { key, uploadId: must(UploadId, 'an upload must have an id'), mark };
     try {
       const sent = await this.#sendParts(upload, first, parts);
       const sha256 = check.finish(what, SOURCE_ADVICE);
@@ -317,7 +317,8 @@ export class S3Store implements ObjectStore {
       this.#checksum = 'none';
       throw new OperationalError(
         'OBJECT_STORE_REFUSED',
-        `${what}: the server refuses it for its checksums (HTTP 412); the next upload has none. Set checksum=none in the object store's URL, and none fails`,
+        `${what}: the server rejects its checksums (HTTP 412); the next upload is sent without them. Set ` +
+          "checksum=none in the object store's URL to avoid this",
         { cause: thrown },
       );
     }
@@ -327,7 +328,7 @@ export class S3Store implements ObjectStore {
     try {
       await this.#client.send(new this.#sdk.AbortMultipartUploadCommand({ ...this.#target(key), UploadId: uploadId }));
     } catch (thrown) {
-      if (!isGone(thrown)) throw s3Error(thrown, `dropping the unfinished upload of ${this.#name(key)}`);
+      if (!isGone(thrown)) throw s3Error(thrown, `aborting the unfinished upload of ${this.#name(key)}`);
     }
   }
 
@@ -373,7 +374,8 @@ export class S3Store implements ObjectStore {
       (answer.Body as Readable | undefined)?.destroy();
       throw new OperationalError(
         'OBJECT_STORE_REFUSED',
-        `reading ${this.#name(key)}: byte ${from} and what follows was asked for, and the server sent ${answer.ContentRange ?? 'the object from its beginning'}; it must support range requests`,
+        `reading ${this.#name(key)}: the range from byte ${from} was requested, but the server sent ` +
+          `${answer.ContentRange ?? 'the object from its beginning'}; it must support range requests`,
       );
     } catch (thrown) {
       if (range !== undefined && statusOf(thrown) === 416) return undefined;
@@ -393,7 +395,7 @@ export class S3Store implements ObjectStore {
     for (let attempt = 1; ; attempt++) {
       const body = answer?.Body as Readable | undefined;
       try {
-        for await (const chunk of unstalled(must(body, 'an answer has a body'), this.#stallMs)) {
+        for await (const chunk of unstalled(must(body, 'a response must have a body'), this.#stallMs)) {
           at += chunk.length;
           attempt = 1;
           yield chunk;
@@ -418,7 +420,7 @@ export class S3Store implements ObjectStore {
       const answer = await this.#client.send(new this.#sdk.HeadObjectCommand(this.#target(key)));
       return infoOf(key, answer.ContentLength ?? 0, answer.ETag, answer.LastModified);
     } catch (thrown) {
-      const error = s3Error(thrown, `looking at ${this.#name(key)}`);
+      const error = s3Error(thrown, `checking ${this.#name(key)}`);
       if (error instanceof OperationalError && error.code === 'OBJECT_NOT_FOUND') return undefined;
       throw error;
     }
@@ -447,7 +449,8 @@ export class S3Store implements ObjectStore {
     if (answer.IsTruncated === true && last === undefined) {
       throw new OperationalError(
         'OBJECT_STORE_UNREACHABLE',
-        `listing ${this.#name(prefix)}: the server says that there is more and names no object; ask again, and look after the server`,
+        `listing ${this.#name(prefix)}: the server sent an empty page of a truncated listing; retry, and check ` +
+          'the server',
       );
     }
     return {
@@ -542,7 +545,9 @@ export class S3Store implements ObjectStore {
     } catch (thrown) {
       if (!(thrown instanceof OperationalError) || thrown.code !== 'OBJECT_STORE_REFUSED') throw thrown;
       const advice =
-        'the bucket keeps versions, so what is deleted still takes space: let this access key list and delete versions (s3:ListBucketVersions, s3:DeleteObjectVersion), or have a lifecycle rule of the bucket expire noncurrent versions';
+        'the bucket keeps versions, so deleted objects still take space: let this access key list and delete ' +
+        'versions (s3:ListBucketVersions, s3:DeleteObjectVersion), or add a lifecycle rule that expires ' +
+        'noncurrent versions';
       throw new OperationalError(thrown.code, `${thrown.message.replace(/; [^;]*$/, '')}; ${advice}`, {
         cause: thrown,
       });
@@ -602,7 +607,7 @@ export class S3Store implements ObjectStore {
    */
   async #lastPartMs(Key: string, UploadId: string): Promise<number> {
     const { Parts = [] } = await this.#request(
-      'looking at the unfinished upload of',
+      'checking the unfinished upload of',
       Key.slice(this.#folder.length),
       () => this.#client.send(new this.#sdk.ListPartsCommand({ Bucket: this.#options.bucket, Key, UploadId })),
     );
@@ -672,7 +677,7 @@ class Parts {
 async function* unstalled(body: Readable, stallMs: number): AsyncGenerator<Uint8Array> {
   let isWaiting = true;
   const watch = setTimeout(() => {
-    if (isWaiting) body.destroy(new Error(`nothing came for ${stallMs} ms`));
+    if (isWaiting) body.destroy(new Error(`nothing received for ${stallMs} ms`));
   }, stallMs);
   try {
     for await (const chunk of body as AsyncIterable<Uint8Array>) {

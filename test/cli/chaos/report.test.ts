@@ -118,8 +118,8 @@ test('chart and table count the same kills, and the pause that the chart shows, 
 });
 
 test('a run without faults, and one without anything, have a page', () => {
-  expect(reportPage(summaryOf([{ ended: 0, undecided: 0 }]))).toContain('Nothing that was promised was broken');
-  expect(reportPage(summaryOf([]))).toContain('The run did not end');
+  expect(reportPage(summaryOf([{ ended: 0, undecided: 0 }]))).toContain('No guarantee was violated');
+  expect(reportPage(summaryOf([]))).toContain('The run did not finish');
 });
 
 const browser = ['chromium', 'chromium-browser', 'google-chrome'].find(
@@ -145,7 +145,7 @@ test.skipIf(browser === undefined)(
       { encoding: 'utf8' },
     );
     expect(stdout).toContain('<title>Holdfast chaos report</title>');
-    expect(stdout).toContain('Broken: promises did not hold');
+    expect(stdout).toContain('Broken: a guarantee was violated');
     // As the browser writes down what it has understood.
     expect(stdout).not.toMatch(/<b id="evil">|<script/);
     expect(stdout.match(/<rect class="lead"/g)).toHaveLength(4);

@@ -68,7 +68,9 @@ describe('one write of a hundred is acknowledged and lost:', () => {
 
   test.each(names.filter((name) => name !== 'queue'))('%s sees it', async (name) => {
     const [first] = await findingsOn(name, new Forgetful());
-    expect(first?.text).toMatch(/is not linearizable|in all, of 800|are left, of 200|was gone after/);
+    expect(first?.text).toMatch(
+      /is not linearizable|in total, expected 800|are left, but the stock was 200|was gone after/,
+    );
   });
 
   test('a key workload shows the shortest history that cannot be', async () => {
@@ -95,6 +97,6 @@ test('queue sees a job that is lost, and one that is given twice', async () => {
   }
   expect((await findingsOn('queue', new Careless())).map(({ text }) => text)).toEqual([
     expect.stringMatching(/^jobs acknowledged and lost: 1 \(job:\d+\)$/),
-    expect.stringMatching(/^jobs that are there more than once: 1 \(job:\d+\)$/),
+    expect.stringMatching(/^jobs stored more than once: 1 \(job:\d+\)$/),
   ]);
 });

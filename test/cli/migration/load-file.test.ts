@@ -127,7 +127,7 @@ test('an old file: databases, transactions, times, and a deadline that was lifte
   );
   expect(await read(file)).toEqual({
     keys: ['0 a=2', '0 c=1', `0 e=1 until ${LATER_MS}`, '3 l=x y', '3 b=1'],
-    leftOut: ['1 keys past their deadline'],
+    leftOut: ['1 expired keys'],
   });
 });
 
@@ -149,7 +149,7 @@ test('a file with an RDB head, whose keys may be past a deadline that a command 
     .end();
   expect(await read(head, commands('PERSIST a', 'APPEND a 2'))).toEqual({
     keys: ['0 a=12'],
-    leftOut: ['1 keys past their deadline'],
+    leftOut: ['1 expired keys'],
   });
 });
 
@@ -161,7 +161,7 @@ test.each([
   expect(await read(whole, rest)).toEqual({
     keys: ['0 a=1'],
     leftOut: [
-      `a last command or transaction that was cut off: ${rest.length} bytes behind byte ${whole.length} of appendonly.aof`,
+      `a truncated last command or transaction: ${rest.length} bytes after byte ${whole.length} of appendonly.aof`,
     ],
   });
 });
@@ -178,16 +178,16 @@ test('commands that Holdfast does not have are named with their keys', async () 
 });
 
 test.each([
-  ['rubbish', Buffer.from('rubbish\r\n'), 'what follows byte 27 is no command'],
+  ['rubbish', Buffer.from('rubbish\r\n'), 'the data after byte 27 is not a command'],
   [
     'a wrong length',
     Buffer.from('*1\r\n$x\r\n'),
-    'what follows byte 27 is no command: Protocol error: invalid bulk length',
+    'the data after byte 27 is not a command: Protocol error: invalid bulk length',
   ],
   [
     'a database too many',
     commands('SELECT 16', 'SET a 1'),
-    'a command behind byte 51 is for database 16, where there are 16 (directive databases)',
+    'a command after byte 51 is for database 16, but there are only 16 (directive databases)',
   ],
 ])('%s is an error that names the place', async (_, rest, error) => {
   await expect(read(commands('SET a 1'), rest)).rejects.toThrow(`/appendonly.aof: ${error}`);
@@ -202,7 +202,7 @@ test('a dump ends where it says, as with redis-server: a diskless sync leaves it
 test('folders and manifests that do not say what to read', async () => {
   const dir = folder();
   const manifest = path.join(dir, 'a b.manifest');
-  await expect(load(dir)).rejects.toThrow(`${dir} is a folder without the manifest of an append-only file`);
+  await expect(load(dir)).rejects.toThrow(`${dir} has no manifest of an append-only file`);
   for (const [text, error] of [
     ['# nothing\n', 'names no file'],
     ['file ../x seq 1 type b\n', 'line 1 does not name a file and its type: file ../x seq 1 type b'],
@@ -219,7 +219,7 @@ test('folders and manifests that do not say what to read', async () => {
   fs.writeFileSync(path.join(dir, 'a b.1.base.aof'), commands('SET a 1', 'SET a').subarray(0, -1));
   fs.writeFileSync(path.join(dir, 'a.1.incr.aof'), commands('SET b 1'));
   await expect(load(dir)).rejects.toThrow(
-    'a b.1.base.aof: a command is cut off behind byte 27, though another file follows',
+    'a b.1.base.aof: a command is truncated after byte 27, but another file follows',
   );
   await expect(load(path.join(dir, 'a.1.incr.aof'))).rejects.toThrow('name its folder');
   fs.writeFileSync(path.join(dir, 'second.manifest'), '');

@@ -254,7 +254,7 @@ export async function makeOlderData(commit: string): Promise<void> {
     'all of the log to be archived',
     async () => {
       const { output } = await runHoldfast(['snapshot', 'list', '--from', store], undefined, main);
-      return Number(/every entry from \d+ to (\d+) is in reach/.exec(output)?.[1]) >= index;
+      return Number(/every entry from \d+ to (\d+) /.exec(output)?.[1]) >= index;
     },
     { everyMs: 1000 },
   );

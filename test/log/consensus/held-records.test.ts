@@ -120,7 +120,7 @@ describe('an operator decides', () => {
     const { held } = group.member(1);
     expect([group.refused, held.state.at]).toEqual([[], FATAL]);
     expect(held.state.reason).toMatch(reason);
-    expect(held.refuseByOperator({ index: 50, record: 2 })).toMatch(/no member holds/);
+    expect(held.refuseByOperator({ index: 50, record: 2 })).toMatch(/no member is held/);
     expect(held.refuseByOperator(FATAL)).toBeUndefined();
     group.talk();
     expect(group.refused).toEqual(['50 1']);

@@ -145,7 +145,7 @@ describe('the log is cut', () => {
     const { cuts, offers, lines, published } = make({});
     published(500, 2);
     expect([cuts, offers]).toEqual([[], []]);
-    expect(lines.join()).toMatch(/not of this log.*"index":500,"term":2,"own":1/);
+    expect(lines.join()).toMatch(/not belong to this log.*"index":500,"term":2,"own":1/);
     published(600);
     expect(cuts).toEqual([600]);
   });
@@ -153,7 +153,7 @@ describe('the log is cut', () => {
 
 test('a log that grows is told of each time that it has doubled, and anew once it was cut', () => {
   const { lines, state, published, look } = make({ keepMax: 400 });
-  const told = (): number => lines.splice(0).filter((line) => line.startsWith('the log grows')).length;
+  const told = (): number => lines.splice(0).filter((line) => line.startsWith('the log is growing')).length;
   state.last = 800;
   look();
   expect(told()).toBe(0);

@@ -27,21 +27,24 @@ test('warned of at 75 %, reached, and left again by itself', () => {
   expect([rooms(node), said(node)]).toEqual([[], []]);
   size(node, 75 * MiB);
   size(node, 90 * MiB);
-  expect([rooms(node), said(node)]).toEqual([[], ['the log nears log-disk-bytes-max, at which writes are refused']]);
+  expect([rooms(node), said(node)]).toEqual([
+    [],
+    ['the log is close to log-disk-bytes-max, at which writes are refused'],
+  ]);
   size(node, 100 * MiB);
   size(node, 120 * MiB);
   expect([rooms(node), said(node)]).toEqual([
     [true],
-    ['the log has reached log-disk-bytes-max: writes are refused until it can be cut'],
+    ['the log has reached log-disk-bytes-max: writes are refused until it can be compacted'],
   ]);
   size(node, 84 * MiB);
   expect([rooms(node), said(node)]).toEqual([
     [true, false],
-    ['the log is below log-disk-bytes-max again: writes are taken'],
+    ['the log is below log-disk-bytes-max again: writes are accepted'],
   ]);
   size(node, 50 * MiB);
   size(node, 90 * MiB);
-  expect(said(node)).toEqual(['the log nears log-disk-bytes-max, at which writes are refused']);
+  expect(said(node)).toEqual(['the log is close to log-disk-bytes-max, at which writes are refused']);
 });
 
 test('it can be raised, lowered and taken away while the node runs', () => {
@@ -61,7 +64,7 @@ test('a follower goes on taking what its leader sends, and says so', () => {
   const node = new Follower(['n1', 'n2', 'n3'], () => undefined, { logDiskBytesMax: LIMIT });
   size(node, 150 * MiB);
   expect(said(node)).toEqual([
-    'the log of this follower has reached log-disk-bytes-max: it goes on taking what the leader sends, and would take no writes as leader',
+    'the log of this follower has reached log-disk-bytes-max: it keeps replicating, but would refuse writes as leader',
   ]);
   node.append(2, 1, 0, 0, [], 0);
   expect(node.store.lastIndex).toBe(0);

@@ -125,7 +125,7 @@ describe('a member comes', () => {
     leader.changes.request(1, { kind: 'add', name: 'n4', host: 'h2', peerPort: 16_379, clientPort: 1 });
     expect(leader.answers.at(-1)?.[1]).toMatch(/is the address of n2/);
     leader.add(4);
-    expect(leader.add(5)).toMatch(/n4 still learns/);
+    expect(leader.add(5)).toMatch(/n4 is still a learner/);
     expect(new Leader('the port is closed').add(4)).toBe('the port is closed');
   });
 
@@ -199,7 +199,9 @@ describe('a member goes', () => {
     const leader = new Leader();
     expect(leader.remove('n9')).toMatch(/no member is named 'n9'; the members are n1, n2, n3/);
     leader.away.add(3);
-    expect(leader.remove('n2')).toMatch(/without n2 there would be no majority: of the others only n1 can be reached/);
+    expect(leader.remove('n2')).toMatch(
+      /without n2 there would be no majority: of the other members only n1 can be reached/,
+    );
     expect(leader.remove('n3')).toBeUndefined();
     leader.commits();
     leader.remove('n2');
@@ -212,7 +214,7 @@ describe('a member goes', () => {
     leader.add(4);
     leader.commits();
     expect(leader.remove('n3')).toMatch(
-      /^n4 still learns: without n3 the cluster could bear one failure less until it votes/,
+      /^n4 is still a learner: without n3 the cluster would tolerate one failure less until it votes/,
     );
     // The learner itself, and who cannot be reached anyway.
     leader.away.add(3);
@@ -231,7 +233,7 @@ describe('a member goes', () => {
   test('one at a time', () => {
     const leader = new Leader();
     leader.remove('n3');
-    expect(leader.remove('n2')).toMatch(/another change of members, or of the leader, is under way/);
+    expect(leader.remove('n2')).toMatch(/another membership change or leadership transfer is in progress/);
   });
 
   test('perhaps, where the leader changes meanwhile', () => {
@@ -239,6 +241,6 @@ describe('a member goes', () => {
     leader.remove('n3');
     leader.role = 'follower';
     leader.changes.settle();
-    expect(leader.answers).toEqual([[7, expect.stringMatching(/may or may not come about/)]]);
+    expect(leader.answers).toEqual([[7, expect.stringMatching(/its outcome is unknown/)]]);
   });
 });

@@ -74,10 +74,10 @@ describe('the data directory', () => {
     expect(refusal(() => initDataDir(dir, init))).toContain(`${dir} holds a node already`);
     fs.rmSync(join(dir, 'identity.json'));
     expect(refusal(() => initDataDir(dir, init))).toContain('holds a log without identity.json');
-    expect(refusal(() => initDataDir(join(tempDir(), 'x'), { ...init, nodeId: 0 }))).toContain('no identity');
+    expect(refusal(() => initDataDir(join(tempDir(), 'x'), { ...init, nodeId: 0 }))).toContain('invalid node identity');
     const file = join(tempDir(), 'file');
     fs.writeFileSync(file, '');
-    expect(refusal(() => initDataDir(join(file, 'x'), init))).toContain('cannot be made');
+    expect(refusal(() => initDataDir(join(file, 'x'), init))).toContain('cannot be created');
   });
 
   test('open says what is wrong and what to do', () => {

@@ -51,7 +51,7 @@ for (const [held, tried] of [
 
 test('where neither command is there, it says what to install', () => {
   vi.stubEnv('PATH', paths.neither);
-  expect(() => lockDirectory(tempDir())).toThrow(/neither the command flock nor perl is there; install flock/);
+  expect(() => lockDirectory(tempDir())).toThrow(/neither flock nor perl was found; install flock/);
 });
 
 test('where open(2) takes the lock, as on macOS, no command is needed', () => {

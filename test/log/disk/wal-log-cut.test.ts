@@ -113,8 +113,8 @@ describe('a cut', () => {
     expect([again.firstIndex, again.lastIndex, again.term(10)]).toEqual([11, 10, 4]);
     await fill(again, 11, 12, 10, 5);
     expect(indexes(again)).toEqual([11, 12]);
-    expect(() => again.cut(13)).toThrow(/a cut up to 13/);
-    expect(() => again.cut(9)).toThrow(/a cut up to 9/);
+    expect(() => again.cut(13)).toThrow(/compaction up to 13/);
+    expect(() => again.cut(9)).toThrow(/compaction up to 9/);
   });
 
   test('gives the space back, a segment at a time, beside the turns of the event loop', async () => {
@@ -248,7 +248,7 @@ describe('a cut', () => {
       fs.closeSync(others);
       let last = 60;
       while (trouble.length === 0) await goOn(++last, last);
-      expect(trouble.join()).toMatch(/cannot be made ahead of its use: ENOSPC/);
+      expect(trouble.join()).toMatch(/cannot be preallocated: ENOSPC/);
       for (const end = last + 300; last < end; last += 10) {
         log.cut(last);
         await trimmed(log);

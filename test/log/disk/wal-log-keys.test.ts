@@ -169,14 +169,14 @@ test("without the right key a log is refused by that key's name, and stays as it
   const before = allBytes(path);
   const wrong = new EncryptionKeys(`2026-01 ${'7'.repeat(64)}`, '/etc/keys');
   const refusals: [LogKeys, RegExp][] = [
-    [LogKeys.none, /0000000002\.log is encrypted with key "2026-01", and no key file is named/],
+    [LogKeys.none, /0000000002\.log is encrypted with key "2026-01", but no key file is set/],
     [
       logKeys('encrypted', '2026-02'),
       /is encrypted with key "2026-01", which is not in keys\.txt \(it has "2026-02"\); add the line/,
     ],
     [
       new LogKeys(() => wrong, true),
-      /is encrypted with key "2026-01", and what \/etc\/keys has under that id is another key/,
+      /is encrypted with key "2026-01", but \/etc\/keys has a different key under that id/,
     ],
   ];
   for (const [keys, message] of refusals) {

@@ -157,7 +157,7 @@ describe('the log store', () => {
     const never = (): void => expect.unreachable('done');
     expect(() => log.append({ entries: [sealed(3, 3, 1)] }, never)).toThrow(/does not follow/);
     expect(() => log.append({ entries: [sealed(2, 2, 1)] }, never)).toThrow(/after term 3/);
-    expect(() => log.append({ entries: [sealed(2, 3, 1), sealed(4, 3, 1)] }, never)).toThrow(/where 3 is due/);
+    expect(() => log.append({ entries: [sealed(2, 3, 1), sealed(4, 3, 1)] }, never)).toThrow(/where 3 was expected/);
     expect(() => log.append({ entries: [sealed(0, 3, 1)] }, never)).toThrow(/does not follow/);
     expect(log.lastIndex).toBe(1);
     await appended(log, { entries: [sealed(2, 3, 1)] });
@@ -284,7 +284,7 @@ describe('failure', () => {
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
     expect(trouble).toHaveLength(1);
-    expect(trouble[0]).toMatch(/the next segment cannot be made ahead of its use: EISDIR/);
+    expect(trouble[0]).toMatch(/the next segment cannot be preallocated: EISDIR/);
     expect(failed).toMatchObject({
       code: 'LOG_WRITE',
       message: expect.stringMatching(/the append of entries \d+ to \d+ failed: EISDIR/) as string,
@@ -323,7 +323,7 @@ describe('failure', () => {
     await appended(log, { entries: [sealed(1, 1, 1)] });
     await appended(log, { entries: [sealed(2, 1, 1)] });
     await expect(appended(log, { entries: [sealed(3, 1, 1)] })).rejects.toThrow(
-      /failpoint: log fsync error after 2.*acknowledges nothing more/,
+      /failpoint: log fsync error after 2.*stops acknowledging writes/,
     );
   });
 
@@ -577,7 +577,7 @@ describe.each(FORMS)('damage, %s', (form) => {
     flipBit(segment, frames[40]! + FRAME_HEADER_BYTES + 99, 5);
     const before = allBytes(copy);
     for (let twice = 0; twice < 2; twice++) {
-      const text = `${segment} is damaged: the frame at byte ${frames[40]} does not verify, and a whole one stands behind it at byte ${frames[41]}`;
+      const text = `${segment} is damaged: the frame at byte ${frames[40]} does not verify, and a valid frame follows at byte ${frames[41]}`;
       expect(openFails(copy)).toMatchObject({ code: 'LOG_DAMAGED', message: expect.stringContaining(text) as string });
     }
     expect(allBytes(copy).equals(before)).toBe(true);
@@ -615,7 +615,7 @@ describe.each(FORMS)('damage, %s', (form) => {
     wipe(segment, framesIn(segment).at(-1)!, framesIn(segment).at(-1)! + 8);
     const found = open(copy);
     expect(found.lastIndex).toBe(1);
-    expect(found.tornTail).toMatch(/does not verify, and none stands behind it/);
+    expect(found.tornTail).toMatch(/does not verify, and no valid frame follows/);
   });
 
   test.each([
@@ -624,7 +624,7 @@ describe.each(FORMS)('damage, %s', (form) => {
     [
       'the first segment',
       (path: string) => fs.rmSync(segmentsOf(path)[0]!),
-      /begins behind entry 0, but the entries up to \d+ are missing/,
+      /begins after entry 0, but the entries up to \d+ are missing/,
     ],
     ['a segment in the middle', (path: string) => fs.rmSync(segmentsOf(path)[1]!), /000000000[23]\.log is missing/],
     [
@@ -633,7 +633,7 @@ describe.each(FORMS)('damage, %s', (form) => {
         segmentsOf(path)
           .slice(3)
           .forEach((one) => fs.rmSync(one)),
-      /is sealed, and the segment behind it is missing/,
+      /is sealed, and the segment after it is missing/,
     ],
     [
       'the end of a segment',
@@ -644,12 +644,12 @@ describe.each(FORMS)('damage, %s', (form) => {
     [
       'the frames of a segment',
       (path: string) => wipe(segmentsOf(path)[1]!, SEGMENT_HEADER_BYTES, 65_536),
-      /at byte 4096 does not verify, and the log goes on in/,
+      /at byte 4096 does not verify, and the log continues in/,
     ],
     [
       'a seal',
       (path: string) => wipe(segmentsOf(path)[1]!, framesIn(segmentsOf(path)[1]!).at(-1)!, 65_536),
-      /does not verify, and the log goes on in/,
+      /does not verify, and the log continues in/,
     ],
   ])('%s is gone', async (_name, damage, text) => {
     const { path, log } = fresh({ segmentBytes: 64 * KiB });
@@ -696,10 +696,10 @@ describe.each(FORMS)('damage, %s', (form) => {
     const at = framesIn(segment).find((frame) => readUint53(bytes, frame + 104) === 77)!;
     flipBit(segment, at + FRAME_HEADER_BYTES + 100, 0);
     expect(() => found.read(77, 77, 1e9)).toThrow(
-      form === 'plain' ? /entry at index 77: entry CRC/ : /entry at index 77: it is not what was encrypted/,
+      form === 'plain' ? /entry at index 77: entry CRC/ : /entry at index 77: it failed authentication/,
     );
     expect(found.read(76, 76, 1e9).map(entryIndex)).toEqual([76]);
     found.close();
-    expect(openFails(path).message).toMatch(/does not verify, and a whole one stands behind it/);
+    expect(openFails(path).message).toMatch(/does not verify, and a valid frame follows/);
   });
 });

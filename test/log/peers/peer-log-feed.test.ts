@@ -375,7 +375,7 @@ describe('a log feed over the peer port', () => {
     const alone = new Reader(feedOf([hostile]), 4);
     const error = await alone.fails();
     expect([error.code, alone.lastIndex]).toEqual(['PEER', 3]);
-    expect(error.message).toMatch(/n1 sends what is not its log/);
+    expect(error.message).toMatch(/n1 sent an invalid log/);
     await new Reader(feedOf([hostile, honest]), 4).reaches(9);
   });
 
@@ -454,7 +454,7 @@ describe('a member’s peer port', () => {
     expect(odd.closed()).toBe(false);
     odd.socket.write(bytes);
     await until(odd.closed, 'the end');
-    expect(member.notes.join('\n')).not.toMatch(/not heard of/);
+    expect(member.notes.join('\n')).not.toMatch(/nothing received/);
     member.log.grow(1);
     member.commitTo(7);
     await reader.reaches(7);

@@ -153,7 +153,7 @@ describe('a node that asks its peers', () => {
     expect((await failure(reader([a, nowhere]).read(request))).code).toBe('PEER');
     const alone = reader([]);
     expect(alone.hasPeers).toBe(false);
-    expect((await failure(alone.read(request))).message).toMatch(/there is none to ask/);
+    expect((await failure(alone.read(request))).message).toMatch(/there is no peer to ask/);
   });
 
   test('does not ask again whom it distrusts, until it begins anew', async () => {

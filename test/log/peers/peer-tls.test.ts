@@ -92,7 +92,7 @@ describe('one that does not belong gets nothing, and the log says why, once', ()
       secured.write('hello?');
       expect(await ended(secured)).toBe('');
     }
-    expect(a.log.filter((line) => line.includes('this port asks for a client certificate (tls-cluster)'))).toHaveLength(
+    expect(a.log.filter((line) => line.includes('this port requires a client certificate (tls-cluster)'))).toHaveLength(
       1,
     );
     await getsThrough(b, a, 1, 'undisturbed');

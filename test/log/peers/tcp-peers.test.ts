@@ -168,7 +168,7 @@ describe('two nodes', () => {
     await until(() => a.up.has(2), 'it connects');
     await new Promise((resolve) => setTimeout(resolve, 2 * TIMINGS.idleTimeoutMs));
     expect(a.up.has(2), 'an idle connection stays').toBe(true);
-    expect(a.log.join('\n')).not.toMatch('not heard of');
+    expect(a.log.join('\n')).not.toMatch('nothing received');
     way.freeze();
     const frozenMs = performance.now();
     await until(() => !a.up.has(2), 'the silence is noticed');

@@ -440,7 +440,7 @@ describe('messages', () => {
   });
 
   test.each([
-    ['a gap', append([entry(6, 1)]), 'stands where'],
+    ['a gap', append([entry(6, 1)]), 'found where'],
     ['a term that goes back', append([entry(5, 2), entry(6, 1)]), 'has term'],
     ['an entry of a later term than its leader', append([entry(5, 4)]), 'has term'],
     ['an entry before its predecessor', append([entry(5, 1)], 2), 'has term'],
@@ -490,7 +490,7 @@ describe('node', () => {
       [3, 1],
       [90, 1],
     ] as const) {
-      expect(() => node.restored(base(index, term))).toThrow(/is of another log than this node's.*same cluster-id/);
+      expect(() => node.restored(base(index, term))).toThrow(/does not match this node's.*same cluster-id/);
     }
     expect([node.commit, node.lastIndex]).toEqual([3, 4]);
     node.restored(base(2, 1));

@@ -96,11 +96,11 @@ describe('a thread that fails', () => {
 
   test('is heard of by whoever waits for the sums', async () => {
     const code = `require('node:worker_threads').parentPort.on('message', (request) => { if (request === undefined) process.exit(3); })`;
-    await expect(sumOf(onThread(code), new Uint8Array(10), () => 1)).rejects.toThrow('ended with code 3');
+    await expect(sumOf(onThread(code), new Uint8Array(10), () => 1)).rejects.toThrow('exited with code 3');
   });
 
   test('before it has begun is heard of too', async () => {
-    await expect(sumOf(onThread(''), new Uint8Array(10_000_000), () => 100_000)).rejects.toThrow('ended with code 0');
+    await expect(sumOf(onThread(''), new Uint8Array(10_000_000), () => 100_000)).rejects.toThrow('exited with code 0');
   });
 
   test('is not one that was closed: nothing waits for that', async () => {
@@ -108,6 +108,6 @@ describe('a thread that fails', () => {
     await sums.add(new Uint8Array(1000));
     sums.close();
     sums.close();
-    await expect(sums.add(new Uint8Array(1))).rejects.toThrow('take nothing');
+    await expect(sums.add(new Uint8Array(1))).rejects.toThrow('is closed');
   });
 });

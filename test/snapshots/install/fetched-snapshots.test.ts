@@ -206,7 +206,7 @@ describe('a fetch', () => {
     expect(later.map(({ part }) => part)).not.toContain('manifest');
     expect(later.map(({ part }) => part)).not.toContain('state');
     expect(later[0]!.from).toBe(have);
-    expect(world.lines.join()).toMatch(/goes on where it was/);
+    expect(world.lines.join()).toMatch(/resuming the fetch/);
   });
 
   test('is encrypted with the disk, and what is in the clear or of a key that is gone is fetched anew', async () => {
@@ -238,7 +238,7 @@ describe('a fetch', () => {
     const { folder } = await world.fetched().fetch(snapshot);
     expect(world.peers.distrusts).toBe(2);
     expect(
-      world.lines.filter((line) => line.startsWith('what a peer gave of a snapshot does not have its SHA-256')),
+      world.lines.filter((line) => line.startsWith('snapshot data from a peer has the wrong SHA-256')),
     ).toHaveLength(2);
     // A crash of the machine left zeros where nothing was written yet.
     fs.rmSync(path.join(folder, 'restore.json'));
@@ -272,7 +272,7 @@ describe('a fetch', () => {
     const world = new World();
     const snapshot = await world.snapshot();
     for (const [after, message] of [
-      [(piece: Piece) => ({ ...piece, bytes: piece.bytes.map((byte) => byte ^ 1) }), /does not have its SHA-256/],
+      [(piece: Piece) => ({ ...piece, bytes: piece.bytes.map((byte) => byte ^ 1) }), /has the wrong SHA-256/],
       [
         (piece: Piece, { part }: PieceRequest) =>
           part === 'data' ? { ...piece, totalBytes: piece.totalBytes + 1 } : piece,
@@ -281,7 +281,7 @@ describe('a fetch', () => {
       [
         (piece: Piece, { part }: PieceRequest) =>
           part === 'manifest' ? { bytes: new Uint8Array(1000), totalBytes: 2 ** 40 } : piece,
-        /is no manifest/,
+        /is not a manifest/,
       ],
     ] as const) {
       const [root] = world.folders();
@@ -355,7 +355,7 @@ describe('a fetch', () => {
   test('of what was named as another entry, or is another cluster’s, is refused', async () => {
     const world = new World();
     const snapshot = await world.snapshot();
-    await expect(world.fetched().fetch({ ...snapshot, index: snapshot.index + 1 })).rejects.toThrow(/was named/);
+    await expect(world.fetched().fetch({ ...snapshot, index: snapshot.index + 1 })).rejects.toThrow(/was expected/);
     await expect(world.fetched('other').fetch(snapshot)).rejects.toThrow(/of cluster c/);
     await expect(world.fetched().fetch({ ...snapshot, reference: Buffer.from('{}') })).rejects.toThrow(/does not know/);
   });
@@ -520,7 +520,7 @@ describe('a node that has no store with the snapshot in it', () => {
     const snapshot = await world.snapshot();
     world.peers.hasPeers = false;
     const found = new Promise<SnapshotReference>((resolve) => world.installer().confirm(() => snapshot, resolve));
-    while (!world.lines.join().includes('its log is not cut'))
+    while (!world.lines.join().includes('its log is not compacted'))
       await new Promise<void>((resolve) => setImmediate(resolve));
     world.peers.hasPeers = true;
     expect(await found).toBe(snapshot);
@@ -530,12 +530,12 @@ describe('a node that has no store with the snapshot in it', () => {
     const world = new World();
     const snapshot = await world.snapshot();
     world.peers.before = () => {
-      throw new OperationalError('OBJECT_NOT_FOUND', 'no peer gives the snapshot');
+      throw new OperationalError('OBJECT_NOT_FOUND', 'no peer can serve the snapshot');
     };
-    expect(await restored(world.installer(), snapshot)).toBe('no peer gives the snapshot');
+    expect(await restored(world.installer(), snapshot)).toBe('no peer can serve the snapshot');
     world.peers.hasPeers = false;
     world.peers.before = () => expect.unreachable();
-    expect(await restored(world.installer(), snapshot)).toMatch(/object-store: none is set/);
+    expect(await restored(world.installer(), snapshot)).toMatch(/object-store: not set/);
   });
 });
 
@@ -591,7 +591,9 @@ describe('a node whose log begins behind a snapshot that its disk has lost', () 
           .map(({ part }) => part),
       );
       expect([...read].sort()).toEqual(parts);
-      expect(world.lines.join()).toMatch(/what this node starts from is damaged or gone: it is fetched from a peer/);
+      expect(world.lines.join()).toMatch(
+        /the snapshot that this node starts from is damaged or missing: fetching it from a peer/,
+      );
       world.peers.before = () => expect.unreachable();
       expectMachine(await started(world.installer(), snapshot.index), snapshot);
     },
@@ -601,7 +603,7 @@ describe('a node whose log begins behind a snapshot that its disk has lost', () 
     const world = new World();
     const old = await world.snapshot();
     const starting = started(world.installer(), old.index + 1);
-    while (!world.lines.join().includes('no peer has a snapshot of entry'))
+    while (!world.lines.join().includes('no peer has a snapshot at entry'))
       await new Promise<void>((resolve) => setImmediate(resolve));
     const newer = await world.snapshot();
     expectMachine(await starting, newer);

@@ -30,8 +30,8 @@ test('restore.json is read alike wherever it stands, and one that cannot be read
   expect(told).toEqual([
     {
       folder: dir,
-      reason: expect.stringMatching(/restore\.json is damaged .* look after this disk/) as string,
-      text: 'a snapshot on this disk cannot be read: it is passed over',
+      reason: expect.stringMatching(/restore\.json is damaged .* check this disk/) as string,
+      text: 'a snapshot on this disk cannot be read: it is ignored',
     },
   ]);
   fs.rmSync(metaFile(dir));

@@ -172,11 +172,11 @@ describe('a node starts', () => {
     world.log.write(30);
     const index = world.local();
     expect(() => world.make(undefined).assertCanStart(at(index + 1), false)).toThrow(
-      /object-store: the log in .* begins behind entry/,
+      /object-store: the log in .* begins after entry/,
     );
     // Nor is its own folder a place to look into, as long as it has nothing.
     const own = world.make(() => Promise.resolve(world.store), { isOwnStore: true });
-    expect(() => own.assertCanStart(at(index + 1), false)).toThrow(/object-store: the log in .* begins behind entry/);
+    expect(() => own.assertCanStart(at(index + 1), false)).toThrow(/object-store: the log in .* begins after entry/);
     own.assertCanStart(at(index + 1), true);
     fs.mkdirSync(path.join(world.dir, 'objects', 'cluster-c'), { recursive: true });
     own.assertCanStart(at(index + 1), false);
@@ -249,10 +249,13 @@ describe('a node starts', () => {
         /the file’s checksum does not match its bytes, at byte \d+/,
       ],
       [() => new WrongSums({ strings: [] }), /the snapshot has digest [0-9a-f]+ once loaded, and was written with/],
-      [() => new WrongSums({ strings: 'a fault' }), /the strings of the RDB file cannot be added up: a fault/],
+      [
+        () => new WrongSums({ strings: 'a fault' }),
+        /the digest of the strings in the RDB file cannot be computed: a fault/,
+      ],
       [
         () => new WrongSums({ sha256: sha256.replace(/.$/, (digit) => (digit === '0' ? '1' : '0')) }),
-        /does not have the SHA-256 that its manifest says/,
+        /does not match the SHA-256 in its manifest/,
       ],
     ];
     for (const [wrong, reason] of cases) {
@@ -275,7 +278,7 @@ describe('a node starts', () => {
     const world = new World();
     world.log.write(30);
     const starting = world.started(at(10));
-    while (!world.lines.some((line) => line.includes('has none that it can use yet')))
+    while (!world.lines.some((line) => line.includes('has no usable one yet')))
       await new Promise((resolve) => setImmediate(resolve));
     const { index } = await world.snapshot();
     expect((await starting).appliedIndex).toBe(index);
@@ -299,7 +302,7 @@ describe('a snapshot that the leader names', () => {
     const world = new World();
     world.log.write(30);
     const snapshot = await world.snapshot();
-    expect(await world.restored({ ...snapshot, index: snapshot.index + 1 })).toMatch(/was named/);
+    expect(await world.restored({ ...snapshot, index: snapshot.index + 1 })).toMatch(/was expected/);
     expect(await world.restored({ ...snapshot, reference: Buffer.from('{}') })).toMatch(
       /in a way that this release does not know/,
     );
@@ -323,7 +326,7 @@ describe('a snapshot that the log says is published', () => {
     const whole = world.store.objects.get(key)!;
     world.store.objects.set(key, { ...whole, content: whole.content.subarray(1) });
     const confirmed = new Promise<SnapshotReference>((resolve) => world.installer.confirm(() => snapshot, resolve));
-    await looked(world, 'its log is not cut');
+    await looked(world, 'its log is not compacted');
     world.store.objects.set(key, whole);
     expect(await confirmed).toBe(snapshot);
   });
@@ -352,15 +355,15 @@ describe('a snapshot that the log says is published', () => {
       [madeUp('nothing/there'), 'is not there'],
       [madeUp('../../identity.json'), ''],
       [madeUp(manifest), ''],
-      [madeUp(data), 'is no manifest: it has 2097152 bytes'],
-      [{ ...snapshot, index: snapshot.index + 1 }, 'was named'],
-      [{ ...snapshot, term: snapshot.term + 1 }, 'was named'],
+      [madeUp(data), 'is not a manifest: it has 2097152 bytes'],
+      [{ ...snapshot, index: snapshot.index + 1 }, 'was expected'],
+      [{ ...snapshot, term: snapshot.term + 1 }, 'was expected'],
     ];
     for (const [reference, reason] of cases) {
       world.lines.length = 0;
       let wanted = reference;
       const found = new Promise<SnapshotReference>((resolve) => world.installer.confirm(() => wanted, resolve));
-      await looked(world, reason === '' ? 'its log is not cut' : reason);
+      await looked(world, reason === '' ? 'its log is not compacted' : reason);
       // It goes on with what is published meanwhile.
       wanted = whole;
       expect(await found).toBe(whole);
@@ -370,6 +373,6 @@ describe('a snapshot that the log says is published', () => {
       () => snapshot,
       () => expect.unreachable(),
     );
-    expect(world.lines.join()).toMatch(/no object store to find it in/);
+    expect(world.lines.join()).toMatch(/no object store/);
   });
 });

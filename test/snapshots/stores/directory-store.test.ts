@@ -51,7 +51,7 @@ describe('the directory store', () => {
     await roomy.put('a', [content(10)]);
     const full = await openDirectoryStore(dir, { leave: { share: (1 + free) / 2, bytesMax: Infinity } });
     expect(await refusal(full.put('b', [content(10)]), 'OBJECT_STORE_FULL')).toMatch(
-      /MiB left, and the last \d+ MiB are kept for the log/,
+      /MiB left, and the last \d+ MiB are reserved for the log/,
     );
     expect(names(dir)).toEqual(['a']);
     // Of a large disk no more than so many bytes.

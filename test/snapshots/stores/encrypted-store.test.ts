@@ -127,7 +127,7 @@ describe('the encrypted store', () => {
     await plain.put('short', [content(3)]);
     await store.put('sealed', [content(500)]);
     expect(await refusal(readObject(store, 'plain'), 'OBJECT_DAMAGED')).toMatch(
-      /is not encrypted.*a line "plain" in keys.txt/,
+      /is not encrypted.*a line "plain" to keys.txt/,
     );
     await refusal(readObject(store, 'short', { range: { from: 0, to: 1 } }), 'OBJECT_DAMAGED');
     const both = new EncryptedStore(plain, keys(LINE_1, 'plain   # until the old ones are gone'));
@@ -165,12 +165,12 @@ describe('the key file', () => {
     for (const [text, expected] of [
       ['', 'has no key'],
       ['plain', 'has no key'],
-      [`plain ${secret}`, 'line 1: key plain: a key is 32 bytes'],
-      [`a ${secret}`, 'line 1: key a: a key is 32 bytes'],
-      [`\n${secret}`, 'line 2: a line is an id and a key'],
+      [`plain ${secret}`, 'line 1: key plain: a key must be 32 bytes'],
+      [`a ${secret}`, 'line 1: key a: a key must be 32 bytes'],
+      [`\n${secret}`, 'line 2: a line must be an id and a key'],
       [`a ${'00'.repeat(32)} ${secret}`, 'not 3 words'],
-      [`${LINE_1}\n${LINE_1}`, 'line 2: key 2026-01 is there twice'],
-      [`a/b ${'00'.repeat(32)}`, 'an id has 1 to 63'],
+      [`${LINE_1}\n${LINE_1}`, 'line 2: key 2026-01 appears twice'],
+      [`a/b ${'00'.repeat(32)}`, 'an id must have 1 to 63'],
     ] as const) {
       let message = '';
       try {

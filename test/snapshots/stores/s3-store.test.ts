@@ -165,7 +165,7 @@ describe.skipIf(swiftMissing !== undefined)(
         return isComplete(request) && hasSums ? { do: 'answer', status: 412, code: 'PreconditionFailed' } : undefined;
       };
       expect(await refusal(store.put('k', inChunks(LARGE, 200_000)), 'OBJECT_STORE_REFUSED')).toMatch(
-        /refuses it for its checksums.*Set checksum=none in the object store's URL/,
+        /rejects its checksums.*Set checksum=none in the object store's URL/,
       );
       await store.put('k', inChunks(LARGE, 200_000));
       expect(sha256(await readObject(store, 'k'))).toBe(sha256(LARGE));
@@ -249,7 +249,7 @@ describe.skipIf(swiftMissing !== undefined)(
       between.fault = ({ query }) =>
         query.has('versions') ? { do: 'answer', status: 403, code: 'AccessDenied' } : undefined;
       expect(await refusal(store.removeLeftovers(-60_000), 'OBJECT_STORE_REFUSED')).toMatch(
-        /AccessDenied.*the bucket keeps versions, so what is deleted still takes space: let this access key .*or have a lifecycle rule/,
+        /AccessDenied.*the bucket keeps versions, so deleted objects still take space: let this access key .*or add a lifecycle rule/,
       );
       between.fault = () => undefined;
       // As after a restart, which has seen nothing deleted.
@@ -436,7 +436,7 @@ describe.skipIf(swiftMissing !== undefined)(
           'OBJECT_STORE_UNREACHABLE',
           /ECONNRESET|EPIPE|socket hang up/,
         ],
-        ['damage', isPart(1), { do: 'damage-request' }, 'OBJECT_DAMAGED', /changed on their way/],
+        ['damage', isPart(1), { do: 'damage-request' }, 'OBJECT_DAMAGED', /data is corrupted on its way/],
       ];
       for (const [what, matches, fault, code, expected] of cases) {
         const store = await open();
@@ -459,7 +459,7 @@ describe.skipIf(swiftMissing !== undefined)(
         reading: () => store.get('k'),
         listing: () => store.list(''),
         deleting: () => store.delete('k'),
-        'looking at': () => store.head('k'),
+        checking: () => store.head('k'),
         'listing the unfinished': () => store.removeLeftovers(0),
       })) {
         expect(await refusal(f(), 'OBJECT_STORE_REFUSED')).toMatch(new RegExp(`^${name} .*s3://`));
@@ -478,7 +478,7 @@ describe.skipIf(swiftMissing !== undefined)(
         () => elsewhere.get('k'),
         () => elsewhere.list(''),
       ]) {
-        expect(await refusal(f(), 'OBJECT_STORE_REFUSED')).toContain('make the bucket, or correct its name');
+        expect(await refusal(f(), 'OBJECT_STORE_REFUSED')).toContain('create the bucket, or correct its name');
       }
       const liar = await open({ credentials: { ...CREDENTIALS, secretAccessKey: 'wrong' } });
       const text = await refusal(liar.put('k', [SMALL]), 'OBJECT_STORE_REFUSED');
