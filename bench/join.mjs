@@ -116,7 +116,7 @@ async function round({ leader, joiner, load, windows, from }) {
   windows.add('beside a burner', burning, burning.result / burning.window.seconds);
   if ((await termOf(leader)) !== termBefore)
     throw new Error('the leader changed under load, so the figures mean nothing; run again');
-  if (joiner.logged('the snapshot is in place') === undefined)
+  if (joiner.logged('the snapshot is installed') === undefined)
     throw new Error('the new member did not start from the snapshot');
   if (from === 'peer' && joiner.logged('a snapshot was fetched from a peer and verified') === undefined)
     throw new Error('the new member did not have the snapshot from a peer');
@@ -156,7 +156,7 @@ async function join({ leader, joiner, load, windows }) {
     ready = joiner.start({ snapshotter: false, askEveryMs: LOOK_MS }).then(secondsNow);
     await saying('loading a snapshot');
   });
-  await phase(PHASES.load, () => saying('the snapshot is in place'));
+  await phase(PHASES.load, () => saying('the snapshot is installed'));
   await phase(PHASES.follow, () => voting(leader));
   return { readySeconds: await ready, voteSeconds: secondsNow(), cpu };
 }

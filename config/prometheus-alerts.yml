@@ -11,31 +11,31 @@ groups:
         expr: holdfast_raft_leader_known == 0
         for: 15s
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} knows no leader: there is no majority" }
+        annotations: { summary: "{{ $labels.instance }} has no leader: a majority may be unreachable" }
       - alert: HoldfastNotReady
         expr: holdfast_ready == 0
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} does not serve; its /ready says why" }
+        annotations: { summary: "{{ $labels.instance }} is not ready; its /ready page gives the reason" }
       - alert: HoldfastMemberRejoining
         expr: holdfast_raft_members_rejoining > 0
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "A member lost its log and is not taken in again yet, says {{ $labels.instance }}" }
+        annotations: { summary: "A member lost its log and has not rejoined yet (reported by {{ $labels.instance }})" }
       - alert: HoldfastRecordHeld
         expr: holdfast_record_held == 1
         for: 1m
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} holds before a command that ended a process; INFO raft says why the members have not decided on it" }
+        annotations: { summary: "{{ $labels.instance }} is held before a command that crashed a process; INFO raft says why the members have not decided on it" }
       - alert: HoldfastRecordRefused
         expr: increase(holdfast_refused_records[1h]) > 0
         labels: { severity: warning }
-        annotations: { summary: "A client's command ended the nodes that applied it and was refused; the log of {{ $labels.instance }} names it. Please report it" }
+        annotations: { summary: "A client's command crashed the nodes that applied it and was refused; the log of {{ $labels.instance }} names it. Please report it" }
       - alert: HoldfastFollowerMissing
         expr: redis_connected_slaves + 1 < ignoring (role) holdfast_raft_members{role="voter"} and holdfast_raft_leader == 1
         for: 2m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} leads, and {{ $value }} members are connected, itself included" }
+        annotations: { summary: "{{ $labels.instance }} is the leader, and only {{ $value }} members are connected, itself included" }
       - alert: HoldfastLogNotWritable
         expr: holdfast_log_writable == 0
         labels: { severity: critical }
@@ -44,7 +44,7 @@ groups:
         expr: holdfast_log_limit_bytes > 0 and holdfast_log_bytes > 0.75 * holdfast_log_limit_bytes
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "The log of {{ $labels.instance }} nears log-disk-bytes-max, at which writes are refused" }
+        annotations: { summary: "The log of {{ $labels.instance }} is close to log-disk-bytes-max, at which writes are refused" }
       - alert: HoldfastArchiveBehind
         expr: holdfast_archive_lag_seconds > 120
         for: 5m
@@ -59,7 +59,7 @@ groups:
         expr: redis_rdb_last_bgsave_status == 0 and holdfast_ready == 1
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "Snapshots fail, says {{ $labels.instance }}; HOLDFAST SNAPSHOTS has the reason" }
+        annotations: { summary: "Snapshots are failing (reported by {{ $labels.instance }}); HOLDFAST SNAPSHOTS has the reason" }
       - alert: HoldfastSnapshotOld
         expr: holdfast_snapshot_age_seconds > 7200 and redis_rdb_changes_since_last_save > 0
         for: 10m
@@ -69,7 +69,7 @@ groups:
         expr: redis_memory_used_bytes > 0.9 * holdfast_memory_limit_bytes
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "The data of {{ $labels.instance }} are near what they may take" }
+        annotations: { summary: "The data of {{ $labels.instance }} are close to the memory limit" }
       - alert: HoldfastCertificateExpires
         expr: holdfast_tls_certificate_left_seconds < 14 * 86400
         labels: { severity: warning }
@@ -86,12 +86,12 @@ groups:
       - alert: HoldfastElections
         expr: increase(holdfast_raft_term[1h]) > 3
         labels: { severity: warning }
-        annotations: { summary: "{{ $value }} elections within an hour, says {{ $labels.instance }}" }
+        annotations: { summary: "{{ $value }} elections within an hour (reported by {{ $labels.instance }})" }
       - alert: HoldfastEngineBusy
         expr: rate(holdfast_engine_busy_seconds_total[5m]) > 0.9
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "The thread that runs the commands of {{ $labels.instance }} has no time left" }
+        annotations: { summary: "The thread that runs the commands of {{ $labels.instance }} is saturated" }
       - alert: HoldfastUpgradeUnfinished
         expr: holdfast_machine_version < holdfast_machine_version_max
         for: 6h

@@ -15,9 +15,9 @@ export function activity(app) {
   const slow = h('div');
   const hot = h(
     'div',
-    h('p.none', 'Counts what the clients of this node ask for, for three seconds or 10,000 commands.'),
+    h('p.none', "Samples the commands of this node's clients, for three seconds or 10,000 commands."),
   );
-  const big = h('div', h('p.none', 'Looks at every key once, a few hundred at a time. It can be stopped.'));
+  const big = h('div', h('p.none', 'Scans every key once, a few hundred at a time. You can stop it.'));
 
   const loadSlow = async () => {
     /** @type {[number, number, number, string[], string, string][]} */
@@ -52,7 +52,7 @@ export function activity(app) {
               hot,
               h('p.dim', `${count(commands)} commands in ${(ms / 1000).toFixed(1)} s.`),
               table(
-                ['Key', 'Share of commands', 'Of them writes'],
+                ['Key', 'Share of commands', 'Writes'],
                 keys
                   .slice(0, BIGGEST_SHOWN)
                   .map((/** @type {any} */ { db, key, count: uses, writes }) => [
@@ -64,12 +64,12 @@ export function activity(app) {
                     meter(uses / most, `${((100 * uses) / commands).toFixed(1)} %`),
                     `${Math.round((100 * writes) / uses)} %`,
                   ]),
-                'Nobody has asked for a key meanwhile.',
+                'No key was accessed during the sample.',
               ),
             );
           } finally {
             watch.disabled = false;
-            watch.textContent = 'Count again';
+            watch.textContent = 'Sample again';
           }
         }),
     },
@@ -93,7 +93,7 @@ export function activity(app) {
             await findBiggest(big, () => isScanning);
           } finally {
             isScanning = false;
-            scan.textContent = 'Look again';
+            scan.textContent = 'Scan again';
           }
         }),
     },
@@ -105,7 +105,7 @@ export function activity(app) {
       'div.page',
       h('h1', 'Hot & slow'),
       card('Slow commands', [h('button.small', { onclick: () => app.attempt(loadSlow) }, 'Refresh')], slow),
-      h('div.halves', card('Keys that are used most', [watch], hot), card('Biggest keys', [scan], big)),
+      h('div.halves', card('Hot keys', [watch], hot), card('Biggest keys', [scan], big)),
     ),
     update: once(loadSlow),
     close: () => (isScanning = false),
@@ -142,7 +142,7 @@ async function findBiggest(place, goesOn) {
       h(
         'p.dim',
         cursor === '0'
-          ? `All of it: ${some(looked, 'keys')} in database 0.`
+          ? `Scan complete: ${some(looked, 'keys')} in database 0.`
           : `${count(looked)} of ${count(total)} keys so far.`,
       ),
       h('progress', { max: total, value: Math.min(total, looked), hidden: cursor === '0' }),

@@ -25,8 +25,8 @@ export function alarmsOf(status, info) {
   const behind = number('raft_commit_index') - number('raft_applied_index');
   /** @type {[boolean, Alarm['kind'], string][]} */
   const all = [
-    [text('aof_last_write_status') === 'err', 'bad', 'The log of this node cannot be written: look at its disk'],
-    [text('raft_leader_id') === '', 'bad', 'No leader: writes wait until a majority of the nodes is there'],
+    [text('aof_last_write_status') === 'err', 'bad', 'The log of this node cannot be written: check its disk'],
+    [text('raft_leader_id') === '', 'bad', 'No leader: writes wait until a majority of the nodes is up'],
     [
       text('log_full') === '1',
       'bad',
@@ -35,31 +35,32 @@ export function alarmsOf(status, info) {
     [
       text('raft_held_at') !== '',
       'bad',
-      `This node holds before a command that ended a process: ${text('raft_held_command')}`,
+      `This node is held before a command that crashed a process: ${text('raft_held_command')}`,
     ],
     [text('loading') === '1', 'warn', 'This node is loading its data'],
     [
       lost.length > 0,
       'warn',
-      `${lost.map((member) => member['name']).join(', ')} ${lost.length === 1 ? 'does' : 'do'} not answer; the others go on`,
+      `${lost.map((member) => member['name']).join(', ')} ${lost.length === 1 ? 'does' : 'do'} not answer; the ` +
+        'other nodes keep serving',
     ],
     [
       text('raft_members_rejoining') !== '',
       'warn',
-      `Lost its log, and is not taken in again yet: ${text('raft_members_rejoining')}`,
+      `Lost its log, and has not rejoined yet: ${text('raft_members_rejoining')}`,
     ],
     [
       text('log_full') !== '1' && logBytesMax > 0 && logBytes > 0.75 * logBytesMax,
       'warn',
-      `The log takes ${bytes(logBytes)} of ${bytes(logBytesMax)}: it waits for ${text('log_waits_for')}`,
+      `The log uses ${bytes(logBytes)} of ${bytes(logBytesMax)}: it waits for ${text('log_waits_for')}`,
     ],
-    [memoryMax > 0 && memory > 0.9 * memoryMax, 'warn', `The data take ${bytes(memory)} of ${bytes(memoryMax)}`],
-    [text('rdb_last_bgsave_status') === 'err', 'warn', 'The last snapshot failed: the page Snapshots says why'],
+    [memoryMax > 0 && memory > 0.9 * memoryMax, 'warn', `The data use ${bytes(memory)} of ${bytes(memoryMax)}`],
+    [text('rdb_last_bgsave_status') === 'err', 'warn', 'The last snapshot failed: see the Snapshots page'],
     [text('snapshotter_state') === 'silent', 'warn', 'The snapshotter has stopped reporting: see the log of its node'],
     [
       number('archive_lag_seconds') > 120,
       'warn',
-      `The archive is ${span(number('archive_lag_seconds'))} behind: look at the object store`,
+      `The archive is ${span(number('archive_lag_seconds'))} behind: check the object store`,
     ],
     [
       certificate !== undefined && Number(certificate) < 14 * DAY,
@@ -75,12 +76,12 @@ export function alarmsOf(status, info) {
     [
       number('raft_refused_records') > 0,
       'warn',
-      `${count(number('raft_refused_records'))} commands ended nodes and were taken out of the log: please report them`,
+      `${count(number('raft_refused_records'))} commands crashed nodes and were refused: please report them`,
     ],
     [
       text('machine_version_waits_for') !== '',
       'warn',
-      `To be upgraded or started: ${text('machine_version_waits_for')}`,
+      `Waiting for these members to be upgraded or started: ${text('machine_version_waits_for')}`,
     ],
   ];
   return all.flatMap(([isOn, kind, said]) => (isOn ? [{ kind, text: said }] : []));

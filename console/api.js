@@ -41,11 +41,11 @@ const refusal = (error) => new (error.startsWith('NOPERM') ? Forbidden : Refused
 export function kindly(error) {
   const denied = /^NOPERM .*?'([^']+)'/.exec(error) ?? /^NOPERM (.*)/.exec(error);
   if (error.startsWith('NOPERM'))
-    return `Your user may not do this${denied?.[1] === undefined ? '' : ` (${denied[1]})`}. Whoever looks after the users can allow it.`;
-  if (error.startsWith('WRONGPASS')) return 'No such user, or another password.';
-  if (error.startsWith('NOAUTH')) return 'This node asks for a password.';
+    return `Your user may not do this${denied?.[1] === undefined ? '' : ` (${denied[1]})`}. An administrator can allow it.`;
+  if (error.startsWith('WRONGPASS')) return 'Wrong user or password.';
+  if (error.startsWith('NOAUTH')) return 'This node requires a password.';
   if (error.startsWith('CLUSTERDOWN'))
-    return 'There is no leader now: no majority of the nodes is there, or one is being elected.';
+    return 'There is no leader: a majority of the nodes is unreachable, or an election is in progress.';
   return error.replace(/^(ERR|DENIED|WRONGTYPE|MISCONF) /, '');
 }
 

@@ -260,7 +260,7 @@ export class App {
     const [worst, ...others] = this.alarms;
     const { kind, text } = worst ?? {
       kind: 'good',
-      text: status.members.length === 1 ? 'In order' : `In order, ${status.leader} leads`,
+      text: status.members.length === 1 ? 'Healthy' : `Healthy, ${status.leader} leads`,
     };
     put(
       this.#health,
@@ -281,7 +281,7 @@ export class App {
         : member['name'] === this.status?.leader
           ? 'leads'
           : catchesUp
-            ? 'catches up'
+            ? 'catching up'
             : 'follows',
     };
   }
@@ -303,8 +303,8 @@ export class App {
       h(
         'span',
         others.length === 0
-          ? 'What is shown is old. This page goes on when the node is back.'
-          : 'What is shown is old. Go on at ',
+          ? 'The data shown are stale. This page resumes when the node is back.'
+          : 'The data shown are stale. Continue at ',
       ),
       others.map((member) => h('a.button', { href: this.consoleOf(member) }, member['name'])),
     );

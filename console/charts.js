@@ -88,7 +88,7 @@ export class Chart {
     this.plot?.destroy();
     if (uPlot === undefined) {
       this.place.textContent =
-        'The node does not find the package uplot, which draws this: install its dependencies again.';
+        'Charts need the package uplot, which this node cannot find: reinstall its dependencies.';
       return;
     }
     const { lines, text, log = false, binary = false, top } = this.options;

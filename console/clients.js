@@ -43,22 +43,22 @@ export function clients(app) {
             h('span.nowrap', bytes(Number(one['tot-mem']))),
             h(
               'button.small.danger',
-              { 'aria-label': `End the connection of ${one['addr']}`, onclick: () => kill(one) },
+              { 'aria-label': `Close the connection of ${one['addr']}`, onclick: () => kill(one) },
               'Kill',
             ),
           ]),
-        'No client is like that.',
+        'No client matches.',
       ),
       found.length <= SHOWN_MAX
         ? null
-        : h('p.dim', `${some(found.length - SHOWN_MAX, 'clients')} more: find some of them.`),
+        : h('p.dim', `${some(found.length - SHOWN_MAX, 'clients')} more: narrow the search to see them.`),
     );
   };
   /** @param {Record<string, string>} one */
   const kill = async (one) => {
     if (
       !(await confirmed(
-        'End this connection?',
+        'Close this connection?',
         `${one['name'] || 'The client'} at ${one['addr']} may connect again at once.`,
         'Kill',
       ))
@@ -75,7 +75,7 @@ export function clients(app) {
       'div.page',
       h('h1', 'Clients'),
       filter,
-      card('Of this node', [h('button.small', { onclick: () => app.attempt(load) }, 'Refresh')], list),
+      card('Clients of this node', [h('button.small', { onclick: () => app.attempt(load) }, 'Refresh')], list),
     ),
     update: once(load),
   };

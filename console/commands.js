@@ -24,7 +24,7 @@ export function commands(app) {
   const output = h(
     'div.output',
     { role: 'log', 'aria-label': 'Replies' },
-    h('p.none', 'Replies stand here. Blocking commands, MONITOR and SUBSCRIBE need redis-cli.'),
+    h('p.none', 'Replies appear here. Blocking commands, MONITOR and SUBSCRIBE need redis-cli.'),
   );
   const proposals = h('div.proposals');
   const input = h('input.mono', {

@@ -30,7 +30,7 @@ export async function showGroups(place, { key, db }) {
         [
           h(
             'span.dim',
-            `up to ${group['last-delivered-id']} · ${group.lag === null ? 'lag not known' : `${count(group.lag)} to deliver`} · ${count(group.pending)} pending`,
+            `up to ${group['last-delivered-id']} · ${group.lag === null ? 'lag unknown' : `${count(group.lag)} to deliver`} · ${count(group.pending)} pending`,
           ),
         ],
         table(
@@ -47,7 +47,7 @@ export async function showGroups(place, { key, db }) {
       );
     }),
     list.length > GROUPS_MAX
-      ? h('p.dim', `${count(list.length - GROUPS_MAX)} more groups: XINFO GROUPS names them.`)
+      ? h('p.dim', `${count(list.length - GROUPS_MAX)} more groups: XINFO GROUPS lists them.`)
       : null,
   );
 }

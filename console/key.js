@@ -100,7 +100,7 @@ export async function writeAll(commands, db, seen) {
   for (const reply of await runAll(commands, { db, write: true, seen })) {
     const error = errorOf(reply);
     if (error !== undefined) throw new Refused(error);
-    if (reply === null) throw new Refused('This key is gone. Nothing was written.');
+    if (reply === null) throw new Refused('This key no longer exists. Nothing was written.');
   }
 }
 
@@ -121,7 +121,7 @@ function changes(app, place, { key, db }, changed, write, ttl) {
     app.attempt(async () => {
       if (name['value'] === '') return;
       if ((await run(['RENAMENX', key, name['value']], { db, write: true })) === 0)
-        throw new Refused(`There is a key ${name['value']} already. Nothing was renamed.`);
+        throw new Refused(`The key ${name['value']} already exists. Nothing was renamed.`);
       changed();
       await showKey(app, place, { db, key: name['value'] }, changed, true);
       toast('Renamed.');

@@ -30,7 +30,7 @@ export function keys(app) {
   const list = h('ul.keys');
   const more = h('button', { onclick: () => void app.attempt(() => search(false)) }, 'More keys');
   const note = h('p.dim.note', { role: 'status' });
-  const value = h('div.value', h('p.none', 'Choose a key to see what is in it.'));
+  const value = h('div.value', h('p.none', 'Select a key to see its value.'));
   const databases = h('select', {
     'aria-label': 'Database',
     onchange: () => {
@@ -116,7 +116,7 @@ export function keys(app) {
     }
     if (own !== searches) return;
     more.hidden = cursor === null;
-    more.textContent = found < KEYS_A_PAGE ? 'Search on' : 'More keys';
+    more.textContent = found < KEYS_A_PAGE ? 'Continue search' : 'More keys';
     note.textContent =
       list.childElementCount > 0
         ? ''
@@ -125,8 +125,8 @@ export function keys(app) {
           : !isFiltered
             ? 'There are no keys here.'
             : wanted?.match === pattern['value'].trim()
-              ? 'No key is like that. To find *, ?, [ or \\ itself, write \\ before it.'
-              : 'No key is like that.';
+              ? 'No key matches. To find *, ?, [ or \\ itself, write \\ before it.'
+              : 'No key matches.';
   };
 
   /** How far the search is. @param {number} db */

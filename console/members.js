@@ -34,7 +34,7 @@ export function members(app) {
           const missing = last - Number(one['match-index']);
           // Only a leader knows, and of a member that has not answered it yet it has 0.
           const behind =
-            Number(one['match-index']) <= 0 ? 'not known' : missing === 0 ? 'nothing' : some(missing, 'entries');
+            Number(one['match-index']) <= 0 ? 'unknown' : missing === 0 ? 'nothing' : some(missing, 'entries');
           return [
             h('b', name),
             h('span.mono', `${one.host}:${one['client-port']}`),
@@ -50,15 +50,15 @@ export function members(app) {
                       onclick: async () => {
                         if (
                           await confirmed(
-                            `Hand the leadership to ${name}?`,
+                            `Transfer leadership to ${name}?`,
                             'Writes wait for a moment, and none is lost.',
-                            'Hand over',
+                            'Transfer',
                           )
                         )
-                          await change(['HOLDFAST', 'TRANSFER', name], `${name} leads.`);
+                          await change(['HOLDFAST', 'TRANSFER', name], `${name} is the leader.`);
                       },
                     },
-                    'Hand over',
+                    'Transfer',
                   ),
               !leads || isLeader
                 ? null
@@ -69,11 +69,12 @@ export function members(app) {
                         if (
                           await confirmed(
                             `Remove ${name}?`,
-                            `${name} stops by itself, and its data directory is of no use any more. The cluster bears one failure less until another member is added.`,
+                            `${name} stops by itself, and its data directory cannot be used again. The cluster ` +
+                              'tolerates one failure less until another member is added.',
                             'Remove',
                           )
                         )
-                          await change(['HOLDFAST', 'REMOVENODE', name], `${name} is no member any more.`);
+                          await change(['HOLDFAST', 'REMOVENODE', name], `${name} was removed.`);
                       },
                     },
                     'Remove',
@@ -94,7 +95,7 @@ export function members(app) {
         ? null
         : h(
             'p.dim',
-            'Members are changed where the leader is: ',
+            'Members can be changed only on the leader: ',
             h('a', { href: app.consoleOf(leader) }, `open the console of ${leader['name']}`),
             '.',
           ),
@@ -116,14 +117,14 @@ export function members(app) {
             if (
               !(await change(
                 ['HOLDFAST', 'ADDNODE', name['value'], address['value']],
-                `${name['value']} is a member, and learns.`,
+                `${name['value']} was added as a learner.`,
               ))
             )
               return;
             const text = `holdfast init /etc/holdfast.conf --join ${leaderAddress(app)}\nholdfast serve /etc/holdfast.conf`;
             put(
               next,
-              h('p', `On the machine of ${name['value']}, with a configuration of its own:`),
+              h('p', `On the machine of ${name['value']}, with its own configuration:`),
               h('pre', text),
               copyButton(() => text),
             );
@@ -133,7 +134,7 @@ export function members(app) {
         address,
         h('button.main', { type: 'submit' }, 'Add'),
       ),
-      h('p.dim', 'Name, then host:peer-port/client-port. It learns first, and votes once it has caught up.'),
+      h('p.dim', 'Name, then host:peer-port/client-port. It joins as a learner, and votes once it has caught up.'),
       next,
     );
   };

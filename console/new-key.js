@@ -25,8 +25,8 @@ export function newKey(app, db, made) {
   const seconds = h('input', {
     type: 'number',
     min: '1',
-    placeholder: 'TTL, seconds, if any',
-    'aria-label': 'TTL, seconds, if any',
+    placeholder: 'TTL, seconds (optional)',
+    'aria-label': 'TTL, seconds (optional)',
   });
   const value = h('div.actions');
   /** @type {(HTMLElement & Record<string, any>)[]} */
@@ -44,7 +44,7 @@ export function newKey(app, db, made) {
     const key = name['value'];
     const values = inputs.map((input) => input['value']);
     if ((await run(['EXISTS', key], { db })) !== 0)
-      throw new Refused(`There is a key ${key} already. Nothing was written.`);
+      throw new Refused(`The key ${key} already exists. Nothing was written.`);
     const ends = seconds['value'] === '' ? [] : [['EXPIRE', key, seconds['value']]];
     await writeAll([KINDS[type['value']]?.add(key, values) ?? ['SET', key, values[0] ?? ''], ...ends], db, {
       key,
@@ -66,7 +66,7 @@ export function newKey(app, db, made) {
       },
       h('div.actions', name, type),
       value,
-      h('div.actions', seconds, h('button.main', { type: 'submit', id: 'make' }, 'Make it')),
+      h('div.actions', seconds, h('button.main', { type: 'submit', id: 'make' }, 'Create')),
     ),
   );
 }

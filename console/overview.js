@@ -27,7 +27,7 @@ const percent = (value) => `${Math.round(value * 100)} %`;
 
 const ownCharts = () => [
   new Chart({
-    title: 'Commands a second',
+    title: 'Commands per second',
     text: count,
     lines: [
       { label: 'reads', colour: 'one', pick: field('reads'), fill: true },
@@ -35,21 +35,21 @@ const ownCharts = () => [
     ],
   }),
   new Chart({
-    title: 'Time a command takes',
+    title: 'Command latency',
     text: micros,
     log: true,
     lines: [
       { label: 'average', colour: 'one', pick: present('meanUs') },
-      { label: '99 %', colour: 'three', pick: present('p99Us') },
+      { label: 'p99', colour: 'three', pick: present('p99Us') },
       { label: 'write acknowledged', colour: 'two', pick: present('writeUs') },
-      { label: 'of that fsync', colour: 'four', pick: present('fsyncUs') },
+      { label: 'fsync', colour: 'four', pick: present('fsyncUs') },
     ],
   }),
   new Chart({
     title: 'Load',
     text: percent,
     top: 1,
-    lines: [{ label: 'of what one thread can do', colour: 'one', pick: field('busy'), fill: true }],
+    lines: [{ label: "of one thread's capacity", colour: 'one', pick: field('busy'), fill: true }],
   }),
   new Chart({
     title: 'Memory',
@@ -64,7 +64,7 @@ const ownCharts = () => [
     lines: [{ label: 'size', colour: 'one', pick: field('logBytes'), fill: true }],
   }),
   new Chart({
-    title: 'Network, a second',
+    title: 'Network, per second',
     text: bytes,
     binary: true,
     lines: [
@@ -81,8 +81,8 @@ function chartsOfAll(nodes) {
   const lines = (pick) =>
     nodes.map((name, i) => ({ label: name, colour: COLOURS[i % COLOURS.length] ?? 'one', pick, node: name }));
   return [
-    new Chart({ title: 'Commands a second', text: count, lines: lines(commands) }),
-    new Chart({ title: '99 % of the commands run within', text: micros, log: true, lines: lines(present('p99Us')) }),
+    new Chart({ title: 'Commands per second', text: count, lines: lines(commands) }),
+    new Chart({ title: 'Command latency, p99', text: micros, log: true, lines: lines(present('p99Us')) }),
     new Chart({ title: 'Load', text: percent, top: 1, lines: lines(field('busy')) }),
     new Chart({ title: 'Memory', text: bytes, binary: true, lines: lines(field('memoryBytes')) }),
     new Chart({ title: 'Log on disk', text: bytes, binary: true, lines: lines(field('logBytes')) }),
@@ -174,10 +174,10 @@ export function overview(app) {
       hours === 0
         ? ''
         : times.length < 2
-          ? 'There is a point for each minute: the first ones come soon.'
+          ? 'The chart has one point per minute: the first ones appear soon.'
           : isKept
             ? ''
-            : `This history ends with the node's process: ${app.who.historyIsNotKept}.`;
+            : `This history is lost when the node restarts: ${app.who.historyIsNotKept}.`;
     if (hours === 0) showTiles(tiles, byNode[app.who.node] ?? {});
   };
   const again = () => {
@@ -203,7 +203,7 @@ export function overview(app) {
             again();
           },
         ),
-        choice('Time shown', RANGES, (value) => {
+        choice('Time range', RANGES, (value) => {
           hours = value;
           again();
         }),
@@ -232,7 +232,7 @@ function showTiles(place, fields) {
     place,
     [
       ['commands / s', count(last('reads') + last('writes'))],
-      ['99 % run within', micros(last('p99Us'))],
+      ['p99 latency', micros(last('p99Us'))],
       ['keys', count(last('keys'))],
       ['memory', bytes(last('memoryBytes'))],
       ['clients', count(last('clients'))],

@@ -26,8 +26,8 @@ export async function showRows(app, place, { key, db }, kind, each, write) {
       : h('input', {
           type: 'number',
           min: '1',
-          placeholder: 'TTL, seconds, if any',
-          'aria-label': 'TTL, seconds, if any',
+          placeholder: 'TTL, seconds (optional)',
+          'aria-label': 'TTL, seconds (optional)',
         });
   const remove = write === undefined ? undefined : kind.remove;
 
@@ -49,7 +49,8 @@ export async function showRows(app, place, { key, db }, kind, each, write) {
     app.attempt(async () => {
       if (!(await isShown(name)))
         throw new Refused(
-          `${clipped(shown(name), CELL_CHARS)} has another value than was shown here. Nothing was written: the table has it now.`,
+          `${clipped(shown(name), CELL_CHARS)} was changed by another client. Nothing was written: the table ` +
+            'now shows the current value.',
         );
       const reply = rows.find((row) => shown(row[0]) === shown(name))?.[1] ?? null;
       await write?.(commands, said, kind.one && { read: kind.one(key, name), reply });

@@ -43,7 +43,7 @@ export function settings(app) {
     put(
       list,
       groups.length === 0
-        ? h('p.none', 'No directive is like that.')
+        ? h('p.none', 'No directive matches.')
         : groups.map((group) =>
             h('section.card', h('header', h('h2', title(group))), rows.filter((one) => one.group === group).map(row)),
           ),
@@ -112,12 +112,12 @@ export function settings(app) {
   return {
     node: h(
       'div.page',
-      h('div.bar', h('h1', 'Settings'), h('label.check', changed, 'only what differs from the default')),
+      h('div.bar', h('h1', 'Settings'), h('label.check', changed, 'only non-default values')),
       filter,
       list,
       h(
         'div.bar',
-        h('p.dim', 'What is changed here holds until the node restarts, unless it is of all nodes.'),
+        h('p.dim', 'Changes last until the node restarts, except those marked "all nodes".'),
         !app.info['config_file']
           ? null
           : h(
@@ -126,10 +126,10 @@ export function settings(app) {
                 onclick: () =>
                   app.attempt(async () => {
                     await run(['CONFIG', 'REWRITE']);
-                    toast('The configuration file has it.');
+                    toast('Saved to the configuration file.');
                   }),
               },
-              'Write it to the configuration file',
+              'Save to the configuration file',
             ),
       ),
     ),
@@ -138,4 +138,4 @@ export function settings(app) {
 }
 
 /** @param {string} group */
-const title = (group) => (group === 'fixed' ? 'Always so' : `${group[0]?.toUpperCase()}${group.slice(1)}`);
+const title = (group) => (group === 'fixed' ? 'Fixed values' : `${group[0]?.toUpperCase()}${group.slice(1)}`);

@@ -9,17 +9,17 @@ const STATES = {
   off: 'No object store is set: no snapshots are made.',
   none: 'No snapshotter has reported to this node yet.',
   silent: 'The snapshotter has stopped reporting: see the log of its node.',
-  starting: 'It starts.',
-  following: 'It follows the log.',
+  starting: 'Starting.',
+  following: 'Following the log.',
   writing: 'A snapshot is being written.',
-  verifying: 'A snapshot was written, and is being checked.',
+  verifying: 'A snapshot was written, and is being verified.',
 };
 
 /** @param {import('./app.js').App} app */
 export function snapshots(app) {
   const newest = h('div');
   const archive = h('div');
-  let intervalText = 'by itself';
+  let intervalText = 'automatically';
   const loadInterval = once(async () => {
     const [reply] = await runAll([['CONFIG', 'GET', 'snapshot-interval']]);
     if (errorOf(reply) === undefined)
@@ -69,7 +69,7 @@ export function snapshots(app) {
           await load();
         }),
     },
-    'Make one now',
+    'Create one now',
   );
   const { node: restore, fill } = restoreCard(app);
   return {
@@ -132,7 +132,8 @@ function restoreCard(app) {
     const [url, dir, keys] = replies.map((reply) => String(reply[1] ?? ''));
     if (!url)
       note.textContent =
-        'No object-store is set: each node keeps its own snapshots, which reach no further back than the newest. For more, set one on every node.';
+        'No object-store is set: each node keeps its own snapshots, and nothing before the newest can be ' +
+        'restored. For more history, set one on every node.';
     store = [
       `--from ${word(url || `${dir}/objects`)}`,
       `--cluster ${word(app.status?.cluster ?? '')}`,
@@ -144,10 +145,11 @@ function restoreCard(app) {
   return {
     fill,
     node: card(
-      'Restore to this moment',
+      'Restore to a point in time',
       h(
         'p',
-        'The data as they were then, as a new cluster beside this one, which goes on untouched. Choose the moment, and run the command on a machine that reaches the object store.',
+        'Restores the data of that time as a new cluster; this cluster is not touched. Choose the time, and ' +
+          'run the command on a machine that can reach the object store.',
       ),
       h(
         'div.actions',
@@ -158,7 +160,7 @@ function restoreCard(app) {
       command,
       h(
         'p.dim',
-        'With --dry-run it only says what it would do, and holdfast snapshot list says how far back it can go.',
+        '--dry-run only prints what would be done. holdfast snapshot list shows how far back you can restore.',
       ),
     ),
   };

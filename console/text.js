@@ -58,10 +58,7 @@ export async function showText(app, place, { key, db }, length, write) {
     place,
     write === undefined
       ? null
-      : h(
-          'p.dim',
-          'Long strings, those that are no text, and those with line ends of several kinds are changed by commands.',
-        ),
+      : h('p.dim', 'Use commands to change long strings, binary strings, and strings with mixed line endings.'),
     form(pre, end >= length),
     pre,
     rest,

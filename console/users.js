@@ -19,8 +19,8 @@ export function users(app) {
   const password = h('input', {
     id: 'user-password',
     type: 'password',
-    placeholder: 'New password, if any',
-    'aria-label': 'New password, if any',
+    placeholder: 'New password (optional)',
+    'aria-label': 'New password (optional)',
     autocomplete: 'new-password',
   });
   const rules = h('input.mono', {
@@ -38,7 +38,7 @@ export function users(app) {
     put(
       list,
       table(
-        ['User', 'Logs in', 'Commands', 'Keys', 'Channels', ''],
+        ['User', 'Login', 'Commands', 'Keys', 'Channels', ''],
         all.map((one, i) => {
           const user = names[i] ?? '';
           const flags = /** @type {string[]} */ (one['flags'] ?? []);
@@ -49,7 +49,7 @@ export function users(app) {
           return [
             h('b.mono.cell', shown(user)),
             !flags.includes('on')
-              ? 'not at all'
+              ? 'disabled'
               : flags.includes('nopass')
                 ? 'without a password'
                 : one['passwords']?.length > 0
@@ -108,9 +108,9 @@ export function users(app) {
     node: h(
       'div.page',
       h('h1', 'Users'),
-      card('Who may do what', list),
+      card('Users and permissions', list),
       card(
-        'New user, or more rules for one',
+        'Add a user, or add rules to one',
         h(
           'form.search',
           {
@@ -126,7 +126,9 @@ export function users(app) {
         ),
         h(
           'p.dim',
-          'Rules are those of ACL SETUSER, and come behind what the user has: on and off, ~pattern for keys, &pattern for channels, +command and +@category or - for commands, reset for none of it. A new user is off until it is set on.',
+          "Rules are those of ACL SETUSER, and are added to the user's current rules: on or off, ~pattern for " +
+            'keys, &pattern for channels, +command and +@category to allow, - to deny, reset to clear all. A new ' +
+            'user is off until it is set on.',
         ),
       ),
     ),

@@ -249,7 +249,7 @@ export class Engine implements ApplyHost {
       const { command, user, bytes } = describeRecord(record);
       this.#options.logger.error(
         { command, user: this.machine.users.nameOf(user), bytes },
-        'this command ended the nodes that applied it, and is refused: please report it',
+        'this command crashed the nodes that applied it, and is refused: please report it',
       );
     }
   }
@@ -316,7 +316,10 @@ export class Engine implements ApplyHost {
     if (batch.count <= BATCH_RECORDS_MAX && batch.bytesBeforeLast <= BATCH_TARGET_BYTES) {
       const { count } = batch;
       const entry = batch.take();
-      assert(areWhole(entry, ENTRY_HEADER_BYTES, count), 'a proposed entry has the records that it says');
+      assert(
+        areWhole(entry, ENTRY_HEADER_BYTES, count),
+        'a proposed entry must have as many records as its header says',
+      );
       writeEntryHeader(entry, EntryKind.commands, this.machine.version, count, nowMs);
       this.#send(entry, this.#batchOpenedMs);
       return;

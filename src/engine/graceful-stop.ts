@@ -49,7 +49,7 @@ export class GracefulStop {
     this.#clock.after(LAST_ORDERS_MS, () => {
       this.refusesWrites = true;
       if (!this.#engine.isLeader) return this.#settle();
-      this.#logger.info({}, 'handing leadership over before stopping');
+      this.#logger.info({}, 'transferring leadership before stopping');
       // The stop continues even if the transfer fails.
       this.#engine.requests.transfer(0, () => this.#settle());
     });

@@ -45,7 +45,7 @@ export class Proposals {
 
   /** Records a proposal's place in our log. Returns our proposal of an earlier term that had that place and is lost. */
   appended(id: number, term: number, index: number): Proposal | undefined {
-    const proposal = must(this.#byId.get(id), 'an appended proposal is known');
+    const proposal = must(this.#byId.get(id), 'an appended proposal must be known');
     proposal.term = term;
     proposal.index = index;
     const before = this.#byIndex.get(index);
@@ -56,20 +56,20 @@ export class Proposals {
 
   /** Removes and returns a proposal that the log did not take. */
   refused(id: number): Proposal {
-    const proposal = must(this.#byId.get(id), 'a refused proposal is known');
+    const proposal = must(this.#byId.get(id), 'a refused proposal must be known');
     this.drop(proposal);
     return proposal;
   }
 
   /** Removes and returns a committed proposal. */
   take(id: number): Proposal {
-    const proposal = must(this.#byId.get(id), 'a committed proposal is known');
+    const proposal = must(this.#byId.get(id), 'a committed proposal must be known');
     this.drop(proposal);
     return proposal;
   }
 
   entry(id: number): Uint8Array {
-    return must(this.#byId.get(id), 'a committed proposal is known').entry;
+    return must(this.#byId.get(id), 'a committed proposal must be known').entry;
   }
 
   at(index: number): Proposal | undefined {

@@ -3,7 +3,7 @@
 import { recordPayload } from '../base/record-envelope.ts';
 import { PayloadReader, RecordKind, type RecordBuilder } from './machine/record-codec.ts';
 
-export const REFUSED_AGAIN = 'REFUSED this command has ended the nodes that applied it, and is not taken again';
+export const REFUSED_AGAIN = 'REFUSED this command crashed the nodes that applied it, and is not accepted again';
 
 /** Returns the commands of a record, without the watched keys of an EXEC, whose versions vary. */
 function commandsOf(kind: number, payload: Uint8Array): Uint8Array {

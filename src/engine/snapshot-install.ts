@@ -70,14 +70,15 @@ export class SnapshotInstall {
       if (!this.#busy)
         this.#logger.warn(
           { index },
-          'this node is too far behind for the log of its peers, and has no object store to start from: set object-store, as on the other nodes',
+          "this node is too far behind to catch up from its peers' log, and has no object store to load a " +
+            'snapshot from: set object-store as on the other nodes',
         );
       return;
     }
     this.#busy = true;
     this.#logger.info(
       { index },
-      'too far behind for the log: starting from a snapshot, while what is here goes on being served',
+      'too far behind to catch up from the log: loading a snapshot, and serving the current data meanwhile',
     );
     this.#installer.restore(snapshot, (result) => {
       if (typeof result !== 'string') {
@@ -85,7 +86,7 @@ export class SnapshotInstall {
         return;
       }
       this.#busy = false;
-      this.#logger.error({ index, reason: result }, 'the snapshot cannot be used; the leader is asked again');
+      this.#logger.error({ index, reason: result }, 'the snapshot cannot be used; asking the leader again');
       this.#link.send({ type: 'restore-failed', index });
     });
   }
@@ -103,7 +104,7 @@ export class SnapshotInstall {
     this.#busy = false;
     this.#logger.info(
       { index: machine?.appliedIndex, accepted },
-      accepted ? 'the snapshot is in place' : 'the log has got further than the snapshot meanwhile: it is not needed',
+      accepted ? 'the snapshot is installed' : 'the log has caught up past the snapshot: it is not needed',
     );
     return accepted ? machine : undefined;
   }

@@ -32,8 +32,7 @@ export function decodeReference(bytes: Uint8Array): ManifestReference | undefine
 /** Decodes a reference; throws OperationalError for invalid bytes. */
 export function namedManifest(reference: Uint8Array): ManifestReference {
   const named = decodeReference(reference);
-  if (named === undefined)
-    throw new OperationalError('SNAPSHOT', 'the snapshot is named in a way that this release does not know');
+  if (named === undefined) throw new OperationalError('SNAPSHOT', 'this release cannot read the snapshot reference');
   return named;
 }
 

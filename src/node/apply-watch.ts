@@ -37,7 +37,8 @@ export function watchApply(marks: SharedMarks, history: ApplyHistory, secondsMax
     nameCurrent(marks);
     logger.error(
       { entry: place.index, record: place.record, seconds: Math.round(seconds - since) },
-      'a record takes longer than record-seconds-max: this node ends, and asks the others about the record when it starts again',
+      'a record takes longer than record-seconds-max: this node exits, and asks the other members about the ' +
+        'record when it restarts',
     );
     process.kill(process.pid, 'SIGKILL');
   }, LOOK_MS);

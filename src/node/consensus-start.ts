@@ -66,7 +66,7 @@ export class ConsensusThread {
         this.#died(reason);
       };
       worker.on('error', (error) => died(`the consensus thread died: ${error.stack ?? error.message}`));
-      worker.on('exit', (code) => died(`the consensus thread ended with code ${code}`));
+      worker.on('exit', (code) => died(`the consensus thread exited with code ${code}`));
       worker.on('message', (message: ConsensusThreadMessage) => {
         if (message.type === 'ready') {
           resolve(message);

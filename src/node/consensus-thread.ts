@@ -114,8 +114,7 @@ function openLog(
   const options = {
     path: dataDir.logPath,
     keys: LogKeys.of(keyFile, encryptsDisk),
-    onTrouble: (trouble: string) =>
-      logger.warn({ trouble }, 'the log on disk cannot be kept as it should be; nothing is lost so far'),
+    onTrouble: (trouble: string) => logger.warn({ trouble }, 'maintenance of the log on disk failed; no data is lost'),
     ...(failpoints.length === 0 ? {} : { failpoints: failpointsOf(failpoints) }),
   };
   try {
@@ -138,7 +137,8 @@ function openLog(
     }
     logger.error(
       { damage: thrown.message },
-      'the log on disk is damaged: it is set aside, this node does not vote from it, and fetches everything again from its peers',
+      'the log on disk is damaged: it is set aside, and this node does not vote until it has fetched the data ' +
+        'again from its peers',
     );
     setDamagedLogAside(dataDir, thrown.message);
     return openWalLog({ ...options, identity: identity() });
@@ -150,7 +150,7 @@ function failpointsOf(texts: readonly string[]): ReturnType<typeof failAfterSync
   if (name === undefined)
     throw new OperationalError(
       'CONFIG',
-      `failpoint: '${texts.join(' ')}' is none; known: log-fsync-error-after N, log-fsync-ms N`,
+      `failpoint: '${texts.join(' ')}' is unknown; known: log-fsync-error-after N, log-fsync-ms N`,
     );
   return name === 'log-fsync-ms' ? delaySyncs(Number(number)) : failAfterSyncs(Number(number));
 }
@@ -240,7 +240,7 @@ function openDirectory({ dir, create, nodeName, clusterId }: ConsensusThreadData
   if (dataDir.mended !== undefined)
     logger.error(
       { damage: dataDir.mended },
-      'identity.json was damaged and is written again from its copy: look after this disk',
+      'identity.json was damaged and has been restored from its copy: check this disk',
     );
   return dataDir;
 }
@@ -262,7 +262,7 @@ function rejoiningIn(dataDir: DataDir, peers: TcpPeers | undefined): Pick<Consen
 
 async function main(): Promise<void> {
   const data = workerData as ConsensusThreadData;
-  const parent = must(parentPort, 'the consensus thread has a parent');
+  const parent = must(parentPort, 'the consensus thread must run as a worker');
   const logger = new PinoLogger({ ...data.logger, thread: 'consensus' });
   const dataDir = openDirectory(data, logger);
   const members = membersOf(data, dataDir.identity);
@@ -272,7 +272,7 @@ async function main(): Promise<void> {
   if (rejoining !== null) {
     logger.warn(
       { since: rejoining.since, reason: rejoining.reason },
-      'this node rejoins as a replaced member: it does not vote until its peers have taken it in',
+      'this node rejoins as a replaced member: it does not vote until its peers have accepted it',
     );
   }
   const entropy = new NodeEntropy();
@@ -292,7 +292,8 @@ async function main(): Promise<void> {
     configuration: dataDir.identity.joined === true ? seedConfiguration(members) : initialConfiguration(members),
     localAddress: localAddress(data, dataDir.identity.members),
     unreachable: alone
-      ? 'this node is alone and its peer port is closed: set peer-port in its configuration, restart it, and try again'
+      ? 'this node is the only member and its peer port is closed: set peer-port in its configuration, restart ' +
+        'it, and try again'
       : undefined,
     store,
     transport: peers ?? noPeers,

@@ -15,7 +15,7 @@ export function faultOf(self: string): (kind: string, node: string) => void {
       case 'heap':
         return fillHeap();
       default:
-        throw new OperationalError('CONFIG', `DEBUG RECORD ${kind}: there is no such fault`);
+        throw new OperationalError('CONFIG', `DEBUG RECORD ${kind}: unknown fault`);
     }
   };
 }

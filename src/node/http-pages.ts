@@ -52,7 +52,7 @@ export async function openHttpPort(
   const failed = (thrown: unknown): void =>
     server.log.error(
       { error: thrown instanceof Error ? thrown.stack : String(thrown) },
-      'the console failed inside: please report this',
+      'internal error in the console: please report this',
     );
   return new HttpPort({
     bind: values['http-bind'],

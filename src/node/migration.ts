@@ -15,7 +15,8 @@ const KEYS_PER_BATCH = 64;
 /** Times that a constantly written key is sent before it stays here. */
 const TRIES_MAX = 100;
 const TOO_BUSY =
-  'ERR a key was written each time that it was sent, so it stays here; the other server has an older value of it, unless that is a node of this cluster';
+  'ERR a key was modified during every attempt to send it, so it stays here; the target has an older value ' +
+  'of it, unless the target is a node of this cluster';
 const CONNECT = 'IOERR error or timeout connecting to the client';
 const READING = 'IOERR error or timeout reading to target instance';
 
@@ -31,7 +32,7 @@ export async function migrate(migration: Migration, own: RespAddress): Promise<s
     return await mover.run();
   } catch (thrown) {
     if (thrown instanceof Ended) return thrown.message;
-    return `ERR MIGRATE ended half-way: ${errorText(thrown)}`;
+    return `ERR MIGRATE failed half-way: ${errorText(thrown)}`;
   } finally {
     mover?.close();
   }

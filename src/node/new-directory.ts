@@ -44,14 +44,16 @@ function restoredMeta(dir: string, configured: string): RestoreMeta | undefined 
     if (!fs.existsSync(folder)) return undefined;
     throw new OperationalError(
       'DATA_DIR',
-      `${folder} has no restore.json: the restore, or the copy of it, did not finish, and this node would begin empty; remove the directory, and run holdfast restore (or copy it) again`,
+      `${folder} has no restore.json: the restore, or its copy, did not finish, and this node would start ` +
+        'empty; remove the directory, and run holdfast restore (or copy it) again',
     );
   }
   const { clusterId } = meta;
   if (configured !== '' && configured !== clusterId) {
     throw new OperationalError(
       'CONFIG',
-      `cluster-id: it is ${configured}, and ${dir} was restored as the new cluster ${clusterId}; take the directive out, or set it to ${clusterId} on every node`,
+      `cluster-id: it is ${configured}, but ${dir} was restored as the new cluster ${clusterId}; remove the ` +
+        `directive, or set it to ${clusterId} on every node`,
     );
   }
   return meta;
@@ -78,17 +80,20 @@ function restoredMembers(values: Readonly<ConfigValues>, restored: readonly Rest
     const whom =
       expected.length === 0 ? `${restored.length} member${restored.length === 1 ? '' : 's'}` : expected.join(', ');
     const advice = hasAddresses
-      ? 'Name these in peers, or take peers out of the configuration: restore.json has their addresses.'
-      : 'Name them in peers with their addresses, alike on every node.';
+      ? 'Name these in peers, or remove peers from the configuration: restore.json has their addresses.'
+      : 'Name them in peers with their addresses, the same on every node.';
     throw new OperationalError(
       'CONFIG',
-      `${what}, and ${path.resolve(values.dir)} was restored for ${whom}. ${advice} For others, restore again with --nodes and their names`,
+      `${what}, but ${path.resolve(values.dir)} was restored for ${whom}. ${advice} For other members, restore ` +
+        'again with --nodes and their names',
     );
   }
   if (isAsBefore && self.peerPort !== peerPortOf(values)) {
     throw new OperationalError(
       'CONFIG',
-      `peer-port: this node would listen on ${peerPortOf(values)}, and the others look for ${self.name} on ${self.host}:${self.peerPort}, as before the restore; set peer-port, or name all members in peers with their addresses`,
+      `peer-port: this node would listen on ${peerPortOf(values)}, but the other members expect ${self.name} ` +
+        `on ${self.host}:${self.peerPort}, as before the restore; set peer-port, or name all members in peers ` +
+        'with their addresses',
     );
   }
   return members;

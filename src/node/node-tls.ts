@@ -63,7 +63,7 @@ export class NodeTls {
     if ('problem' in identity) {
       logger.warn(
         { directive: identity.directive, problem: identity.problem },
-        'the TLS files have changed and are not taken; those before stay in force',
+        'the TLS files have changed but cannot be used; the previous ones stay in use',
       );
       return;
     }
@@ -72,7 +72,7 @@ export class NodeTls {
     this.#warnedMs = -Infinity;
     logger.info(
       { serial: this.facts.serial, expires: identity.certificate.validTo },
-      'the TLS certificate was read; connections that there are stay',
+      'the TLS certificate was loaded; open connections are not affected',
     );
   }
 
@@ -94,7 +94,7 @@ export class NodeTls {
     if (expiresMs > now)
       logger.warn(
         { ...fields, days: Math.floor((expiresMs - now) / DAY_MS) },
-        'the TLS certificate ends soon: replace its file',
+        'the TLS certificate expires soon: replace its file',
       );
     else
       logger.error(fields, 'the TLS certificate has expired: clients refuse it, and the node will not start with it');

@@ -109,7 +109,7 @@ export class Node {
     if (passedOver.length > 0)
       this.#logger.info(
         { directives: passedOver.join(', ') },
-        'directives of Redis that mean nothing here are passed over',
+        'ignored Redis directives that have no effect in Holdfast',
       );
     const server = this.#makeServer(config, machine, ready);
     const resolutionMs = this.#loaded.values['stall-resolution-ms'];
@@ -201,7 +201,7 @@ export class Node {
     const { maxclients } = config.values;
     this.#logger.warn(
       { maxclients, asked, openFiles },
-      "maxclients is lowered to what the limit on open files leaves; for more clients raise 'ulimit -n'",
+      "maxclients is lowered to fit the limit on open files; for more clients raise 'ulimit -n'",
     );
   }
 
@@ -245,13 +245,14 @@ export class Node {
       handlerThrew: (command, index, error) =>
         this.#logger.error(
           { command, index, error },
-          'a write command failed inside, the same on every node: please report this',
+          'internal error in a write command, the same on every node: please report this',
         ),
       diverged: (index, own, leader) =>
         die(
           this.#logger,
-          `this node's data differ from the leader's at log index ${index} (digest ${own}, leader ${leader}): it stops serving. ` +
-            `Keep its directory for a bug report, then take the node in again: holdfast init --rejoin yes in an empty directory`,
+          `this node's data differ from the leader's at log index ${index} (digest ${own}, leader ${leader}): ` +
+            'it stops serving. Keep its directory for a bug report, then let the node rejoin: run holdfast init ' +
+            '--rejoin yes in an empty directory',
         ),
     };
   }
@@ -446,7 +447,7 @@ function processFacts(): ProcessFacts {
 }
 
 function die(logger: Logger, reason: string, error?: Error): never {
-  logger.error({ reason, ...(error === undefined ? {} : { error }) }, 'this node ends');
+  logger.error({ reason, ...(error === undefined ? {} : { error }) }, 'this node is exiting');
   process.stderr.write(`holdfast: ${errorText(reason)}\n`);
   process.exit(1);
 }

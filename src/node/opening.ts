@@ -28,7 +28,7 @@ export async function untilServing(options: OpeningOptions): Promise<void> {
     if (isOver) return;
     logger.info(
       { applied: engine.machine.appliedIndex, committed: engine.commitIndex },
-      'applying the log; the ports for clients open when this node can serve',
+      'applying the log; the client ports open when this node can serve',
     );
     clock.after(NEWS_MS, tell);
   };

@@ -52,21 +52,21 @@ export function watchForRescue(options: RescueOptions): void {
   if (!fs.existsSync(path)) return again();
   try {
     const text = fs.readFileSync(path, 'latin1');
-    if (!HASH.test(text)) throw new Error('it is no request of holdfast rescue');
+    if (!HASH.test(text)) throw new Error('it is not a request from holdfast rescue');
     make(RESCUE_USER, text.trim(), (error) => {
       if (error === undefined) {
         fs.rmSync(path, { force: true });
         logger.warn(
           { user: RESCUE_USER },
-          'a user who may do everything was made, as holdfast rescue asked for on this machine',
+          'a user with all permissions was created, as requested by holdfast rescue on this machine',
         );
       } else {
-        logger.warn({ error }, 'holdfast rescue waits: the user cannot be made yet');
+        logger.warn({ error }, 'holdfast rescue is waiting: the user cannot be created yet');
       }
       again();
     });
   } catch (thrown) {
-    logger.warn({ file: path, error: errorText(thrown) }, 'a request for a way in is not taken');
+    logger.warn({ file: path, error: errorText(thrown) }, 'a rescue request was rejected');
     fs.rmSync(path, { force: true });
     again();
   }

@@ -45,7 +45,7 @@ export function parseAddress(text: string, password: string): RespAddress {
   const match = /^(?:(.+):)?(\d{1,5})$/.exec(text);
   const port = Number(match?.[2]);
   if (match === null || port < 1 || port > 65_535)
-    throw new OperationalError('CONFIG', `command line: '${text}' is no address; write host:port`);
+    throw new OperationalError('CONFIG', `command line: '${text}' is not an address; write host:port`);
   return { host: (match[1] ?? '127.0.0.1').replace(/^\[(.*)\]$/, '$1'), port, password };
 }
 
@@ -113,7 +113,7 @@ export class RespClient {
       client.close();
       throw passwordFrom === undefined
         ? thrown
-        : new OperationalError('PEER', `${reason} (the password is that of ${passwordFrom})`, { cause: thrown });
+        : new OperationalError('PEER', `${reason} (the password came from ${passwordFrom})`, { cause: thrown });
     } finally {
       clearTimeout(timer);
     }
@@ -201,7 +201,7 @@ export class RespClient {
   /** Gives the socket away for data that are no replies. Nothing may be unanswered. */
   handOver(): net.Socket {
     this.flush();
-    this.#closed = new OperationalError('PEER', `the connection to ${this.address} is in other hands`);
+    this.#closed = new OperationalError('PEER', `the connection to ${this.address} was handed over`);
     this.#socket.removeAllListeners();
     return this.#socket.pause();
   }

@@ -98,7 +98,7 @@ export class RespPublisher implements Publisher {
     const heard = reporting.filter(({ answeredMs }) => answeredMs > beganMs - ORDERS_MS_MAX);
     if (heard.length === 0) {
       const reason = reporting.find(({ fault }) => fault !== '')?.fault ?? 'none has answered yet';
-      if (!this.#silent) this.#logger.warn({ reason }, 'no node answers the snapshotter; it goes on and asks again');
+      if (!this.#silent) this.#logger.warn({ reason }, 'no node answers the snapshotter; it keeps retrying');
       this.#silent = true;
       throw new OperationalError('PEER', reason);
     }
@@ -196,7 +196,7 @@ function ordersFrom(json: string): SnapshotterOrders {
   try {
     orders = JSON.parse(json);
   } catch (thrown) {
-    throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with what is no JSON: ${errorText(thrown)}`);
+    throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with invalid JSON: ${errorText(thrown)}`);
   }
   const { snapshotIndexMin } = (orders ?? {}) as { snapshotIndexMin?: unknown };
   return { snapshotIndexMin: typeof snapshotIndexMin === 'number' ? snapshotIndexMin : 0 };

@@ -5,4 +5,8 @@ import { LocalSums } from '../snapshots/install/byte-sums.ts';
 import { answerSums, type SumsThreadData } from '../snapshots/install/sums-thread.ts';
 import { RdbStrings } from '../store/rdb/strings.ts';
 
-answerSums(must(parentPort, 'the thread has a parent'), workerData as SumsThreadData, new LocalSums(new RdbStrings()));
+answerSums(
+  must(parentPort, 'this thread must run as a worker'),
+  workerData as SumsThreadData,
+  new LocalSums(new RdbStrings()),
+);

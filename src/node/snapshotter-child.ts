@@ -49,7 +49,7 @@ export class SnapshotterChild {
       const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(this.#failures - 1, 20));
       this.#logger.warn(
         { reason, seconds: pauseMs / 1000 },
-        'the snapshotter has ended; this node serves on, and starts it again',
+        'the snapshotter has exited; this node keeps serving, and restarts it',
       );
       this.#timer = setTimeout(() => this.start(), pauseMs);
     };

@@ -62,7 +62,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
   if (clusterId === undefined) {
     throw new OperationalError(
       'CONFIG',
-      `cluster-id: which cluster? ${path.resolve(values.dir)} has no identity.json that says it; set cluster-id`,
+      `cluster-id: the cluster is unknown, as ${path.resolve(values.dir)} has no identity.json; set cluster-id`,
     );
   }
   lowerPriority();
@@ -105,7 +105,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
       const before = members.names;
       members.learn(known);
       publisher.setAddresses(members.clients);
-      if (members.names !== before) logger.info({ members: members.names }, 'the log says who the members are');
+      if (members.names !== before) logger.info({ members: members.names }, 'read the members from the log');
     },
     seeds: () =>
       Promise.resolve().then(() =>
@@ -134,7 +134,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
         : thrown instanceof Error
           ? (thrown.stack ?? thrown.message)
           : errorText(thrown);
-    logger.error({ reason }, 'the snapshotter ends');
+    logger.error({ reason }, 'the snapshotter is exiting');
     end(1);
   } finally {
     clearInterval(timer);
@@ -213,7 +213,7 @@ class Watch {
       );
     } else if (state === 'writing' || state === 'verifying') {
       this.#toldMs = nowMs;
-      this.#logger.info({ state, bytesDone, bytesTotal }, 'snapshot under way');
+      this.#logger.info({ state, bytesDone, bytesTotal }, 'snapshot in progress');
     }
   }
 }

@@ -67,7 +67,7 @@ export async function chooseStore(words: string[]): Promise<StoreChoice> {
   const cluster = takeOption(words, 'cluster');
   if (from !== undefined) {
     if (words.length > 0)
-      throw new OperationalError('CONFIG', `command line: '${words.join(' ')}' has no meaning beside --from`);
+      throw new OperationalError('CONFIG', `command line: '${words.join(' ')}' cannot be used with --from`);
     const store = await openStore(from, keyFile ?? '');
     return { store, clusterId: cluster ?? (await onlyCluster(store)), keyFile: keyFile ?? '' };
   }
@@ -79,7 +79,7 @@ export async function chooseStore(words: string[]): Promise<StoreChoice> {
   if (own === undefined || (own.isOwn && !fs.existsSync(own.url))) {
     throw new OperationalError(
       'CONFIG',
-      'command line: no object store is named; give --from URL, or a configuration file with object-store',
+      'command line: no object store is set; use --from URL, or a configuration file with object-store',
     );
   }
   const store = await openStore(own.url, keyFile ?? own.keyFile);
@@ -113,7 +113,7 @@ async function onlyCluster(store: ObjectStore): Promise<string> {
   if (only !== undefined && clusters.length === 1) return only;
   const what =
     clusters.length === 0
-      ? 'nothing of any cluster'
+      ? 'no data of any cluster'
       : `several clusters (${clusters.join(', ')}); name one with --cluster`;
   throw new OperationalError('CONFIG', `${store.location} has ${what}`);
 }

@@ -30,10 +30,7 @@ export interface SurvivingNode {
 /** `words`: may name an object store, and the keys of store and log. */
 export async function openSurvivingNode(dir: string, words: readonly string[], logger: Logger): Promise<SurvivingNode> {
   if (!fs.existsSync(dir))
-    throw new OperationalError(
-      'DATA_DIR',
-      `${dir} does not exist; give the data directory of a node that has survived`,
-    );
+    throw new OperationalError('DATA_DIR', `${dir} does not exist; give the data directory of a surviving node`);
   const identity = readIdentity(dir);
   const unlock = lockDirectory(dir);
   let store: ObjectStore | undefined;
@@ -82,26 +79,27 @@ function chooseLog(
       found.push(new SurvivingLogFile(path.join(dir, place), keys));
     } catch (thrown) {
       if (!(thrown instanceof OperationalError) || isKeyFault(thrown)) throw thrown;
-      account.push(`nothing can be read of ${place}: ${thrown.message}`);
+      account.push(`${place} cannot be read: ${thrown.message}`);
     }
   }
   const [log, ...others] = found.sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
   if (log === undefined)
     throw new OperationalError(
       'LOG_DAMAGED',
-      `${dir} has no log that can be read: ${account.join('; ') || 'there is none in it'}`,
+      `${dir} has no log that can be read: ${account.join('; ') || 'it contains none'}`,
     );
   for (const other of others) {
     other.close();
-    account.push(`${other.place} is not used: it reaches to entry ${other.lastIndex} only`);
+    account.push(`${other.place} is not used: it ends earlier, at entry ${other.lastIndex}`);
   }
   if (log.place !== path.join(dir, 'log'))
     account.push(
-      `${log.place} was set aside as damaged, and reaches further than the log that took its place: it is used as far as it can be read`,
+      `${log.place} was set aside as damaged, but has later entries than the log that replaced it: it is used ` +
+        'as far as it can be read',
     );
   else if (rejoining !== null)
     account.push(
-      `this node was not a full member: it had asked to be taken in again (${rejoining.reason}), and may not have caught up`,
+      `this node was not a full member: it had asked to rejoin (${rejoining.reason}), and may not have caught up`,
     );
   return { log, account };
 }
@@ -110,21 +108,21 @@ function reachOf(log: SurvivingLogFile): string[] {
   const { base, lastIndex, commit } = log;
   const at = (index: number): string =>
     `entry ${index} of ${timeText(index === base.index ? base.timeMs : entryTimeMs(log.entry(index)))}`;
-  const lines = [`${log.place} reaches to ${at(lastIndex)}, term ${log.lastTerm}`];
+  const lines = [`${log.place} ends at ${at(lastIndex)}, term ${log.lastTerm}`];
   if (log.tornTail !== undefined)
-    lines.push(
-      'it ends in a torn write, as after a crash: this node had acknowledged nothing of that, and it is left out',
-    );
+    lines.push('it ends in a torn write, as after a crash: that write was never acknowledged, and is left out');
   // Cut off the advice, which is for nodes.
   const damage = log.damage?.replace(/\. Nothing was changed;.*$/s, '');
-  if (damage !== undefined) lines.push(`MISSING: what came later on this disk, for ${damage}`);
+  if (damage !== undefined) lines.push(`MISSING: the later entries on this disk, because ${damage}`);
   if (commit < lastIndex) {
     lines.push(
-      `this node knew of a majority up to ${at(Math.max(commit, base.index))}: the ${lastIndex - commit} entries behind it may or may not have been acknowledged, and are taken along (--to-index ${commit} leaves them out)`,
+      `this node knew of commits up to ${at(Math.max(commit, base.index))}: the ${lastIndex - commit} entries ` +
+        `after it may or may not have been acknowledged, and are included (--to-index ${commit} leaves them out)`,
     );
   }
   lines.push(
-    'MAY BE MISSING: what the other nodes acknowledged between them after that, without this one: nothing here can tell',
+    'MAY BE MISSING: later writes that the other nodes acknowledged without this one; this directory has no ' +
+      'record of them',
   );
   return lines;
 }

@@ -74,7 +74,7 @@ function read(values: Readonly<ConfigValues>, nowMs: number): TlsIdentity {
   const chain = certificatesOf('tls-cert-file', certFile, cert);
   for (const { validTo } of chain) {
     if (Date.parse(validTo) <= nowMs)
-      throw new Mistake('tls-cert-file', `${certFile} is of no use any more: it expired on ${validTo}`);
+      throw new Mistake('tls-cert-file', `${certFile} cannot be used: it expired on ${validTo}`);
   }
   const key = keyOf(values);
   if (!chain[0]!.checkPrivateKey(key))
@@ -83,13 +83,14 @@ function read(values: Readonly<ConfigValues>, nowMs: number): TlsIdentity {
   if (ca.length === 0 && values['tls-cluster'] !== 'no') {
     throw new Mistake(
       'tls-ca-cert-file',
-      'this or tls-ca-cert-dir is needed for tls-cluster: nodes know each other by who has signed their certificates',
+      "this or tls-ca-cert-dir is needed for tls-cluster: nodes verify each other's certificates against it",
     );
   }
   if (ca.length === 0 && asksClients !== 'no') {
     throw new Mistake(
       'tls-ca-cert-file',
-      'this or tls-ca-cert-dir is needed to know clients by their certificates; where they have none, set tls-auth-clients no',
+      'this or tls-ca-cert-dir is needed to verify client certificates; if clients have none, set ' +
+        'tls-auth-clients no',
     );
   }
   const options: TlsOptions = {
@@ -151,7 +152,7 @@ function keyOf(values: Readonly<ConfigValues>): KeyObject {
       throw new Mistake('tls-key-file', `${file} holds no private key in PEM form: ${errorText(thrown)}`);
     throw new Mistake(
       'tls-key-file-pass',
-      passphrase === '' ? `is needed: ${file} is encrypted` : `does not open ${file}`,
+      passphrase === '' ? `is needed: ${file} is encrypted` : `does not decrypt ${file}`,
     );
   }
 }

@@ -38,12 +38,12 @@ type Jwk = JsonWebKey & {
 };
 
 export function readTokenKeys(file: string, bytes: Uint8Array): readonly TokenKey[] {
-  if (bytes.length > FILE_BYTES_MAX) throw new KeyFileFault(`${file} has more than 1 MiB: it is no file of keys`);
+  if (bytes.length > FILE_BYTES_MAX) throw new KeyFileFault(`${file} is larger than 1 MiB: it is not a key file`);
   const text = savedText(bytes);
   const keys = /^\s*[{[]/.test(text) ? fromJson(file, text) : fromPem(file, text);
   if (keys.length === 0) throw new KeyFileFault(`${file} has no public key: expected a JWKS, or PEM`);
   if (keys.length > TOKEN_KEYS_MAX)
-    throw new KeyFileFault(`${file} has ${keys.length} keys; there may be ${TOKEN_KEYS_MAX}`);
+    throw new KeyFileFault(`${file} has ${keys.length} keys; the maximum is ${TOKEN_KEYS_MAX}`);
   return keys;
 }
 
@@ -63,10 +63,10 @@ function fromPem(file: string, text: string): TokenKey[] {
   const ssh = /^(ssh-|ecdsa-sha2-)/m.exec(lines);
   if (ssh !== null)
     throw new KeyFileFault(
-      `${file}:${lineAt(lines, ssh.index)} is a key for SSH: ssh-keygen -e -m PKCS8 -f FILE makes PEM of it`,
+      `${file}:${lineAt(lines, ssh.index)} is an SSH key: convert it to PEM with ssh-keygen -e -m PKCS8 -f FILE`,
     );
   const torn = lines.indexOf('-----BEGIN ', end);
-  if (torn >= 0) throw new KeyFileFault(`${file}:${lineAt(lines, torn)}: this key is not whole`);
+  if (torn >= 0) throw new KeyFileFault(`${file}:${lineAt(lines, torn)}: this key is truncated`);
   return found;
 }
 
@@ -85,7 +85,7 @@ function imported(where: string, run: () => KeyObject): KeyObject {
   try {
     return run();
   } catch {
-    throw new KeyFileFault(`${where} is no public key that OpenSSL can read`);
+    throw new KeyFileFault(`${where} is not a public key that OpenSSL can read`);
   }
 }
 
@@ -98,20 +98,20 @@ function fromJson(file: string, text: string): TokenKey[] {
   } catch (thrown) {
     // The message may quote the file, so only its position is used.
     const at = /position (\d+)/.exec(String(thrown))?.[1];
-    throw new KeyFileFault(`${file}:${lineAt(text, at === undefined ? text.length : Number(at))} is no valid JSON`);
+    throw new KeyFileFault(`${file}:${lineAt(text, at === undefined ? text.length : Number(at))} is not valid JSON`);
   }
   const { keys, kty } = json as { keys?: unknown; kty?: unknown };
   const list = Array.isArray(json) ? json : Array.isArray(keys) ? keys : kty === undefined ? undefined : [json];
   if (list !== undefined) return list.flatMap((jwk: unknown, i) => jwkKey(`${file}: key ${i + 1}`, jwk));
   return Object.entries(json as object).map(([id, pem]) => {
     if (typeof pem !== 'string' || !pem.includes('-----BEGIN '))
-      throw new KeyFileFault(`${file} is JSON, but no JWKS: expected {"keys": [...]}`);
+      throw new KeyFileFault(`${file} is JSON, but not a JWKS: expected {"keys": [...]}`);
     return pemKey(`${file}: ${JSON.stringify(id.slice(0, 100))}`, pem, id);
   });
 }
 
 function jwkKey(where: string, given: unknown): TokenKey[] {
-  if (typeof given !== 'object' || given === null) throw new KeyFileFault(`${where} is no JWK`);
+  if (typeof given !== 'object' || given === null) throw new KeyFileFault(`${where} is not a JWK`);
   const jwk = given as Jwk;
   if (
     jwk.use === 'enc' ||
@@ -122,7 +122,8 @@ function jwkKey(where: string, given: unknown): TokenKey[] {
   const named = id === undefined ? where : `${where} (kid ${JSON.stringify(id.slice(0, 100))})`;
   if (jwk.kty === 'oct')
     throw new KeyFileFault(
-      `${named} is a shared secret, with which anybody who reads this file could sign tokens: have them signed with a private key`,
+      `${named} is a shared secret, with which anybody who reads this file could sign tokens: sign them with a ` +
+        'private key instead',
     );
   if (jwk.d !== undefined) throw new KeyFileFault(`${named} ${PRIVATE}`);
   const key = usable(
@@ -133,7 +134,7 @@ function jwkKey(where: string, given: unknown): TokenKey[] {
   if (jwk.alg === undefined) return [key];
   const algorithms = key.algorithms.filter((algorithm) => algorithm === jwk.alg);
   if (algorithms.length === 0)
-    throw new KeyFileFault(`${named} has an alg that does not fit it: expected ${key.algorithms.join(', ')}`);
+    throw new KeyFileFault(`${named} has an alg that does not match the key: expected ${key.algorithms.join(', ')}`);
   return [{ ...key, algorithms }];
 }
 
@@ -143,14 +144,16 @@ function usable(where: string, key: KeyObject, id: string | undefined): TokenKey
   const { asymmetricKeyType: type, asymmetricKeyDetails: details } = key;
   if (type === 'rsa') {
     const bits = details?.modulusLength ?? 0;
-    if (bits < RSA_BITS_MIN) throw new KeyFileFault(`${where} is an RSA key of ${bits} bits: it needs ${RSA_BITS_MIN}`);
+    if (bits < RSA_BITS_MIN)
+      throw new KeyFileFault(`${where} is an RSA key of ${bits} bits: it needs at least ${RSA_BITS_MIN}`);
     return { key, id, algorithms: OF_RSA };
   }
   const algorithms =
     type === 'ed25519' ? ['EdDSA', 'Ed25519'] : type === 'ec' ? OF_CURVES[details?.namedCurve ?? ''] : undefined;
   if (algorithms === undefined)
     throw new KeyFileFault(
-      `${where} is of a kind that no token is signed with (${details?.namedCurve ?? type}): expected RSA, P-256, P-384, P-521 or Ed25519`,
+      `${where} has an unsupported key type (${details?.namedCurve ?? type}): expected RSA, P-256, P-384, ` +
+        'P-521 or Ed25519',
     );
   return { key, id, algorithms };
 }

@@ -66,12 +66,12 @@ export class TokenKeys implements TokenVerifier {
     if (isFault(keys)) {
       logger.warn(
         { problem: keys.problem },
-        'the file with the keys of tokens has changed and is not taken; the keys before stay in force',
+        'the token key file has changed but cannot be used; the previous keys stay in use',
       );
       return;
     }
     this.#keys = keys;
-    logger.info({ keys: keys.length }, 'the keys of tokens were read');
+    logger.info({ keys: keys.length }, 'the token keys were loaded');
   }
 
   watch(logger: Logger): void {
@@ -135,7 +135,7 @@ export class TokenKeys implements TokenVerifier {
 
 const CLAIM_FAULTS: Readonly<Record<string, string>> = {
   aud: 'it is for another audience',
-  'exp missing': 'it has no end (exp)',
+  'exp missing': 'it has no expiry (exp)',
   iss: 'it is from another issuer',
-  nbf: 'it does not count yet',
+  nbf: 'it is not valid yet',
 };

@@ -223,7 +223,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     else
       this.log.error(
         { ...client, error: thrown instanceof Error ? thrown.stack : String(thrown) },
-        'a connection failed inside and is closed: please report this',
+        'internal error on a connection, which is closed: please report this',
       );
     session.close();
   }
@@ -244,7 +244,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   trouble(text: string): void {
-    this.log.warn({ detail: text }, 'trouble with the client port');
+    this.log.warn({ detail: text }, 'error on the client port');
   }
 
   closed(socket: ClientSocket): void {
@@ -314,7 +314,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       done(text);
       this.flush();
     };
-    if (this.options.migrate === undefined) settled('ERR this node reaches no other servers');
+    if (this.options.migrate === undefined) settled('ERR this node cannot connect to other servers');
     else this.options.migrate(migration, settled);
   }
 

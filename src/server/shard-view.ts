@@ -149,7 +149,7 @@ export class ShardView implements ShardApi {
       isLed: master === engine.leader,
       master: must(
         nodes.find(({ isMaster }) => isMaster),
-        'a group has members',
+        'a group must have members',
       ),
       replicas: nodes.filter(({ isMaster }) => !isMaster),
     };

@@ -108,10 +108,13 @@ export class Snapshots implements SnapshotApi {
 
   request(): string | undefined {
     if (!this.#host.hasObjectStore) {
-      return 'ERR no object store is configured, so no snapshot can be made: set object-store on every node and restart it; what was acknowledged is in the replicated log all the same';
+      return (
+        'ERR no object store is configured, so no snapshot can be made: set object-store on every node and ' +
+        'restart it; acknowledged writes are safe in the replicated log'
+      );
     }
     if (this.#silentMs() > SNAPSHOTTER_SILENT_MS) {
-      return 'ERR no snapshotter reports to this node: see its log, or start one with holdfast snapshotter';
+      return 'ERR no snapshotter reports to this node: check its log, or start one with holdfast snapshotter';
     }
     this.#settle();
     if (this.#saving) return saveInProgress;
@@ -291,10 +294,10 @@ export class Snapshots implements SnapshotApi {
   }
 
   #failure(waitedMs: number): string | undefined {
-    if (this.#silentMs() > SNAPSHOTTER_SILENT_MS) return 'ERR the snapshotter does not report any more: see its log';
+    if (this.#silentMs() > SNAPSHOTTER_SILENT_MS) return 'ERR the snapshotter has stopped reporting: check its log';
     const fault = this.#report?.fault ?? '';
     return fault !== '' && waitedMs > SAVE_FAULT_AFTER_MS
-      ? `ERR the snapshot is not made yet: ${fault.replace(/[\r\n]/g, ' ')}`
+      ? `ERR the snapshot is not finished: ${fault.replace(/[\r\n]/g, ' ')}`
       : undefined;
   }
 

@@ -236,7 +236,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...well, syncs: [12, 15, 30] },
     'note',
     'disk speed',
-    /takes 15 ms, the worst of 3 took 30 ms.*at most 67 a second/,
+    /takes 15 ms, the worst of 3 took 30 ms.*at most 67 writes per second/,
   ],
   ['a disk that stalls', { ...well, syncs: [1, 1, 600] }, 'problem', 'disk speed', /loses its leadership/],
   [
@@ -379,7 +379,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...well, tls: { expiresMs: well.nowMs + 86_400_000 } },
     'note',
     'certificate',
-    /ends in 1 day; replace/,
+    /expires in 1 day; replace/,
   ],
   [
     'a certificate that has ended',
@@ -476,10 +476,10 @@ test("a mistake in the file is a problem in serve's words, one on the command li
     {
       check: 'configuration',
       level: 'problem',
-      text: expect.stringContaining(`${file}:1: prot: there is no such directive; did you mean port?`) as string,
+      text: expect.stringContaining(`${file}:1: prot: unknown directive; did you mean port?`) as string,
     },
   ]);
   const usage = await run(undefined, '--port', 'seven');
   expect(usage.code).toBe(2);
-  expect(usage.output).toMatch(/^holdfast: .*mistake[\s\S]*command line: port: /);
+  expect(usage.output).toMatch(/^holdfast: .*error[\s\S]*command line: port: /);
 });

@@ -14,7 +14,7 @@ test('a directory where the restore did not finish is refused: the node would be
   const dir = tempDir();
   fs.mkdirSync(path.join(dir, RestoreFile.folder));
   fs.writeFileSync(path.join(dir, RestoreFile.rdb), 'REDIS0010');
-  expect(() => make(dir)).toThrow(/the restore, or the copy of it, did not finish/);
+  expect(() => make(dir)).toThrow(/the restore, or its copy, did not finish/);
   expect(fs.existsSync(path.join(dir, 'log.db'))).toBe(false);
   fs.writeFileSync(
     path.join(dir, RestoreFile.meta),

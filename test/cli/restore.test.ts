@@ -100,7 +100,7 @@ describe('holdfast restore', () => {
     await run(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '3');
     const [first, second] = [path.join(to, 'n1'), path.join(to, 'n2')];
     fs.rmSync(path.join(second, RestoreFile.meta));
-    expect(refusedInit(second)).toMatch(/restore has no restore.json: .*did not finish.*would begin empty/);
+    expect(refusedInit(second)).toMatch(/restore has no restore.json: .*did not finish.*would start empty/);
     expect(await refusal(...from, '--to-index', String(log.lastIndex), '--dir', to)).toContain(
       'holds a restore that did not finish: remove it',
     );
@@ -164,7 +164,7 @@ describe('holdfast restore', () => {
     copy.mockRestore();
     expect(fs.readdirSync(to)).toEqual([]);
     fs.mkdirSync(path.join(to, 'lost+found'));
-    expect(await run(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '2')).toContain('made ');
+    expect(await run(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '2')).toContain('created ');
   });
 
   test('moments that are none, and dry runs', async () => {
@@ -220,12 +220,12 @@ describe('the members of a restored cluster', () => {
       const before = 'n1=a:1,n2=b:1,n3=c:1';
       for (const name of ['n1', 'n3']) {
         expect(() => initIn(path.join(to, name), name, '--peers', before)).toThrow(
-          /this configuration names n1, n2, n3, and .* was restored for n1, n3, n4. Name these in peers, or take peers out/,
+          /this configuration names n1, n2, n3, but .* was restored for n1, n3, n4. Name these in peers, or remove peers from/,
         );
       }
-      expect(() => initIn(path.join(to, 'n4'), 'n2')).toThrow(/this node is n2, and .* was restored for n1, n3, n4/);
+      expect(() => initIn(path.join(to, 'n4'), 'n2')).toThrow(/this node is n2, but .* was restored for n1, n3, n4/);
       expect(() => initIn(path.join(to, 'n4'), 'n4', '--peer-port', '5')).toThrow(
-        /would listen on 5, and the others look for n4 on n4:1/,
+        /would listen on 5, but the other members expect n4 on n4:1/,
       );
       const members = [1, 2, 3].map((id, i) => ({
         id,

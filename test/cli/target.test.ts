@@ -122,5 +122,5 @@ test('a password of the environment, which may be meant for others, does not kee
   const client = await RespClient.connect(target);
   expect([client.closed, client.isLoggedIn]).toEqual([false, false]);
   client.close();
-  await expect(RespClient.connect(target)).rejects.toThrow(/WRONGPASS.* \(the password is that of REDISCLI_AUTH\)/);
+  await expect(RespClient.connect(target)).rejects.toThrow(/WRONGPASS.* \(the password came from REDISCLI_AUTH\)/);
 });

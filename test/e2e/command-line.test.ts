@@ -35,7 +35,7 @@ test('a mistake in the file names the file, the line and what was expected; all 
   expect(output).toMatch(/:3: .*prot.*\bport\b/);
   expect(output).toMatch(/:5: .*maxmemory.*lots/);
   expect(output).toMatch(/:6: .*appendfsync.*every write is synced to disk on a majority/);
-  expect(output).toMatch(/:7: the " at column 9 has no other end/);
+  expect(output).toMatch(/:7: the " at column 9 is not closed/);
 });
 
 test('redis.conf as Debian ships it starts a node once its dir is another', async (context) => {
@@ -52,7 +52,7 @@ test('redis.conf as Debian ships it starts a node once its dir is another', asyn
   const node = new HoldfastProcess(['serve', file, ...own]);
   onTestFinished(() => node.kill('SIGKILL'));
   await node.says(/ready to serve/);
-  expect(node.output).toMatch(/passed over.*rdbcompression.*appendfsync \(always always\)/);
+  expect(node.output).toMatch(/ignored Redis directives.*rdbcompression.*appendfsync \(always always\)/);
   const client = await RespClient.connect(port);
   expect(await client.ask('SET', 'k', 'v')).toBe('OK');
   client.close();
@@ -102,7 +102,7 @@ test('doctor knows the node that runs, and its members', async () => {
   const cluster = await startCluster({ nodes: 2, directives: ['--cluster-secret', 'of-these-two-nodes-alone'] });
   const node = cluster.node(0);
   const { exit, output } = await runHoldfast(['doctor', ...node.directives]);
-  expect(output).toMatch(new RegExp(`^ok +ports +this node is running as process ${node.running.pid},`, 'm'));
+  expect(output).toMatch(new RegExp(`^ok +ports +this node is running as process ${node.running.pid} `, 'm'));
   expect(output).toMatch(/^ok +members +n2 answered/m);
   expect(exit.code).toBe(/^problem /m.test(output) ? 1 : 0);
   const other = await runHoldfast(['doctor', ...node.directives, '--cluster-secret', 'of-others']);

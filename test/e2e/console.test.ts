@@ -146,10 +146,10 @@ test.skipIf(browserMissing !== undefined)(
 
     await browser.go(`http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`);
     await logIn('wrong');
-    await browser.sees('No such user, or another password.');
+    await browser.sees('Wrong user or password.');
     await picture('login');
     await logIn('secret');
-    await browser.sees(`In order, ${leader.name} leads`);
+    await browser.sees(`Healthy, ${leader.name} leads`);
     expect(await browser.sees('leads · this node', '.nodes')).toMatch(/n1[^]*n2[^]*n3/);
     await browser.sees('commands / s', '.tiles');
     expect(await until('charts', () => browser.eval<number>("document.querySelectorAll('.chart canvas').length"))).toBe(
@@ -182,7 +182,7 @@ test.skipIf(browserMissing !== undefined)(
     expect(await leader.ask('GET', 'greeting')).toBe('hello\r\nyou');
     await leader.ask('SET', 'greeting', 'theirs');
     await browser.click('#save');
-    await browser.sees('Somebody has changed this meanwhile', '.toast');
+    await browser.sees('Another client has changed this', '.toast');
     expect(await leader.ask('GET', 'greeting')).toBe('theirs');
     await browser.click('#edit', 'Done');
     await browser.sees('theirs', '#content pre');
@@ -213,7 +213,7 @@ test.skipIf(browserMissing !== undefined)(
     await browser.type('#content input[placeholder=Field]', 'name');
     await browser.type('#content input[placeholder=Value]', 'Eve');
     await browser.click('#add');
-    await browser.sees('has another value than was shown here', '.toast');
+    await browser.sees('was changed by another client', '.toast');
     await browser.sees('Grace', '#content td');
     await browser.click('#add');
     await until('the field', async () => (await leader.ask('HGET', 'user', 'name')) === 'Eve');
@@ -223,7 +223,7 @@ test.skipIf(browserMissing !== undefined)(
     await administer(browser, leader, picture, logIn);
     await browser.click('nav a', 'Hot & slow');
     await browser.click('#scan');
-    await browser.sees('All of it: 1 key in');
+    await browser.sees('Scan complete: 1 key in');
     await browser.click('#watch');
     await until('a key that is used', async () => {
       await leader.ask('INCR', 'visits');
@@ -260,7 +260,7 @@ test.skipIf(browserMissing !== undefined)(
 
     await browser.click('nav a', 'Members');
     const [next] = await cluster.followers();
-    await browser.click(`tr:has(td b) button`, 'Hand over');
+    await browser.click(`tr:has(td b) button`, 'Transfer');
     await browser.click('#confirm');
     await browser.sees('open the console of', 'main');
     expect((await cluster.leader()).name).not.toBe(leader.name);
@@ -273,7 +273,7 @@ test.skipIf(browserMissing !== undefined)(
     await picture('killed');
     await browser.click('.banner a', next!.name);
     await logIn('secret');
-    await browser.sees(`${leader.name} does not answer; the others go on`);
+    await browser.sees(`${leader.name} does not answer; the other nodes keep serving`);
     await browser.click('nav a', 'Overview');
     await browser.sees('leads', '.nodes');
     await browser.resize(390, 844);

@@ -81,7 +81,7 @@ test.each(KINDS)(
     // With the one healthy node alone it would have to vote for there to be a leader.
     const from = damaged.output.length;
     damaged.start();
-    await damaged.running.says(/ERROR.*the log on disk is damaged: it is set aside, this node does not vote from it/);
+    await damaged.running.says(/ERROR.*the log on disk is damaged: it is set aside, and this node does not vote until/);
     await damaged.running.says(/this node rejoins as a replaced member/);
     console.log(`${what}: ${/damage="?([^\n]{0,160})/.exec(damaged.output.slice(from))?.[1]}`);
     await until('both to be up', async () => (await rolesOf([damaged, other])).length === 2);

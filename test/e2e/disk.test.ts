@@ -40,7 +40,7 @@ async function expectToStepAside(
   const refusal = await failing.withClient((client) => client.send('SET', 'after', 'failure'));
   expect(refusal).toBeInstanceOf(ErrorReply);
   expect((refusal as ErrorReply).text).toMatch(/^MISCONF the log of this node cannot be written /);
-  expect((refusal as ErrorReply).text).toContain(`it takes no writes until ${comesBack}`);
+  expect((refusal as ErrorReply).text).toContain(`it accepts no writes until ${comesBack}`);
   // It is still there for those who take what it has.
   expect(
     await failing.withClient(async (client) => [await client.ask('READONLY'), typeof (await client.ask('DBSIZE'))]),
@@ -56,7 +56,13 @@ test('an fsync that fails on the leader: no acknowledgement after it, leadership
   const failing = cluster.node(0);
   await cluster.lead(failing);
   const load = new Load(cluster.nodes);
-  const others = await expectToStepAside(cluster, load, failing, CANNOT_WRITE, 'it is mended and restarted');
+  const others = await expectToStepAside(
+    cluster,
+    load,
+    failing,
+    CANNOT_WRITE,
+    'its disk is repaired and it is restarted',
+  );
   await load.stop();
   const { dump } = await cluster.agree(others);
   expect(load.faults(dump)).toEqual([]);
@@ -123,7 +129,7 @@ test('a full disk under the leader: no acknowledgement after it, the others go o
   const failing = cluster.node(0);
   await cluster.lead(failing);
   const load = new Load(cluster.nodes, { valueBytes: 4000 });
-  const others = await expectToStepAside(cluster, load, failing, NO_ROOM, 'there is room on its disk');
+  const others = await expectToStepAside(cluster, load, failing, NO_ROOM, 'there is space on its disk');
   expect(failing.output).toMatch(/ENOSPC/);
   const remount = spawnSync('mount', ['-o', 'remount,size=400m', mountPoint], { encoding: 'utf8' });
   expect(remount.status, remount.stderr).toBe(0);

@@ -26,7 +26,7 @@ test(`SIGTERM to the leader under load, ${STOPS} times: leadership is handed ove
     const stopped = leader.stop();
     handovers.push((await load.flowing(others)).lastMs);
     expect(await stopped).toEqual({ code: 0, signal: null });
-    expect(leader.output).toMatch(/handing leadership over before stopping/);
+    expect(leader.output).toMatch(/transferring leadership before stopping/);
     await load.more(300);
     // Whoever was connected to another node has a yes or a no for each write.
     expect(others.map((node) => load.unknownOn(node))).toEqual(unknownBefore);

@@ -78,7 +78,7 @@ test.each([
   await expectAll(cluster);
   for (const node of cluster.nodes)
     expect(node.output).toMatch(
-      /this command ended the nodes that applied it, and is refused.* command=debug user=default bytes=\d+/,
+      /this command crashed the nodes that applied it, and is refused.* command=debug user=default bytes=\d+/,
     );
   // A client whose connection broke sends it again.
   const pids = cluster.nodes.map((node) => node.running.pid);

@@ -65,7 +65,7 @@ test('a start prints no log where nothing is wrong; a killed node comes back; th
   expect(await again.ask('INCR', 'writes')).toBe(1);
   // The connection ends without a reply.
   again.send('SHUTDOWN').catch(() => {});
-  await local.says(/node n1 ended \(code 0\); it stays down/);
+  await local.says(/node n1 exited \(code 0\); it stays down/);
 });
 
 test('port 0 takes free ones; kill -9 takes nodes and snapshotter along; the data are there on other ports', async () => {

@@ -91,7 +91,7 @@ test(
 
     const fourth = await cluster.another('n4', [...directives, '--snapshotter', 'no']);
     await addAndStart(cluster, fourth);
-    expect(fourth.output).toMatch(/the snapshot is in place/);
+    expect(fourth.output).toMatch(/the snapshot is installed/);
     await votes(cluster.node(1), 'n4');
     await load.more(500);
 
@@ -151,7 +151,7 @@ test(
       fs.renameSync(path.join(root, node.name), node.dir);
     }
     // Their configurations are what they were: n1 and n3 name n2, and n4 names nobody.
-    await expect(first.init()).rejects.toThrow(/names n1, n2, n3, and .* was restored for n1, n3, n4/);
+    await expect(first.init()).rejects.toThrow(/names n1, n2, n3, but .* was restored for n1, n3, n4/);
     for (const node of members) {
       await node.init('--peers', '');
       node.start('--peers', '');
@@ -254,7 +254,7 @@ test(
     await holdfast('removenode', 'n1', '--to', `127.0.0.1:${others[0]!.port}`);
     await stopsRemoved(first);
     for (const node of others) await saves(node, `${node.name} again`);
-    expect(snapshotter.output).toMatch(/the log says who the members are members="?n2 n3/);
+    expect(snapshotter.output).toMatch(/read the members from the log members="?n2 n3/);
     expect(snapshotter.output).toMatch(/following the log of this member member=n[23]/);
     snapshotter.kill('SIGTERM');
     await snapshotter.exited;
@@ -272,7 +272,7 @@ test('what is not so is refused, with the reason', { timeout: 120_000 }, async (
   expect(await refusal('HOLDFAST', 'ADDNODE', 'n4', addressOf(follower!))).toMatch(/is the address of/);
   expect(await refusal('HOLDFAST', 'REMOVENODE', 'n9')).toMatch(/no member is named 'n9'/);
   expect(String(await follower!.ask('HOLDFAST', 'REMOVENODE', 'n1').catch((thrown: unknown) => thrown))).toMatch(
-    /this node does not lead: ask n\d at/,
+    /this node is not the leader: ask n\d at/,
   );
   const fourth = await cluster.another('n4');
   const { exit, output } = await runHoldfast(['init', ...fourth.directives, '--join', `127.0.0.1:${leader.port}`]);

@@ -12,7 +12,7 @@ import { until } from './lib/until.ts';
 
 const MiB = 1024 * 1024;
 const CUT = /the log was compacted/;
-const IN_PLACE = /the snapshot is in place/;
+const IN_PLACE = /the snapshot is installed/;
 const WHOLE = /a snapshot was fetched from a peer and verified/;
 const KEYS = 400;
 const VALUE_BYTES = 100_000;

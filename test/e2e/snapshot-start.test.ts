@@ -8,7 +8,7 @@ import type { TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
 const CUT = /the log was compacted/;
-const IN_PLACE = /the snapshot is in place/;
+const IN_PLACE = /the snapshot is installed/;
 
 async function start(): Promise<Cluster> {
   const store = tempDir();

@@ -178,7 +178,7 @@ test('a certificate is replaced under a client that stays, by CONFIG SET and by 
   copyFileSync(third.key, second.key);
   await until('the files to be read again', async () => (await shown()) === 'CN=third', { everyMs: 200 });
   expect(await stays.client('ID')).toBe(id);
-  expect(node.output).toMatch(/the TLS certificate ends soon: replace its file/);
+  expect(node.output).toMatch(/the TLS certificate expires soon: replace its file/);
   const left = Number((await node.info('server')).get('tls_server_cert_expires_in_seconds'));
   expect(left / 86_400).toBeGreaterThan(19);
   expect(left / 86_400).toBeLessThanOrEqual(20);
@@ -190,7 +190,7 @@ test('a node does not start with files that clients would refuse, and says which
     runHoldfast(['serve', '--port', '0', '--tls-port', String(port), ...serving(pair)]);
   const { exit, output } = await start(expired);
   expect(exit.code).toBe(1);
-  expect(output).toMatch(/tls-cert-file: .*expired\.pem is of no use any more: it expired on /);
+  expect(output).toMatch(/tls-cert-file: .*expired\.pem cannot be used: it expired on /);
   expect((await start({ cert: server.cert, key: client.key })).output).toMatch(
     /tls-key-file: .*client\.key is not the key of the certificate in .*server\.pem/,
   );

@@ -101,10 +101,10 @@ describe('a surviving data directory', () => {
     expect(output).toContain(`ends at entry ${last} of ${new Date(log.timeAt(last)).toISOString()}`);
     expect(output).toMatch(
       new RegExp(
-        `knew of a majority up to entry ${last - 3} .*the 3 entries behind it may or may not have been acknowledged`,
+        `knew of commits up to entry ${last - 3} .*the 3 entries after it may or may not have been acknowledged`,
       ),
     );
-    expect(output).toMatch(/MAY BE MISSING: what the other nodes acknowledged/);
+    expect(output).toMatch(/MAY BE MISSING: later writes that the other nodes acknowledged/);
     expect(output).toContain(`digest ${log.digests[last]}`);
     expect(restoredTo(path.join(root, 'all'))).toBe(last);
     expect(
@@ -173,7 +173,7 @@ describe('a surviving data directory', () => {
     flipBit(middle.path, middle.at + 50, 1);
     const output = await run('--from-node', damaged.dir, '--dir', damaged.to);
     expect(output).toMatch(
-      /MISSING: what came later on this disk, for .* is damaged: the frame at byte \d+ does not verify/,
+      /MISSING: the later entries on this disk, because .* is damaged: the frame at byte \d+ does not verify/,
     );
     expect(restoredTo(damaged.to)).toBe(39);
 
@@ -182,7 +182,7 @@ describe('a surviving data directory', () => {
     setDamagedLogAside(dataDir, 'a flipped bit');
     dataDir.release();
     expect(await run('--from-node', damaged.dir, '--dir', `${damaged.to}-aside`)).toMatch(
-      /damaged-\S+ was set aside as damaged, and reaches further than the log that took its place/,
+      /damaged-\S+ was set aside as damaged, but has later entries than the log that replaced it/,
     );
     expect(restoredTo(`${damaged.to}-aside`)).toBe(39);
   });

@@ -98,13 +98,13 @@ test.each<[string, () => Partial<ConfigValues>, keyof ConfigValues, RegExp]>([
     'an expired one',
     () => ({ 'tls-cert-file': over.cert, 'tls-key-file': over.key }),
     'tls-cert-file',
-    /over\.pem is of no use any more: it expired on /,
+    /over\.pem cannot be used: it expired on /,
   ],
   [
     'an expired one behind a good one',
     () => ({ 'tls-cert-file': file('chain', readFileSync(good.cert, 'utf8') + readFileSync(over.cert, 'utf8')) }),
     'tls-cert-file',
-    /chain is of no use any more/,
+    /chain cannot be used/,
   ],
   [
     'the key of another',
@@ -128,7 +128,7 @@ test.each<[string, () => Partial<ConfigValues>, keyof ConfigValues, RegExp]>([
     'a wrong password',
     () => ({ 'tls-cert-file': locked.cert, 'tls-key-file': locked.key, 'tls-key-file-pass': 'wrong' }),
     'tls-key-file-pass',
-    /^does not open .*locked\.key$/,
+    /^does not decrypt .*locked\.key$/,
   ],
   ['nobody to trust', () => ({ 'tls-ca-cert-file': '' }), 'tls-ca-cert-file', /tls-auth-clients no$/],
   [
@@ -210,12 +210,12 @@ test('files that change are read again once both stand still; bad ones leave the
   expect([tls.identity === before, lines]).toEqual([true, []]);
   await tls.look(logger);
   expect(tls.identity.certificate.subject).toBe('CN=next');
-  expect(lines).toEqual(['info the TLS certificate was read; connections that there are stay']);
+  expect(lines).toEqual(['info the TLS certificate was loaded; open connections are not affected']);
 
   put(over);
   for (let i = 0; i < 4; i++) await tls.look(logger);
   expect(tls.identity.certificate.subject).toBe('CN=next');
-  expect(lines.slice(1)).toEqual(['warn the TLS files have changed and are not taken; those before stay in force']);
+  expect(lines.slice(1)).toEqual(['warn the TLS files have changed but cannot be used; the previous ones stay in use']);
 });
 
 test('an end that is near is told of once a day, from 30 days before', async () => {
@@ -229,7 +229,7 @@ test('an end that is near is told of once a day, from 30 days before', async () 
     await tls.look(logger);
     return lines.splice(0);
   };
-  const ending = ['warn the TLS certificate ends soon: replace its file'];
+  const ending = ['warn the TLS certificate expires soon: replace its file'];
   expect(await after(0)).toEqual([]);
   expect(tls.facts.expiresInSeconds).toBeGreaterThan(30 * 86_400);
   expect(await after(1.5 * day)).toEqual(ending);

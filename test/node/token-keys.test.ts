@@ -90,11 +90,15 @@ describe('the file', () => {
   const faults: [string, string, RegExp][] = [
     ['nothing', '', /^keys has no public key: expected a JWKS, or PEM$/],
     ['an empty JWKS', '{"keys": []}', /^keys has no public key/],
-    ['broken JSON', `{\n"keys": [\n{]}`, /^keys:3 is no valid JSON$/],
-    ['JSON that ends early', jwks.slice(0, -10), /^keys:\d+ is no valid JSON$/],
-    ['other JSON', '{"issuer": "https://example.com"}', /^keys is JSON, but no JWKS: expected \{"keys": \[\.\.\.\]\}$/],
-    ['a torn key', `${pem(rsa)}${pem(ec).slice(0, 60)}`, /^keys:10: this key is not whole$/],
-    ['a damaged key', `\n\n${pem(rsa).replace('MII', 'XXX')}`, /^keys:\d is no public key that OpenSSL can read$/],
+    ['broken JSON', `{\n"keys": [\n{]}`, /^keys:3 is not valid JSON$/],
+    ['JSON that ends early', jwks.slice(0, -10), /^keys:\d+ is not valid JSON$/],
+    [
+      'other JSON',
+      '{"issuer": "https://example.com"}',
+      /^keys is JSON, but not a JWKS: expected \{"keys": \[\.\.\.\]\}$/,
+    ],
+    ['a torn key', `${pem(rsa)}${pem(ec).slice(0, 60)}`, /^keys:10: this key is truncated$/],
+    ['a damaged key', `\n\n${pem(rsa).replace('MII', 'XXX')}`, /^keys:\d is not a public key that OpenSSL can read$/],
     [
       'a private key',
       ec.privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
@@ -110,19 +114,19 @@ describe('the file', () => {
       JSON.stringify({ keys: [{ kty: 'oct', kid: 'k', k: 'c2VjcmV0' }] }),
       /^keys: key 1 \(kid "k"\) is a shared secret/,
     ],
-    ['a short key', pem(small), /^keys:1 is an RSA key of 1024 bits: it needs 2048$/],
+    ['a short key', pem(small), /^keys:1 is an RSA key of 1024 bits: it needs at least 2048$/],
     [
       'an algorithm of another key',
       JSON.stringify(jwk(ec, { alg: 'RS256' })),
-      /^keys: key 1 has an alg that does not fit it: expected ES256$/,
+      /^keys: key 1 has an alg that does not match the key: expected ES256$/,
     ],
+    ['a curve of no algorithm', pem(generateKeyPairSync('x25519')), /^keys:1 has an unsupported key type \(x25519\)/],
     [
-      'a curve of no algorithm',
-      pem(generateKeyPairSync('x25519')),
-      /^keys:1 is of a kind that no token is signed with \(x25519\)/,
+      'an SSH key',
+      '\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFQ me@here',
+      /^keys:2 is an SSH key: convert it to PEM with ssh-keygen/,
     ],
-    ['an SSH key', '\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFQ me@here', /^keys:2 is a key for SSH: ssh-keygen/],
-    ['too many keys', pem(ed).repeat(65), /^keys has 65 keys; there may be 64$/],
+    ['too many keys', pem(ed).repeat(65), /^keys has 65 keys; the maximum is 64$/],
   ];
   test.each(faults)('%s: the error names the place, and nothing that stands there', (_name, content, fault) => {
     expect(() => readTokenKeys('keys', Buffer.from(content))).toThrow(fault);
@@ -181,11 +185,11 @@ describe('tokens', () => {
     ['with the public key as a secret', () => signHmac({ alg: 'HS256', kid: 'one' }), unknown],
     ['that is over', () => sign('EdDSA', ed.privateKey, { ...ours, exp: nowSeconds() }), 'it has expired'],
     ['that is long over', () => sign('EdDSA', ed.privateKey, { ...ours, exp: nowSeconds() - 3600 }), 'it has expired'],
-    ['that never ends', () => sign('EdDSA', ed.privateKey, { ...ours, exp: undefined }), 'it has no end (exp)'],
+    ['that never ends', () => sign('EdDSA', ed.privateKey, { ...ours, exp: undefined }), 'it has no expiry (exp)'],
     [
       'that does not count yet',
       () => sign('EdDSA', ed.privateKey, { ...ours, nbf: nowSeconds() + 600 }),
-      'it does not count yet',
+      'it is not valid yet',
     ],
     [
       'of another issuer',
@@ -237,7 +241,7 @@ test('the file is read again once it has changed and stands still; a bad one is 
   await keys.look(logger);
   expect(await judge(keys, fresh)).toHaveProperty('user');
   expect(said).toEqual([
-    'the keys of tokens were read',
-    'the file with the keys of tokens has changed and is not taken; the keys before stay in force',
+    'the token keys were loaded',
+    'the token key file has changed but cannot be used; the previous keys stay in use',
   ]);
 });

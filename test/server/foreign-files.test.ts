@@ -92,12 +92,12 @@ describe('files made for Redis', () => {
       refused.map((_, i) => i + 1),
     );
     expect(found[0]).toContain('every write is synced to disk on a majority before its reply');
-    expect(found[5]).toContain('commands keep their names');
+    expect(found[5]).toContain('commands cannot be renamed');
   });
 
   test('a misspelt directive is still named', () => {
     expect(mistakes('rdbcompresion yes\ncluster-secert x')).toEqual([
-      expect.stringContaining('rdbcompresion: there is no such directive'),
+      expect.stringContaining('rdbcompresion: unknown directive'),
       expect.stringContaining('did you mean cluster-secret?'),
     ]);
   });
@@ -147,8 +147,8 @@ describe('files saved elsewhere', () => {
 
   test('in Latin-1: each line that matters is named, comments are not', () => {
     expect(mistakes(Buffer.from(TEXT, 'latin1'))).toEqual([
-      `${PATH}:2: requirepass: the byte \\xe4 is no UTF-8: save the file as UTF-8`,
-      `${PATH}:3: dir: the byte \\xf6 is no UTF-8: save the file as UTF-8`,
+      `${PATH}:2: requirepass: the byte \\xe4 is not valid UTF-8: save the file as UTF-8`,
+      `${PATH}:3: dir: the byte \\xf6 is not valid UTF-8: save the file as UTF-8`,
     ]);
     expect(load(Buffer.from('# Schlüssel\nport 7000', 'latin1')).values.port).toBe(7000);
   });
@@ -176,9 +176,9 @@ describe('files saved elsewhere', () => {
 
 test('a comment behind a value is named as what it is', () => {
   expect(mistakes('maxmemory 100mb # half of it\nbind 127.0.0.1 #::1\ninclude a.conf # more')).toEqual([
-    `${PATH}:1: maxmemory: a comment has to stand on a line of its own: # half of it`,
-    `${PATH}:2: bind: a comment has to stand on a line of its own: #::1`,
-    `${PATH}:3: include: a comment has to stand on a line of its own: # more`,
+    `${PATH}:1: maxmemory: a comment must be on a line of its own: # half of it`,
+    `${PATH}:2: bind: a comment must be on a line of its own: #::1`,
+    `${PATH}:3: include: a comment must be on a line of its own: # more`,
   ]);
   expect(load('requirepass #1').values.requirepass).toBe('#1');
 });

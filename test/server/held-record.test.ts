@@ -9,7 +9,7 @@ test('a node that holds answers INFO, and refuses the rest with an error that na
   node.tellStatus(true, { index: 12, record: 3 });
   client.send('GET a', 'SET a 1', 'INFO raft');
   const error =
-    '-LOADING this node holds before record 3 of entry 12, which ended a process; INFO raft says what it waits for\r\n';
+    '-LOADING this node is held before record 3 of entry 12, which crashed a process; INFO raft says what it waits for\r\n';
   expect(client.take()).toMatch(new RegExp(`^${error}${error}\\$\\d+\r\n.*raft_held_at:12 3\r\n`, 's'));
   // Another member holds: that is for operators to know, and no matter for clients.
   node.clock.pass(2000);

@@ -140,7 +140,7 @@ test('SAVE tells of trouble that lasts, and of a snapshotter that is gone', () =
   expect(client.take()).toBe('');
   orders(snapshotter, { fault: 'the bucket\r\nis full' });
   node.clock.pass(1000);
-  expect(client.take()).toBe('-ERR the snapshot is not made yet: the bucket??is full\r\n');
+  expect(client.take()).toBe('-ERR the snapshot is not finished: the bucket??is full\r\n');
   expect(info(client)['rdb_last_bgsave_status']).toBe('err');
   orders(snapshotter);
   expect(info(client)['rdb_last_bgsave_status']).toBe('ok');

@@ -7,19 +7,23 @@ export const auditDirectives = {
   'audit-log': text('', {
     group: 'operation',
     runtime: true,
-    docs: 'File that says who logged in and from where, who failed to, and who changes users, configuration and members: a line of JSON each. It may be moved away at any time, and is then made anew. Empty: none.',
+    docs:
+      'Audit log: one line of JSON for each login, failed login, and change of users, configuration or members. ' +
+      'The file can be rotated at any time; it is then created again. Empty: no audit log.',
   }),
 };
 
 export const accessDirectives = {
   'token-key-file': text('', {
     ...network,
-    docs: 'File with the public keys by which tokens (JWT) are known that clients give in place of a password: a JWKS, or PEM, as many as you like. Read again when it changes. Empty: no tokens.',
+    docs:
+      'File with the public keys that verify tokens (JWT), which clients give in place of a password: a JWKS, or ' +
+      'one or more keys in PEM. Reloaded when it changes. Empty: tokens are not accepted.',
   }),
   'token-issuer': text('', { ...network, docs: 'Issuer (iss) that tokens must have; empty: any.' }),
   'token-audience': text('', {
     ...network,
-    docs: 'Audience (aud) that tokens must be for; empty: any. Set it where the same keys sign tokens for other services.',
+    docs: 'Audience (aud) that tokens must have; empty: any. Set it if the same keys sign tokens for other services.',
   }),
   'token-user-claim': text('sub', {
     ...network,

@@ -73,9 +73,9 @@ export function splitWords(line: string): readonly string[] | { readonly error: 
     const quote = line[at];
     if (quote === '"' || quote === "'") {
       const quoted = quote === '"' ? readDoubleQuoted(line, at + 1) : readSingleQuoted(line, at + 1);
-      if (quoted === undefined) return { error: `the ${quote} at column ${at + 1} has no other end` };
+      if (quoted === undefined) return { error: `the ${quote} at column ${at + 1} is not closed` };
       if (quoted.end < line.length && !/\s/.test(line[quoted.end]!))
-        return { error: `there must be a blank after the closing ${quote} at column ${quoted.end}` };
+        return { error: `a space must follow the closing ${quote} at column ${quoted.end}` };
       words.push(quoted.text);
       at = quoted.end;
     } else {
@@ -222,12 +222,11 @@ class Loader {
     const comment = rest.findIndex((word, place) => place > 0 && word.startsWith('#'));
     if (stray !== undefined) {
       this.mistakes.push(
-        `${where}: ${strayByte(name) === undefined ? `${name}: ` : ''}the byte \\x${stray.toString(16)} is no UTF-8: save the file as UTF-8`,
+        `${where}: ${strayByte(name) === undefined ? `${name}: ` : ''}the byte \\x${stray.toString(16)} is not ` +
+          'valid UTF-8: save the file as UTF-8',
       );
     } else if (comment > 0 && name.toLowerCase() !== 'user') {
-      this.mistakes.push(
-        `${where}: ${name}: a comment has to stand on a line of its own: ${rest.slice(comment).join(' ')}`,
-      );
+      this.mistakes.push(`${where}: ${name}: a comment must be on a line of its own: ${rest.slice(comment).join(' ')}`);
     } else if (name.toLowerCase() === 'include') this.include(rest, file, where, chain);
     else this.set(name, rest, where, { kind: 'file', file, line: number }, chain.length > 1);
   }
@@ -259,9 +258,9 @@ class Loader {
 
   #includeOne(target: string, where: string, chain: readonly string[]): void {
     if (chain.includes(target)) {
-      this.mistakes.push(`${where}: include goes round in a circle: ${[...chain, target].join(' → ')}`);
+      this.mistakes.push(`${where}: circular include: ${[...chain, target].join(' → ')}`);
     } else if (chain.length >= INCLUDE_DEPTH_MAX) {
-      this.mistakes.push(`${where}: more than ${INCLUDE_DEPTH_MAX} files inside one another`);
+      this.mistakes.push(`${where}: includes are nested more than ${INCLUDE_DEPTH_MAX} deep`);
     } else {
       this.readFile(target, where, chain);
     }
@@ -304,11 +303,11 @@ class Loader {
     if (fate.kind === 'passed over') {
       this.passedOver.add(given);
     } else if (fate.kind === 'refused') {
-      this.mistakes.push(`${where}: ${given}: it means something to Redis that Holdfast cannot keep: ${fate.why}`);
+      this.mistakes.push(`${where}: ${given}: Holdfast does not support this Redis directive: ${fate.why}`);
     } else {
       const nearest = nearestDirective(given);
       this.mistakes.push(
-        `${where}: ${given}: there is no such directive${nearest === undefined ? '' : `; did you mean ${nearest}?`}`,
+        `${where}: ${given}: unknown directive${nearest === undefined ? '' : `; did you mean ${nearest}?`}`,
       );
     }
   }
@@ -358,7 +357,7 @@ export function loadConfig(files: ConfigFiles, file: string | undefined, args: r
 function usersOf({ mistakes, users, values }: Loader, files: ConfigFiles): readonly string[] {
   const { aclfile } = values;
   if (aclfile !== '' && users.length > 0)
-    mistakes.push(`${users[0]!.where}: user: users are here or in the aclfile, not in both`);
+    mistakes.push(`${users[0]!.where}: user: users must be defined here or in the aclfile, not in both`);
   const firstRules = firstRulesOf(values);
   try {
     const read = aclfile === '' ? readUsers(users, firstRules) : readUserFile(aclfile, files.read(aclfile), firstRules);
@@ -373,7 +372,7 @@ function usersOf({ mistakes, users, values }: Loader, files: ConfigFiles): reado
 function failWith(mistakes: readonly string[]): void {
   if (mistakes.length === 0) return;
   const head =
-    mistakes.length === 1 ? 'the configuration has a mistake' : `the configuration has ${mistakes.length} mistakes`;
+    mistakes.length === 1 ? 'the configuration has an error' : `the configuration has ${mistakes.length} errors`;
   throw new OperationalError('CONFIG', `${head}:\n${mistakes.map((mistake) => `  ${mistake}`).join('\n')}`);
 }
 
@@ -412,10 +411,7 @@ export function rewriteFile(files: ConfigFiles, file: string, currentOf: (name: 
   const again = readFileAlone(preview, file);
   const wrong = DIRECTIVE_NAMES.filter((name) => differs(again, name));
   if (wrong.length > 0)
-    throw new OperationalError(
-      'CONFIG',
-      `${wrong.join(', ')}: set in an included file in a way that ${file} cannot overrule`,
-    );
+    throw new OperationalError('CONFIG', `${wrong.join(', ')}: set in an included file, which ${file} cannot override`);
   files.replace(file, bytes);
 }
 

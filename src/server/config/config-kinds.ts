@@ -211,7 +211,7 @@ export function text(
   defaultValue: string,
   options: Options & { readonly form?: RegExp; readonly expected?: string },
 ): Directive<string> {
-  const { form, expected = 'a text', ...rest } = options;
+  const { form, expected = 'a string', ...rest } = options;
   return declare(defaultValue, rest, {
     expected,
     parse: single((word) =>

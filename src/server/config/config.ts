@@ -202,7 +202,7 @@ export class Config {
       if (fate.kind === 'unknown')
         return refused ?? `ERR Unknown option or number of arguments for CONFIG SET - '${given}'`;
       if (fate.kind === 'refused')
-        refused ??= failed(given, `it means something to Redis that Holdfast cannot keep: ${fate.why}`);
+        refused ??= failed(given, `Holdfast does not support this Redis directive: ${fate.why}`);
       passedOver.set(lower, text);
     }
     if (refused !== undefined) return refused;
@@ -294,23 +294,25 @@ function failed(name: string, problem: string): string {
 export function exampleConfig(): string {
   const titles: ReadonlyArray<readonly [string, string]> = [
     ['cluster', 'The cluster'],
-    ['network', 'Clients: the network'],
-    ['clients', 'Clients: their buffers'],
+    ['network', 'Clients: network'],
+    ['clients', 'Clients: buffers'],
     ['storage', 'Storage'],
     ['snapshots', 'Snapshots and the archive'],
     ['memory', 'Memory and expiry'],
     [
       'encodings',
-      'Replicated settings. They seed a new cluster; after that CONFIG SET changes them, on all nodes at once.',
+      'Replicated settings. These values initialise a new cluster; after that, CONFIG SET changes them on all ' +
+        'nodes at once.',
     ],
     ['operation', 'Operation'],
-    ['fixed', "Redis's directives whose value is given in Holdfast. A line that says anything else is refused."],
+    ['fixed', 'Redis directives that have a fixed value in Holdfast. Any other value is refused.'],
   ];
   const out = [
     '# Holdfast: every directive, with its default. The syntax is that of redis.conf.',
     '# Sizes take units: 1k is 1000 bytes, 1kb 1024, and so on with m, mb, g, gb.',
-    '# Names are of either case; include <path> reads another file there; a later line wins.',
-    '# (runtime): CONFIG SET changes it. Checked against the declarations by test/server/config-example.test.ts.',
+    '# Names are case-insensitive. include <path> reads another file at that point. A later line overrides an ' +
+      'earlier one.',
+    '# (runtime): CONFIG SET can change the directive.',
   ];
   for (const [group, title] of titles) {
     out.push('', `# ${'-'.repeat(Math.min(100, title.length))}`, `# ${title}`);

@@ -55,49 +55,63 @@ function setting(name: ReplicatedSettingName, kind: 'count' | 'memory', docs: st
 const network = {
   bind: words(['*', '-::*'], {
     group: 'network',
-    docs: 'Addresses that clients may connect to. One with - in front may be missing. * and ::* are all of IPv4 and of IPv6.',
+    docs:
+      'Addresses to listen on for clients. An address with a leading - is skipped if it is unavailable. * and ' +
+      '::* mean all IPv4 and all IPv6 addresses.',
   }),
   port: int(6379, 0, 65535, {
     group: 'network',
-    docs: 'TCP port for clients; 0: none where there is a tls-port or a unixsocket, else a free one, which the log names.',
+    docs: 'TCP port for clients. 0: no port if tls-port or unixsocket is set, otherwise a free port, which is logged.',
   }),
   ...tlsDirectives,
   unixsocket: text('', { group: 'network', docs: 'Path of a Unix socket for clients; empty: none.' }),
   unixsocketperm: octal(0, 0o777, {
     group: 'network',
-    docs: 'Permissions of the Unix socket, octal; 0: as the umask leaves them.',
+    docs: 'Permissions of the Unix socket, in octal; 0: set by the umask.',
   }),
   'http-port': int(0, 0, 65535, {
     group: 'network',
-    docs: 'TCP port for HTTP: the console for browsers, which asks for a user; /metrics for Prometheus, /health and /ready, which ask for none. 0: none. It is not encrypted.',
+    docs:
+      'TCP port for HTTP, unencrypted; 0: none. It serves the console, which requires a login, and /metrics ' +
+      '(Prometheus), /health and /ready, which do not.',
   }),
   'http-bind': words(['127.0.0.1'], {
     group: 'network',
-    docs: 'Addresses that may be asked there, written as in bind.',
+    docs: 'Addresses to listen on for HTTP, written as in bind.',
   }),
   'http-names': words([], {
     group: 'network',
-    docs: "Names by which browsers may ask for the console, beside this machine's own and those of the members: that of a proxy, for example.",
+    docs:
+      'Extra host names by which browsers may reach the console, such as that of a proxy. The names of this ' +
+      'machine and of the members are always allowed.',
   }),
   'tcp-backlog': int(4096, 0, INT_MAX, {
     group: 'network',
-    docs: 'Connections that may wait to be accepted; the system may allow fewer (net.core.somaxconn). One that finds no room waits a second.',
+    docs:
+      'Length of the queue of connections that wait to be accepted; the kernel may cap it (net.core.somaxconn). ' +
+      'When it is full, a new connection waits a second.',
   }),
   'tcp-keepalive': int(300, 0, INT_MAX, {
     group: 'network',
     runtime: true,
-    docs: 'Seconds of silence after which a client is probed; 0: never. For connections from then on.',
+    docs: 'Idle seconds before a TCP keepalive probe is sent to a client; 0: never. A change applies to new connections.',
   }),
   timeout: int(0, 0, INT_MAX, {
     group: 'network',
     runtime: true,
-    docs: 'Seconds of idleness after which a client is closed; 0: never.',
+    docs: 'Idle seconds before a client is disconnected; 0: never.',
   }),
   'io-threads': int(1, 0, 128, {
     group: 'network',
-    docs: "Threads that read and write clients' sockets, beside the one that runs the commands; 1 or 0: that one does it. For machines with four cores and more.",
+    docs:
+      'Threads that read and write client sockets, in addition to the thread that runs commands; 0 or 1: that ' +
+      'thread does the I/O itself. Useful with four or more cores.',
   }),
-  maxclients: int(10_000, 1, 2 ** 32 - 1, { group: 'network', runtime: true, docs: 'Clients connected at one time.' }),
+  maxclients: int(10_000, 1, 2 ** 32 - 1, {
+    group: 'network',
+    runtime: true,
+    docs: 'Maximum number of connected clients.',
+  }),
   'protected-mode': bool(true, {
     group: 'network',
     runtime: true,
@@ -107,28 +121,34 @@ const network = {
     group: 'network',
     runtime: true,
     sensitive: true,
-    docs: 'Password of the user default; empty: none. Of this node only, and only until ACL SETUSER changes that user on all nodes: set it on every node.',
+    docs:
+      'Password of the user default; empty: none. It applies to this node only, so set it on every node. Once ' +
+      'ACL SETUSER changes that user, it no longer applies.',
   }),
   aclfile: text('', {
     group: 'network',
-    docs: "File with users, in redis-server's form. A cluster without users takes them from there; later ACL LOAD does, and ACL SAVE writes it. In place of it, lines 'user <name> <rules>' may stand here.",
+    docs:
+      "File with users, in redis-server's format. A cluster without users loads them from it; later, ACL LOAD " +
+      "reads it and ACL SAVE writes it. Alternatively, put lines 'user <name> <rules>' in this file.",
   }),
   ...accessDirectives,
   masteruser: text('', {
     group: 'network',
     runtime: true,
-    docs: 'As whom what belongs to this node logs in at the members, its snapshotter above all; empty: as default, with requirepass. Give one with +@all, ~* and &* where default may not do everything.',
+    docs:
+      "User that this node's snapshotter and tools log in as at the members; empty: default, with requirepass. " +
+      'If default is restricted, name a user with +@all, ~* and &*.',
   }),
   masterauth: text('', { group: 'network', runtime: true, sensitive: true, docs: 'The password of masteruser.' }),
   'acl-pubsub-default': oneOf('resetchannels', ['allchannels', 'resetchannels'], {
     group: 'network',
     runtime: true,
-    docs: 'Whether users that are made through this node begin with all channels or with none.',
+    docs: 'Whether users created through this node start with access to all channels or to none.',
   }),
   'acllog-max-len': int(128, 0, SAFE_MAX, {
     group: 'network',
     runtime: true,
-    docs: 'Entries that ACL LOG keeps of what users were refused.',
+    docs: 'Maximum number of entries in ACL LOG.',
   }),
 };
 
@@ -136,28 +156,33 @@ const clients = {
   'client-query-buffer-limit': memory(GiB, MiB, SAFE_MAX, {
     group: 'clients',
     runtime: true,
-    docs: 'Bytes of a command that a client has not yet sent completely.',
+    docs: 'Maximum bytes of input that a client has sent and that are not yet a complete command.',
   }),
   'client-output-buffer-limit': bufferLimits({
     group: 'clients',
     runtime: true,
-    docs: 'For a class of clients (normal, replica, pubsub): unsent bytes at which one is closed, and bytes and seconds that it may not stay above. 0: no limit.',
+    docs:
+      'Limits on unsent replies for a class of clients (normal, replica, pubsub). A client is disconnected at ' +
+      'the hard limit, or after the given seconds above the soft limit. 0: no limit.',
   }),
   'repl-ping-replica-period': int(10, 1, INT_MAX, {
     group: 'clients',
     runtime: true,
     aliases: ['repl-ping-slave-period'],
-    docs: 'Seconds between the PINGs that a redis-server is sent which is a replica of this node.',
+    docs: 'Seconds between PINGs to a redis-server that is a replica of this node.',
   }),
   'repl-timeout': int(60, 1, INT_MAX, {
     group: 'clients',
     runtime: true,
-    docs: 'Seconds after which such a replica is closed if it has said nothing.',
+    docs: 'Seconds of silence before such a replica is disconnected.',
   }),
   'maxmemory-clients': memoryOrPercent({
     group: 'clients',
     runtime: true,
-    docs: "Bytes of unsent replies and incomplete commands of all clients together above which the one that holds most is closed, or a percentage of maxmemory. 0: a quarter of this machine's memory.",
+    docs:
+      'Limit on the buffers (unsent replies and incomplete commands) of all clients together, in bytes or as a ' +
+      'percentage of maxmemory. Above it, the client that uses most is disconnected. 0: a quarter of this ' +
+      "machine's memory.",
   }),
 };
 
@@ -165,7 +190,9 @@ const storage = {
   dir: text('./', { group: 'storage', docs: 'Data directory of this node.' }),
   'disk-encryption': bool(false, {
     group: 'storage',
-    docs: 'Encrypt the log in dir, and snapshots that come from peers, with the newest key in object-store-key-file. What was written before stays as it is until the log is cut.',
+    docs:
+      'Encrypt the log in dir, and snapshots fetched from peers, with the newest key in object-store-key-file. ' +
+      'Data written earlier stays as it is until the log is compacted.',
   }),
   databases: int(16, 1, DATABASES_MAX, { group: 'storage', docs: 'Number of databases. The same on every node.' }),
 };
@@ -173,44 +200,60 @@ const storage = {
 const snapshots = {
   'object-store': text('', {
     group: 'snapshots',
-    docs: 'Where snapshots and the archived log go: a directory, or s3://bucket/prefix?endpoint=…&region=…. The same on every node; one that has another has snapshots from its peers. Not set: the folder objects in dir, so that logs are cut, which is no backup. Set to nothing, as in the next line, on every node: no snapshot is made, and the log grows up to log-disk-bytes-max.',
+    docs:
+      'Where snapshots and the archived log are stored: a directory, or s3://bucket/prefix?endpoint=…&region=…. ' +
+      'Use the same on every node; a node with a different store fetches snapshots from its peers. Not set: the ' +
+      'folder objects in dir, which lets the log be compacted but is not a backup. Empty on every node, as in ' +
+      'the next line: no snapshots are made, and the log grows up to log-disk-bytes-max.',
   }),
   'object-store-key-file': text('', {
     group: 'snapshots',
-    docs: 'File with the keys that snapshots and archive are encrypted with, and the log with disk-encryption; empty: they are not.',
+    docs:
+      'File with the keys that encrypt snapshots and the archive, and with disk-encryption also the log; empty: ' +
+      'no encryption.',
   }),
   'snapshot-log-bytes': memory(GiB, MiB, SAFE_MAX, {
     group: 'snapshots',
-    docs: 'Bytes of log since the last snapshot at which the next one is made.',
+    docs: 'A snapshot is made when the log has grown by this many bytes since the last one.',
   }),
   'snapshot-interval': int(3600, 1, INT_MAX, {
     group: 'snapshots',
-    docs: 'Seconds since the last snapshot after which the next one is made, if anything was written.',
+    docs: 'A snapshot is made this many seconds after the last one, if anything was written.',
   }),
   'snapshot-retention': int(604_800, 0, INT_MAX, {
     group: 'snapshots',
-    docs: 'Seconds of the past that can be gone back to; older snapshots and log are deleted. At least snapshot-interval; 0: nothing is deleted. Where neither this nor object-store is set, no more is kept than logs are cut behind.',
+    docs:
+      'Seconds of history that can be restored; older snapshots and archived log are deleted. At least ' +
+      'snapshot-interval; 0: nothing is deleted. If neither this nor object-store is set, only what log ' +
+      'compaction needs is kept.',
   }),
   'archive-interval-seconds': int(10, 1, 3600, {
     group: 'snapshots',
-    docs: 'Seconds that the archived log may be behind the cluster.',
+    docs: 'Maximum seconds that the archived log may lag behind the cluster.',
   }),
   'log-keep-bytes': memory(64 * MiB, 0, SAFE_MAX, {
     group: 'snapshots',
-    docs: 'Bytes of log that are kept behind a published snapshot, for followers that are a little late.',
+    docs: 'Bytes of log kept before a published snapshot, for followers that lag a little.',
   }),
   'log-keep-bytes-max': memory(GiB, 0, SAFE_MAX, {
     group: 'snapshots',
-    docs: 'Bytes of log at most that the leader keeps behind a published snapshot for a connected follower that still needs them; one that is later starts from the snapshot.',
+    docs:
+      'Maximum bytes of log that the leader keeps before a published snapshot for a connected follower that ' +
+      'still needs them. A follower that lags more loads the snapshot.',
   }),
   'log-disk-bytes-max': memory(LOG_DISK_BYTES_DEFAULT, 0, SAFE_MAX, {
     group: 'snapshots',
     runtime: true,
-    docs: 'Bytes of log on disk at which the leader refuses writes until the log can be cut; it warns at 75 %. Reads, CONFIG and changes of members go on. 0: the disk is the limit. Not set: half of the disk that dir is on, and 64gb at most.',
+    docs:
+      'Size of the log on disk at which the leader refuses writes until the log can be compacted; it warns at ' +
+      '75%. Reads, CONFIG and membership changes still work. 0: no limit but the disk. Not set: half of the disk ' +
+      'that dir is on, at most 64gb.',
   }),
   snapshotter: bool(true, {
     group: 'snapshots',
-    docs: 'Start the process that makes snapshots and archive beside this node. Where object-store is not set, one node of the cluster has it at a time.',
+    docs:
+      'Run the snapshotter, the process that makes snapshots and archives the log, next to this node. If ' +
+      'object-store is not set, it runs on one node of the cluster at a time.',
   }),
 };
 
@@ -220,7 +263,9 @@ const replicatedMemory = { group: 'memory', runtime: true, replicated: true } as
 const memoryUse = {
   maxmemory: memory(0, 0, SAFE_MAX, {
     ...replicatedMemory,
-    docs: 'Bytes of data above which keys are evicted, or writes that need more refused; 0: no limit.',
+    docs:
+      'Limit on the memory used by data. Above it, keys are evicted, or writes that need more memory are ' +
+      'refused. 0: no limit.',
   }),
   'maxmemory-policy': oneOf(
     'noeviction',
@@ -236,46 +281,52 @@ const memoryUse = {
     ],
     {
       ...replicatedMemory,
-      docs: 'Which keys are evicted. The leader chooses, and has the deletions logged.',
+      docs: 'Which keys are evicted. The leader chooses them, and replicates the deletions through the log.',
     },
   ),
   'maxmemory-samples': int(5, 1, INT_MAX, {
     ...replicatedMemory,
-    docs: 'Keys looked at for each one that is evicted.',
+    docs: 'Keys sampled for each eviction.',
   }),
   'script-steps-max': int(500_000_000, 1000, SAFE_MAX, {
     ...replicatedMemory,
-    docs: 'Steps that the scripts of one command or transaction may take on every node: turns of loops, calls, elements that commands return. Beyond, a script ends with an error, and what it has written stays.',
+    docs:
+      'Maximum steps for the scripts of one command or transaction: loop iterations, calls, and elements ' +
+      'returned by commands. A script that exceeds it fails with an error, and keeps the writes that it has made.',
   }),
   'script-bytes-max': memory(GiB, MiB, SAFE_MAX, {
     ...replicatedMemory,
-    docs: 'Bytes of memory that the scripts of one command or transaction may make in all, given back or not.',
+    docs:
+      'Maximum bytes that the scripts of one command or transaction may allocate in total, including memory that ' +
+      'is freed again.',
   }),
   'busy-reply-threshold': int(5000, 0, SAFE_MAX, {
     group: 'memory',
     runtime: true,
     aliases: ['lua-time-limit'],
-    docs: 'Taken for compatibility, changes nothing: a script that takes too long ends by itself, after script-steps-max.',
+    docs: 'Accepted for compatibility, and has no effect: a long script is stopped by script-steps-max.',
   }),
   'lfu-log-factor': int(10, 0, INT_MAX, { group: 'memory', runtime: true, docs: 'How slowly the LFU counter grows.' }),
   'lfu-decay-time': int(1, 0, INT_MAX, {
     group: 'memory',
     runtime: true,
-    docs: 'Minutes after which an LFU counter is lowered by one; 0: at each look.',
+    docs: 'Minutes after which an LFU counter is decremented; 0: every time it is read.',
   }),
   'stall-resolution-ms': int(20, 1, 1000, {
     group: 'memory',
-    docs: 'How finely stalls of the event loops are measured; INFO shows them up to this much too short. Small values cost CPU.',
+    docs:
+      'Resolution of the measurement of event loop stalls; INFO may report a stall as up to this much shorter. ' +
+      'Small values cost CPU.',
   }),
   hz: int(10, 1, 500, {
     group: 'memory',
     runtime: true,
-    docs: "Times a second that the node looks after idle clients, expired keys and the hash tables' growth.",
+    docs: 'How many times per second the node runs background tasks: idle clients, expired keys and hash table growth.',
   }),
   'active-expire-effort': int(1, 1, 10, {
     group: 'memory',
     runtime: true,
-    docs: 'How hard the leader looks for expired keys that nobody reads.',
+    docs: 'How much effort the leader spends on finding expired keys that are not accessed.',
   }),
   ...lazyFree([
     'lazyfree-lazy-eviction',
@@ -288,7 +339,8 @@ const memoryUse = {
 
 function lazyFree<N extends string>(names: readonly N[]): Record<N, Directive<boolean>> {
   const docs =
-    'Taken for compatibility, changes nothing: memory is freed by the command that gives it up, on every node alike.';
+    'Accepted for compatibility, and has no effect: a command frees the memory that it releases, in the same ' +
+    'way on every node.';
   return Object.fromEntries(
     names.map((name) => [name, bool(false, { group: 'memory', runtime: true, docs })]),
   ) as Record<N, Directive<boolean>>;
@@ -298,42 +350,54 @@ const encodings = {
   'proto-max-bulk-len': setting(
     'proto-max-bulk-len',
     'memory',
-    'Longest string and argument. At most what fits in one log record.',
+    'Maximum length of a string or argument. It must fit in one log record.',
   ),
-  'hash-max-listpack-entries': setting('hash-max-listpack-entries', 'count', 'Fields of a hash in its packed form.'),
+  'hash-max-listpack-entries': setting(
+    'hash-max-listpack-entries',
+    'count',
+    'Maximum fields of a hash in the listpack encoding.',
+  ),
   'hash-max-listpack-value': setting(
     'hash-max-listpack-value',
     'memory',
-    'Bytes of a field or value of a hash in its packed form.',
+    'Maximum bytes of a hash field or value in the listpack encoding.',
   ),
   'list-max-listpack-size': setting(
     'list-max-listpack-size',
     'count',
-    "Elements of a list's chunk, or -1 to -5 for a size of 4, 8, 16, 32 or 64 KiB.",
+    'Maximum elements in a chunk of a list, or -1 to -5 for a size of 4, 8, 16, 32 or 64 KiB.',
   ),
   'list-compress-depth': setting(
     'list-compress-depth',
     'count',
-    'Chunks at both ends of a list that stay uncompressed; 0: all.',
+    'Chunks at each end of a list that stay uncompressed; 0: all.',
   ),
   'set-max-intset-entries': setting(
     'set-max-intset-entries',
     'count',
-    'Members of a set of whole numbers in its packed form.',
+    'Maximum members of a set in the intset encoding.',
   ),
   'zset-max-listpack-entries': setting(
     'zset-max-listpack-entries',
     'count',
-    'Members of a sorted set in its packed form.',
+    'Maximum members of a sorted set in the listpack encoding.',
   ),
   'zset-max-listpack-value': setting(
     'zset-max-listpack-value',
     'memory',
-    'Bytes of a member of a sorted set in its packed form.',
+    'Maximum bytes of a sorted set member in the listpack encoding.',
   ),
-  'stream-node-max-bytes': setting('stream-node-max-bytes', 'memory', "Bytes of a stream's block; 0: no limit."),
-  'stream-node-max-entries': setting('stream-node-max-entries', 'count', "Entries of a stream's block; 0: no limit."),
-  'hll-sparse-max-bytes': setting('hll-sparse-max-bytes', 'memory', "Bytes of a HyperLogLog's sparse form."),
+  'stream-node-max-bytes': setting('stream-node-max-bytes', 'memory', 'Maximum bytes of a stream node; 0: no limit.'),
+  'stream-node-max-entries': setting(
+    'stream-node-max-entries',
+    'count',
+    'Maximum entries of a stream node; 0: no limit.',
+  ),
+  'hll-sparse-max-bytes': setting(
+    'hll-sparse-max-bytes',
+    'memory',
+    'Maximum bytes of a HyperLogLog in the sparse encoding.',
+  ),
 };
 
 const operation = {
@@ -342,42 +406,48 @@ const operation = {
     runtime: true,
     docs: 'How much is logged.',
   }),
-  logfile: text('', { group: 'operation', docs: 'File that the log goes to; empty: standard output.' }),
+  logfile: text('', { group: 'operation', docs: 'File for log lines; empty: standard output.' }),
   'log-format': oneOf('text', ['text', 'json'], {
     group: 'operation',
-    docs: 'Log lines for people, or JSON for machines.',
+    docs: 'Format of log lines: text or JSON.',
   }),
   ...auditDirectives,
   'shutdown-timeout': int(10, 0, INT_MAX, {
     group: 'operation',
     runtime: true,
-    docs: 'Seconds that a clean stop waits for the leadership to be handed over and for replies to go out.',
+    docs: 'Seconds that a clean stop waits for the leadership transfer and for pending replies.',
   }),
   'notify-keyspace-events': notificationClasses({
     group: 'operation',
     runtime: true,
     replicated: true,
-    docs: 'What subscribers are told of changes of keys: K for __keyspace@…, E for __keyevent@…, and the classes; A is all but m and n. Empty: nothing.',
+    docs:
+      'Keyspace notifications to publish: K for __keyspace@…, E for __keyevent@…, and the event classes; A is ' +
+      'all but m and n. Empty: none.',
   }),
   'tracking-table-max-keys': int(1_000_000, 0, SAFE_MAX, {
     group: 'operation',
     runtime: true,
-    docs: 'Keys that this node remembers for clients with CLIENT TRACKING; beyond, the oldest are called changed. 0: no limit.',
+    docs: 'Maximum keys that this node tracks for CLIENT TRACKING; above it, the oldest are invalidated. 0: no limit.',
   }),
   'slowlog-log-slower-than': int(10_000, -1, SAFE_MAX, {
     group: 'operation',
     runtime: true,
-    docs: 'Microseconds from which on a command goes into the SLOWLOG of its node; -1: none does. Below 1000 every command is timed, which costs some CPU.',
+    docs:
+      "A command that takes at least this many microseconds goes into its node's SLOWLOG; -1: disabled. Below " +
+      '1000, every command is timed, which costs some CPU.',
   }),
   'slowlog-max-len': int(128, 0, SAFE_MAX, {
     group: 'operation',
     runtime: true,
-    docs: 'Entries that the SLOWLOG keeps.',
+    docs: 'Maximum number of entries in SLOWLOG.',
   }),
   'latency-monitor-threshold': int(0, 0, SAFE_MAX, {
     group: 'operation',
     runtime: true,
-    docs: 'Milliseconds from which on LATENCY takes note of what took so long, and times every command; 0: it does not.',
+    docs:
+      'LATENCY records events that take at least this many milliseconds, and every command is then timed; 0: ' +
+      'disabled.',
   }),
   'enable-debug-command': oneOf('no', ['no', 'yes', 'local'], {
     group: 'operation',
@@ -386,7 +456,7 @@ const operation = {
   failpoint: list({
     group: 'operation',
     hidden: true,
-    docs: 'Makes a fault happen, for chaos tests: failpoint log-fsync-error-after N, or log-fsync-ms N.',
+    docs: 'Injects a fault, for chaos tests: failpoint log-fsync-error-after N, or log-fsync-ms N.',
   }),
 };
 
@@ -395,90 +465,104 @@ const cluster = {
     group: 'cluster',
     form: /^[A-Za-z0-9_-]{1,32}$/,
     expected: 'a name of up to 32 letters, digits, - and _',
-    docs: "This node's name in peers. Never changes once the node has data.",
+    docs: "This node's name in peers. It cannot change once the node has data.",
   }),
   'cluster-id': text('', {
     group: 'cluster',
     form: /^[A-Za-z0-9_-]{0,64}$/,
     expected: 'a name of up to 64 letters, digits, - and _',
-    docs: 'Name of the cluster; nodes of another one are refused. Empty: chosen when the cluster is bootstrapped.',
+    docs: 'Name of the cluster; nodes of another cluster are refused. Empty: chosen when the cluster is bootstrapped.',
   }),
   peers: peerList({
     group: 'cluster',
-    docs: 'The members at bootstrap, this node among them: name=host:peer-port, or name=host:peer-port/client-port. Empty: a cluster of this node alone.',
+    docs:
+      'The members at bootstrap, including this node: name=host:peer-port, or name=host:peer-port/client-port. ' +
+      'Empty: a single-node cluster.',
   }),
   'peer-port': int(0, 0, 65535, {
     group: 'cluster',
-    docs: 'TCP port for the other nodes; 0: the one that peers gives for this node, else port + 10000.',
+    docs: "TCP port for the other nodes; 0: this node's port in peers, otherwise port + 10000.",
   }),
   'peer-bind': words(['127.0.0.1'], {
     group: 'cluster',
-    docs: 'Address that the other nodes may connect to. Anything but this machine needs a cluster-secret.',
+    docs: 'Address to listen on for the other nodes. Any address but loopback needs a cluster-secret.',
   }),
   'cluster-secret': text('', {
     group: 'cluster',
     sensitive: true,
-    docs: 'Shared by all nodes: what peers prove to each other.',
+    docs: 'Secret with which the nodes authenticate each other. The same on every node.',
   }),
   'read-consistency': oneOf('lease', ['lease', 'quorum'], {
     group: 'cluster',
-    docs: 'How the leader makes sure that it leads before it answers a linearizable read: by its lease (clocks of bounded drift), or by asking a majority.',
+    docs:
+      'How the leader confirms its leadership before a linearizable read: by its lease (which assumes bounded ' +
+      'clock drift), or by asking a majority.',
   }),
   'follower-writes': oneOf('forward', ['forward', 'moved', 'error'], {
     group: 'cluster',
     runtime: true,
-    docs: 'What a node that does not lead does with a write: forwards it, answers -MOVED, or refuses it.',
+    docs: 'What a follower does with a write: forward it, answer -MOVED, or refuse it.',
   }),
   'follower-role': oneOf('slave', ['slave', 'master'], {
     group: 'cluster',
     runtime: true,
-    docs: 'The role that a follower names in INFO, ROLE and HELLO. master: for StackExchange.Redis and valkey-glide where they reach the nodes by one name, for they write to masters only.',
+    docs:
+      'The role that a follower reports in INFO, ROLE and HELLO. Use master if StackExchange.Redis or ' +
+      'valkey-glide reach the nodes through one host name: they write only to masters.',
   }),
   'min-replicas-to-write': int(0, 0, INT_MAX, {
     group: 'cluster',
     runtime: true,
     aliases: ['min-slaves-to-write'],
-    docs: "Other members that must be there for this node to take its clients' writes. Each write needs a majority in any case; more than that can be asked for here.",
+    docs:
+      'Other members that must be connected for this node to accept writes from its clients. Every write needs a ' +
+      'majority anyway; this can require more.',
   }),
   'min-replicas-max-lag': int(10, 0, INT_MAX, {
     group: 'cluster',
     runtime: true,
     aliases: ['min-slaves-max-lag'],
-    docs: 'Seconds since such a member was last heard from, at most. 0: min-replicas-to-write asks for nothing.',
+    docs: 'Maximum seconds since such a member was last heard from. 0: min-replicas-to-write is disabled.',
   }),
   'cluster-enabled': bool(false, {
     group: 'cluster',
     runtime: true,
-    docs: 'For clients in cluster mode: CLUSTER shows the nodes as one shard with all slots, the leader its master. Commands over several slots work as ever; there is database 0 only. The same on every node.',
+    docs:
+      'For clients in cluster mode: CLUSTER shows the nodes as one shard with all slots, and the leader as its ' +
+      'master. Multi-slot commands still work; only database 0 is available. The same on every node.',
   }),
   'sentinel-port': int(0, 0, 65535, {
     group: 'cluster',
-    docs: 'A second port for clients, for those that ask a Redis Sentinel where the master is, on 26379 as a rule; 0: none. The client port answers SENTINEL too.',
+    docs:
+      'A second client port, for clients that ask a Redis Sentinel for the master, usually 26379; 0: none. The ' +
+      'client port also answers SENTINEL.',
   }),
   'sentinel-master-name': text('mymaster', {
     group: 'cluster',
     runtime: true,
     form: /^[A-Za-z0-9._-]{1,128}$/,
     expected: 'a name of up to 128 letters, digits, ., - and _',
-    docs: 'The name by which such clients ask for the master. The same on every node.',
+    docs: 'The master name that Sentinel clients ask for. The same on every node.',
   }),
   'election-timeout-ms': int(500, 50, 60_000, {
     group: 'cluster',
-    docs: 'Silence of the leader after which a follower stands for election. At least 5 × heartbeat-interval-ms.',
+    docs: 'Time without contact from the leader before a follower starts an election. At least 5 × heartbeat-interval-ms.',
   }),
   'heartbeat-interval-ms': int(50, 5, 10_000, { group: 'cluster', docs: 'Time between heartbeats of the leader.' }),
   'lease-drift-ms': int(50, 0, 10_000, {
     group: 'cluster',
-    docs: "Taken off the leader's lease, for clocks that do not run alike.",
+    docs: "Subtracted from the leader's lease to allow for clock drift.",
   }),
   'record-seconds-max': int(20, 0, 86_400, {
     group: 'cluster',
-    docs: 'Processor time that one command may take while it is applied, s; then the node ends, and the members decide whether the command is refused. 0: no limit. The same on every node.',
+    docs:
+      'Maximum CPU seconds for applying one command. When they are exceeded, the node exits, and the members ' +
+      'decide whether to refuse the command. 0: no limit. The same on every node.',
   }),
   'uncertain-after-ms': int(5000, 100, 3_600_000, {
     group: 'cluster',
     runtime: true,
-    docs: 'Time after which a write that was logged and is neither committed nor lost is answered with UNCERTAIN.',
+    docs: 'Time after which a logged write whose outcome is still unknown is answered with UNCERTAIN.',
   }),
 };
 
@@ -486,13 +570,13 @@ const fixedTruths = {
   appendonly: fixed('yes', 'every write is in the replicated log before its reply'),
   appendfsync: fixed('always', 'every write is synced to disk on a majority before its reply'),
   'no-appendfsync-on-rewrite': fixed('no', 'every write is synced to disk on a majority before its reply'),
-  'aof-use-rdb-preamble': fixed('no', 'the log holds commands, and snapshots stand beside it'),
-  save: fixed('', 'the replicated log is what persists, there are no timed RDB files'),
+  'aof-use-rdb-preamble': fixed('no', 'the log holds commands, and snapshots are separate files'),
+  save: fixed('', 'the replicated log provides persistence, so there are no timed RDB files'),
   activerehashing: fixed('yes', 'hash tables always grow in small steps'),
   daemonize: fixed('no', 'the process stays in the foreground, for a service manager to run'),
   supervised: fixed('no', 'the process does not talk to a service manager'),
   replicaof: fixed('', 'nodes replicate through Raft: see peers', ['slaveof']),
-  'replica-read-only': fixed('no', 'every node takes writes: see follower-writes', ['slave-read-only']),
+  'replica-read-only': fixed('no', 'every node accepts writes: see follower-writes', ['slave-read-only']),
   'cluster-require-full-coverage': fixed('yes', 'one shard has all slots'),
 };
 
@@ -595,7 +679,8 @@ export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[
   const needed = logDiskBytesNeeded(values);
   require(disk === 0 ||
     disk >=
-      needed, 'log-disk-bytes-max', `${disk} is less than the log has in normal operation: expected 0, or at least 64 MiB and, with an object-store, twice snapshot-log-bytes and log-keep-bytes-max (${needed})`);
+      needed, 'log-disk-bytes-max', `${disk} is less than the log needs in normal operation: expected 0, or at least 64 MiB and, with an ` +
+    `object-store, twice snapshot-log-bytes and log-keep-bytes-max (${needed})`);
   require(!values['disk-encryption'] ||
     values['object-store-key-file'] !== '', 'disk-encryption', 'yes needs a key: set object-store-key-file');
   const tlsPort = values['tls-port'];
@@ -638,10 +723,10 @@ function* peerMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> 
   }
   const peerPort = peerPortOf(values);
   if (peerPort > 65535)
-    yield { directive: 'peer-port', problem: `port + 10000 is ${peerPort}, beyond 65535: give a peer-port` };
+    yield { directive: 'peer-port', problem: `port + 10000 is ${peerPort}, above 65535: set peer-port` };
   else if (peerPort === values.port)
     yield { directive: 'peer-port', problem: `${peerPort} is also the port for clients` };
-  if (values['peer-bind'].length !== 1) yield { directive: 'peer-bind', problem: 'is one address' };
+  if (values['peer-bind'].length !== 1) yield { directive: 'peer-bind', problem: 'must be a single address' };
   const open = values['peer-bind'].find((address) => !LOOPBACK.test(address));
   if (open !== undefined && values['cluster-secret'] === '') {
     yield { directive: 'peer-bind', problem: `${open} lets other machines connect, which needs a cluster-secret` };

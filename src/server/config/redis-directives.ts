@@ -44,16 +44,16 @@ interface Refusal {
 
 const NEVER = /$^/;
 const REFUSED: Readonly<Record<string, Refusal>> = {
-  'client-default-resp': { unless: /^2$/, why: 'a connection begins in RESP2 and chooses by HELLO' },
+  'client-default-resp': { unless: /^2$/, why: 'a connection starts in RESP2, and HELLO selects the protocol' },
   'import-mode': { unless: /^no$/, why: 'keys always expire' },
   loadmodule: { unless: NEVER, why: 'there are no modules' },
-  'rdma-port': { unless: /^0$/, why: 'clients come over TCP or a Unix socket' },
-  'rename-command': { unless: NEVER, why: 'commands keep their names; ACL SETUSER says who may run which' },
+  'rdma-port': { unless: /^0$/, why: 'clients connect over TCP or a Unix socket' },
+  'rename-command': { unless: NEVER, why: 'commands cannot be renamed; restrict them with ACL SETUSER' },
   'tls-auth-clients-user': {
     unless: /^(off)?$/,
-    why: 'clients log in by AUTH or HELLO, whatever name is in their certificate',
+    why: 'clients log in with AUTH or HELLO, regardless of the name in their certificate',
   },
-  'tls-replication': { unless: /^no$/, why: 'write tls-cluster yes: that is the way that nodes replicate' },
+  'tls-replication': { unless: /^no$/, why: 'use tls-cluster yes, which covers replication between nodes' },
   unixsocketgroup: { unless: /^$/, why: "the Unix socket has the process's group" },
 };
 

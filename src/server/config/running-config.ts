@@ -95,7 +95,8 @@ export class RunningConfig implements ConfigApi {
     for (const fields of options.config.overruled())
       options.logger.warn(
         fields,
-        'the cluster has another value than this node was started with, and that counts: CONFIG SET changes it on all nodes',
+        "a replicated setting differs from this node's configuration, and the cluster's value applies: CONFIG " +
+          'SET changes it on all nodes',
       );
   }
 

@@ -165,7 +165,7 @@ export class Console implements HttpApp {
   async #logIn(request: HttpRequest): Promise<HttpAnswer> {
     const { user = '', password = '' } = objectOf(request.body) ?? {};
     if (typeof user !== 'string' || typeof password !== 'string')
-      return json(400, { error: 'A login has a user and a password.' });
+      return json(400, { error: 'A login needs a user and a password.' });
     const login = await this.#logins.logIn(request, user, password);
     if ('error' in login) return json(login.isTooOften ? 429 : 403, { error: login.error });
     const isEncrypted = request.headers['x-forwarded-proto'] === 'https';
@@ -251,7 +251,7 @@ export class Console implements HttpApp {
       const replies = await (seen === undefined ? login.ask(commands, db) : login.askIfSeen(seen, commands, db));
       if (replies === undefined)
         return json(409, {
-          error: 'Somebody has changed this meanwhile. Nothing was written: look at it again first.',
+          error: 'Another client has changed this. Nothing was written: review the current value first.',
         });
       return json(200, { replies: replies.map(jsonOf) });
     } catch (thrown) {
@@ -267,7 +267,7 @@ export class Console implements HttpApp {
     if (ALONE.has(name) || spec.flags.includes('blocking'))
       return `${name.toUpperCase()} needs a connection of its own: use redis-cli.`;
     return !mayWrite && (spec.class === 'write' || spec.flags.includes('write'))
-      ? `${name.toUpperCase()} writes, which was not asked for.`
+      ? `${name.toUpperCase()} writes, and this request does not allow writes.`
       : undefined;
   }
 }
@@ -275,13 +275,13 @@ export class Console implements HttpApp {
 function questionOf(body: Readonly<Record<string, unknown>> | undefined): Question | string {
   const { commands, db = 0, seen, write = false } = body ?? {};
   if (!Array.isArray(commands) || commands.length === 0 || commands.length > COMMANDS_MAX)
-    return `It takes 1 to ${COMMANDS_MAX} commands.`;
+    return `A request must have 1 to ${COMMANDS_MAX} commands.`;
   const words = commands.map(wordsOf);
-  if (!words.every((one) => one !== undefined)) return 'A command is a list of strings.';
-  if (typeof db !== 'number' || !Number.isInteger(db) || db < 0) return 'A database is a whole number.';
+  if (!words.every((one) => one !== undefined)) return 'A command must be a list of strings.';
+  if (typeof db !== 'number' || !Number.isInteger(db) || db < 0) return 'A database must be a whole number.';
   const known = seen === undefined ? undefined : seenOf(seen);
   return known === null
-    ? 'What was seen is a key, a command that reads, and its reply.'
+    ? 'A precondition must be a key, a read command, and its reply.'
     : { db, write: write === true, commands: words, seen: known };
 }
 

@@ -23,14 +23,17 @@ export function requestFault({ headers, method }: HttpRequest, names: ReadonlySe
   const host = headers['host'] ?? '';
   const name = host.replace(/:\d+$/, '').toLowerCase();
   if (!ADDRESS.test(name) && name !== 'localhost' && !names.has(name)) {
-    return `This node does not know itself as '${name.slice(0, 100)}'. Use its address, or add the name to http-names in its configuration.`;
+    return (
+      `'${name.slice(0, 100)}' is not a known name of this node. Use its address, or add the name to http-names ` +
+      'in its configuration.'
+    );
   }
   if (method === 'GET') return undefined;
   const { origin } = headers;
   if (origin !== undefined && origin.replace(/^https?:\/\//, '').toLowerCase() !== host.toLowerCase())
-    return 'This was sent by another page than the console of this node.';
+    return 'This request did not come from the console of this node.';
   // Other pages can send text and forms without permission, but not JSON.
   return headers['content-type']?.split(';')[0]?.trim() === 'application/json'
     ? undefined
-    : 'Requests are JSON, with the content type application/json.';
+    : 'Requests must be JSON, with the content type application/json.';
 }

@@ -59,7 +59,7 @@ export function jsonOf(reply: RespValue): JsonReply {
 export function argsOf(words: Words): Args {
   const args = new Args();
   const frame = commandFrame(words.map((word) => (typeof word === 'string' ? Buffer.from(word, 'utf8') : word)));
-  assert(parseRequestInto(args, frame, 0, frame.length), 'a command that was just written can be read');
+  assert(parseRequestInto(args, frame, 0, frame.length), 'a command that was just encoded must parse');
   return args;
 }
 

@@ -62,7 +62,7 @@ export class LocalClient implements ClientSocket {
   /** Returns the replies in order, errors included. Rejects if the connection ends first. */
   ask(commands: readonly Words[]): Promise<readonly RespValue[]> {
     return new Promise((resolve, reject) => {
-      assert(commands.length > 0, 'something is asked');
+      assert(commands.length > 0, 'at least one command must be given');
       this.#batches.push({ count: commands.length, replies: [], bytes: 0, resolve, reject });
       if (this.closing || this.isDeaf) this.#fail();
       else this.#options.events.data(this, Buffer.concat(commands.map((words) => commandFrame(words.map(bytesOf)))));
@@ -82,14 +82,14 @@ export class LocalClient implements ClientSocket {
     if (this.closing || this.isDeaf) return;
     const batch = this.#batches[0];
     if (batch !== undefined && (batch.bytes += bytes.length) > ANSWER_BYTES_MAX) {
-      this.#why = `the answer has more than ${ANSWER_BYTES_MAX / MiB} MiB: ask for less of it`;
+      this.#why = `the reply is larger than ${ANSWER_BYTES_MAX / MiB} MiB: request less data`;
       this.isDeaf = true;
       this.#fail();
       return;
     }
     this.#parser.feed(bytes);
     for (let reply = this.#parser.next(); reply !== undefined; reply = this.#parser.next()) this.#answered(reply);
-    assert(this.#parser.error === undefined, () => `a node speaks RESP: ${this.#parser.error}`);
+    assert(this.#parser.error === undefined, () => `the node's reply is not valid RESP: ${this.#parser.error}`);
   }
 
   #answered(reply: RespValue): void {

@@ -179,7 +179,7 @@ export class Logins {
   ): Promise<Login | { readonly error: string; readonly isTooOften: boolean }> {
     const from = request.remoteAddr.replace(/:\d+$/, '');
     if (this.#hasTriedEnough(from))
-      return { error: `Too many tries: wait ${TRIES_MS / 1000} seconds.`, isTooOften: true };
+      return { error: `Too many attempts: wait ${TRIES_MS / 1000} seconds.`, isTooOften: true };
     // Behind a proxy on this machine, every client seems to be local.
     const isForwarded = ['forwarded', 'x-forwarded-for', 'x-real-ip'].some(
       (name) => request.headers[name] !== undefined,

@@ -129,7 +129,7 @@ export class Sampler {
       grown('ledEntries') === 0 ? 0 : grown('fsyncUs') / grown('ledEntries'),
       server.group.log.bytes,
     ];
-    assert(sample.length === SAMPLE_FIELDS.length, 'a sample has all fields');
+    assert(sample.length === SAMPLE_FIELDS.length, 'a sample must have all fields');
     return sample;
   }
 }

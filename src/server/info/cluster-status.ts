@@ -158,7 +158,7 @@ export class ClusterStatus {
     const { engine } = this.#server;
     const leader = this.member(engine.leader);
     if (engine.isLeader || leader === undefined) return true;
-    done(`ERR this node does not lead: ask ${leader.name} at ${leader.host}:${leader.clientPort}`);
+    done(`ERR this node is not the leader: ask ${leader.name} at ${leader.host}:${leader.clientPort}`);
     return false;
   }
 

@@ -112,7 +112,7 @@ export class CommandWatch implements CommandWatcher {
   // --- WatchApi
 
   holdsUp({ args, command, session }: Parameters<WatchApi['holdsUp']>[0]): () => void {
-    assert(command !== undefined, 'a command runs');
+    assert(command !== undefined, 'a command must be running');
     const words = keptWords(args, secretsOf(command, args));
     const startMs = this.#server.monotonicMs();
     this.#heldUp.add(session);

@@ -14,35 +14,30 @@ const flag = (value: boolean): number => (value ? 1 : 0);
 export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): void {
   const { info, busySeconds, notReady } = source;
   const { server, memory, stats } = info;
-  text.family('holdfast_build_info', 'gauge', 'What runs here', [
+  text.family('holdfast_build_info', 'gauge', 'Versions of the running build', [
     { labels: { version: server.holdfastVersion, node_version: server.nodeVersion, node: info.raft.nodeId }, value: 1 },
   ]);
-  text.one('holdfast_ready', 'gauge', 'This node serves reads and writes', flag(notReady === undefined));
+  text.one('holdfast_ready', 'gauge', '1 if this node serves reads and writes', flag(notReady === undefined));
   text.one(
     'holdfast_engine_busy_seconds_total',
     'counter',
-    'Time that the thread which runs the commands was at work; a second a second is all it has',
+    'Busy time of the thread that runs commands; a rate of 1 means saturated',
     busySeconds,
   );
   text.one(
     'holdfast_memory_limit_bytes',
     'gauge',
-    'maxmemory, or what a node can hold where that is less',
+    "maxmemory, or the node's capacity if that is lower",
     memory.maxMemoryBytes === 0 ? MEMORY_BYTES_MAX : Math.min(memory.maxMemoryBytes, MEMORY_BYTES_MAX),
   );
-  text.family(
-    'holdfast_stall_seconds_max',
-    'gauge',
-    'The longest that a thread stood still since the start or CONFIG RESETSTAT',
-    [
-      { labels: { thread: 'engine' }, value: stats.engineStallMsMax / 1000 },
-      { labels: { thread: 'consensus' }, value: stats.consensusStallMsMax / 1000 },
-    ],
-  );
+  text.family('holdfast_stall_seconds_max', 'gauge', 'Longest stall of a thread since the start or CONFIG RESETSTAT', [
+    { labels: { thread: 'engine' }, value: stats.engineStallMsMax / 1000 },
+    { labels: { thread: 'consensus' }, value: stats.consensusStallMsMax / 1000 },
+  ]);
   text.one(
     'holdfast_tls_certificate_left_seconds',
     'gauge',
-    "Until the certificate of the clients' port expires",
+    'Time until the TLS certificate of the client port expires',
     server.tls?.expiresInSeconds,
   );
   writeRaft(text, info);
@@ -50,93 +45,98 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
   text.family(
     'holdfast_write_duration_seconds',
     'summary',
-    'Where the time of a log entry goes on the leader, a step each, as INFO writelatency has it',
+    'Time of a log entry on the leader, by step, as in INFO writelatency',
     writeSteps(info),
   );
   text.family(
     'holdfast_family_duration_seconds',
     'histogram',
-    'How long commands took, by the family of the command',
+    'Command latency, by command family',
     families(source.latencies),
   );
 }
 
 function writeRaft(text: MetricsText, { raft }: InfoSource): void {
-  text.one('holdfast_raft_leader', 'gauge', 'This node leads', flag(raft.state === 'leader'));
-  text.one('holdfast_raft_leader_known', 'gauge', 'This node knows who leads', flag(raft.leaderId !== ''));
-  text.one('holdfast_raft_term', 'gauge', 'The term: it rises with each election', raft.term);
-  text.one('holdfast_raft_commit_index', 'gauge', 'The last log entry that is committed', raft.commitIndex);
-  text.one('holdfast_raft_applied_index', 'gauge', 'The last log entry that is applied here', raft.appliedIndex);
+  text.one('holdfast_raft_leader', 'gauge', '1 if this node is the leader', flag(raft.state === 'leader'));
+  text.one('holdfast_raft_leader_known', 'gauge', '1 if this node knows the leader', flag(raft.leaderId !== ''));
+  text.one('holdfast_raft_term', 'gauge', 'Raft term; it rises with each election', raft.term);
+  text.one('holdfast_raft_commit_index', 'gauge', 'Index of the last committed log entry', raft.commitIndex);
+  text.one(
+    'holdfast_raft_applied_index',
+    'gauge',
+    'Index of the last log entry applied on this node',
+    raft.appliedIndex,
+  );
   text.one(
     'holdfast_raft_apply_lag_entries',
     'gauge',
-    'Log entries that are committed and not applied here',
+    'Log entries that are committed but not yet applied on this node',
     Math.max(0, raft.commitIndex - raft.appliedIndex),
   );
-  text.family('holdfast_raft_members', 'gauge', 'Members, by what they are', [
+  text.family('holdfast_raft_members', 'gauge', 'Members, by role', [
     { labels: { role: 'voter' }, value: raft.voters },
     { labels: { role: 'learner' }, value: raft.learners },
   ]);
   text.one(
     'holdfast_raft_members_rejoining',
     'gauge',
-    'Members that lost their log and are not taken in again yet',
+    'Members that lost their log and have not rejoined yet',
     raft.rejoining.length,
   );
   text.one(
     'holdfast_clock_ahead_seconds',
     'gauge',
-    'How far the clock here is ahead of those of a majority',
+    "How far this node's clock is ahead of those of a majority",
     raft.clockAheadMs / 1000,
   );
   text.one(
     'holdfast_record_held',
     'gauge',
-    '1 while this node holds before a record that ended a process',
+    '1 while this node is held before a record that crashed a process',
     raft.held.isHolding ? 1 : 0,
   );
   text.one(
     'holdfast_refused_records',
     'gauge',
-    'Records of the log that the members have refused, since no node could apply them',
+    'Log records that the members refused because no node could apply them',
     raft.held.refused,
   );
-  text.one('holdfast_machine_version', 'gauge', 'Machine version that the log is at', raft.machineVersion);
-  text.one('holdfast_machine_version_max', 'gauge', 'Machine version that this build can run', MACHINE_VERSION);
+  text.one('holdfast_machine_version', 'gauge', 'Machine version of the log', raft.machineVersion);
+  text.one('holdfast_machine_version_max', 'gauge', 'Highest machine version that this build can run', MACHINE_VERSION);
 }
 
 function writeLog(text: MetricsText, { persistence: { log, logWritable, snapshots }, server }: InfoSource): void {
-  text.one('holdfast_log_writable', 'gauge', "This node's log can be written", flag(logWritable));
-  text.one('holdfast_log_bytes', 'gauge', "This node's log on disk", log.bytes);
+  text.one('holdfast_log_writable', 'gauge', "1 if this node's log can be written", flag(logWritable));
+  text.one('holdfast_log_bytes', 'gauge', "Size of this node's log on disk", log.bytes);
   text.one('holdfast_log_limit_bytes', 'gauge', 'log-disk-bytes-max; 0: no limit', log.bytesMax);
   text.one(
     'holdfast_log_full',
     'gauge',
-    'The log is at its limit: as leader this node refuses writes',
+    '1 if the log is at its limit: as leader this node refuses writes',
     flag(log.isFull),
   );
   text.one(
     'holdfast_snapshot_index',
     'gauge',
-    'The last log entry in the published snapshot; 0: there is none',
+    'Index of the last log entry in the published snapshot; 0: there is none',
     snapshots.index,
   );
   text.one(
     'holdfast_snapshot_age_seconds',
     'gauge',
-    'Since the published snapshot; left out while there is none',
+    'Age of the published snapshot; absent while there is none',
     snapshots.index === 0 ? undefined : Math.max(0, server.wallMs - snapshots.timeMs) / 1000,
   );
   text.one(
     'holdfast_snapshotter_up',
     'gauge',
-    'A snapshotter reports to this node; left out where there is to be none',
+    '1 if a snapshotter reports to this node; absent if none is expected',
     snapshots.snapshotterState === 'off' ? undefined : flag(!['none', 'silent'].includes(snapshots.snapshotterState)),
   );
   text.one(
     'holdfast_archive_lag_seconds',
     'gauge',
-    'How far the archived log is behind; left out until a snapshotter has reported',
+    'Lag of the archived log; absent until a snapshotter has reported',
     snapshots.archiveLagSeconds < 0 ? undefined : snapshots.archiveLagSeconds,
   );
 }

@@ -48,7 +48,8 @@ export function metricsSource(server: ServerHost): MetricsSource {
 export const holdsBefore = ({ at, isHolding }: HeldState): string | undefined =>
   at === undefined || !isHolding
     ? undefined
-    : `this node holds before record ${at.record} of entry ${at.index}, which ended a process; INFO raft says what it waits for`;
+    : `this node is held before record ${at.record} of entry ${at.index}, which crashed a process; INFO raft ` +
+      'says what it waits for';
 
 /** Returns why clients should use another node; undefined: this one serves reads and writes. */
 export function whyNotReady({ engine, group }: ServerHost): string | undefined {
@@ -56,5 +57,5 @@ export function whyNotReady({ engine, group }: ServerHost): string | undefined {
   const held = holdsBefore(group.held);
   if (held !== undefined) return held;
   if (engine.loading || !engine.machine.bootstrapped) return 'the data are being loaded';
-  return engine.leader === 0 ? 'no leader is known: there is no majority, or it is being elected' : undefined;
+  return engine.leader === 0 ? 'no leader is known: there is no majority, or an election is in progress' : undefined;
 }

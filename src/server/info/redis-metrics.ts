@@ -132,7 +132,7 @@ const numberOf = (value: string | number): number => (value === 'ok' ? 1 : value
 export function writeRedisMetrics(text: MetricsText, source: MetricsSource): void {
   const { info } = source;
   const fields = infoFields(info, SECTIONS);
-  text.one('redis_up', 'gauge', 'This node answers', 1);
+  text.one('redis_up', 'gauge', '1 if this node answers', 1);
   for (const [names, type] of [
     [GAUGES, 'gauge'],
     [COUNTERS, 'counter'],
@@ -150,7 +150,7 @@ export function writeRedisMetrics(text: MetricsText, source: MetricsSource): voi
   text.one(
     'redis_start_time_seconds',
     'gauge',
-    'When this node started, Unix time',
+    'Start time of this node, Unix time',
     Math.floor((info.server.wallMs - info.server.uptimeMs) / 1000),
   );
   text.one('redis_config_maxclients', 'gauge', 'The directive maxclients', info.clients.maxClients);
@@ -182,21 +182,21 @@ function writeInstance(text: MetricsText, fields: ReadonlyMap<string, string | n
     'process_id',
     'master_replid',
   ];
-  text.family('redis_instance_info', 'gauge', 'What this node is', [
+  text.family('redis_instance_info', 'gauge', 'Role and versions of this node', [
     { labels: Object.fromEntries(names.map((name) => [name, String(fields.get(name) ?? '')])), value: 1 },
   ]);
   if (fields.get('role') !== 'slave') return;
   const leader = { master_host: String(fields.get('master_host')), master_port: String(fields.get('master_port')) };
-  text.family('redis_slave_info', 'gauge', 'Whom this node follows', [
+  text.family('redis_slave_info', 'gauge', 'The leader that this node follows', [
     { labels: { ...leader, read_only: String(fields.get('slave_read_only')) }, value: 1 },
   ]);
-  text.family('redis_master_link_up', 'gauge', 'The leader is known', [
+  text.family('redis_master_link_up', 'gauge', '1 if the leader is known', [
     { labels: leader, value: Number(fields.get('master_link_status') === 'up') },
   ]);
   text.family('redis_master_sync_in_progress', 'gauge', 'master_sync_in_progress of INFO', [
     { labels: leader, value: Number(fields.get('master_sync_in_progress')) },
   ]);
-  text.family('redis_slave_repl_offset', 'gauge', 'The last log entry that is applied here', [
+  text.family('redis_slave_repl_offset', 'gauge', 'Index of the last log entry applied on this node', [
     { labels: leader, value: Number(fields.get('slave_repl_offset')) },
   ]);
 }
@@ -215,13 +215,13 @@ function writeReplication(text: MetricsText, { raft }: InfoSource): void {
   text.family(
     'redis_connected_slave_offset_bytes',
     'gauge',
-    'The last log entry that this follower has, a number and no bytes',
+    "Index of this follower's last log entry (not a byte offset)",
     samples(({ matchIndex }) => Math.max(0, matchIndex)),
   );
   text.family(
     'redis_connected_slave_lag_seconds',
     'gauge',
-    'Since this follower was last heard from',
+    'Time since this follower was last heard from',
     samples(({ lagMs }) => Math.floor(lagMs / 1000)),
   );
 }
@@ -238,7 +238,7 @@ function writeCommands(text: MetricsText, { info: { commands }, latencies }: Met
   text.family(
     'redis_commands_duration_seconds_total',
     'counter',
-    'Time that each command has taken',
+    'Total time spent in each command',
     samples(({ usec }) => usec / 1e6),
   );
   text.family(
@@ -250,13 +250,13 @@ function writeCommands(text: MetricsText, { info: { commands }, latencies }: Met
   text.family(
     'redis_commands_failed_calls_total',
     'counter',
-    'Calls of each command that ended with an error',
+    'Calls of each command that failed with an error',
     samples(({ failed }) => failed),
   );
   text.family(
     'redis_commands_latencies_usec',
     'histogram',
-    'How long the calls of each command took',
+    'Latency of each command',
     latencies.flatMap(({ name, steps, usec, calls }) => [
       ...histogramSamples({ cmd: name }, steps, Math.round(usec), calls),
     ]),
@@ -277,14 +277,14 @@ function writeDatabases(text: MetricsText, { databases }: InfoSource): void {
   text.family(
     'redis_db_keys_expiring',
     'gauge',
-    'Keys with a deadline',
+    'Keys with a TTL',
     samples(databases, ({ expires }) => expires),
   );
   // The exporter leaves out averages of empty databases.
   text.family(
     'redis_db_avg_ttl_seconds',
     'gauge',
-    'Time that such keys have left, on average',
+    'Average TTL of the keys that have one',
     samples(
       databases.filter(({ keys }) => keys > 0),
       ({ averageTtlMs }) => averageTtlMs / 1000,
@@ -294,7 +294,7 @@ function writeDatabases(text: MetricsText, { databases }: InfoSource): void {
 
 function writeSlowness(text: MetricsText, { slowLog, spikes }: MetricsSource): void {
   text.one('redis_slowlog_length', 'gauge', 'Entries of SLOWLOG', slowLog.length);
-  text.one('redis_slowlog_last_id', 'gauge', 'The newest entry of SLOWLOG', slowLog.lastId);
+  text.one('redis_slowlog_last_id', 'gauge', 'Id of the newest entry of SLOWLOG', slowLog.lastId);
   text.one(
     'redis_last_slow_execution_duration_seconds',
     'gauge',
@@ -304,13 +304,13 @@ function writeSlowness(text: MetricsText, { slowLog, spikes }: MetricsSource): v
   text.family(
     'redis_latency_spike_last',
     'gauge',
-    'When the last spike of LATENCY was, Unix time',
+    'Time of the last LATENCY spike, Unix time',
     spikes.map(({ name, atSeconds }) => ({ labels: { event_name: name }, value: atSeconds })),
   );
   text.family(
     'redis_latency_spike_duration_seconds',
     'gauge',
-    'How long the last spike of LATENCY took',
+    'Duration of the last LATENCY spike',
     spikes.map(({ name, ms }) => ({ labels: { event_name: name }, value: ms / 1000 })),
   );
 }

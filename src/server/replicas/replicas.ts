@@ -159,7 +159,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     this.#all.set(session, replica);
     session.modes |= SessionMode.replica;
     this.stream.add(replica, keyspace);
-    server.log.info({ client: session.socket.remoteAddr, id: session.id }, 'a replica is sent all data');
+    server.log.info({ client: session.socket.remoteAddr, id: session.id }, 'starting a full sync to a replica');
     if (mark !== undefined) push(server, session, Buffer.concat([Buffer.from('$EOF:'), mark, Buffer.from('\r\n')]));
     this.#goOn(replica, dump);
   }
@@ -175,7 +175,8 @@ export class Replicas implements ReplicaApi<SessionView> {
     if (hashes === 0 || replica.heardMs !== 0 || replica.traits.isFileOnly === true) return;
     this.#server.log.warn(
       { client: session.socket.remoteAddr, id: session.id, hashes },
-      'a replica ended while it was sent all data, among them hashes whose fields have deadlines: these need Redis 7.4 or Valkey 9',
+      'a replica disconnected during a full sync that has hashes with expiring fields: these need Redis 7.4 or ' +
+        'Valkey 9',
     );
   }
 
@@ -213,7 +214,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       if (heardMs === 0 || nowMs - heardMs <= silentSeconds * 1000) continue;
       this.#server.log.warn(
         { client: session.socket.remoteAddr, id: session.id },
-        'closing a replica that has said nothing for repl-timeout',
+        'closing a replica that was silent for repl-timeout',
       );
       session.close();
     }

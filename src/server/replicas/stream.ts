@@ -230,7 +230,7 @@ export class ReplicaStream {
         continue;
       }
       if (keyspace.memoryUsage(h) > WHOLE_BYTES_MAX)
-        throw new Error('a value has changed that is too long for a replica to be sent whole');
+        throw new Error('a changed value is too large to be sent to a replica');
       for (const words of wholeKey(keyspace, key, h)) there.push({ db: key.db, frame: commandFrame(words) });
     }
     return [...Array.from(gone, ([db, words]) => ({ db, frame: commandFrame(words) })), ...there];

@@ -178,7 +178,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   #byToken(connection: SessionView, name: string, token: string): Login | Refusal {
     const verdict = this.#tokens.take(connection, token);
     if ('fault' in verdict) return { reason: verdict.fault };
-    if (name !== DEFAULT_USER && name !== verdict.user) return { reason: "it is another user's" };
+    if (name !== DEFAULT_USER && name !== verdict.user) return { reason: 'it belongs to another user' };
     const user = this.#users.find(verdict.user);
     return user?.state.isOn === true
       ? { user, endsMs: verdict.expiresMs }
@@ -326,7 +326,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
           config.files.replace(aclfile, Buffer.from(text, 'latin1'));
           return undefined;
         } catch (thrown) {
-          logger.warn({ file: aclfile, error: errorText(thrown) }, 'the users could not be written into the aclfile');
+          logger.warn({ file: aclfile, error: errorText(thrown) }, 'the users could not be written to the aclfile');
           return 'ERR There was an error trying to save the ACLs. Please check the server logs for more information';
         }
       },
@@ -367,7 +367,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       if (config.users.some((line) => !inForce.has(line)))
         logger.info(
           {},
-          "the cluster's users are not those of this node's files: ACL SETUSER changes them on all nodes, ACL LOAD takes an aclfile",
+          "the cluster's users differ from those in this node's files: ACL SETUSER changes them on all nodes, " +
+            'ACL LOAD loads an aclfile',
         );
       return;
     }
@@ -376,7 +377,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const done = (error: string | undefined): void => {
       clock.after(SEED_RETRY_MS, () => (this.#isSeeding = false));
       if (error !== undefined)
-        logger.warn({ error }, 'the users of the configuration are not in the log yet: it is tried again');
+        logger.warn({ error }, 'the users of the configuration are not in the log yet; will retry');
     };
     const fault = this.#versionFault(config.users);
     if (fault === undefined) this.#logCommand(['ACL', 'LOAD', 'if-none', ...config.users], done);

@@ -28,7 +28,7 @@ export const GUEST_MS_MAX = 1000;
 
 assert(
   SNAPSHOTTER_CONNECTIONS_MAX + GUESTS_MAX < DESCRIPTORS_KEPT / 2,
-  'who comes in beyond maxclients leaves descriptors for the log and the peers',
+  'connections beyond maxclients must leave file descriptors for the log and the peers',
 );
 
 /** Interval between warnings of a possible attack, as in Redis. */
@@ -130,7 +130,7 @@ export class Admission {
       this.#attackToldUntilMs = now + ATTACK_TOLD_MS;
       this.#server.log.warn(
         { client: session.socket.remoteAddr },
-        'possible attack: a client that speaks HTTP is closed; a web page may be trying to send commands',
+        'possible attack: closing a client that speaks HTTP; a web page may be trying to send commands',
       );
     }
     session.close();

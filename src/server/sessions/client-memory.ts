@@ -58,7 +58,7 @@ export class ClientMemory {
     if (!this.#server.isOverOutputLimit(session, bytes)) return false;
     this.#server.log.warn(
       { client: socket.remoteAddr, id, bytes },
-      'closing a client that went over client-output-buffer-limit',
+      'closing a client that exceeded client-output-buffer-limit',
     );
     session.close();
     return true;
@@ -120,7 +120,7 @@ export class ClientMemory {
       this.#server.stats.evictedClients++;
       this.#server.log.warn(
         { client: session.socket.remoteAddr, id: session.id, bytes, bytesMax },
-        'closing the client that holds most memory: all together went over maxmemory-clients',
+        'closing the client that uses most memory: all clients together exceeded maxmemory-clients',
       );
       session.close();
     }

@@ -119,7 +119,7 @@ export class CommandGate {
     } = this.#server;
     if (engine.logFailure !== undefined && engine.leader === 0) {
       const { reason, isLasting } = engine.logFailure;
-      return `MISCONF the log of this node cannot be written (${reason}); it takes no writes until ${isLasting ? 'it is mended and restarted' : 'there is room on its disk'}`;
+      return `MISCONF the log of this node cannot be written (${reason}); it accepts no writes until ${isLasting ? 'its disk is repaired and it is restarted' : 'there is space on its disk'}`;
     }
     // Only clients in cluster mode send READONLY, to a supposed replica. One that writes here doesn't know the new
     // leader yet.

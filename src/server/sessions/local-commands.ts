@@ -127,7 +127,7 @@ export class LocalCommands {
     const { order, protocol } = session;
     const run = (): boolean => {
       const args = new Args();
-      assert(parseRequestInto(args, bytes, 0, bytes.length), 'a command that waits for its turn parses again');
+      assert(parseRequestInto(args, bytes, 0, bytes.length), 'a queued command must parse again');
       this.runSession(session, spec, args, session.writerFor(silent, protocol));
       return true;
     };
@@ -213,7 +213,7 @@ export class LocalCommands {
       }
       this.#server.log.error(
         { command: spec.name, error: thrown instanceof Error ? thrown.stack : String(thrown) },
-        'a command failed inside: please report this',
+        'internal error in a command: please report this',
       );
       // A partial reply would shift all later ones.
       truncate(context.reply, mark);

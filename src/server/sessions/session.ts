@@ -154,7 +154,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
         if (this.#stalled !== undefined) {
           const bytes = this.#stalled;
           this.#stalled = undefined;
-          assert(parseRequestInto(this.#args, bytes, 0, bytes.length), 'a stalled command parses again');
+          assert(parseRequestInto(this.#args, bytes, 0, bytes.length), 'a stalled command must parse again');
           if (!this.#dispatch(this.#args, 0, bytes.length)) break;
           this.usersLook = undefined;
           continue;
@@ -213,7 +213,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (decoder.errorKind === 'queryBufferLimit') {
       this.#server.log.warn(
         { client: this.socket.remoteAddr, id: this.id },
-        'closing a client that went over client-query-buffer-limit',
+        'closing a client that exceeded client-query-buffer-limit',
       );
       this.close();
       return;
@@ -241,7 +241,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (refusal !== undefined) {
       return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(spec, refusal);
     }
-    assert(spec !== undefined, 'a command that is not refused is known');
+    assert(spec !== undefined, 'an accepted command must be known');
     if (
       server.pause.holds(this, spec, args) ||
       (spec.class !== 'read' && server.memory.holds(this, spec, args)) ||
@@ -404,7 +404,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
    */
   #readLater(spec: CommandSpec, bytes: Uint8Array, silent: boolean, db: number, waiting: Ticket | number): void {
     const args = new Args();
-    assert(parseRequestInto(args, bytes, 0, bytes.length), 'a read that waits parses again');
+    assert(parseRequestInto(args, bytes, 0, bytes.length), 'a waiting read must parse again');
     this.#reads.run(waiting, silent, (reply, timeMs) =>
       this.#server.local.runRead(this, spec, args, reply, timeMs, db),
     );

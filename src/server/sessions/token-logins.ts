@@ -65,7 +65,8 @@ export class TokenLogins {
   take(session: SessionView, token: string): TokenVerdict {
     const checked = this.#checked.get(session);
     this.#checked.delete(session);
-    if (checked?.token !== token || checked.verdict === undefined) return { fault: 'one command takes one token' };
+    if (checked?.token !== token || checked.verdict === undefined)
+      return { fault: 'a command may have only one token' };
     const { verdict } = checked;
     // The token may have expired while its command waited.
     return 'expiresMs' in verdict && verdict.expiresMs <= this.#server.options.clock.wallMs()

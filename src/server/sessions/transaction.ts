@@ -30,7 +30,7 @@ export interface QueuedCommands {
 /** Returns the error for a command or transaction that is too large for a log record. */
 export function recordFault(bytes: number): string | undefined {
   return bytes > RECORD_BYTES_MAX - RECORD_HEADER_BYTES
-    ? `ERR the command is larger than a log record may be (${RECORD_BYTES_MAX} bytes)`
+    ? `ERR the command is larger than the maximum log record (${RECORD_BYTES_MAX} bytes)`
     : undefined;
 }
 
@@ -46,7 +46,7 @@ export function loggedForm(
   if (typeof words === 'string') return words;
   const bytes = commandFrame(words);
   const logged = new Args();
-  assert(parseRequestInto(logged, bytes, 0, bytes.length), 'what is written here parses');
+  assert(parseRequestInto(logged, bytes, 0, bytes.length), 'a command that was just encoded must parse');
   const fault = recordFault(bytes.length);
   if (fault !== undefined) return fault;
   if (name !== 'debug') server.accounts.changesUsers(session, words);
@@ -102,7 +102,7 @@ export class Transaction {
   }
 
   begin(): void {
-    assert(!this.active, 'MULTI is not nested');
+    assert(!this.active, 'MULTI must not be nested');
     this.active = true;
   }
 

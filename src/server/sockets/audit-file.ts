@@ -48,12 +48,12 @@ export class AuditFile {
       if (this.#lost++ === 0)
         logger.error(
           { file: this.path, error: errorText(thrown) },
-          'the audit log cannot be written: what happens from now on is missing there',
+          'the audit log cannot be written: events are lost until it can',
         );
       return;
     }
     if (this.#lost === 0) return;
-    logger.warn({ file: this.path, missing: this.#lost }, 'the audit log is written again');
+    logger.warn({ file: this.path, missing: this.#lost }, 'the audit log can be written again');
     this.#lost = 0;
   }
 }

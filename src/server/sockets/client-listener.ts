@@ -153,7 +153,7 @@ class NodeClientListener implements ClientListener {
         error.code === 'EAFNOSUPPORT' ||
         error.code === 'EPROTONOSUPPORT'
       ) {
-        this.#events.trouble(`address ${address} port ${port} is not there and is skipped: ${error.message}`);
+        this.#events.trouble(`address ${address} port ${port} is not available and is skipped: ${error.message}`);
         return undefined;
       }
       throw new OperationalError('LISTEN', `cannot listen on ${address} port ${port}: ${error.message}`, {

@@ -201,7 +201,8 @@ export class ClientSockets implements Sockets {
     }
     if (connection.fd >= openFilesMax - DESCRIPTORS_SPARE) {
       trouble(
-        `file descriptors are used up at ${this.#sockets.size + 1} connections; further ones are dropped. Raise ulimit -n or lower maxclients`,
+        `out of file descriptors at ${this.#sockets.size + 1} connections; further ones are dropped. Raise ` +
+          'ulimit -n or lower maxclients',
       );
     }
     let failure: Error | undefined;

@@ -74,7 +74,9 @@ export class HandleSender {
         });
       });
     } catch (thrown) {
-      const text = `io-threads needs a socket in ${tmpdir()} for a moment: ${(thrown as Error).message}. Set TMPDIR to a folder with a short path that can be written, or leave io-threads at 0`;
+      const text =
+        `io-threads needs a temporary socket in ${tmpdir()}: ${(thrown as Error).message}. Set TMPDIR to a ` +
+        'writable folder with a short path, or leave io-threads at 0';
       throw new OperationalError('LISTEN', text, { cause: thrown });
     } finally {
       server.close();

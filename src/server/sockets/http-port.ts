@@ -133,7 +133,7 @@ export class HttpPort {
       response.setHeader('connection', 'close').setHeader('allow', 'GET, HEAD');
       send(response, 405, TEXT, 'only GET and HEAD\n');
     } else if (page === undefined) {
-      send(response, 404, TEXT, `there is ${[...pages.keys()].join(', ')}\n`);
+      send(response, 404, TEXT, `not found; the pages are ${[...pages.keys()].join(', ')}\n`);
     } else {
       const { status, type, body } = page();
       send(response, status, type, body);
@@ -146,7 +146,7 @@ export class HttpPort {
       const body = await bodyOf(request);
       if (body === undefined) {
         response.setHeader('connection', 'close');
-        send(response, 413, TEXT, `a request has at most ${HTTP_BODY_BYTES_MAX} bytes\n`);
+        send(response, 413, TEXT, `a request may have at most ${HTTP_BODY_BYTES_MAX} bytes\n`);
         return;
       }
       const { socket, method = '', url = '', headers } = request;
@@ -171,7 +171,7 @@ export class HttpPort {
       if (request.destroyed && !request.complete) return;
       this.#options.failed?.(thrown);
       if (response.headersSent) response.destroy();
-      else send(response, 500, TEXT, 'this failed inside: the log of the node says why\n');
+      else send(response, 500, TEXT, 'internal error: see the log of the node\n');
     } finally {
       this.#use(request.socket, false);
     }
@@ -225,7 +225,7 @@ function refuse(error: NodeJS.ErrnoException, socket: Duplex): void {
     return;
   }
   if (error.code === 'HPE_HEADER_OVERFLOW')
-    socket.end(plain(431, `the head of a request has at most ${HTTP_HEAD_BYTES_MAX} bytes`));
+    socket.end(plain(431, `the headers of a request may have at most ${HTTP_HEAD_BYTES_MAX} bytes`));
   else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') socket.end(plain(408, 'the request took too long to arrive'));
   else socket.end(plain(400, "this is not HTTP; Redis clients connect to 'port'"));
 }

@@ -158,7 +158,7 @@ class Thread {
     const slot = this.#freeSlots.pop() ?? (this.#usedSlots < SLOTS ? this.#usedSlots++ : undefined);
     if (slot === undefined) {
       handle.close();
-      this.#ways.trouble(`an I/O thread has ${SLOTS} connections, and no room for more`);
+      this.#ways.trouble(`an I/O thread has reached its limit of ${SLOTS} connections`);
       return;
     }
     this.#lastNumber = (this.#lastNumber + 1) | 0;
@@ -214,7 +214,7 @@ class Thread {
       case Event.refused:
         this.#gone(this.#hasLeft(number));
         return this.#ways.trouble(
-          'a connection was accepted and is dropped, for file descriptors are used up. Raise ulimit -n or lower maxclients',
+          'a connection was dropped: out of file descriptors. Raise ulimit -n or lower maxclients',
         );
       case Event.ended:
         if (connection?.closing === false) this.#client.ended(connection);

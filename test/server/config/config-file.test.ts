@@ -156,9 +156,9 @@ describe('mistakes', () => {
       mistakes('port x\nprot 1\nmaxmemory 5q\nrequirepass a b\n\nappendfsync no\nprotected-mode maybe', ['--hz', '0']),
     ).toEqual([
       "/etc/holdfast.conf:1: port: argument couldn't be parsed into an integer; given: x; expected: a whole number from 0 to 65535",
-      '/etc/holdfast.conf:2: prot: there is no such directive; did you mean port?',
+      '/etc/holdfast.conf:2: prot: unknown directive; did you mean port?',
       '/etc/holdfast.conf:3: maxmemory: argument must be a memory value; given: 5q; expected: bytes with an optional unit (b, k, kb, m, mb, g, gb), from 0',
-      '/etc/holdfast.conf:4: requirepass: wrong number of arguments; given: (not shown); expected: a text',
+      '/etc/holdfast.conf:4: requirepass: wrong number of arguments; given: (not shown); expected: a string',
       '/etc/holdfast.conf:6: appendfsync: it is always always in Holdfast: every write is synced to disk on a majority before its reply; given: no; expected: always, or no such line',
       "/etc/holdfast.conf:7: protected-mode: argument must be 'yes' or 'no'; given: maybe; expected: yes or no",
       'command line: hz: argument must be between 1 and 500 inclusive; given: 0; expected: a whole number from 1 to 500',
@@ -170,8 +170,8 @@ describe('mistakes', () => {
       '/etc/a.conf': 'include holdfast.conf\nport',
     });
     expect(found).toEqual([
-      '/etc/holdfast.conf:1: the " at column 6 has no other end: port "1',
-      '/etc/a.conf:1: include goes round in a circle: /etc/holdfast.conf → /etc/a.conf → /etc/holdfast.conf',
+      '/etc/holdfast.conf:1: the " at column 6 is not closed: port "1',
+      '/etc/a.conf:1: circular include: /etc/holdfast.conf → /etc/a.conf → /etc/holdfast.conf',
       '/etc/a.conf:2: port: wrong number of arguments; given: nothing; expected: a whole number from 0 to 65535',
       '/etc/holdfast.conf:3: include takes one path, 0 words were given',
       "/etc/holdfast.conf:4: cannot read /etc/none.conf: ENOENT: no such file or directory, open '/etc/none.conf'",

@@ -260,7 +260,7 @@ describe('CONFIG SET', () => {
     expect(set('activedefrag', 'yes', 'maxmemory', 'x')).toMatch(/related to argument 'maxmemory'/);
     expect(get('activedefrag')).toEqual({});
     expect(set('tls-replication', 'yes')).toBe(
-      "ERR CONFIG SET failed (possibly related to argument 'tls-replication') - it means something to Redis that Holdfast cannot keep: write tls-cluster yes: that is the way that nodes replicate",
+      "ERR CONFIG SET failed (possibly related to argument 'tls-replication') - Holdfast does not support this Redis directive: use tls-cluster yes, which covers replication between nodes",
     );
   });
 

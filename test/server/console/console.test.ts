@@ -162,7 +162,7 @@ test('a user with rules about databases reaches only those, and still gets what 
 test('a write runs where it is asked for, and what needs a connection of its own does not run', async () => {
   const cookie = await logIn();
   for (const command of [['SET', 'a', '1'], ['FLUSHALL'], ['EVAL', 'return 1', '0']])
-    expect(await run(cookie, [command])).toMatch(/writes, which was not asked for/);
+    expect(await run(cookie, [command])).toMatch(/writes, and this request does not allow writes/);
   for (const command of [
     ['BLPOP', 'a', '0'],
     ['MONITOR'],
@@ -187,7 +187,7 @@ test('a write is known as one however its name is written', async () => {
     [base64('flushall')],
     ['xgroup', base64('CREATE'), 'a', 'b', '$', 'MKSTREAM'],
   ]) {
-    expect(await run(cookie, [command])).toMatch(/writes, which was not asked for/);
+    expect(await run(cookie, [command])).toMatch(/writes, and this request does not allow writes/);
   }
   for (const command of [[base64('QUIT')], ['CLIENT', base64('REPLY'), 'OFF']])
     expect(await run(cookie, [command], { write: true })).toMatch(/needs a connection of its own/);
@@ -229,7 +229,7 @@ test('what was changed meanwhile is not overwritten, and who wanted to is told',
   const write = (reply: unknown, ...commands: unknown[]): Promise<unknown> =>
     run(cookie, commands, { write: true, seen: { key: 'a', read: ['GET', 'a'], reply } });
   expect(await write('old', ['SET', 'a', 'new'], ['STRLEN', 'a'])).toEqual(['OK', 3]);
-  expect(await write('old', ['SET', 'a', 'newer'])).toMatch(/has changed this meanwhile/);
+  expect(await write('old', ['SET', 'a', 'newer'])).toMatch(/has changed this/);
   expect(await write('new', ['SET', 'a'])).toEqual([{ error: expect.stringContaining('wrong number') as string }]);
   // Between the look and the write.
   const client = node.connect();
@@ -256,7 +256,7 @@ test('what was changed meanwhile is not overwritten, and who wanted to is told',
     400,
   );
   expect(await run(cookie, [['GET', 'a']], { seen: { key: 'a', read: ['DEL', 'a'], reply: 1 } })).toMatch(
-    /writes, which was not asked for/,
+    /writes, and this request does not allow writes/,
   );
 });
 
@@ -265,7 +265,7 @@ test('an answer that is too long costs no more than itself', async () => {
   admin(`SET big ${'x'.repeat(ANSWER_BYTES_MAX)}`);
   expect(await ask('run', { commands: [['GET', 'big']] }, cookie)).toMatchObject({
     status: 413,
-    json: { error: expect.stringContaining('ask for less') as string },
+    json: { error: expect.stringContaining('request less') as string },
   });
   expect(await run(cookie, [['GETRANGE', 'big', '0', '2']])).toEqual(['xxx']);
   expect((await ask('run', { commands: [['GET', 'big']] }, cookie)).status).toBe(413);

@@ -124,9 +124,9 @@ test('alarms are those that the fields of a node tell of, the worst first', () =
     },
   );
   expect(told.map(({ text }) => text)).toEqual([
-    'No leader: writes wait until a majority of the nodes is there',
-    'n2, n3 do not answer; the others go on',
-    'The log takes 80 B of 100 B: it waits for n2',
+    'No leader: writes wait until a majority of the nodes is up',
+    'n2, n3 do not answer; the other nodes keep serving',
+    'The log uses 80 B of 100 B: it waits for n2',
     'The TLS certificate expires in 1 day',
     'The clock of this machine is 5 s behind',
   ]);

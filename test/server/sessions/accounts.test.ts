@@ -327,5 +327,5 @@ test('MIGRATE of the key with the empty name is judged by the key patterns', () 
   };
   for (const command of [['', 'COPY'], [''], ['b'], ['', 'KEYS', 'a', 'b']])
     expect(migrate(command[0]!, ...command.slice(1))).toMatch(/^-NOPERM .* one of the keys/);
-  expect(migrate('', 'KEYS', 'a')).toMatch(/^-ERR this node reaches no other servers/);
+  expect(migrate('', 'KEYS', 'a')).toMatch(/^-ERR this node cannot connect to other servers/);
 });

@@ -57,7 +57,7 @@ test('the user may be named, by AUTH and by HELLO, and then has to be the tokenâ
     [`AUTH alice ${TOKEN}`, /^\+OK/],
     [`AUTH default ${TOKEN}`, /^\+OK/],
     [`HELLO 2 AUTH default ${TOKEN}`, /^\*14/],
-    [`AUTH bob ${TOKEN}`, /^-WRONGPASS the token is refused: it is another user's\r\n/],
+    [`AUTH bob ${TOKEN}`, /^-WRONGPASS the token is refused: it belongs to another user\r\n/],
     [`HELLO 2 AUTH bob ${TOKEN}`, /^-WRONGPASS/],
   ] as const) {
     client.send(login);

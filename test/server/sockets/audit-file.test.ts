@@ -46,8 +46,8 @@ test('where it cannot be written the node goes on, and says so once, and how muc
   audit.write({ i: 3 }, logger);
   expect(linesOf(audit.path)).toHaveLength(1);
   expect(said.splice(0)).toEqual([
-    expect.stringMatching(/^the audit log cannot be written: what happens from now on is missing there .*ENOENT/),
-    expect.stringMatching(/^the audit log is written again .*"missing":3/),
+    expect.stringMatching(/^the audit log cannot be written: events are lost until it can .*ENOENT/),
+    expect.stringMatching(/^the audit log can be written again .*"missing":3/),
   ]);
 });
 

@@ -212,7 +212,7 @@ test.runIf(process.platform === 'linux' && hasPrlimit())(
       await listener.close();
       expect([events.connectedCount, events.troubles.join()]).toEqual([
         0,
-        expect.stringContaining('file descriptors are used up'),
+        expect.stringContaining('out of file descriptors'),
       ]);
     });
   },
@@ -746,7 +746,7 @@ describe.each<[string, ListenerWays]>([
       await until(() => events.open.size === 0, 'made room');
       for (const limit of oldLimits.splice(0))
         execFileSync('prlimit', ['--pid', String(process.pid), `--nofile=${limit}:`]);
-      expect(events.troubles.join()).toContain('file descriptors are used up');
+      expect(events.troubles.join()).toContain('out of file descriptors');
       child.stdin.write('x');
       await once(child, 'exit');
       await until(() => events.open.size === 0, 'all gone');

@@ -55,7 +55,7 @@ test('pages, their heads alone, and what there is instead of others', async () =
   expect(await sent(closing('GET /page?x=1'))).toMatch(/^HTTP\/1\.1 200 OK\r\n[^]*\r\n\r\npage 1\n$/);
   expect(await sent(closing('HEAD /page'))).toMatch(/^HTTP\/1\.1 200 OK\r\n[^]*content-length: 7\r\n[^]*\r\n\r\n$/);
   expect(await sent(closing('GET /no'))).toMatch(/^HTTP\/1\.1 503 [^]*not now\n$/);
-  expect(await sent(closing('GET /../etc/passwd'))).toMatch(/^HTTP\/1\.1 404 [^]*there is \/page, \/no\n$/);
+  expect(await sent(closing('GET /../etc/passwd'))).toMatch(/^HTTP\/1\.1 404 [^]*the pages are \/page, \/no\n$/);
 });
 
 test('garbage, heads that are long or slow, and other methods are refused in words, and cost no page', async () => {

@@ -357,7 +357,9 @@ describe('a fetch', () => {
     const snapshot = await world.snapshot();
     await expect(world.fetched().fetch({ ...snapshot, index: snapshot.index + 1 })).rejects.toThrow(/was expected/);
     await expect(world.fetched('other').fetch(snapshot)).rejects.toThrow(/of cluster c/);
-    await expect(world.fetched().fetch({ ...snapshot, reference: Buffer.from('{}') })).rejects.toThrow(/does not know/);
+    await expect(world.fetched().fetch({ ...snapshot, reference: Buffer.from('{}') })).rejects.toThrow(
+      /cannot read the snapshot reference/,
+    );
   });
 });
 

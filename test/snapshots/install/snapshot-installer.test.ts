@@ -304,7 +304,7 @@ describe('a snapshot that the leader names', () => {
     const snapshot = await world.snapshot();
     expect(await world.restored({ ...snapshot, index: snapshot.index + 1 })).toMatch(/was expected/);
     expect(await world.restored({ ...snapshot, reference: Buffer.from('{}') })).toMatch(
-      /in a way that this release does not know/,
+      /this release cannot read the snapshot reference/,
     );
     world.store.damage(`cluster-c/snapshots/${String(snapshot.index).padStart(16, '0')}-${ATTEMPT}/data.rdb`, 300);
     expect(typeof (await world.restored(snapshot))).toBe('string');
