@@ -258,14 +258,14 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...well, running: { ...answer, clientsMax: 896 } },
     'note',
     'open files',
-    /takes 896 clients.*10128: LimitNOFILE/,
+    /accepts 896 clients.*10128: LimitNOFILE/,
   ],
   [
     'too few files for the node to come',
     { ...stopped, system: { ...system, openFiles: 1024 } },
     'note',
     'open files',
-    /takes 896 clients/,
+    /accepts 896 clients/,
   ],
   [
     'more maxmemory than memory',

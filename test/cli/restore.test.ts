@@ -251,7 +251,7 @@ describe('the members of a restored cluster', () => {
     await restoreTo('named', 'east,west');
     expect(fs.readdirSync(path.join(dir, 'named'))).toEqual(['east', 'west']);
     expect(() => initIn(path.join(dir, 'named/east'), 'east')).toThrow(
-      /names east, and .* was restored for east, west. Name them in peers with their addresses/,
+      /names east, but .* was restored for east, west. Name them in peers with their addresses/,
     );
     expect(initIn(path.join(dir, 'named/east'), 'east', '--peers', 'west=a:1,east=b:1').nodeId).toBe(1);
     expect(await restoreTo('more', '5')).toContain('its members are the 5 named by peers');
