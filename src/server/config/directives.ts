@@ -246,8 +246,8 @@ const snapshots = {
     runtime: true,
     docs:
       'Size of the log on disk at which the leader refuses writes until the log can be compacted; it warns at ' +
-      '75%. Reads, CONFIG and membership changes still work. 0: no limit but the disk. Not set: half of the disk ' +
-      'that dir is on, at most 64gb.',
+      '75%. Reads, CONFIG and membership changes still work. 0: no limit but the disk. Not set: half of the data ' +
+      'disk, at most 64gb.',
   }),
   snapshotter: bool(true, {
     group: 'snapshots',

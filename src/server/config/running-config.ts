@@ -43,7 +43,7 @@ export class RunningConfig implements ConfigApi {
         if (passedOver.length > 0)
           logger.info(
             { directives: passedOver.map(([name]) => name).join(', ') },
-            'directives of Redis that mean nothing here are passed over',
+            'ignored Redis directives that have no effect in Holdfast',
           );
       }
       done(error);
