@@ -154,14 +154,13 @@ describe('the pages for operators', () => {
       .join('\n')
       .replace(/['"`] \+\s*['"`]/g, '');
     // Returned by clusterSecretWarning and logged by its caller; its level chosen by a variable.
-    const levelElsewhere = new Set([
-      'no cluster-secret is set',
-      'no connection to peer',
-      'connection refused on the peer port',
-    ]);
+    const levelElsewhere = new Set(['no cluster-secret is set', 'connection refused on the peer port']);
     const wrong: string[] = [];
-    for (const [cell, level] of table(logLines, 'Message', 'Level', 'Meaning')) {
-      const message = bare(cell);
+    const lines = table(logLines, 'Message', 'Level', 'Meaning').flatMap(([cell = '', level]) =>
+      codeSpans(cell).map((message) => ({ message, level })),
+    );
+    expect(lines.length).toBeGreaterThan(50);
+    for (const { message, level } of lines) {
       const places = [...source.matchAll(new RegExp(message.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'), 'g'))].map(
         (match) => match.index,
       );
