@@ -305,7 +305,10 @@ export function exampleConfig(): string {
         'nodes at once.',
     ],
     ['operation', 'Operation'],
-    ['fixed', 'Redis directives that have a fixed value in Holdfast. Any other value is refused.'],
+    [
+      'fixed',
+      'Redis directives that have a fixed value in Holdfast. A value that asks for less is ignored; others are refused.',
+    ],
   ];
   const out = [
     '# Holdfast: every directive, with its default. The syntax is that of redis.conf.',

@@ -338,9 +338,7 @@ const memoryUse = {
 };
 
 function lazyFree<N extends string>(names: readonly N[]): Record<N, Directive<boolean>> {
-  const docs =
-    'Accepted for compatibility, and has no effect: a command frees the memory that it releases, in the same ' +
-    'way on every node.';
+  const docs = 'Accepted for compatibility, and has no effect: large values are always freed gradually.';
   return Object.fromEntries(
     names.map((name) => [name, bool(false, { group: 'memory', runtime: true, docs })]),
   ) as Record<N, Directive<boolean>>;
@@ -370,7 +368,7 @@ const encodings = {
   'list-compress-depth': setting(
     'list-compress-depth',
     'count',
-    'Chunks at each end of a list that stay uncompressed; 0: all.',
+    'Accepted for compatibility, and has no effect: lists are never compressed.',
   ),
   'set-max-intset-entries': setting(
     'set-max-intset-entries',
@@ -574,7 +572,7 @@ const fixedTruths = {
   save: fixed('', 'the replicated log provides persistence, so there are no timed RDB files'),
   activerehashing: fixed('yes', 'hash tables always grow in small steps'),
   daemonize: fixed('no', 'the process stays in the foreground, for a service manager to run'),
-  supervised: fixed('no', 'the process does not talk to a service manager'),
+  supervised: fixed('no', 'systemd is notified whenever it sets NOTIFY_SOCKET'),
   replicaof: fixed('', 'nodes replicate through Raft: see peers', ['slaveof']),
   'replica-read-only': fixed('no', 'every node accepts writes: see follower-writes', ['slave-read-only']),
   'cluster-require-full-coverage': fixed('yes', 'one shard has all slots'),
