@@ -25,7 +25,7 @@ const peersIn = (rows) => PEER_NAMES.filter((name) => rows[name] !== undefined);
 function throughput(run) {
   const names = Object.keys(run.loads);
   return [
-    `Requests a second, and in brackets the ratio to redis-server with nothing on disk and to \`appendfsync always\`. \`redis-benchmark -c 50 -d 64 -r 100000\`, medians of ${run.rounds} alternating runs, ${run.cpus} cores for everything, load generator and all nodes included; ${when(run)}.`,
+    `**Throughput**, in requests a second; P is the pipeline depth. The brackets hold the ratios to redis-server with nothing on disk and with \`appendfsync always\`. The load is \`redis-benchmark -c 50 -d 64 -r 100000\`, and shares ${run.cpus} cores with all nodes. Figures are medians of ${run.rounds} alternating runs (${when(run)}).`,
     markdownTable(
       ['', ...names],
       peersIn(run.loads[names[0]]).map((peer) => [titleOf(peer), ...names.map((name) => both(run.loads[name][peer]))]),
@@ -38,7 +38,7 @@ function cost(run) {
   const cell = ({ main, all }) => `${main.toFixed(1)} (${all.toFixed(1)})`;
   const peers = [...PEER_NAMES, ...IO_THREAD_PEERS].filter((peer) => run.loads[names[0]][peer] !== undefined);
   return [
-    `Processor time a command, µs: of the thread that runs the commands, which is what a node with more cores is bounded by, and in brackets of all of it, log and snapshotter included. The same load; ${when(run)}.`,
+    `**Processor time** for each command under the same load, in µs. The first figure is that of the thread that runs the commands, which bounds a node with more cores. The brackets include log and snapshotter (${when(run)}).`,
     markdownTable(
       ['', ...names],
       peers.map((peer) => [titleOf(peer), ...names.map((name) => cell(run.loads[name][peer]))]),
@@ -57,14 +57,14 @@ function leaderboard(run) {
   const peers = peersIn(run.loads[names[0]]);
   const summarized = Object.keys(LEADERBOARD_FLOORS);
   return [
-    `A leaderboard: one sorted set of ${(run.members / 1e6).toLocaleString('en')} M members, 50 clients, the same way: geometric means of the ratios, of ${listOf(names, 'read')} to redis-server with nothing on disk, of ${listOf(names, 'write')} to \`appendfsync always\`; ${when(run)}.`,
+    `**A leaderboard** of ${(run.members / 1e6).toLocaleString('en')} M members with 50 clients, as geometric means of ratios. Reads (${listOf(names, 'read')}) are compared with redis-server with nothing on disk, and writes (${listOf(names, 'write')}) with \`appendfsync always\` (${when(run)}).`,
     markdownTable(
       ['', ...summarized],
       [
         ...peers
           .filter((peer) => peer.startsWith('holdfast'))
           .map((peer) => [titleOf(peer), ...summarized.map((name) => share(run.summary[peer][name]))]),
-        ['to be reached', ...Object.values(LEADERBOARD_FLOORS).map((floor) => share(floor.share))],
+        ['target', ...Object.values(LEADERBOARD_FLOORS).map((floor) => share(floor.share))],
       ],
     ),
   ];
@@ -85,7 +85,7 @@ function memory(run) {
     ];
   };
   return [
-    `Memory for the same data, an empty server taken off, and in brackets the ratio; the longest stall of Holdfast's event loop while loading and while holding for ${run.hold} s; ${when(run)}${run.scale === 1 ? '' : `, at ${run.scale} of the sizes named`}.`,
+    `**Memory** for the same data, less that of an empty server, with the ratio in brackets. The last column is the longest stall of Holdfast's event loop while it loads the data, and while it holds them for ${run.hold} s (${when(run)}${run.scale === 1 ? '' : `, at ${run.scale} of the sizes named`}).`,
     markdownTable(
       [
         '',
