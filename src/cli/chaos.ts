@@ -6,13 +6,16 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import { VERSION } from '../node/version.ts';
 import { takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
+import { findSqlite, NO_SQLITE } from '../platform/sqlite.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
 import { FAULT_NAMES, type FaultName } from './chaos/faults.ts';
-import { type BeginLine, type EndLine, HistoryFile } from './chaos/history-file.ts';
+import { type BeginLine, type EndLine, HistoryFile, readHistory } from './chaos/history-file.ts';
 import { ChaosNodes } from './chaos/nodes.ts';
+import { reportPage } from './chaos/report-page.ts';
+import { RunDatabase } from './chaos/run-database.ts';
+import { RunSummarizer } from './chaos/run-summary.ts';
 import { ChaosRun, WORKLOAD_NAMES, type RunOptions } from './chaos/run.ts';
 import { Target, type TargetCommands } from './chaos/target.ts';
-import { writeReport } from './chaos/write-report.ts';
 import { SECRET_FILE } from './embedded/nodes.ts';
 
 const UNITS = { '': 1000, s: 1000, m: 60_000, h: 3_600_000 } as const;
@@ -163,4 +166,24 @@ function report(run: ChaosRun, files: readonly string[]): string {
     ...files,
   ];
   return `${lines.join('\n')}\n`;
+}
+
+/** Writes a run's page and its file for queries beside its history. Returns the files, or why one is missing. */
+async function writeReport(history: string): Promise<string[]> {
+  const page = path.join(path.dirname(history), 'report.html');
+  const file = path.join(path.dirname(history), 'run.sqlite');
+  const summarizer = new RunSummarizer();
+  const database = findSqlite() === undefined ? undefined : new RunDatabase(file);
+  try {
+    for await (const line of readHistory(history)) {
+      summarizer.add(line);
+      database?.add(line);
+    }
+    database?.finish();
+  } catch (thrown) {
+    database?.abandon();
+    throw thrown;
+  }
+  fs.writeFileSync(page, reportPage(summarizer.finish()), { mode: 0o600 });
+  return [page, database === undefined ? `no run.sqlite: ${NO_SQLITE}` : file];
 }

@@ -10,14 +10,13 @@
 // - Log time never goes back (LogClock; consensus seals no entry with an earlier one).
 import { assert } from '../base/assert.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, makeEntry, writeEntryHeader } from '../base/entry.ts';
+import { LEADER_GONE, type CommittedEntry, type LogFailure, type RaftRole } from '../base/interfaces/link.ts';
 import { APPLY_WINDOW_BYTES, BATCH_RECORDS_MAX, BATCH_TARGET_BYTES, MiB } from '../base/limits.ts';
 import { LogClock } from '../base/log-clock.ts';
-import { LEADER_GONE, type CommittedEntry, type LogFailure, type RaftRole } from '../base/interfaces/link.ts';
 import { describeRecord } from '../base/record-envelope.ts';
 import { readUint32 } from '../base/uint.ts';
 import { Errors } from '../commands/errors.ts';
 import { ApplyLoop, type ApplyHost, type OtherMessage } from './apply-loop.ts';
-import { Backpressure } from './backpressure.ts';
 import { areWhole, keepOwn, piecesOf, putInFront, waitersOf, waitersOfEntry, type Piece } from './batches.ts';
 import { ClientBacklog } from './client-backlog.ts';
 import { ConsensusRequests } from './consensus-requests.ts';
@@ -623,5 +622,31 @@ export class Engine implements ApplyHost {
     this.logVersion.look();
     this.backpressure.check();
     this.#options.host.flush();
+  }
+}
+
+/**
+ * Back pressure: notes that sockets are not read because too much is on its way to the log, and calls back when that is
+ * over.
+ */
+class Backpressure {
+  readonly #holds: () => boolean;
+  readonly #onEnd: () => void;
+  #noted = false;
+
+  constructor(holds: () => boolean, onEnd: () => void) {
+    this.#holds = holds;
+    this.#onEnd = onEnd;
+  }
+
+  /** Records that sockets are no longer read because of it. */
+  note(): void {
+    this.#noted = true;
+  }
+
+  check(): void {
+    if (!this.#noted || this.#holds()) return;
+    this.#noted = false;
+    this.#onEnd();
   }
 }

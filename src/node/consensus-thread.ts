@@ -1,13 +1,13 @@
 // Entry point of the consensus thread: opens the data directory and the log, connects to the peers, and runs Consensus.
 // A damaged log is set aside, and the node asks to rejoin. A log that can't be opened ends the process.
 import type { Histogram } from 'node:perf_hooks';
-import { parentPort, workerData } from 'node:worker_threads';
-import type { MessagePort } from 'node:worker_threads';
+import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
-import type { LogBase } from '../base/log-base.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import type { Transport } from '../base/interfaces/transport.ts';
+import type { LogBase } from '../base/log-base.ts';
 import { MACHINE_VERSION } from '../engine/machine/machine.ts';
 import type { ConsensusOptions } from '../log/consensus/consensus-options.ts';
 import { Consensus } from '../log/consensus/consensus.ts';
@@ -25,7 +25,6 @@ import {
 import { logIdentityOf, type DataDirIdentity } from '../log/disk/identity-file.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { delaySyncs, failAfterSyncs, openWalLog, type WalLog } from '../log/disk/wal-log.ts';
-import { noPeers } from '../log/peers/no-peers.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { TcpPeers } from '../log/peers/tcp-peers.ts';
 import { initialConfiguration, seedConfiguration } from '../log/raft/membership.ts';
@@ -39,6 +38,15 @@ import { PortConsensusLink } from '../platform/thread-link.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import type { Peer } from '../server/config/config-kinds.ts';
 import { watchApply } from './apply-watch.ts';
+
+/** Transport of a cluster with one node: opens no port and sends nothing. */
+const noPeers: Transport = {
+  start: () => undefined,
+  setPeers: () => undefined,
+  send: () => undefined,
+  queuedBytes: () => 0,
+  close: () => undefined,
+};
 
 export interface ConsensusThreadData {
   readonly dir: string;

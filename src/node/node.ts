@@ -4,7 +4,8 @@ import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { errorText } from '../base/errors.ts';
+import { LocalFault } from '../base/assert.ts';
+import { errorText, OperationalError } from '../base/errors.ts';
 import type { ClientListener } from '../base/interfaces/client-listener.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { REPLICATED_SETTING_NAMES } from '../base/replicated-settings.ts';
@@ -36,7 +37,6 @@ import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import type { Access } from './access.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
-import { faultOf } from './debug-record.ts';
 import { openHttpPort } from './http-pages.ts';
 import { migrate } from './migration.ts';
 import type { NodeTls } from './node-tls.ts';
@@ -236,7 +236,7 @@ export class Node {
 
   #makeMachine(): Machine {
     const machine = new Machine(new CommandTable(allCommands), this.#machineReport(), this.#accessClockMs, { discard });
-    machine.debugFault = faultOf(this.#loaded.values['node-id']);
+    machine.debugFault = debugRecordFault(this.#loaded.values['node-id']);
     return machine;
   }
 
@@ -450,4 +450,29 @@ function die(logger: Logger, reason: string, error?: Error): never {
   logger.error({ reason, ...(error === undefined ? {} : { error }) }, 'this node is exiting');
   process.stderr.write(`holdfast: ${errorText(reason)}\n`);
   process.exit(1);
+}
+
+/**
+ * Returns what ends this process when it applies a DEBUG RECORD, in one of the ways in which a faulty command could.
+ * `node`: name of the node concerned; '': all.
+ */
+function debugRecordFault(self: string): (kind: string, node: string) => void {
+  return (kind, node) => {
+    if (node !== '' && node !== self) return;
+    switch (kind) {
+      case 'throw':
+        throw new LocalFault('DEBUG RECORD THROW');
+      case 'loop':
+        for (;;);
+      case 'heap':
+        return fillHeap();
+      default:
+        throw new OperationalError('CONFIG', `DEBUG RECORD ${kind}: unknown fault`);
+    }
+  };
+}
+
+function fillHeap(): never {
+  const kept: unknown[] = [];
+  for (;;) kept.push(Array.from({ length: 1000 }, (_, i) => ({ i })));
 }

@@ -48,11 +48,11 @@ import { ClientList } from './sessions/client-list.ts';
 import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
 import { ClientPause } from './sessions/client-pause.ts';
 import { CommandGate } from './sessions/command-gate.ts';
+import { HeldBack } from './sessions/held-back.ts';
 import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
 import { SessionMode } from './sessions/session-modes.ts';
 import { Session } from './sessions/session.ts';
-import { Sessions } from './sessions/sessions.ts';
 import { ShardView } from './shard-view.ts';
 import { Shutdown } from './shutdown.ts';
 import { Snapshots } from './snapshots.ts';
@@ -500,5 +500,32 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       }
     }
     this.flush();
+  }
+}
+
+/** Sessions by number. Remembers the last one found, since a pipeline's replies come together. */
+class Sessions extends Map<number, Session> {
+  #last: Session | undefined;
+  readonly heldBack = new HeldBack();
+
+  override get(id: number): Session | undefined {
+    if (this.#last?.id !== id) this.#last = super.get(id);
+    return this.#last;
+  }
+
+  override set(id: number, session: Session): this {
+    this.#last = undefined;
+    return super.set(id, session);
+  }
+
+  override delete(id: number): boolean {
+    this.heldBack.closed(id);
+    this.#last = undefined;
+    return super.delete(id);
+  }
+
+  override clear(): void {
+    this.#last = undefined;
+    super.clear();
   }
 }

@@ -1,25 +1,25 @@
 // Single run of the snapshotter's tasks (snapshotter.ts): from reading the object store until the first task fails.
 import { must } from '../base/assert.ts';
-import { entryTimeMs } from '../base/entry.ts';
+import { decodeConfiguration, type ConfigurationAt, type MemberAddress } from '../base/configuration.ts';
+import { entryTimeMs, entryIndex, EntryKind, entryKind } from '../base/entry.ts';
 import { OperationalError, errorText } from '../base/errors.ts';
 import { randomHex } from '../base/interfaces/entropy.ts';
 import type { LogFeed } from '../base/interfaces/log-feed.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
 import type { PublishedSnapshot, SnapshotterProgress, SnapshotterState } from '../base/interfaces/publisher.ts';
 import { Machine } from '../engine/machine/machine.ts';
 import { Archiver } from './archiver.ts';
 import { type Catalog, hasManifest, manifestKey, readCatalog, segmentChain, snapshotFolder } from './catalog.ts';
 import { backoffMs, isStoreTrouble, ChangeSignal, Retries, Stopped } from './change-signal.ts';
 import { AwaitedCheckpoint } from './checkpoints.ts';
-import { LogMembers } from './log-members.ts';
 import { dataOf, keysOf } from './machine-facts.ts';
 import { encodeManifest, type SnapshotManifest } from './manifest.ts';
 import { paced } from './pacing.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';
 import { Retention } from './retention.ts';
 import { isCut, lastPlace, SameLog } from './same-log.ts';
-import { loadSeed, reachOf } from './seeds.ts';
 import { SnapshotSchedule } from './snapshot-schedule.ts';
-import type { SnapshotterOptions } from './snapshotter-options.ts';
+import type { SnapshotterOptions, Seed } from './snapshotter-options.ts';
 import {
   isSnapshotFault,
   loadSnapshot,
@@ -27,6 +27,8 @@ import {
   soundSnapshots,
   writeSnapshot,
   type WrittenSnapshot,
+  loadMachine,
+  type MachineMaking,
 } from './stored-snapshot.ts';
 
 /** Time after which the machine lets sockets and the archive have their turn. */
@@ -572,4 +574,72 @@ function bytesOf({ parts }: SnapshotManifest): number {
 
 function publishedForm({ index, term, digest }: SnapshotManifest, key: string, sha256: string): PublishedSnapshot {
   return { index, term, manifestKey: key, manifestSha256: sha256, digest };
+}
+
+/**
+ * Loads the first readable seed that ends behind entry `behind`. Seeds are snapshots outside the object store, for a
+ * snapshotter whose store has none that the log continues.
+ */
+async function loadSeed(
+  seeds: readonly Seed[],
+  behind: number,
+  making: MachineMaking,
+  logger: Logger,
+  onBytes: (bytes: number, total: number) => void,
+): Promise<Machine | undefined> {
+  for (const seed of seeds) {
+    if (seed.index <= behind) continue;
+    try {
+      return await loadMachine(seed.source, seed, making, onBytes);
+    } catch (thrown) {
+      logger.error(
+        { index: seed.index, reason: errorText(thrown) },
+        'a snapshot on this disk cannot be read: it is ignored',
+      );
+    }
+  }
+  return undefined;
+}
+
+/** Returns the last index that the store leads to. */
+function reachOf(catalog: Catalog): number {
+  return segmentChain(catalog.segments, soundSnapshots(catalog)[0]?.index ?? 0).lastIndex;
+}
+
+/**
+ * Tracks the cluster's members by the log, since they may change after the snapshotter was configured.
+ *
+ * What must hold: members are reported only once the log is proven to be the archive's (same-log.ts). An archive of
+ * another cluster with the same id names other members, and their log would match it.
+ */
+class LogMembers {
+  readonly #tell: (members: readonly MemberAddress[]) => void;
+  #newest: ConfigurationAt | undefined;
+  #isProven = false;
+
+  constructor(tell: (members: readonly MemberAddress[]) => void) {
+    this.#tell = tell;
+  }
+
+  /** Takes a configuration; undefined: the members never changed. */
+  know(at: ConfigurationAt | undefined): void {
+    if (at === undefined || at.index <= (this.#newest?.index ?? 0)) return;
+    this.#newest = at;
+    if (this.#isProven) this.#tell(at.configuration.members);
+  }
+
+  /** Takes committed entries on arrival, long before they are applied. */
+  seen(entries: readonly Uint8Array[]): void {
+    for (const entry of entries) {
+      if (entryKind(entry) !== EntryKind.membership) continue;
+      const configuration = decodeConfiguration(EntryKind.membership, entry);
+      if (configuration !== undefined) this.know({ index: entryIndex(entry), configuration });
+    }
+  }
+
+  /** Marks the log as the archive's, and begins to report members. */
+  prove(): void {
+    this.#isProven = true;
+    if (this.#newest !== undefined) this.#tell(this.#newest.configuration.members);
+  }
 }

@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { loadSimulation } from '../../scripts/simulation.mjs';
+import { type Edit, loadSimulation } from '../../scripts/simulation.mjs';
 import type { RunOptions } from './simulator.ts';
 
 const FRESH_SECONDS = Number(process.env['SIMULATION_SECONDS'] ?? '15');
@@ -82,6 +82,12 @@ describe('the cluster in simulation', () => {
 });
 
 describe('the simulation finds what was broken on purpose', () => {
+  test('the text that each seeded bug replaces stands once in its file', () => {
+    const count = ({ file, from }: Edit): number =>
+      readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8').split(from).length - 1;
+    expect(SEEDED_BUGS.flatMap(({ edits = [] }) => edits).filter((edit) => count(edit) !== 1)).toEqual([]);
+  });
+
   for (const { name, edits } of SEEDED_BUGS.filter(({ isQuick }) => isQuick === true)) {
     test(name, { timeout: 300_000 }, async () => {
       const { hunt, SEEDED_BUGS: bugs } = await loadSimulation(edits);

@@ -9,13 +9,12 @@ import { refusalIn, scopeOf } from '../acl/refusals.ts';
 import { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { NAN_TEXT } from '../lua/numbers.ts';
-import type { LuaTable, LuaValue } from '../lua/values.ts';
+import { LuaTable, type LuaValue } from '../lua/values.ts';
 import type { CallStats } from '../scripting.ts';
 import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { type Callable, CallableCommands } from './callable.ts';
 import type { ScriptRun } from './run.ts';
-import { askForAll, sortedScan } from './sorted-scan.ts';
 import { countedErrorTable, errorTable, isCountedError, ValueReply } from './value-reply.ts';
 import { stepsThroughWhole } from './whole-values.ts';
 
@@ -209,4 +208,34 @@ export class ScriptCalls {
     const value = reply.take();
     return isWholeScan ? sortedScan(value) : value;
   }
+}
+
+/**
+ * Makes a script's ZSCAN of a large sorted set return all members at once: the order of its hash table, and how much a
+ * call covers, differ between nodes. Returns false, with nothing changed, if that is not needed.
+ */
+function askForAll(context: CommandContext): boolean {
+  const { args, keyspace } = context;
+  const key = context.lookupPeek(1);
+  if (key === 0 || keyspace.encodingName(key) !== 'skiplist' || args.integer64(2) === undefined) return false;
+  const end = args.end(args.count - 1);
+  const all = Buffer.concat([args.bytes.subarray(0, end), Buffer.from(`0COUNT${Number.MAX_SAFE_INTEGER}`)]);
+  args.bytes = all;
+  args.starts[2] = end;
+  args.ends[2] = end + 1;
+  args.push(end + 1, end + 6);
+  args.push(end + 6, all.length);
+  return true;
+}
+
+/** Sorts members by their bytes, each with its score. */
+function sortedScan(reply: LuaValue): LuaValue {
+  const list = reply instanceof LuaTable ? reply.get(2) : undefined;
+  if (!(list instanceof LuaTable)) return reply;
+  const items = list.items();
+  const pairs: (readonly [member: string, score: LuaValue])[] = [];
+  for (let i = 0; i < items.length; i += 2) pairs.push([items[i] as string, items[i + 1]]);
+  pairs.sort(([a], [b]) => (a < b ? -1 : 1));
+  list.replaceItems(pairs.flat());
+  return reply;
 }

@@ -1,7 +1,13 @@
 // Commands FUNCTION, FCALL and FCALL_RO. Libraries are state of the machine, so their changes, and FCALL, are log
 // records.
 import { must } from '../../base/assert.ts';
+import { StringSpan } from '../../base/string-span.ts';
 import type { Reply } from '../../resp/reply.ts';
+import { RdbError } from '../../store/rdb/error.ts';
+import { Opcode } from '../../store/rdb/format.ts';
+import { EndOfInput, RdbInput } from '../../store/rdb/input.ts';
+import { RdbOutput } from '../../store/rdb/output.ts';
+import { endPayload, FOOTER_BYTES, footerFault } from '../../store/rdb/payload-footer.ts';
 import { printed } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
@@ -9,9 +15,41 @@ import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.t
 import { globMatchText } from '../glob.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { LibraryFault } from './functions.ts';
-import { payloadOf, sourcesIn } from './library-payload.ts';
 import { isFlushMode } from './script-commands.ts';
 import { functionsOf } from './scripts.ts';
+
+/** Payload of FUNCTION DUMP and RESTORE: each library as in an RDB file, then a footer. */
+function libraryPayload(libraries: Iterable<FunctionLibrary>): Uint8Array {
+  const output = new RdbOutput();
+  for (const { source } of libraries) {
+    output.byte(Opcode.functionLibrary);
+    output.text(source);
+  }
+  endPayload(output);
+  return output.ready.length === 1 ? output.ready[0]! : Buffer.concat(output.ready);
+}
+
+/** Returns the sources, or an error text. */
+function sourcesIn(bytes: Uint8Array, start: number, end: number): string[] | string {
+  const fault = footerFault(bytes, start, end, 0);
+  if (fault !== undefined) return fault;
+  const input = new RdbInput(false);
+  const span = new StringSpan();
+  const sources: string[] = [];
+  input.add(bytes.subarray(start, end - FOOTER_BYTES));
+  try {
+    while (input.left > 0) {
+      if (input.byte() !== Opcode.functionLibrary) return 'ERR given type is not a function';
+      input.string(span);
+      sources.push(Buffer.from(span.bytes.subarray(span.start, span.end)).toString('latin1'));
+    }
+  } catch (thrown) {
+    if (thrown instanceof RdbError || thrown instanceof EndOfInput)
+      return 'ERR failed loading the given functions payload';
+    throw thrown;
+  }
+  return sources;
+}
 
 const FUNCTION_HELP = [
   'DELETE <library name>',
@@ -167,7 +205,7 @@ function stats(context: CommandContext): void {
 }
 
 function dump(context: CommandContext): void {
-  const payload = payloadOf(librariesOf(context));
+  const payload = libraryPayload(librariesOf(context));
   context.reply.bulk(payload, 0, payload.length);
 }
 const callFlags: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];

@@ -22,7 +22,7 @@ import { Users, type UsersRecord } from '../../commands/acl/users.ts';
 import { valueTypes } from '../../commands/all.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
-import { Publishing, type PublishedRecord } from '../../commands/publishing.ts';
+import { Publishing, type PublishedRecord, publishedText } from '../../commands/publishing.ts';
 import { Scripting, type ScriptingRecord } from '../../commands/scripting.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
@@ -31,13 +31,12 @@ import { NullReply } from '../../resp/null-reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { Keyspace, type KeyspaceOptions } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
+import { settledVersion } from '../../store/keyspace/versions.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
-import { PayloadReader, RecordKind, RecordView } from './record-codec.ts';
-import { stateDigest } from './state-digest.ts';
+import { PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
 import { type Waiter, Waiters } from './waiters.ts';
-import { haveWatchedChanged } from './watches.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
 const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
@@ -554,4 +553,68 @@ export class Machine {
 
 export function digestText(digest: Digest): string {
   return digest.high.toString(16).padStart(8, '0') + digest.low.toString(16).padStart(8, '0');
+}
+
+/** Part of the machine that the digest covers. */
+interface State {
+  readonly keyspace: Keyspace;
+  readonly settings: ReplicatedSettings;
+  readonly publishing: Publishing;
+  readonly version: number;
+  readonly waiters: Waiters;
+  readonly scripting: Scripting;
+  readonly users: Users;
+}
+
+/** Digest of a machine's whole state: the keyspace and everything beside it. */
+function stateDigest({ keyspace, settings, publishing, version, waiters, scripting, users }: State): Digest {
+  const { low, high } = keyspace.digest();
+  let rest = 0x811c9dc5;
+  const add = (text: string): void => {
+    for (const c of text) rest = Math.imul(rest ^ c.charCodeAt(0), 0x01000193);
+  };
+  for (const name of settingNamesAt(version)) add(`${name}=${String(settings[name])};`);
+  add(publishedText(publishing.newest));
+  if (version > 1) add(`machine-version=${version};`);
+  for (const { node, boot, session, sequence, protocol, db, command } of waiters) {
+    add(`waits=${[node, boot, session, sequence, protocol, db].join()},${Buffer.from(command).toString('latin1')};`);
+  }
+  add(scripting.text);
+  add(users.text);
+  return { low: (low ^ rest) >>> 0, high: (high + (rest >>> 0)) >>> 0 };
+}
+
+interface WatchJudge {
+  readonly keyspace: Keyspace;
+  readonly timeMs: number;
+  readonly lastCheckpointIndex: number;
+}
+
+/**
+ * Reads `count` watched keys from `reader`; returns true if one has changed since `watchedAt`. `index` is that of the
+ * EXEC's entry.
+ */
+function haveWatchedChanged(
+  judge: WatchJudge,
+  record: RecordView,
+  reader: PayloadReader,
+  watchedAt: number,
+  count: number,
+  index: number,
+): boolean {
+  const { keyspace, timeMs, lastCheckpointIndex } = judge;
+  // Snapshots are cut at checkpoints and hold no versions: a watch from before a checkpoint can't be judged on every
+  // node.
+  let changed = watchedAt !== NO_WATCH && watchedAt < lastCheckpointIndex;
+  for (let i = 0; i < count; i++) {
+    const db = reader.uint16();
+    const version = reader.uint53();
+    const length = reader.uint32();
+    const start = reader.skip(length);
+    const own = keyspace.version(db, record.bytes, start, start + length, timeMs);
+    // A node that began from a snapshot does not know which entry before the last checkpoint changed a key.
+    if (settledVersion(own, index, lastCheckpointIndex) !== settledVersion(version, index, lastCheckpointIndex))
+      changed = true;
+  }
+  return changed;
 }

@@ -10,12 +10,12 @@ import { must } from '../../base/assert.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
 import { EntryKind, entryTimeMs } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
+import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
+import type { CommittedEntry, EngineMessage, HeldState, ConsensusLink } from '../../base/interfaces/link.ts';
+import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
-import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
-import type { CommittedEntry, EngineMessage, HeldState } from '../../base/interfaces/link.ts';
-import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import type { RecordDescription } from '../../base/record-envelope.ts';
 import { RaftNode } from '../raft/raft.ts';
 import { MessageType, type Entry, type Message, type Ready } from '../raft/types.ts';
@@ -28,7 +28,6 @@ import { LeaderNotifier } from './leader-notifier.ts';
 import { LeadershipTransfer } from './leadership-transfer.ts';
 import { LogFeedServer } from './log-feed.ts';
 import { LogMaintenance } from './log-maintenance.ts';
-import { refuseIfLogIsNeeded } from './log-unavailable.ts';
 import { MemberNews } from './member-news.ts';
 import { MembershipChanges } from './membership-changes.ts';
 import { PeerAdmission } from './peer-admission.ts';
@@ -670,5 +669,30 @@ export class Consensus {
     this.#options.transport.close();
     this.#options.store.close();
     this.#options.link.send({ type: 'stopped', reason });
+  }
+}
+
+const LOG_UNWRITABLE = 'the log of this node cannot be written';
+
+/** Refuses a message that needs the log while it can't be written, so that no client waits. Returns false for others. */
+function refuseIfLogIsNeeded(link: ConsensusLink, message: EngineMessage): boolean {
+  switch (message.type) {
+    case 'propose':
+      link.send({ type: 'refused', id: message.id, reason: LOG_UNWRITABLE });
+      return true;
+    case 'forward':
+      link.send({ type: 'forward-failed', id: message.id, reason: LOG_UNWRITABLE });
+      return true;
+    case 'read-index':
+      link.send({ type: 'read-failed', id: message.id });
+      return true;
+    case 'transfer':
+      link.send({ type: 'transferred', id: message.id, error: LOG_UNWRITABLE });
+      return true;
+    case 'change-members':
+      link.send({ type: 'members-changed', id: message.id, error: LOG_UNWRITABLE });
+      return true;
+    default:
+      return false;
   }
 }

@@ -24,7 +24,6 @@ import { commandFrame } from '../../resp/frame.ts';
 import { firstRulesOf, readUserFile } from '../config/user-lines.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 import { Auditor } from '../info/auditor.ts';
-import { RefusedLog } from './refused-log.ts';
 import { TokenLogins } from './token-logins.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
 
@@ -388,5 +387,54 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   #logCommand(words: readonly string[], done: (error: string | undefined) => void): void {
     const bytes = commandFrame(words);
     this.#server.engine.submitInternal(RecordKind.command, 0, (builder) => builder.put(bytes, 0, bytes.length), done);
+  }
+}
+
+type Told = Omit<RefusedEntry, 'count' | 'ageSeconds'>;
+
+/** Limits for counting repetitions, as in Redis: within a minute, among the newest ten. */
+const MERGE_WINDOW_MS = 60_000;
+const COMPARED = 10;
+/** Bytes shown of a key, channel or name: keys may have megabytes. */
+const SHOWN_BYTES_MAX = 1024;
+
+/** Copies a shortened text: a slice would keep the whole one in memory. */
+const shortened = (text: string): string =>
+  text.length <= SHOWN_BYTES_MAX ? text : Buffer.from(text.slice(0, SHOWN_BYTES_MAX), 'latin1').toString('latin1');
+
+/** Keeps ACL LOG: the newest refusals of this node. */
+class RefusedLog {
+  /** Newest first. */
+  #entries: { told: Told; count: number; atMs: number }[] = [];
+  readonly #lengthMax: () => number;
+
+  constructor(lengthMax: () => number) {
+    this.#lengthMax = lengthMax;
+  }
+
+  add(all: Told, nowMs: number): void {
+    const told = { ...all, object: shortened(all.object), username: shortened(all.username) };
+    const same = this.#entries
+      .slice(0, COMPARED)
+      .find(
+        ({ told: { reason, context, object, username }, atMs }) =>
+          reason === told.reason &&
+          context === told.context &&
+          object === told.object &&
+          username === told.username &&
+          nowMs - atMs <= MERGE_WINDOW_MS,
+      );
+    const rest = this.#entries.filter((entry) => entry !== same);
+    this.#entries = [{ told, count: (same?.count ?? 0) + 1, atMs: nowMs }, ...rest].slice(0, this.#lengthMax());
+  }
+
+  newest(count: number, nowMs: number): readonly RefusedEntry[] {
+    return this.#entries
+      .slice(0, count)
+      .map(({ told, count: times, atMs }) => ({ ...told, count: times, ageSeconds: (nowMs - atMs) / 1000 }));
+  }
+
+  reset(): void {
+    this.#entries = [];
   }
 }

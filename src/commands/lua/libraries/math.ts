@@ -18,9 +18,24 @@ import {
   power,
 } from '../../../base/exponential.ts';
 import { argumentError, intArgument, numberArgument } from '../arguments.ts';
-import { drand48 } from '../drand48.ts';
 import type { LuaState } from '../state.ts';
 import { NOTHING, type LuaFunction, type LuaValue } from '../values.ts';
+
+const DRAND48_MULTIPLIER = 0x5deece66dn;
+const DRAND48_INCREMENT = 0xbn;
+const DRAND48_SEED_LOW = 0x330en;
+const DRAND48_BITS = 48;
+/** Redis takes the upper 31 bits, like lrand48, without the highest result. */
+const DRAND48_RESULT_MAX = 0x7fffffff;
+
+/** Generator behind math.randomseed, POSIX's drand48: a seeded script gets the same numbers as on Redis. */
+function drand48(seed: number): () => number {
+  let x = (BigInt(seed >>> 0) << 16n) | DRAND48_SEED_LOW;
+  return () => {
+    x = BigInt.asUintN(DRAND48_BITS, x * DRAND48_MULTIPLIER + DRAND48_INCREMENT);
+    return (Number(x >> 17n) % DRAND48_RESULT_MAX) / DRAND48_RESULT_MAX;
+  };
+}
 
 const EXPONENT_MAX = 1200;
 const NORMAL_EXPONENT_MAX = 1000;
