@@ -1,5 +1,5 @@
-// One DEL of a sorted set of many members while 20 other clients read and write: the longest that any of them waits in
-// the second around it, beside the same load in a second without it.
+// Measures how long 20 reading and writing clients wait while one DEL removes a large sorted set. Compares the longest
+// wait in the second around the DEL with that in a second without it.
 import { loadBoard } from './lib/datasets.mjs';
 import { closedLoop, longestWait, nowMs, readsAndWrites } from './lib/load.mjs';
 import { fixed, printTable, record } from './lib/results.mjs';
@@ -15,7 +15,7 @@ const KEYS = 10_000;
 const VALUE = 'x'.repeat(64);
 const WARM_UP_MS = 500;
 const WINDOW_MS = 1000;
-/** What a server frees in the background may still hold clients up later. */
+/** Time to keep measuring after the reply: freeing in the background can still delay clients. */
 const AFTER_MS = 3000;
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -1,9 +1,9 @@
-// What an encrypted disk costs: processor time a SET on one node with `disk-encryption` and on one without, in turns.
+// Measures the CPU time per SET on one node with `disk-encryption` and on one without, in alternating rounds.
 import { costOf } from './cost.mjs';
 import { ENCRYPTED_PEER } from './lib/peers.mjs';
 import { alternate, fixed, median, printTable, record } from './lib/results.mjs';
 
-/** Options that come later win. */
+/** A later redis-benchmark option overrides an earlier one. */
 const LOADS = [
   { name: 'SET 64 B, P1', args: ['-t', 'set', '-P', '1'], requests: 100_000 },
   { name: 'SET 64 B, P16', args: ['-t', 'set', '-P', '16'], requests: 1_000_000 },
@@ -24,7 +24,7 @@ export async function benchEncryption(options, peers) {
     });
     const rows = LOADS.map(({ name }) => {
       const [off, on] = [plain, encrypted].map((peer) => samples(name, peer.name).map(({ all }) => all));
-      // Of neighbours in time, so that what else the machine did is in both.
+      // Subtract samples of the same round, so that background load on the machine cancels out.
       return { name, off: median(off), on: median(on), more: median(on.map((us, round) => us - off[round])) };
     });
     console.log(

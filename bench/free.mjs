@@ -1,6 +1,6 @@
-// Large values of every type go in every way that there is, while other clients read and write: the longest that any of
-// them waits from the command on, until all is given back. Each is a copy of one that is loaded once; what the copy
-// costs is not measured.
+// Removes large values of every type in every possible way while other clients read and write. Measures the longest
+// wait of a client from the command until all memory is freed. Each value is a copy of one that is loaded once; the
+// copying is not measured.
 import { MEMORY_CASES } from './lib/datasets.mjs';
 import { closedLoop, longestWait, nowMs, readsAndWrites } from './lib/load.mjs';
 import { callUnread } from './lib/resp.mjs';
@@ -10,7 +10,7 @@ const CLIENTS = 4;
 const KEYS = 10_000;
 const VICTIM = 'victim';
 const REST_MS = 1000;
-/** What is freed in the background may hold clients up later. */
+/** Time to keep measuring after the reply: freeing in the background can still delay clients. */
 const AFTER_MS = 3000;
 
 const VALUES = [
@@ -27,7 +27,7 @@ const WAYS = [
   { name: 'RENAME over it', command: ['RENAME', 'other', VICTIM] },
   { name: 'expiry', command: ['PEXPIRE', VICTIM, '1'] },
 ];
-/** The last: what the others are copied from goes with it. */
+/** FLUSHALL runs last, because it also removes the value that the other cases copy. */
 const FLUSH = { name: 'FLUSHALL', command: ['FLUSHALL'] };
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

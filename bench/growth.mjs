@@ -1,6 +1,6 @@
-// Loads that could grow without bound, each at N and at ten times N beside redis-server: how long it takes, the longest
-// wait of another client meanwhile, and the server's memory, at its highest and a while after. A fresh server for each,
-// so that none pays for another.
+// Runs loads that could grow without bound, at N and at ten times N, against Holdfast and redis-server. Measures the
+// duration, the longest wait of another client, and the server's memory at its peak and shortly after. Each load gets a
+// fresh server, so that none pays for another.
 import net from 'node:net';
 import { loadBoard } from './lib/datasets.mjs';
 import { nowMs, twelveDigits } from './lib/load.mjs';
@@ -11,12 +11,12 @@ import { fixed, printTable, record } from './lib/results.mjs';
 const PEERS = ['redis', 'holdfast-1'];
 const TIMES = [1, 10];
 const MiB = 2 ** 20;
-/** Between two commands of the other client, and between two looks at the memory. */
+/** Pauses between the other client's commands, and between memory samples. */
 const ASK_EVERY_MS = 2;
 const LOOK_EVERY_MS = 50;
-/** What a server frees in the background should be free by then. */
+/** Time for a server to finish freeing memory in the background. */
 const AFTER_MS = 3000;
-/** Longer than this no load takes that ends at all. */
+/** A load that takes longer than this is taken to hang. */
 const LOAD_MS_MAX = 60_000;
 const PIECE_BYTES = 256 * 1024;
 const VALUE = 'x'.repeat(100);
@@ -25,7 +25,7 @@ const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const inMiB = (bytes) => (bytes === undefined ? undefined : fixed(bytes / MiB, 0));
 const keyOf = (i) => `key:${twelveDigits(i)}`;
 
-/** Commands 0 to count − 1 as RESP, some hundred KiB at a time. */
+/** Yields commands 0 to count − 1 as RESP, in pieces of a few hundred KiB. */
 function* piecesOf(count, command) {
   let text = '';
   for (let i = 0; i < count; i++) {
@@ -37,7 +37,7 @@ function* piecesOf(count, command) {
   yield text;
 }
 
-/** Sends all of it at once, and reads meanwhile. */
+/** Sends all pieces at once, and reads replies meanwhile. */
 async function pipeline(port, pieces, replies) {
   const connection = await Connection.open(port);
   try {
@@ -54,7 +54,7 @@ async function pipeline(port, pieces, replies) {
   }
 }
 
-/** Reads nothing before the kernel has taken all of it, as clients do that build a pipeline first. */
+/** Reads no reply until the kernel has taken all pieces, like a client that builds its whole pipeline first. */
 async function sendThenRead(port, pieces, replyBytes) {
   const socket = net.connect({ port, host: '127.0.0.1' });
   try {
@@ -76,7 +76,7 @@ async function sendThenRead(port, pieces, replyBytes) {
   }
 }
 
-/** So many keys a second, each for two seconds, six seconds long. */
+/** Writes `perSecond` keys per second for six seconds, each with a TTL of two seconds. */
 async function shortLivedKeys({ port, control }, perSecond) {
   const turnMs = 50;
   const each = Math.round((perSecond * turnMs) / 1000);
@@ -135,8 +135,8 @@ const CASES = [
 ];
 
 /**
- * Another client, which reads all the time, and the memory of the server. Resolves, once told to stop, to the most of
- * both.
+ * Reads continuously as a second client, and samples the server's memory. Once stopped, resolves to the longest wait
+ * and the peak memory.
  */
 async function watch(peer, stop) {
   const client = await Client.open(peer.port);
@@ -161,7 +161,7 @@ async function watch(peer, stop) {
   return { waitMsMax, rssBytesMax };
 }
 
-/** Nothing of a server that has ended. */
+/** Returns the server's resident memory, or no field if the server has exited. */
 function after({ pid }) {
   try {
     return { rssBytesAfter: residentBytes(pid) };
@@ -175,7 +175,7 @@ async function measure(peers, name, { prepare, run }, count) {
   try {
     await prepare?.(peer, count);
     const stop = { asked: false };
-    // A server that ends under the load takes this client along; the load's own failure says so.
+    // If the server dies under the load, this client fails too. The load's own failure reports that.
     const watching = watch(peer, stop).catch(() => ({}));
     const startMs = nowMs();
     let timer;
@@ -183,7 +183,7 @@ async function measure(peers, name, { prepare, run }, count) {
     const result = await Promise.race([run(peer, count).catch((error) => ({ failure: error.message })), late]);
     clearTimeout(timer);
     const seconds = (nowMs() - startMs) / 1000;
-    // What is freed, or answered late, holds others up as well.
+    // Keep watching: freeing memory and late replies also delay other clients.
     if (result !== 'late') await pause(AFTER_MS);
     stop.asked = true;
     const most = result === 'late' ? await Promise.race([watching, pause(AFTER_MS).then(() => ({}))]) : await watching;

@@ -1,7 +1,7 @@
-// What clients of a leader feel of a member that is added: three nodes that hold many keys and have cut their logs
-// behind a published snapshot, one load on the leader, a part of what saturates them, in windows: alone, from HOLDFAST
-// ADDNODE until the new member votes, with it, and beside a process that only uses as much CPU and memory as it did.
-// Each member finds a fresh snapshot.
+// Measures how adding a member affects the leader's clients. Three nodes hold many keys and have compacted their logs
+// up to a published snapshot. The leader gets a fixed share of its saturation load, measured in windows: alone, from
+// HOLDFAST ADDNODE until the new member votes, with the new member, and next to a process that only uses as much CPU
+// and memory as the joining did. Each new member finds a fresh snapshot.
 import { stringOf, loadStrings } from './lib/datasets.mjs';
 import { nowMs, saturationOf } from './lib/load.mjs';
 import { ONLY_ASKED_FOR, pause, until, Workplace } from './lib/lone.mjs';
@@ -13,18 +13,18 @@ import { burn, windowOf, Windows, windowTable } from './lib/windows.mjs';
 const MEMBERS = ['n1', 'n2', 'n3'];
 const CLIENTS = 50;
 const WARM_UP_MS = 3000;
-/** Of the windows without a change of members. */
+/** Length of the windows without a membership change. */
 const WINDOW_SECONDS = 30;
-/** So often the bench looks how far the new member is: each look is work for one of the nodes. */
+/** Interval at which the bench polls the new member's progress. Each poll is work for a node. */
 const LOOK_MS = 250;
-/** At a time, as a new member works. */
+/** Length of the burner's CPU slices, similar to those of a joining member. */
 const BURN_MS = 0.5;
 const JOIN_MS_MAX = 600_000;
-/** What the new member does until it votes, one after another. */
+/** Phases of a new member until it votes, in order. */
 const PHASES = { start: 'joining: it starts', load: 'joining: it loads', follow: 'joining: it catches up' };
 const ORDER = ['alone', 'beside a burner', 'a member joins', ...Object.values(PHASES), 'with the new member'];
 
-/** Log, snapshot, archive of three nodes, and what the new one has. */
+/** Disk space for the logs of three nodes, the snapshot, the archive and the new member. */
 const bytesNeeded = (keys) => keys * 4000 + 8e9;
 const commandFor = (keys) => (random) => stringOf(random.below(keys));
 
@@ -41,7 +41,7 @@ export async function benchJoin(options) {
   }
 }
 
-/** Loaded, a snapshot published, and no log without it. Resolves to the leader. */
+/** Starts and loads the nodes, publishes a snapshot, and waits until all logs are compacted. Resolves to the leader. */
 async function startWithSnapshot(nodes, keys) {
   await Promise.all(nodes.map((node, i) => node.start({ snapshotter: i === 0 })));
   const leader = await until('a leader', 10_000, () => leaderOf(nodes));
@@ -64,7 +64,7 @@ async function leaderOf(nodes) {
   return undefined;
 }
 
-/** While there is load the snapshotter stands still: what it costs is another bench's. */
+/** Measures all windows. The snapshotter is stopped under load, since bench/snapshot.mjs measures its cost. */
 async function measure(place, { leader, directives, archiving, keys, repeats, share, from }) {
   const { snapshotterPid } = archiving;
   const windows = new Windows();
@@ -123,7 +123,7 @@ async function round({ leader, joiner, load, windows, from }) {
   return { ...times, cpuSeconds: cpu, bytes, loadSeconds: joiner.logged('the snapshot is loaded').seconds };
 }
 
-/** The term, while this node leads. */
+/** Returns the node's term. Throws if the node is no longer the leader. */
 async function termOf(node) {
   const info = await node.control.info('raft');
   if (info.get('raft_state') !== 'leader')
@@ -131,7 +131,7 @@ async function termOf(node) {
   return info.get('raft_term');
 }
 
-/** All that an operator does, until the new member votes. */
+/** Adds a member as an operator would, and waits until it votes. */
 async function join({ leader, joiner, load, windows }) {
   const startMs = nowMs();
   const secondsNow = () => (nowMs() - startMs) / 1000;
@@ -144,7 +144,7 @@ async function join({ leader, joiner, load, windows }) {
     for (const kind of ['a member joins', name])
       windows.add(kind, measured, (cpu - cpuBefore) / measured.window.seconds);
   };
-  /** Or until it is ready: one that ends before is an error at once. */
+  /** Waits until the new member logs the text or is ready. Fails at once if it exits before. */
   const saying = (text) =>
     Promise.race([
       ready,

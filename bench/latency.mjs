@@ -1,4 +1,4 @@
-// How long a client waits for GET and SET, one client alone and 50 at once, each with one command under way.
+// Measures the latency of GET and SET, with one client and with 50, each with one command in flight.
 import { closedLoop, percentile, twelveDigits } from './lib/load.mjs';
 import { alternate, fixed, medians, printTable, record } from './lib/results.mjs';
 import { encode } from './lib/resp.mjs';
@@ -93,8 +93,8 @@ export async function benchLatency(options, peers) {
 const STEPS = ['batch', 'to_log', 'fsync', 'peers', 'to_apply', 'apply', 'reply', 'total'];
 
 /**
- * The server's own account of its writes. What a client waits beyond `total` is the two sockets, the kernel and the
- * client.
+ * Prints the server's own breakdown of write latency. A client's wait beyond `total` is spent in the two sockets, the
+ * kernel and the client.
  */
 function printSteps(loads) {
   console.log(
@@ -118,7 +118,7 @@ function printSteps(loads) {
   );
 }
 
-/** Of stalls the worst counts, not the middle one. */
+/** Returns the longest stalls of all samples: for stalls the maximum matters, not the median. */
 function worstStalls(samples) {
   const fields = ['engineStallMsMax', 'consensusStallMsMax'].filter((field) => samples[0]?.[field] !== undefined);
   return Object.fromEntries(fields.map((field) => [field, Math.max(...samples.map((sample) => sample[field]))]));

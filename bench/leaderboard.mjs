@@ -1,4 +1,4 @@
-// A leaderboard: one sorted set of many members under the commands that games send to it.
+// Measures a leaderboard: one large sorted set under the commands that games send.
 import { closedLoop, twelveDigits } from './lib/load.mjs';
 import { loadBoard } from './lib/datasets.mjs';
 import { LEADERBOARD_FLOORS } from './lib/floors.mjs';
@@ -41,10 +41,10 @@ const LOADS = [1, 16].flatMap((pipeline) =>
   })),
 );
 const WARM_UP_REQUESTS = 2000;
-/** Players above and below. */
+/** Number of players read above and below a player. */
 const AROUND = 5;
 
-/** A player's rank, then the players about it: two commands, the second from the reply to the first. */
+/** Reads a player's rank, then the neighbouring players. The second command depends on the reply to the first. */
 function around(peer, members, pipeline, requests) {
   return closedLoop({
     port: peer.port,
@@ -74,7 +74,7 @@ async function measure(peer, load, members, requests) {
   });
 }
 
-/** peer → { 'reads P1': geometric mean of the ratios to the peer that the floor names, … } */
+/** Returns peer → { 'reads P1': geometric mean of the ratios to the floor's reference peer, … }. */
 export function summarize(table, peerNames) {
   const summary = {};
   for (const peer of peerNames) {
@@ -108,7 +108,7 @@ export async function benchLeaderboard(options, peers) {
       peers: running,
       measure: (peer, load) => measure(peer, load, members, Math.max(1000, Math.round(load.requests * options.scale))),
     });
-    // Every write went to a member that was there, or the set would have grown.
+    // Check that every write updated an existing member: otherwise the set would have grown.
     for (const peer of running) {
       const count = await peer.control.call('ZCARD', 'board');
       if (count !== members) throw new Error(`${peer.name}: ${count} members after the writes, ${members} before`);

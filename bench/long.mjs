@@ -1,5 +1,5 @@
-// Commands that look at all of a large value, or at much of it: the processor time that one takes of the thread that
-// answers clients, which is how long the others wait. Steadier than its reply's time on a busy machine.
+// Measures commands that read all or much of a large value. The figure is the CPU time of the thread that answers
+// clients, which is how long other clients wait. On a busy machine it is steadier than the time to the reply.
 import { MEMORY_CASES } from './lib/datasets.mjs';
 import { threadSeconds } from './lib/processes.mjs';
 import { callUnread } from './lib/resp.mjs';
@@ -10,8 +10,8 @@ const VICTIM = 'victim';
 const SETTLE_MS = 500;
 
 /**
- * `on`: the key that is loaded; `reads` leave it as it is, each of `writes` has a copy. `half` stands for half of the
- * elements.
+ * The cases. `on` is the loaded key. `reads` leave it unchanged, and each of `writes` works on a copy. `half` stands
+ * for half the number of elements.
  */
 const VALUES = [
   {
@@ -63,7 +63,7 @@ const VALUES = [
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Milliseconds of the main thread's time; the rest of what it does, with nobody else there, is next to nothing. */
+/** Returns the main thread's CPU time for the command, in ms. Without other clients its other work is negligible. */
 async function costOf(peer, words) {
   await pause(SETTLE_MS);
   const before = threadSeconds(peer.pid, peer.pid);

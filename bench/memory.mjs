@@ -1,5 +1,5 @@
-// Bytes for the same data beside redis-server, and how long the server stood still while it loaded and held them. A
-// fresh server for each case; what an empty one uses is taken off.
+// Compares memory use with redis-server for the same data, and measures stalls while the server loads and holds them.
+// Each case gets a fresh server, and the memory of an empty server is subtracted.
 import { MEMORY_CASES } from './lib/datasets.mjs';
 import { nowMs } from './lib/load.mjs';
 import { residentBytes } from './lib/processes.mjs';
@@ -16,7 +16,7 @@ async function usage(peer) {
   };
 }
 
-/** Holds the data: resolves to the longest wait of one client that asks all the time. */
+/** Holds the data, and resolves to the longest wait of a client that pings continuously. */
 async function hold(peer, seconds) {
   const endMs = nowMs() + seconds * 1000;
   let waitMsMax = 0;

@@ -1,7 +1,6 @@
-// `node bench/rdb.mjs [--keys 5000000] [--value 100] [--redis]`: MB/s and keys/s of writing a keyspace as an RDB file,
-// of loading it (with what a snapshot's restore adds: nothing but the digest), and of the CRC alone, in memory: no
-// disk. With --redis, redis-server loads the same file, and says how long that took. Give --dist for another build than
-// dist/.
+// `node bench/rdb.mjs [--keys 5000000] [--value 100] [--redis]`: measures MB/s and keys/s, in memory, of writing a
+// keyspace as an RDB file, of loading it (with the digest, as a snapshot's restore does), and of the CRC alone. With
+// --redis, redis-server loads the same file and reports its time. --dist selects a build other than dist/.
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -24,7 +23,7 @@ const { Crc64 } = await load('base/crc64.js');
 
 const newKeyspace = () => new Keyspace({ databases: 16, types: valueTypes, hashKey: new Uint8Array(16).fill(1) });
 
-/** Seconds on the clock and of CPU (which a busy machine leaves alone), and the longest step, milliseconds. */
+/** Runs `work`, and returns its wall and CPU seconds and its longest step in ms. CPU time holds on a busy machine. */
 function time(work) {
   const start = performance.now();
   const cpu = process.cpuUsage();

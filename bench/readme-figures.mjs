@@ -46,7 +46,7 @@ function cost(run) {
   ];
 }
 
-/** The commands of a kind, each once. */
+/** Lists the distinct commands of a kind. */
 const listOf = (names, kind) =>
   [...new Set(names.map((name) => name.replace(/ P\d+$/, '')))]
     .filter((name) => (kind === 'write') === /^Z(ADD|INCRBY)/.test(name))

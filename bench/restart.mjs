@@ -1,6 +1,6 @@
-// How long a node that was killed takes until it serves again: from its whole log, from a published snapshot and the
-// log behind it, the same with its snapshotter starting beside it; and redis-server with the same data as an RDB file.
-// And the speed of each part: writing a snapshot, verifying it, loading it, replaying the log.
+// Measures how long a killed node takes to serve again: from its whole log, from a published snapshot and the log after
+// it, and the same with its snapshotter starting too. Compares with redis-server loading the same data from an RDB
+// file. Also measures each part: writing, verifying and loading a snapshot, and replaying the log.
 import fs from 'node:fs';
 import path from 'node:path';
 import { expectCount, loadStrings, stringOf } from './lib/datasets.mjs';
@@ -9,7 +9,7 @@ import { ONLY_ASKED_FOR, until, Workplace } from './lib/lone.mjs';
 import { folderBytes } from './lib/processes.mjs';
 import { fixed, median, printTable, record } from './lib/results.mjs';
 
-/** Written behind the snapshot, as a share of the keys. */
+/** Writes after the snapshot, as a share of the keys. */
 const BEHIND_SHARE = 0.05;
 const OF_REDIS_MAX = 1.5;
 const SEGMENT_BYTES = 16 * 2 ** 20;
@@ -20,7 +20,7 @@ export async function benchRestart(options) {
   const { keys, repeats } = options;
   const place = new Workplace(options, bytesNeeded(keys));
   try {
-    // The log is cut as far as the snapshot allows.
+    // Compact the log as far as the snapshot allows.
     const node = place.holdfast('holdfast', [...ONLY_ASKED_FOR, '--log-keep-bytes', '0']);
     const emptyMs = await node.start({ snapshotter: false });
     process.stderr.write(`loading ${keys} keys\n`);
@@ -47,7 +47,7 @@ export async function benchRestart(options) {
   }
 }
 
-/** With a snapshot published, the log cut, and more written behind it. */
+/** Publishes a snapshot, waits until the log is compacted, and writes more after it. */
 async function takeSnapshot(node, keys) {
   await node.start({ snapshotter: true });
   await node.untilFollowed();
@@ -58,7 +58,7 @@ async function takeSnapshot(node, keys) {
   return made;
 }
 
-/** The cases in turn, `rounds` times: medians of each. */
+/** Runs the cases in turn, `rounds` times, and returns the medians of each. */
 async function alternately(rounds, cases) {
   const runs = Object.fromEntries(Object.keys(cases).map((name) => [name, []]));
   for (let round = 0; round < rounds; round++) {
@@ -114,7 +114,7 @@ function report(options, cases, made, rdbBytes) {
     write: { bytes: made.bytes, ms: made.writeMs },
     verify: { bytes: made.bytes, ms: made.verifyMs },
     load: { bytes: rdbBytes, ms: snapshot.loadMs },
-    // The segment that is made ahead is of zeros, and not read.
+    // The preallocated segment holds only zeros, and is not read.
     'replay of the log': {
       bytes: whole.logBytes - SEGMENT_BYTES,
       ms: whole.readyMs - cases['nothing: a new node'].readyMs,

@@ -1,8 +1,7 @@
-// `npm run bench [--
-// throughput|latency|leaderboard|types|cost|encryption|tls|watching|memory|del|free|long|growth|snapshot|restart|join|soak|all
-// …]`: Holdfast (one node, three nodes) beside redis-server (nothing on disk, and appendfsync always), alternating in
-// one run, so that the machine's moods hit all alike. Prints medians and ratios, and appends one line a bench to
-// bench/results.ndjson. Only ratios travel between machines.
+// `npm run bench [-- BENCH …|all]`: compares Holdfast (one node, three nodes) with redis-server (without persistence,
+// and with appendfsync always). lib/options.mjs lists the benches. The servers take turns in one run, so that noise on
+// the machine affects all equally. Prints medians and ratios, and appends one line per bench to bench/results.ndjson.
+// Only the ratios are comparable between machines.
 import { spawnSync } from 'node:child_process';
 import os from 'node:os';
 import { build, install } from '../scripts/prepare.mjs';

@@ -1,6 +1,6 @@
-// What clients of a node feel of a snapshot: one load, half of what saturates the node, in windows: alone, beside the
-// snapshotter that follows the log, while it takes a snapshot, and beside a process that burns as much CPU as that at
-// the same priority. redis-server with BGSAVE under the same load stands beside it.
+// Measures how a snapshot affects a node's clients, at half the saturation load. The windows are: alone, with the
+// snapshotter following the log, during a snapshot, and next to a process that burns as much CPU at the same priority.
+// Compares with redis-server running BGSAVE under the same load.
 import { loadStrings, stringOf } from './lib/datasets.mjs';
 import { saturationOf } from './lib/load.mjs';
 import { pause, Workplace } from './lib/lone.mjs';
@@ -11,14 +11,14 @@ import { burn, windowOf, Windows, windowTable } from './lib/windows.mjs';
 
 const CLIENTS = 50;
 const WARM_UP_MS = 3000;
-/** Of the windows without a snapshot, which last as long as the snapshot does between these. */
+/** Bounds for the windows without a snapshot, which otherwise last as long as the snapshot. */
 const WINDOW_SECONDS_MIN = 5;
 const WINDOW_SECONDS_MAX = 20;
 
 const P999_OF_BURNER_MAX = 1.2;
-/** Of the engine's own. */
+/** Limit on the engine's own stalls. */
 const ENGINE_STALL_MS_MAX = 20;
-/** As they are told. */
+/** Order of the windows in the report. */
 const ORDER = [
   'alone',
   'beside a burner',
@@ -27,7 +27,7 @@ const ORDER = [
   'the snapshotter catches up',
 ];
 
-/** Log, archive, two snapshots and their like of redis-server. */
+/** Disk space for the log, the archive, two snapshots, and redis-server's files. */
 const bytesNeeded = (keys) => keys * 2000 + 8e9;
 
 export async function benchSnapshot(options) {
@@ -61,7 +61,7 @@ async function measureHoldfast(place, options) {
   process.stderr.write(`loading ${keys} keys\n`);
   await loadStrings(node, keys);
   await node.untilFollowed();
-  // The snapshotter stands still meanwhile.
+  // Measure saturation with the snapshotter frozen.
   const saturation = await frozen(node, () =>
     saturationOf({ port: node.port, clients: CLIENTS, first: commandFor(keys) }),
   );

@@ -1,5 +1,5 @@
-// A node at full write speed for a long time, with a snapshot each time that a little log has come: its log on disk
-// must stay within its bound, and memory must not grow.
+// Runs a node at full write speed for a long time, with frequent snapshots. Its log on disk must stay within its bound,
+// and its memory must not grow.
 import fs from 'node:fs';
 import { loadStrings, stringOf } from './lib/datasets.mjs';
 import { closedLoop, nowMs } from './lib/load.mjs';
@@ -17,15 +17,14 @@ const KEYS_MAX = 100_000;
 const LOG_BYTES = 128 * MiB;
 const KEEP_BYTES = 64 * MiB;
 const SEGMENT_BYTES = 16 * MiB;
-/** Of the past that the archive holds; it has all that was written in it. */
+/** Seconds of history that the archive keeps, with every write in them. */
 const RETENTION_SECONDS = 60;
 
 /**
- * What the log may be on disk. A snapshot is begun once LOG_BYTES have come since the one before, or twice as much
- * where the snapshotter is behind (snapshot-schedule.ts). The log is cut when it is published, and until then as much
- * again may come: the configuration is only right for the data if a snapshot is made in the time in which LOG_BYTES are
- * written. Behind it, KEEP_BYTES are kept. And files are whole: one segment in part cut, one in part written, one made
- * ahead, one on its way out.
+ * Upper bound of the log on disk. A snapshot starts LOG_BYTES after the previous one, or twice that if the snapshotter
+ * lags (snapshot-schedule.ts). Another LOG_BYTES may arrive before it is published and the log is compacted; a snapshot
+ * must not take longer than that. KEEP_BYTES are kept before the snapshot. Whole files add four segments: one partly
+ * compacted, one partly written, one preallocated and one being removed.
  */
 const BOUND_BYTES = 3 * LOG_BYTES + KEEP_BYTES + 4 * SEGMENT_BYTES;
 

@@ -1,4 +1,4 @@
-// GET and SET over TLS, beside redis-server with TLS.
+// Compares GET and SET over TLS with redis-server.
 import { redisBenchmark } from './lib/redis-benchmark.mjs';
 import { TLS_PEERS, TLS_PORT_OFFSET } from './lib/peers.mjs';
 import { compareThroughput } from './throughput.mjs';

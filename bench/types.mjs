@@ -1,4 +1,5 @@
-// Common commands of lists, sets, streams and HyperLogLog, and a script, by redis-benchmark at pipeline 1 and 16.
+// Measures common commands of lists, sets, streams and HyperLogLog, and a script, with redis-benchmark at pipeline 1
+// and 16.
 import { redisBenchmark } from './lib/redis-benchmark.mjs';
 import { alternate, printRatioTable, ratioTable, record } from './lib/results.mjs';
 
@@ -9,12 +10,12 @@ const WRITES = { 1: 30_000, 16: 200_000 };
 const READS = { 1: 60_000, 16: 300_000 };
 const PRODUCTS = 100_000;
 const PRODUCTS_A_COMMAND = 1000;
-/** Takes so many of a product, if there are as many. */
+/** Script that reserves a quantity of a product if enough is in stock. */
 const RESERVE = `local left = tonumber(redis.call('GET', KEYS[1]))
 if left < tonumber(ARGV[1]) then return 0 end
 redis.call('DECRBY', KEYS[1], ARGV[1])
 return 1`;
-/** RPOP takes what LPUSH brings; XREADGROUP reads what XADD does. */
+/** The order matters: RPOP pops what LPUSH pushed, and XREADGROUP reads what XADD added. */
 const COMMANDS = [
   { name: 'LPUSH', args: ['LPUSH', 'list', 'item:__rand_int__'], requests: WRITES },
   { name: 'RPOP', args: ['RPOP', 'list'], requests: WRITES },
@@ -74,7 +75,7 @@ export async function benchTypes(options, peers) {
           ...load.args,
         ]),
       );
-    // One round that does not count: JavaScript is compiled while it runs.
+    // Warm-up round, so that the JIT has compiled the hot code.
     for (const peer of running) for (const load of loads) await measure(peer, load);
     const samples = await alternate({ rounds: options.rounds, loads, peers: running, measure });
     const table = ratioTable(loads, running, samples);

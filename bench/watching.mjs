@@ -1,13 +1,12 @@
-// What it costs to be watched: processor time of the thread that runs the commands, of an idle node whose console is
-// open in a browser and whose metrics are scraped, beside one without an HTTP port. The work is the same under load: a
-// second of it is what clients lose.
+// Measures the cost of monitoring: the CPU time of the command thread of an idle node with an open console and scraped
+// metrics, compared with a node without an HTTP port. The work is the same under load, where clients lose that time.
 import { fixed, median, printTable, record } from './lib/results.mjs';
 import { UNWATCHED_PEER } from './lib/peers.mjs';
 import { threadMs } from './lib/processes.mjs';
 
 const HTTP_PORT_OFFSET = 2000;
 const SPAN_MS = 15_000;
-/** As console/app.js does it, and as Prometheus does by default. */
+/** Polling rates of console/app.js and of Prometheus's default configuration. */
 const LOOK_EVERY_MS = 2000;
 const LOOKS_A_SCRAPE = 7;
 

@@ -1,4 +1,4 @@
-// What costs most: slow commands, keys that are used most, and keys that are biggest.
+// The activity page: slow commands, hot keys and the biggest keys.
 import { ask, run, runAll, errorOf } from './api.js';
 import { card, h, put, table } from './dom.js';
 import { bytes, clipped, count, micros, moment, shown, some } from './format.js';
@@ -112,7 +112,7 @@ export function activity(app) {
   };
 }
 
-/** Of database 0. @param {HTMLElement} place @param {() => boolean} goesOn */
+/** Scans database 0 for its biggest keys. @param {HTMLElement} place @param {() => boolean} goesOn */
 async function findBiggest(place, goesOn) {
   const total = Math.max(1, await run(['DBSIZE']));
   /** @type {{ key: any, size: number, type: string }[]} */

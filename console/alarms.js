@@ -1,8 +1,7 @@
-// What is wrong with a node, or soon will be, by the fields that it tells of itself. docs/monitoring.md has the same
-// list, with what to do.
+// Derives a node's alarms from its INFO fields. docs/monitoring.md has the same list, with what to do.
 import { bytes, count, span } from './format.js';
 
-/** The worst ones first. @typedef {{ kind: 'bad' | 'warn', text: string }} Alarm */
+/** An alarm; lists have the most severe first. @typedef {{ kind: 'bad' | 'warn', text: string }} Alarm */
 
 const DAY = 86_400;
 

@@ -1,14 +1,14 @@
-// The page's questions to its node. Commands run as the user who has logged in.
+// The console's requests to its node. Commands run as the logged-in user.
 
 /** @typedef {import('./format.js').Bytes} Bytes */
 
-/** The node does not answer: it is gone, or the network is. */
+/** The node does not answer: it is down, or the network is. */
 export class Unreachable extends Error {}
-/** Nobody is logged in any more. */
+/** The login has ended. */
 export class LoggedOut extends Error {}
-/** The node has refused: its own words. */
+/** The node refused the request. The message is its error text. */
 export class Refused extends Error {}
-/** The user may not do this, and asking again does not help: each refusal stands in ACL LOG. */
+/** The user lacks the permission. Do not retry: each refusal adds an entry to ACL LOG. */
 export class Forbidden extends Refused {}
 
 const ANSWER_MS_MAX = 20_000;
@@ -37,7 +37,7 @@ export async function ask(name, body, msMax = ANSWER_MS_MAX) {
 /** @param {string} error */
 const refusal = (error) => new (error.startsWith('NOPERM') ? Forbidden : Refused)(kindly(error));
 
-/** What Redis's clients are told, for people. @param {string} error */
+/** Turns a Redis error reply into a sentence for the user. @param {string} error */
 export function kindly(error) {
   const denied = /^NOPERM .*?'([^']+)'/.exec(error) ?? /^NOPERM (.*)/.exec(error);
   if (error.startsWith('NOPERM'))
@@ -51,13 +51,14 @@ export function kindly(error) {
 
 /** @typedef {(Bytes | number)[]} Command */
 /**
- * What the page has shown: a write that has this does nothing once `read` answers otherwise. @typedef {{ key: Bytes,
+ * A precondition for a write: the write does nothing if `read` no longer gives the reply that the page shows.
+ * @typedef {{ key: Bytes,
  * read: Command, reply: any }} Seen
  */
 /** @typedef {{ db?: number, write?: boolean, seen?: Seen | undefined }} How */
 
 /**
- * All replies, errors as {error}.
+ * Runs commands and returns all replies, errors as {error}.
  * @param {Command[]} commands @param {How} [how] @returns {Promise<any[]>}
  */
 export async function runAll(commands, how = {}) {
@@ -68,14 +69,17 @@ export async function runAll(commands, how = {}) {
 export const errorOf = (reply) =>
   typeof reply === 'object' && reply !== null && 'error' in reply ? kindly(reply.error) : undefined;
 
-/** One reply; an error is thrown. @param {Command} command @param {How} [how] @returns {Promise<any>} */
+/**
+ * Runs one command and returns its reply. Throws an error reply.
+ * @param {Command} command @param {How} [how] @returns {Promise<any>}
+ */
 export async function run(command, how) {
   const [reply] = await runAll([command], how);
   if (errorOf(reply) !== undefined) throw refusal(reply.error);
   return reply;
 }
 
-/** Names and values in turn. @param {any} list @returns {Record<string, any>} */
+/** Turns a list of alternating names and values into an object. @param {any} list @returns {Record<string, any>} */
 export function fieldsOf(list) {
   /** @type {Record<string, any>} */
   const fields = {};

@@ -1,5 +1,5 @@
-// The frame: login, navigation, and whether the node still answers. Each page is a function that gives its element and
-// what it does each two seconds.
+// The console's frame: login, navigation, and whether the node still answers. Each page is a function that returns its
+// element and an update that runs every two seconds.
 import { ask, fieldsOf, Forbidden, infoOf, LoggedOut, Refused, runAll, errorOf, Unreachable } from './api.js';
 import { h, icon, put, toast } from './dom.js';
 import { span } from './format.js';
@@ -15,10 +15,10 @@ import { snapshots } from './snapshots.js';
 import { users } from './users.js';
 
 const EVERY_MS = 2000;
-/** Who may not do something is asked about it again only now and then: each refusal stands in ACL LOG. */
+/** Interval for retrying a forbidden request. It is long, because each refusal adds an entry to ACL LOG. */
 const REFUSED_EVERY_MS = 60_000;
 const OTHERS_EVERY_MS = 10_000;
-/** Of INFO: what alarms need. */
+/** Sections of INFO that the alarms need. */
 const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'raft'];
 
 /** @typedef {{ user: string, node: string, httpPortOffset: number, historyIsNotKept: string }} Who */
@@ -63,7 +63,7 @@ export class App {
   #links = [];
   #lostMs = 0;
   #refusedMs = -Infinity;
-  /** Why the page lacks something, and until when it is not asked for again. */
+  /** The note about a missing permission, and the time until which the request is not retried. */
   #forbidden = h('p.dim.note');
   #forbiddenUntilMs = 0;
   #isIn = false;
@@ -195,7 +195,7 @@ export class App {
     }
   }
 
-  /** Does something, and says where it fails. False: it did. @param {() => Promise<unknown>} what */
+  /** Runs an action, and shows its error if it fails. Returns false on failure. @param {() => Promise<unknown>} what */
   async attempt(what) {
     try {
       await what();
@@ -204,7 +204,7 @@ export class App {
     } catch (error) {
       if (error instanceof Unreachable) this.#isLost();
       else if (error instanceof LoggedOut) {
-        // What somebody types there already stays.
+        // Do not redraw the login form while the user may be typing in it.
         if (this.#isIn) this.#showLogin(true, 'Log in again.');
       } else toast(error instanceof Refused ? error.message : String(error), true);
       return false;
@@ -240,7 +240,7 @@ export class App {
     this.info = infoOf(info);
     if (this.status.members.length > 1 && Date.now() - this.#othersAskedMs > OTHERS_EVERY_MS) await this.#askOthers();
     const own = alarmsOf(this.status, this.info);
-    // What concerns the whole cluster is said once.
+    // Show an alarm about the whole cluster only once.
     const others = this.#alarmsOfOthers.filter(({ text }) => !own.some((alarm) => alarm.text === text));
     this.alarms = [...own, ...others.map(({ kind, node, text }) => ({ kind, text: `${node}: ${text}` }))];
     this.#showHealth(this.status);
@@ -270,7 +270,7 @@ export class App {
     );
   }
 
-  /** What a member does, as far as this node can tell. @param {Record<string, any>} member */
+  /** Returns a member's state, as far as this node knows it. @param {Record<string, any>} member */
   stateOf(member) {
     const isUp = member['name'] === this.status?.node || Number(member['connected']) === 1;
     const catchesUp = member['role'] === 'learner' || member['role'] === 'rejoining';
@@ -286,7 +286,10 @@ export class App {
     };
   }
 
-  /** Where the console of this member is, as far as this node can tell. @param {Record<string, any>} member */
+  /**
+   * Returns the URL of a member's console, assuming the same port offset as on this node.
+   * @param {Record<string, any>} member
+   */
   consoleOf(member) {
     const host = String(member['host']);
     return `${location.protocol}//${host.includes(':') ? `[${host}]` : host}:${Number(member['client-port']) + this.who.httpPortOffset}/${location.hash}`;

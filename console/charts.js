@@ -1,7 +1,7 @@
-// Lines over time, by uPlot. Colours are those of the page, and change with them.
+// Time series charts, drawn by uPlot. They follow the page's colour scheme.
 import { h } from './dom.js';
 
-/** `pick` takes the line's values out of what a node has measured, this one or the one that is named. */
+/** A line's `pick` extracts its values from the samples of this node, or of the node that it names. */
 /**
  * @typedef {{ label: string, colour: string, pick: (fields: Record<string, number[]>) => (number | null)[], fill?:
  * boolean, node?: string }} Line
@@ -11,13 +11,13 @@ import { h } from './dom.js';
  * number }} ChartOptions
  */
 
-// By a name that is found out when it runs: the file comes out of uPlot's package.
+// The name is in a variable so that it is resolved only at run time: the node serves the file from uPlot's package.
 const LIBRARY = './uplot.js';
 /** @type {typeof import('uplot') | undefined} */
 const uPlot = (await import(LIBRARY).catch(() => undefined))?.default;
 
 const HEIGHT = 190;
-/** Of bytes. */
+/** Axis steps for bytes: powers of two. */
 const BINARY_STEPS = Array.from({ length: 50 }, (_, i) => 2 ** i);
 /** @type {(plot: import('uplot'), axis: number, min: number, max: number) => number[]} */
 const decades = (_plot, _axis, min, max) =>
@@ -75,7 +75,7 @@ export class Chart {
     else if (this.plot.width !== width) this.plot.setSize({ width, height: HEIGHT });
   }
 
-  /** The values at this place, or the newest. @param {number | null | undefined} at */
+  /** Shows the values at this position in the legend, or the newest ones. @param {number | null | undefined} at */
   #name(at) {
     this.values.forEach((node, i) => {
       const column = this.data[i + 1] ?? [];
@@ -104,7 +104,7 @@ export class Chart {
         height: HEIGHT,
         legend: { show: false },
         cursor: { y: false, points: { size: 7 } },
-        // On the right there is room for half a time.
+        // Leave room on the right for half a time label.
         padding: [8, 24, 0, 0],
         scales: {
           y: log

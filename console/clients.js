@@ -1,4 +1,4 @@
-// Who is connected to this node, and ending a connection.
+// The clients page: lists this node's connections, and kills one on request.
 import { run } from './api.js';
 import { card, confirmed, h, put, table, toast } from './dom.js';
 import { bytes, some, span } from './format.js';

@@ -1,5 +1,4 @@
-// A command line: completes names, says what each command does, and runs it as the user. Writes run once they are
-// allowed.
+// The command line page: completes and describes commands, and runs them as the user. Writes must be allowed first.
 import { errorOf, fieldsOf, Refused, runAll } from './api.js';
 import { h, put } from './dom.js';
 import { clipped } from './format.js';
@@ -12,10 +11,10 @@ const PROPOSED_MAX = 8;
 const LINES_KEPT = 50;
 const REPLY_CHARS = 100_000;
 const TRANSACTION = new Set(['multi', 'exec', 'discard', 'watch', 'unwatch']);
-/** What was typed, also on other pages of this login's tab. @type {string[]} */
+/** The command history. It survives switching to another page of the console. @type {string[]} */
 const typed = [];
 
-/** Asked for once: the answer is long. @type {Known[]} */
+/** The known commands, fetched only once because the reply is long. @type {Known[]} */
 let known = [];
 
 /** @param {import('./app.js').App} app */
@@ -42,7 +41,7 @@ export function commands(app) {
   const propose = () => {
     const line = String(input['value']).trimStart().toUpperCase();
     const begins = known.filter(({ name }) => name.startsWith(line));
-    // Once the name is whole, it stays in sight while the arguments are typed.
+    // Keep the command's description visible while its arguments are typed.
     const whole = known
       .filter(({ name }) => line.startsWith(`${name} `))
       .sort((a, b) => b.name.length - a.name.length)

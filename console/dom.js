@@ -1,11 +1,12 @@
-// The page's building blocks. What comes from the database is only ever text: nothing here reads HTML.
+// DOM helpers. Data from the database is always inserted as text: nothing here parses HTML.
 
 /** @typedef {Node | string | number | null | undefined | false} Child */
 /** @typedef {Record<string, any>} Props */
 
 /**
- * An element. Names that begin with "on" are listeners; those that the element has as a property are set as that,
- * others as attributes. @param {string} tag "div", or "div.class.another" @param {...(Props | Child | Child[])} rest
+ * Creates an element. Props whose names begin with "on" are listeners. The others are set as properties if the element
+ * has them, otherwise as attributes.
+ * @param {string} tag "div", or "div.class.another" @param {...(Props | Child | Child[])} rest
  * properties first, where there are some @returns {HTMLElement & Record<string, any>}
  */
 export function h(tag, ...rest) {
@@ -35,7 +36,7 @@ function fill(node, ...children) {
 }
 
 /**
- * Puts these in the place of what is in the node.
+ * Replaces the node's children.
  * @template {Element} T @param {T} node @param {...(Child | Child[])} children @returns {T}
  */
 export function put(node, ...children) {
@@ -83,7 +84,7 @@ export function card(title, ...rest) {
  */
 export function table(heads, rows, none = 'None.') {
   if (rows.length === 0) return h('p.none', none);
-  // On a phone the cells of many columns stand below one another.
+  // On a phone, a table with many columns stacks its cells.
   return h(
     'div.scroll',
     h(
@@ -109,7 +110,7 @@ export function table(heads, rows, none = 'None.') {
 }
 
 /**
- * Asks before something is done that cannot be undone.
+ * Asks the user to confirm an action that cannot be undone.
  * @param {string} title @param {string} text @param {string} action @returns {Promise<boolean>}
  */
 export function confirmed(title, text, action) {
@@ -133,7 +134,7 @@ export function confirmed(title, text, action) {
   });
 }
 
-/** A line at the foot of the page, for a while. @param {string} text @param {boolean} [isBad] */
+/** Shows a message at the bottom of the page for a few seconds. @param {string} text @param {boolean} [isBad] */
 export function toast(text, isBad = false) {
   document.querySelector('.toast')?.remove();
   const note = h(isBad ? 'div.toast.bad' : 'div.toast', { role: 'status' }, text);
@@ -152,7 +153,7 @@ export function copyButton(text, label = 'Copy') {
           await navigator.clipboard.writeText(text());
           button.textContent = 'Copied';
         } catch {
-          // Browsers allow it on this machine and over https only.
+          // Browsers allow clipboard access only on localhost and over https.
           button.textContent = 'Select and copy it';
         }
         setTimeout(() => (button.textContent = label), 2000);

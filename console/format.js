@@ -1,4 +1,4 @@
-// Numbers, times and strings of any bytes, as people read them.
+// Formats numbers, times and binary strings for display.
 
 /** @param {number} value */
 export function count(value) {
@@ -44,12 +44,10 @@ export function span(seconds) {
 /** @param {number} ms */
 export const moment = (ms) => new Date(ms).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 
-/** A string of the database: text, or bytes that are none. @typedef {string | { base64: string }} Bytes */
+/** A database string: text, or base64 if it is not UTF-8. @typedef {string | { base64: string }} Bytes */
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-/**
- * First bytes of a character whose last ones were cut off: at the end, or before SLOWLOG's note of how much is missing.
- */
+/** Matches a truncated UTF-8 character at the end of a string, or before SLOWLOG's note about omitted bytes. */
 const CUT_CHARACTER = /[\xc2-\xf4][\x80-\xbf]{0,2}(?=$|\.\.\. \(\d+ more bytes\)$)/;
 
 /** @param {string} latin1 @returns {string | undefined} undefined: it is no UTF-8 */
@@ -66,15 +64,15 @@ export function shown(value) {
   if (value === null || value === undefined) return '';
   if (typeof value !== 'object' || !('base64' in value)) return visible(String(value));
   const latin1 = atob(String(value.base64));
-  // Text that was cut inside a character is still text.
+  // Text that was truncated inside a character is still shown as text.
   const cut = CUT_CHARACTER.exec(latin1)?.index ?? 0;
   const text = cut === 0 ? undefined : decoded(latin1.slice(0, cut));
   return text === undefined ? escaped(latin1) : visible(text) + escaped(latin1.slice(cut));
 }
 
 /**
- * Divides a long string where its characters end: gives the stretch without a last character that goes on behind it,
- * and how many bytes that is. @param {Bytes} stretch @returns {{ part: Bytes, size: number }}
+ * Trims a chunk of a long string to its last complete character. Returns that part and its size in bytes.
+ * @param {Bytes} stretch @returns {{ part: Bytes, size: number }}
  */
 export function wholeCharacters(stretch) {
   if (typeof stretch === 'string') return { part: stretch, size: new TextEncoder().encode(stretch).length };
@@ -84,10 +82,10 @@ export function wholeCharacters(stretch) {
   return text === undefined ? { part: stretch, size: latin1.length } : { part: text, size: cut };
 }
 
-/** The beginning of a long text, and how much is missing. @param {string} text @param {number} most characters */
+/** Truncates a long text, and says how much was left out. @param {string} text @param {number} most characters */
 export function clipped(text, most) {
   if (text.length <= most) return text;
-  // Never half of a character that takes two places.
+  // Do not split a surrogate pair.
   const end = /[\ud800-\udbff]/.test(text.charAt(most - 1)) ? most - 1 : most;
   return `${text.slice(0, end)}… (${text.length - end} more)`;
 }

@@ -1,4 +1,4 @@
-// Who reads a stream in groups, and what was delivered to them and not acknowledged.
+// Shows a stream's consumer groups and their pending entries.
 import { errorOf, fieldsOf, runAll } from './api.js';
 import { card, h, put, table } from './dom.js';
 import { count, shown, span } from './format.js';

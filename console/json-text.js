@@ -1,7 +1,6 @@
-// JSON with a line for each member, for people. Only spaces change: numbers keep all their digits, and members their
-// order.
+// Indents JSON for display. Only whitespace changes: numbers keep all their digits, and members their order.
 
-/** Deeper members stand below one another: a text of brackets alone would grow by its square. */
+/** Maximum depth of indentation. Without a limit, a text of only brackets would grow quadratically. */
 const INDENTED_MAX = 40;
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 

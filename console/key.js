@@ -1,4 +1,4 @@
-// One key: what is in it, and what can be done with it once that was asked for.
+// The view of one key: its value and, in edit mode, the actions on it.
 import { errorOf, Refused, run, runAll } from './api.js';
 import { confirmed, copyButton, h, put, toast } from './dom.js';
 import { bytes, shown, some, span } from './format.js';
@@ -11,8 +11,8 @@ import { KINDS } from './values.js';
 /** @typedef {import('./format.js').Bytes} Bytes */
 /** @typedef {{ key: Bytes, db: number }} Place */
 /**
- * Runs commands as one, and shows the key as it is then. `seen`: only as long as this is still so. False: nothing was
- * written.
+ * A Write runs commands atomically and shows the key again. With `seen`, it writes only if that precondition still
+ * holds. It returns false if nothing was written.
  */
 /**
  * @typedef {(commands: import('./api.js').Command[], said: string, seen?: Omit<import('./api.js').Seen, 'key'>) =>
@@ -105,7 +105,8 @@ export async function writeAll(commands, db, seen) {
 }
 
 /**
- * What can be done with any key. @param {import('./app.js').App} app @param {HTMLElement} place @param {Place} at
+ * Returns the actions that apply to keys of every type.
+ * @param {import('./app.js').App} app @param {HTMLElement} place @param {Place} at
  * @param {() => void} changed @param {Write} write @param {number} ttl
  */
 function changes(app, place, { key, db }, changed, write, ttl) {

@@ -1,4 +1,4 @@
-// The key browser: finds keys by a part of their name or by a pattern, and leads to one of them.
+// The key browser: finds keys by a part of their name or by a pattern, and opens one.
 import { errorOf, infoOf, run, runAll } from './api.js';
 import { h, put } from './dom.js';
 import { count, shown, some, span } from './format.js';
@@ -12,20 +12,20 @@ import { KINDS } from './values.js';
 
 const KEYS_A_PAGE = 50;
 const KEYS_A_STEP = 2000;
-/** How long one search goes on where little matches. */
+/** Time limit for one search, which matters when few keys match. */
 const SEARCH_MS = 30_000;
 
 /** @param {import('./app.js').App} app */
 export function keys(app) {
   const linked = linkedKey(location.hash);
-  /** The database that is searched. A key that is shown stays one of its own database. */
+  /** The database being searched. An open key keeps its own database. */
   let chosen = linked?.db ?? 0;
-  /** Keys in each database, where the user may know. @type {Map<number, number>} */
+  /** Number of keys in each database, if the user may see it. @type {Map<number, number>} */
   let sizes = new Map();
   /** @type {string | null} */
   let cursor = '0';
   let searches = 0;
-  /** Passed by the whole search, not by one stretch of it. */
+  /** Keys scanned by the whole search so far. */
   let looked = 0;
   const list = h('ul.keys');
   const more = h('button', { onclick: () => void app.attempt(() => search(false)) }, 'More keys');
@@ -129,13 +129,13 @@ export function keys(app) {
               : 'No key matches.';
   };
 
-  /** How far the search is. @param {number} db */
+  /** Describes the progress of the search. @param {number} db */
   const passed = (db) => {
     const size = sizes.get(db) ?? looked;
     return `${count(Math.min(looked, size))} of ${some(size, 'keys')}`;
   };
 
-  /** Those that are still there. @param {Bytes[]} names @param {number} db @param {number} own */
+  /** Adds the keys that still exist to the list. @param {Bytes[]} names @param {number} db @param {number} own */
   const add = async (names, db, own) => {
     const replies = await runAll(
       names.flatMap((key) => [
@@ -185,12 +185,12 @@ export function keys(app) {
 
   /** @param {import('./key.js').Place} at */
   const open = async (at) => {
-    // Its address can be copied and kept; nothing is loaded anew.
+    // Put the key into the URL, so that it can be copied or bookmarked, without reloading.
     history.replaceState(null, '', linkOf(at.db, at.key));
     await showKey(app, value, at, changed);
     bringIntoView();
   };
-  /** The value stands beside the list, or below it where the page is narrow. */
+  /** Scrolls to the value on a narrow page, where it is below the list. */
   const bringIntoView = () => innerWidth < 900 && value.scrollIntoView({ behavior: 'smooth' });
   const make = h(
     'button',
@@ -234,12 +234,12 @@ export function keys(app) {
       await search(true);
       if (linked !== undefined) await open(linked);
     }),
-    // Ends a search that is under way.
+    // Cancels a running search.
     close: () => searches++,
   };
 }
 
-/** Until it has succeeded once. @param {() => Promise<void>} what */
+/** Wraps an action so that it is skipped after its first success. @param {() => Promise<void>} what */
 export function once(what) {
   let isDone = false;
   return async () => {

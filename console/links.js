@@ -1,5 +1,4 @@
-// Where in the console a key is shown, as the part of the address behind '#'. The name is written in percents, so that
-// any bytes can stand there.
+// Links to keys, as URL fragments. The name is percent-encoded, so that it can hold any bytes.
 
 /** @typedef {import('./format.js').Bytes} Bytes */
 

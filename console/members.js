@@ -1,4 +1,4 @@
-// Who the members are, and changing that. Only the leader can; elsewhere the page leads to its console.
+// The members page. Only the leader can change members; on other nodes the page links to the leader's console.
 import { fieldsOf, run } from './api.js';
 import { card, confirmed, copyButton, h, put, table, toast } from './dom.js';
 import { some } from './format.js';
@@ -32,7 +32,7 @@ export function members(app) {
           const isLeader = name === status?.leader;
           const { isUp, text } = app.stateOf(one);
           const missing = last - Number(one['match-index']);
-          // Only a leader knows, and of a member that has not answered it yet it has 0.
+          // Only the leader knows the lag. It reports 0 for a member that has not answered yet.
           const behind =
             Number(one['match-index']) <= 0 ? 'unknown' : missing === 0 ? 'nothing' : some(missing, 'entries');
           return [
@@ -84,7 +84,7 @@ export function members(app) {
         }),
       ),
     );
-    // What somebody types stays.
+    // Redraw the forms only when the leader changes, so that typed input is kept.
     const shownNow = `${status?.state} ${status?.leader}`;
     if (shownNow === shownFor) return;
     shownFor = shownNow;

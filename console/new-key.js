@@ -1,4 +1,4 @@
-// A form that makes a key, where there is none of that name.
+// A form that creates a key, unless the name is taken.
 import { Refused, run } from './api.js';
 import { card, h, put, toast } from './dom.js';
 import { writeAll } from './key.js';

@@ -1,5 +1,4 @@
-// At a glance: who is there and who leads, which alarms are on, what this node or all nodes do now, and what they did
-// over the past days.
+// The overview page: members, leader, alarms, and charts of this node or all nodes for up to a week.
 import { ask } from './api.js';
 import { Chart } from './charts.js';
 import { h, put } from './dom.js';
@@ -18,7 +17,7 @@ const COLOURS = ['one', 'two', 'three', 'four', 'five', 'six', 'seven'];
 
 /** @param {string} name @returns {Pick} */
 const field = (name) => (fields) => fields[name] ?? [];
-/** What is 0 is not there, and no line leads to it. @param {string} name @returns {Pick} */
+/** Picks a field and treats 0 as missing, which leaves a gap in the line. @param {string} name @returns {Pick} */
 const present = (name) => (fields) => (fields[name] ?? []).map((value) => (value === 0 ? null : value));
 /** @type {Pick} */
 const commands = (fields) => (fields['reads'] ?? []).map((reads, i) => reads + (fields['writes']?.[i] ?? 0));
@@ -75,7 +74,7 @@ const ownCharts = () => [
   new Chart({ title: 'Clients', text: count, lines: [{ label: 'connected', colour: 'one', pick: field('clients') }] }),
 ];
 
-/** A line a node. @param {readonly string[]} nodes */
+/** Returns charts with one line per node. @param {readonly string[]} nodes */
 function chartsOfAll(nodes) {
   /** @param {Pick} pick */
   const lines = (pick) =>
@@ -91,7 +90,8 @@ function chartsOfAll(nodes) {
 }
 
 /**
- * Buttons of which one is pressed. @template Value @param {string} label @param {readonly (readonly [string, Value])[]}
+ * Returns a group of buttons of which exactly one is selected.
+ * @template Value @param {string} label @param {readonly (readonly [string, Value])[]}
  * values @param {(value: Value) => void} chosen
  */
 function choice(label, values, chosen) {
@@ -126,7 +126,7 @@ export function overview(app) {
   let [hours, isOfAll] = [0, false];
   /** @type {Chart[]} */
   let charts = [];
-  /** The nodes that have a line in the charts; empty: they are those of this node. */
+  /** The nodes that have a line in the charts; empty: the charts show only this node. */
   let drawn = '';
   let samples = new Samples();
   let loadedMs = 0;
@@ -144,7 +144,7 @@ export function overview(app) {
     );
   };
 
-  /** What is asked last is shown. */
+  /** Loads the samples. Only the answer to the latest request is shown. */
   const load = async () => {
     const own = ++asked;
     const query = {
@@ -154,7 +154,7 @@ export function overview(app) {
     const answer = await ask(`samples?${new URLSearchParams(query)}`);
     if (own !== asked) return;
     loadedMs = Date.now();
-    // Of days each answer is whole, and its points are put together anew.
+    // For the long ranges each answer is complete, and replaces the earlier points.
     if (hours > 0) samples = new Samples();
     const byNode = samples.add({ [app.who.node]: answer, ...answer.others });
     const times = byNode[app.who.node]?.['time'] ?? [];
@@ -212,12 +212,12 @@ export function overview(app) {
       note,
       place,
     ),
-    /** Each two seconds. */
+    /** Runs every two seconds. */
     update: async () => {
       showNodes(nodes, app);
-      // One stands above the page anyway.
+      // A single alarm is already shown above the page.
       put(alarms, app.alarms.length < 2 ? null : app.alarms.map(({ kind, text }) => h('p', h(`i.dot.${kind}`), text)));
-      // What is of days changes by the minute.
+      // The long ranges change only once a minute.
       if (hours === 0 || Date.now() - loadedMs > 30_000) await load();
     },
     close: () => charts.forEach((chart) => chart.close()),

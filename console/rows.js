@@ -1,4 +1,4 @@
-// The rows of a value that has many: read in stretches, added, and removed as long as they are what is shown.
+// The table of a collection's elements. Rows are read in pages, and changed only if they still have the value shown.
 import { errorOf, Refused, run, runAll } from './api.js';
 import { h, put, table } from './dom.js';
 import { clipped, shown, span } from './format.js';
@@ -17,7 +17,7 @@ export async function showRows(app, place, { key, db }, kind, each, write) {
   let from = 0;
   /** @type {Bytes[][]} */
   let rows = [];
-  /** Milliseconds that a row has left, by its name; only of those that end. @type {Map<string, number>} */
+  /** Remaining TTL in ms by row name, for the rows that have one. @type {Map<string, number>} */
   const ttls = new Map();
   const inputs = kind.fields.map((name) => h('input', { placeholder: name, 'aria-label': name }));
   const seconds =
@@ -31,7 +31,7 @@ export async function showRows(app, place, { key, db }, kind, each, write) {
         });
   const remove = write === undefined ? undefined : kind.remove;
 
-  /** Shows what stands beside the name now. True: that is what was shown before. @param {Bytes} name */
+  /** Refreshes one row. Returns true if its value is the one that was shown. @param {Bytes} name */
   const isShown = async (name) => {
     if (kind.one === undefined) return true;
     const now = await run(kind.one(key, name), { db });
@@ -42,7 +42,8 @@ export async function showRows(app, place, { key, db }, kind, each, write) {
     return false;
   };
   /**
-   * Changes one row, as long as it is the one that is shown. @param {Bytes} name @param {import('./api.js').Command[]}
+   * Changes one row, if it still has the value shown.
+   * @param {Bytes} name @param {import('./api.js').Command[]}
    * commands @param {string} said
    */
   const change = (name, commands, said) =>

@@ -1,23 +1,23 @@
-// What nodes measured, moment by moment: put together from the answers to a page that asks again and again.
+// Accumulates the nodes' samples from the answers to repeated requests.
 
 /** @typedef {{ fields: string[], columns: number[][] }} Answer */
-/** Lists of numbers by what they are, 'time' among them. @typedef {Record<string, number[]>} Fields */
+/** Columns of numbers by field name, including 'time'. @typedef {Record<string, number[]>} Fields */
 
-/** As many as a node keeps of the last minutes, or gives of more. */
+/** The most samples that a node returns in one answer. */
 const SAMPLES_MAX = 500;
 
 export class Samples {
   /** @type {Record<string, Fields>} */
   #byNode = {};
 
-  /** The time from which on something may be missing. */
+  /** The time from which samples are still needed. */
   get since() {
     const last = Object.values(this.#byNode).map((fields) => fields['time']?.at(-1) ?? 0);
     return last.length === 0 ? 0 : last.reduce((a, b) => Math.min(a, b));
   }
 
   /**
-   * Takes what is newer than what is there, and gives all. A node that no longer answers keeps its line.
+   * Adds the new samples and returns all. A node that no longer answers keeps its line.
    * @param {Record<string, Answer | undefined>} answers by the names of the nodes
    */
   add(answers) {
@@ -39,8 +39,9 @@ export class Samples {
 }
 
 /**
- * The values that another node measured nearest to these times: each node measures at moments of its own. Null where
- * none is near. @param {readonly number[]} times @param {readonly number[]} otherTimes @param {readonly (number |
+ * Aligns another node's values to these times, since each node samples at its own moments. Takes the nearest value, or
+ * null if none is near.
+ * @param {readonly number[]} times @param {readonly number[]} otherTimes @param {readonly (number |
  * null)[]} values @returns {(number | null)[]}
  */
 export function aligned(times, otherTimes, values) {

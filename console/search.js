@@ -1,9 +1,9 @@
-// What somebody who looks for a key has typed: a whole name, a part of one, or a pattern.
+// Interprets the input of the key search: a whole name, a part of one, or a pattern.
 
 const PATTERN = /[*?\\]|\[.+\]/;
 
 /**
- * `key` is asked for by itself, since also a name with a star in it can be typed whole; `match` is what SCAN looks for.
+ * Returns `match` for SCAN, and `key` for a direct lookup, since the exact name may itself contain a star.
  * @param {string} typed @returns {{ key: string, match: string } | undefined} undefined: all keys are wanted
  */
 export function searchOf(typed) {

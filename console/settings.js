@@ -1,4 +1,4 @@
-// The configuration, what each directive does, and changing those that may change while the node runs.
+// The settings page: lists and describes the directives, and changes those that can change at run time.
 import { ask, run } from './api.js';
 import { h, put, toast } from './dom.js';
 import { once } from './keys.js';
@@ -67,7 +67,7 @@ export function settings(app) {
         one.canChange ? h('button.small', { onclick: () => void app.attempt(edit) }, 'Change') : null,
       );
     const edit = async () => {
-      // Somebody may have changed it since the page was loaded.
+      // Read the value again: it may have changed since the page was loaded.
       const [, value = ''] = await run(['CONFIG', 'GET', one.name]);
       const input = h('input', {
         value: one.sensitive ? '' : value,

@@ -1,4 +1,4 @@
-// The newest snapshot, how far the archive is, and the command that goes back to a moment.
+// The snapshots page: the newest snapshot, the archive's lag, and the command for a point-in-time restore.
 import { fieldsOf, run, runAll, errorOf } from './api.js';
 import { card, copyButton, h, put, toast } from './dom.js';
 import { bytes, count, moment, span } from './format.js';

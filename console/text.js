@@ -1,11 +1,11 @@
-// The value of a string: read in stretches, JSON with a line for each member, changed whole.
+// The view of a string: read in chunks, with JSON indented, and edited as a whole.
 import { run } from './api.js';
 import { h, put } from './dom.js';
 import { bytes, shown, wholeCharacters } from './format.js';
 import { indented } from './json-text.js';
 
 const TEXT_BYTES = 32 * 1024;
-/** A document can only be indented whole. */
+/** Largest JSON document that is indented. Indenting needs the whole document. */
 const JSON_BYTES_MAX = 512 * 1024;
 
 /**
@@ -65,7 +65,7 @@ export async function showText(app, place, { key, db }, length, write) {
   );
 }
 
-/** Shows JSON indented, and lets people choose. @param {HTMLElement} pre @param {boolean} isWhole */
+/** Shows JSON indented, with a switch to the stored form. @param {HTMLElement} pre @param {boolean} isWhole */
 function form(pre, isWhole) {
   const stored = pre.textContent ?? '';
   const lines = isWhole ? indented(stored) : undefined;
@@ -97,7 +97,8 @@ function form(pre, isWhole) {
 }
 
 /**
- * How the lines of a text end; undefined: in several ways. A field of the page knows line feeds only. @param {string}
+ * Returns the text's line ending, or undefined if it has several kinds. A textarea keeps only line feeds.
+ * @param {string}
  * text
  */
 function lineEndOf(text) {

@@ -1,4 +1,4 @@
-// The users of the database: who may do what, and changing that on all nodes.
+// The users page: shows ACL users and their permissions, and changes them on all nodes.
 import { fieldsOf, run, runAll } from './api.js';
 import { card, confirmed, h, put, table, toast } from './dom.js';
 import { shown } from './format.js';

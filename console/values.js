@@ -1,14 +1,15 @@
-// How values of each type are read, a stretch at a time, and changed. Nothing is ever asked for whole.
+// Commands to read and change values of each type. Values are read in pages, never whole.
 
 /** @typedef {import('./format.js').Bytes} Bytes */
 /** @typedef {import('./api.js').Command} Command */
 /**
- * Rows, and where the next stretch begins; null: there is none. @typedef {{ rows: Bytes[][], next: string | number |
+ * A page of rows, and the start of the next page; null: there is none.
+ * @typedef {{ rows: Bytes[][], next: string | number |
  * null }} Stretch
  */
 /**
- * `one` reads what stands beside the name in a row: it is shown before anybody replaces it. `ttls` asks for the
- * milliseconds that rows have left, and `expire` sets them.
+ * `one` reads a row's value, so that it can be shown before it is replaced. `ttls` reads the rows' remaining TTLs in
+ * ms, and `expire` sets one.
  * @typedef {{
  *   length: string, unit: string, heads: string[],
  *   read: (key: Bytes, from: string | number, count: number) => Command,

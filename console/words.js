@@ -1,11 +1,11 @@
-// A line as people type it for redis-cli, and replies as redis-cli shows them.
+// Parses a line as redis-cli does, and formats replies as redis-cli does.
 import { shown } from './format.js';
 
 /** @typedef {import('./format.js').Bytes} Bytes */
 
 /** @type {Record<string, string>} */
 const ESCAPES = { n: '\n', r: '\r', t: '\t', a: '\x07', b: '\b' };
-/** A word, or the part of one that is in quotes. Unclosed quotes are no word. */
+/** Matches a word, or a quoted part of one. An unclosed quote does not match. */
 const PART = /"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s"']+)/y;
 
 /** @param {string} line @returns {Bytes[] | undefined} undefined: a quote is not closed, or more follows it */

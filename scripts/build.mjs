@@ -1,4 +1,4 @@
-// `npm run build`: installs, and builds everything anew. With a directory it builds only the package's files there, and
+// `npm run build`: installs, and rebuilds everything. Given a directory, it builds only the package's files there, and
 // only if they are older than src.
 import path from 'node:path';
 import { build, buildPackage, install } from './prepare.mjs';

@@ -1,7 +1,7 @@
-// `node scripts/bundle.mjs DIST`: joins the modules of src into the few files that a node loads, for finding and
-// reading four hundred of them is a third of what a first start costs. They take the place of the compiler's own; its
-// other files stay for who loads single modules (bench/rdb.mjs). With the declarations of `embedded/index`, these files
-// are all the code that the package has.
+// `node scripts/bundle.mjs DIST`: bundles src into the few files that a node loads, because finding and reading four
+// hundred modules is a third of the cost of a first start. The bundles replace the compiler's entry files; its other
+// files stay for code that loads single modules (bench/rdb.mjs). The package contains only these bundles and the
+// declarations of `embedded/index`.
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,7 +9,7 @@ import { rolldown } from 'rolldown';
 import ts from 'typescript';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-/** Modules that are run or imported from outside: name under DIST, and under src. */
+/** Entry points: the name under DIST, and the name under src. */
 const ENTRIES = {
   'cli/main': 'cli/main',
   'node/consensus-thread': 'node/consensus-thread',
@@ -26,10 +26,10 @@ const joined = await rolldown({
   input: Object.fromEntries(
     Object.entries(ENTRIES).map(([name, source]) => [name, path.join(root, 'src', `${source}.ts`)]),
   ),
-  // Packages, and the script that releases of Node must be able to read which cannot run the rest.
+  // Keep packages external, and node-version.mjs, which must load on Node versions that cannot parse the rest.
   external: (id) => !/^[./]/.test(id) || id.endsWith('/node-version.mjs'),
 });
-// What they share stands in a folder beside cli, as in src: modules look for one another from there.
+// Shared chunks go into a sibling folder of cli, as in src, because modules locate each other by relative paths.
 await joined.write({
   dir: dist,
   format: 'esm',
@@ -62,13 +62,13 @@ if (diagnostics.length > 0)
   );
 for (const name of ['index.d.ts', 'index.d.cts']) fs.writeFileSync(path.join(dist, 'embedded', name), outputText);
 
-// The file for `require('holdfast')`. Jest's sandbox has no `import()`, so it holds all the code.
+// The bundle for `require('holdfast')`. It is a single file, because Jest's sandbox has no `import()`.
 const required = await rolldown({
   cwd: root,
   platform: 'node',
   input: path.join(root, 'src/cli/embedded/index.ts'),
   external: /^[^./]/,
-  // The file stands one folder deeper than the script that looks for package.json.
+  // This bundle is one folder deeper than node-version.mjs, so adjust the path to package.json.
   plugins: [
     {
       name: 'manifest',

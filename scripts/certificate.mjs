@@ -1,10 +1,10 @@
-// A certificate that lasts for a test or a measurement.
+// Creates a short-lived certificate for tests and benches.
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 
 /**
- * Makes one for localhost, and its key; returns the directives that have Holdfast and redis-server show it on this port
- * and ask clients for none.
+ * Creates a certificate and key for localhost. Returns the directives with which Holdfast or redis-server presents it
+ * on `port`, without requiring client certificates.
  */
 export function showCertificate(dir, port) {
   const [cert, key] = ['cert.pem', 'key.pem'].map((name) => path.join(dir, name));

@@ -1,5 +1,5 @@
-// Which releases of Node.js run Holdfast: package.json says it, under `engines`. Written so that old releases can read
-// it too, for they are who has to be told.
+// Checks the Node.js version against `engines` in package.json. This file uses old syntax, so that it runs on the
+// versions that it rejects.
 import fs from 'node:fs';
 
 const manifest = JSON.parse(fs.readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
@@ -28,7 +28,7 @@ export function satisfies(version, range) {
   );
 }
 
-/** What is wrong with this release of Node.js, or undefined. */
+/** Returns an error message if this version of Node.js is not supported, otherwise undefined. */
 export function nodeVersionFault(version = process.versions.node) {
   if (satisfies(version, manifest.engines.node)) return undefined;
   return (
@@ -36,7 +36,7 @@ export function nodeVersionFault(version = process.versions.node) {
   );
 }
 
-/** Ends the process where this release cannot run Holdfast. */
+/** Exits the process if this version of Node.js cannot run Holdfast. */
 export function demandNodeVersion() {
   const fault = nodeVersionFault();
   if (fault === undefined) return;

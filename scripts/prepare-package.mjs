@@ -1,7 +1,8 @@
-// npm's scripts `prepare` and `prepack`: build what the package has. `prepare` runs after `npm install` in a checkout,
-// and in the clone that npm makes of a git URL. Without the development dependencies it builds nothing, and `npm ci
-// --omit=dev` is no mistake. `prepack` (with the word `pack`) runs before `npm pack`, which would make a package
-// without code: it installs what is missing, or fails.
+// Builds the package, for npm's scripts `prepare` and `prepack`.
+//
+// `prepare` runs after `npm install` in a checkout, and in npm's clone of a git URL. Without the development
+// dependencies it builds nothing and succeeds, so that `npm ci --omit=dev` works. `prepack` (argument `pack`) installs
+// what is missing, or fails, because `npm pack` would otherwise make a package without code.
 import { demandNodeVersion } from './node-version.mjs';
 import { buildPackage, canBuild, install } from './prepare.mjs';
 

@@ -1,5 +1,4 @@
-// Shared by the scripts: brings node_modules and dist up to date, so that `npm start` and `npm test` are all anyone
-// types.
+// Brings node_modules and dist up to date, so that `npm start` and `npm test` need no other command first.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -10,8 +9,8 @@ export const root = fileURLToPath(new URL('..', import.meta.url));
 const DIST = path.join(root, 'dist');
 
 /**
- * Standard output is for the command that needed the installation or the build: `$(npm pack --silent)` is the name of a
- * file.
+ * Sends the output of installs and builds to stderr. Stdout belongs to the calling command: `$(npm pack --silent)` must
+ * be a file name.
  */
 const TO_STDERR = ['inherit', 2, 2];
 
@@ -27,13 +26,13 @@ export function run(command, args, options = {}) {
 
 const modified = (file) => fs.statSync(path.join(root, file), { throwIfNoEntry: false })?.mtimeMs ?? 0;
 
-/** npm ci in a folder of the project, where its node_modules is missing or older than the lock file. */
+/** Runs npm ci in a folder of the project, if its node_modules is missing or older than the lock file. */
 export function install(folder = '.') {
   demandNodeVersion();
   const installed = path.join(folder, 'node_modules/.package-lock.json');
   if (modified(installed) >= modified(path.join(folder, 'package-lock.json')) && modified(installed) > 0) return;
   console.error(`holdfast: installing dependencies${folder === '.' ? '' : ` of ${folder}`}`);
-  // Within `npm pack --dry-run`, or for production, npm would leave out what is needed here.
+  // The flags override what npm inherits from `npm pack --dry-run` or a production install.
   run('npm', ['ci', '--dry-run=false', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'], {
     cwd: path.join(root, folder),
     stdio: TO_STDERR,
@@ -65,10 +64,7 @@ const isFresh = (dist, marker) => {
   return (fs.statSync(path.join(dist, marker), { throwIfNoEntry: false })?.mtimeMs ?? 0) >= sources;
 };
 
-/**
- * Builds src into dist where that is missing or older: types are checked and each module compiled, and what a node
- * loads is joined (bundle.mjs).
- */
+/** Builds src into dist if dist is missing or stale: checks types, compiles each module, and bundles (bundle.mjs). */
 export function build(force = false) {
   if (!force && isFresh(DIST, '.built')) return;
   run(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: TO_STDERR });
@@ -76,7 +72,7 @@ export function build(force = false) {
   fs.writeFileSync(path.join(DIST, '.built'), '');
 }
 
-/** Builds only what the package has, in a twentieth of the time: types are not checked. */
+/** Builds only the package's files. It skips the type check, and is about twenty times faster. */
 export function buildPackage(dist = DIST) {
   if (!isFresh(dist, '.joined')) join(dist);
 }
@@ -87,7 +83,7 @@ function join(dist) {
   fs.writeFileSync(path.join(dist, '.joined'), '');
 }
 
-/** What was compiled from sources that are gone, and what was joined before. */
+/** Removes earlier bundles, and the output of sources that no longer exist. */
 function removeStale(dist) {
   if (!fs.existsSync(dist)) return;
   for (const file of fs.readdirSync(dist, { recursive: true })) {

@@ -1,18 +1,16 @@
-// `npm run redis-suite [-- options] [units…]`: Redis's own test suite against a fresh Holdfast, compared with
-// test/redis-suite/expected.json. Needs the tools beside this checkout (../shared/tools/redis-suite.sh), tcl and
-// redis-tools.
+// `npm run redis-suite [-- options] [units…]`: runs Redis's own test suite against a fresh Holdfast, and compares the
+// result with test/redis-suite/expected.json. Needs the runner next to this checkout (../shared/tools/redis-suite.sh),
+// tcl and redis-tools.
 //
-//   --nodes N            how many nodes (1)
-//   --through follower   drive the suite through a follower of the leader (with --nodes 3)
-//   --tls                over TLS: what the suite sends goes through a connection that adds it, for Tcl has none as it
-//                        comes
-//   --io-threads N       with so many I/O threads
-//   --write              write what came out into expected.json; reasons of tests that are known are kept
-//   --dist DIR           use what is built there
+//   --nodes N            number of nodes (1)
+//   --through follower   run the suite through a follower (with --nodes 3)
+//   --tls                use TLS, through a proxy that adds it, since stock Tcl has none
+//   --io-threads N       number of I/O threads
+//   --write              write the result to expected.json, keeping the reasons of known failures
+//   --dist DIR           use the build in DIR
 //
-// Two passes a unit. The first runs every test. The second leaves out the tests that fail for a reason of their own, so
-// that those which fail only because an earlier one left the connection in MULTI or in another protocol are seen to
-// pass.
+// Each unit runs twice. The first pass runs every test. The second skips the tests that fail for a reason of their own.
+// It shows that the others pass when no earlier failure leaves the connection in MULTI or in another protocol.
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import net from 'node:net';
@@ -67,7 +65,7 @@ const EXPECTED = path.join(root, 'test/redis-suite/expected.json');
 const PEER_PORT_OFFSET = 10_000;
 const PORT_FIRST = 7910;
 const PORT_LAST = 7949;
-/** The suite listens on some of its own, apart from those of another run. */
+/** Ports on which the suite itself listens. Concurrent runs use separate ranges. */
 const SUITE_PORT_FIRST = 21_111;
 const SUITE_PORTS = 100;
 const READY_MS_MAX = 60_000;
@@ -99,7 +97,7 @@ function fail(text) {
   process.exit(2);
 }
 
-/** What is missing to run at all, or undefined. */
+/** Returns a message if a required tool is missing, otherwise undefined. */
 function missing() {
   if (!fs.existsSync(RUNNER)) {
     return `${path.relative(root, RUNNER)} is not there: the runner of Redis's suite stands beside the checkout on our machines and in CI, and is not part of the public repository`;
@@ -157,7 +155,7 @@ async function until(what, condition) {
   }
 }
 
-/** Passes on what comes without TLS to a port that wants it; resolves its own port. */
+/** Starts a proxy that forwards plain connections to a TLS port. Resolves to the proxy's port. */
 function addTls(port) {
   const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (plain) => {
     const secure = tls.connect({ port, host: '127.0.0.1', rejectUnauthorized: false, allowHalfOpen: true });
@@ -220,7 +218,7 @@ async function startHoldfast({ nodes, follower, tls: overTls, ioThreads, dist })
   };
 }
 
-/** Runs one unit; returns what the log says of each test. */
+/** Runs one unit, and returns the result of each test from its log. */
 function runUnit(unit, { port, suitePort, dir }, skip) {
   const out = path.join(dir, skip === undefined ? 'first' : 'second');
   const skipFile = path.join(dir, 'skip');
@@ -258,7 +256,7 @@ function runUnit(unit, { port, suitePort, dir }, skip) {
   );
 }
 
-/** What differs from the expectation, in words. */
+/** Returns a message for each difference from the expected results. */
 function compare(expected, first, second) {
   const found = [];
   if (first.ok === 0 && first.failed.size === 0 && expected.ok > 0) {
@@ -279,7 +277,7 @@ function compare(expected, first, second) {
   return found;
 }
 
-/** What is expected of a unit; with several nodes, and through a follower, some more tests fail. */
+/** Returns a unit's expected results. More tests fail with several nodes, and through a follower. */
 function expectedOf(expectation, unit, { nodes, follower }) {
   const known = expectation.units[unit] ?? { ok: 0, err: 0, ignored: 0, failures: {} };
   const more = {

@@ -1,12 +1,17 @@
-// npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5] [--options JSON]
-// [--trace] [--commit-check] npm run simulate -- --kept npm run simulate -- --bugs [TEXT] Runs the deterministic
-// simulation (test/simulation): one seed (or N from it on), or fresh ones for a while (60 s unless told otherwise).
-// With --operations and --faults each goes on until clients have sent so many reads and writes, and so many faults have
-// struck.
-// A seed that fails is made smaller for a minute and kept in test/simulation/regressions.json, which the unit tests and
-// --kept run. --bugs breaks the product in one way after the other (those with TEXT in their names), and has a minute
-// to find each by fresh seeds. --trace prints every event of the one seed. --commit-check refuses to run on a work tree
-// that differs from its commit, so that a seed that fails can be run again by anybody.
+// Runs the deterministic simulation (test/simulation).
+//
+//   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
+//                       [--options JSON] [--trace] [--commit-check]
+//   npm run simulate -- --kept
+//   npm run simulate -- --bugs [TEXT]
+//
+// It runs one seed (or --count seeds from it on), or fresh seeds for --seconds (60). With --operations and --faults,
+// each seed runs until clients have sent that many commands and that many faults were injected. A failing seed is
+// shrunk for a minute and saved in test/simulation/regressions.json, which the unit tests and --kept run.
+//
+// --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
+// --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
+// reproduce a failing seed.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -121,7 +126,7 @@ function runSeeds() {
   return describeTotals(totals);
 }
 
-/** Whoever breaks the source gets a copy of the simulation of its own. */
+/** Searches for each seeded bug. A bug that edits the source gets its own build of the simulation. */
 async function huntBugs(text) {
   const bugs = simulation.SEEDED_BUGS.filter(({ name }) => name.includes(text));
   for (const { name, edits } of bugs) {

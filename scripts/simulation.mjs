@@ -1,6 +1,6 @@
-// The deterministic simulation (test/simulation) as a module, in one file that Node runs by itself. Edits break the
-// product on purpose, in that file alone: so a test shows that the simulation finds such a fault, and nothing in the
-// product has a switch for it.
+// Bundles the deterministic simulation (test/simulation) into one module that Node runs directly. Seeded bugs are edits
+// applied to that bundle only. Tests can thus show that the simulation finds a bug, without a switch for it in the
+// product.
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -33,13 +33,13 @@ function edited(edits) {
 }
 
 /**
- * Memory got ready ahead is for the pace of real commands; here it is 64 MiB more for each start of a node, and a third
- * of the time.
+ * Disables the preallocation of memory segments. In the simulation it costs 64 MiB for each start of a node, and a
+ * third of the run time.
  */
 const NOTHING_AHEAD = { file: 'src/store/memory/segments.ts', from: 'this.#prepared ??= newSegment();', to: '' };
 
 /**
- * test/simulation/main.ts, with these edits of src: in each file the text `from`, which must stand there once, becomes
+ * Loads test/simulation/main.ts with edits to src. Each edit replaces `from`, which must occur once in its file, with
  * `to`.
  */
 export async function loadSimulation(more = []) {

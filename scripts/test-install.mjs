@@ -1,7 +1,7 @@
-// `npm run test:install`: what people install works where they install it. Takes the last commit, packed in a fresh
-// clone and as a git URL with npm 10 and 11, into empty folders; there each supported Node.js runs `holdfast local` for
-// a SET and a GET, and a test of its own with an embedded cluster; and vitest the example of docs/getting-started.md.
-// Needs the registry: Node.js and npm come from the packages `node` and `npm`. Some minutes.
+// `npm run test:install`: checks that the package works once installed. It installs the last commit into empty folders,
+// packed from a fresh clone and as a git URL, with npm 10 and 11. There each supported Node.js runs `holdfast local`
+// for a SET and a GET, and a test with an embedded cluster; vitest runs the example of docs/getting-started.md. Needs
+// the registry, for the packages `node` and `npm`. Takes a few minutes.
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -39,7 +39,7 @@ const nodes: Promise<number> = holdfast.startCluster().then((cluster) => cluster
 void nodes;
 `;
 
-/** The page's example, as a reader copies it. */
+/** Returns the example of docs/getting-started.md, as a reader would copy it. */
 function pageExample() {
   const blocks = fs.readFileSync(path.join(root, 'docs/getting-started.md'), 'utf8').matchAll(/```js\n([^]*?)```/g);
   const code = Array.from(blocks, ([, text]) => text).find((text) => text.includes("from 'holdfast'"));
@@ -66,7 +66,7 @@ function folder(name) {
   return dir;
 }
 
-/** The main file of a package, installed by name. */
+/** Installs a package, and returns the path of one of its files. */
 function tool(name, version, file) {
   const dir = folder(`${name}-${version}`);
   // The package `node` fetches its program in an install script.
@@ -75,7 +75,7 @@ function tool(name, version, file) {
   return path.join(dir, 'node_modules', name, file);
 }
 
-/** SET and GET through `holdfast local`, as the folder's own bin runs it. */
+/** Runs a SET and a GET against `holdfast local`, started through the folder's own bin. */
 async function tryLocal(dir, env) {
   const child = spawn('npx', ['--no', 'holdfast', 'local', '--port', '0'], {
     cwd: dir,

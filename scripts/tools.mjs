@@ -1,6 +1,6 @@
-// What some tests need beyond Node: redis-server, redis-benchmark and lua5.1 (oracles), redis-cli, tcl, python3-redis
-// and python3-swift (an S3 server), and libraries of other languages for test/programs. Installed from Debian where
-// this process may do so; a test that misses its tool says that it was skipped.
+// Installs the tools that some tests need: redis-server, redis-benchmark and lua5.1 (oracles), redis-cli, tcl,
+// python3-redis, python3-swift (an S3 server), and libraries of other languages for test/programs. They come from
+// Debian, if this process may install packages. A test whose tool is missing reports that it was skipped.
 import { spawnSync } from 'node:child_process';
 import { ensureNewerServers } from './newer-servers.mjs';
 
@@ -9,7 +9,7 @@ const TOOLS = [
   { name: 'redis-cli', package: 'redis-tools', check: ['redis-cli', ['--version']] },
   { name: 'lua5.1', package: 'lua5.1', check: ['lua5.1', ['-v']] },
   { name: 'python3-redis', package: 'python3-redis', check: ['/usr/bin/python3', ['-c', 'import redis']] },
-  // A library: it starts no service. test/snapshots/stores/swift-s3.py runs it.
+  // This package starts no service: test/snapshots/stores/swift-s3.py runs it.
   {
     name: 'python3-swift',
     package: 'python3-swift',
@@ -17,7 +17,7 @@ const TOOLS = [
   },
 ];
 
-/** Apart, so that none of them stands in the way of the tools where a Debian does not have it. */
+/** Libraries are installed separately, so that one that a Debian release lacks does not block the tools. */
 const LIBRARIES = [
   { name: 'celery', package: 'python3-celery', check: ['/usr/bin/python3', ['-c', 'import celery']] },
   { name: 'rq', package: 'python3-rq', check: ['/usr/bin/python3', ['-c', 'import rq']] },
@@ -64,7 +64,7 @@ function ensure(tools) {
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive', RUNLEVEL: '1' };
   if (!hasUpdated) spawnSync('apt-get', ['update'], { stdio: 'ignore', env });
   hasUpdated = true;
-  // The package would start a server of its own on 6379; policy-rc.d's usual answer 101 forbids it.
+  // The package would start a server on 6379; a policy-rc.d that answers 101 prevents that.
   const result = spawnSync(
     'apt-get',
     ['install', '-y', '--no-install-recommends', ...missing.flatMap((tool) => tool.package.split(' '))],

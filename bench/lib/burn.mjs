@@ -1,13 +1,13 @@
-// `node burn.mjs JSON`: uses so much of the processor for so long, and memory that grows to so much: what a process
-// that takes a snapshot, say, costs others only by being there. The options are those of `burn` in windows.mjs. Prints
-// the seconds of CPU that it got.
+// `node burn.mjs JSON`: uses a given amount of CPU and memory for a given time. It shows what a process such as the
+// snapshotter costs others merely by running. The options are those of `burn` in windows.mjs. Prints the CPU seconds
+// that it got.
 import fs from 'node:fs';
 import os from 'node:os';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 
 const BLOCK_BYTES = 1 << 20;
 
-/** Memory that grows evenly, all of it in use. */
+/** Memory that grows at a constant rate, with every page in use. */
 class Memory {
   #blocks = [];
   #bytes;
@@ -22,7 +22,7 @@ class Memory {
       this.#blocks.push(new Uint8Array(BLOCK_BYTES).fill(1));
   }
 
-  /** Changes a byte somewhere in it. */
+  /** Changes one byte at a pseudo-random position. */
   touch() {
     this.#at = (Math.imul(this.#at, 1664525) + 1013904223) >>> 0;
     const block = this.#blocks[(this.#at >>> 12) % this.#blocks.length];
@@ -50,7 +50,7 @@ function burn({ cores, startMs, seconds, sliceMs, usedBefore, bytes, cell }) {
 if (!isMainThread) burn(workerData);
 else {
   const { nice, bytes, ...options } = JSON.parse(process.argv[2]);
-  // A priority is a thread's own; those made later take over that of the one that makes them.
+  // Priority is per thread. New threads inherit it from their creator.
   for (const thread of fs.readdirSync('/proc/self/task').map(Number)) os.setPriority(thread, nice);
   const { user, system } = process.cpuUsage();
   const data = {

@@ -1,4 +1,4 @@
-// The data that benches load before they measure. The same bytes for every peer.
+// Datasets that benches load before they measure. Every peer gets the same bytes.
 import { load, Random, twelveDigits } from './load.mjs';
 import { encode } from './resp.mjs';
 
@@ -7,7 +7,8 @@ const ELEMENTS_PER_COMMAND = 16;
 const LOAD_SEED = 20_26;
 
 /**
- * `player:000000000000` … under `key`, with scores from 0 to members − 1, by chance. Resolves to the seconds it took.
+ * Loads members `player:000000000000` … into `key`, with random scores from 0 to members − 1. Resolves to the seconds
+ * that it took.
  */
 export async function loadBoard(peer, members, key = 'board') {
   const random = new Random(LOAD_SEED);
@@ -34,7 +35,7 @@ export async function expectCount(peer, expected, ...command) {
 
 const letters = (length) => 'abcdefghijklmnopqrstuvwxyz'.repeat(Math.ceil(length / 26)).slice(0, length);
 
-/** Keys of 20 bytes with values of 100. */
+/** Loads keys of 20 bytes with values of 100 bytes. */
 export async function loadStrings(peer, count) {
   await load({ port: peer.port, count, command: stringOf });
   await expectCount(peer, count, 'DBSIZE');
@@ -42,13 +43,13 @@ export async function loadStrings(peer, count) {
 
 const TAIL = letters(88);
 
-/** The SET of one of them. */
+/** Returns the SET for key number `i` of `loadStrings`. */
 export function stringOf(i) {
   const digits = twelveDigits(i);
   return `*3\r\n$3\r\nSET\r\n$20\r\nkeyspace${digits}\r\n$100\r\n${digits}${TAIL}\r\n`;
 }
 
-/** Hashes of 10 fields of 6 bytes with values of 12. */
+/** Loads hashes with 10 fields of 6 bytes and values of 12 bytes. */
 async function smallHashes(peer, count) {
   const command = (i) => {
     const args = ['HSET', `user:${twelveDigits(i)}`];
@@ -59,7 +60,7 @@ async function smallHashes(peer, count) {
   await expectCount(peer, count, 'DBSIZE');
 }
 
-/** One hash: fields of 18 bytes with values of 12. */
+/** Loads one hash with fields of 18 bytes and values of 12 bytes. */
 async function bigHash(peer, count) {
   const command = (i) => {
     const args = ['HSET', 'hash'];
@@ -71,7 +72,7 @@ async function bigHash(peer, count) {
   await expectCount(peer, count, 'HLEN', 'hash');
 }
 
-/** `count` elements under one key, so many in a command. */
+/** Loads `count` elements into one key, several per command. */
 async function oneValue(peer, count, { command, of, length }) {
   const part = (i) => {
     const args = [command, 'value'];
@@ -83,7 +84,7 @@ async function oneValue(peer, count, { command, of, length }) {
   await expectCount(peer, count, length, 'value');
 }
 
-/** `count` keys with ten elements each. */
+/** Loads `count` keys with ten elements each. */
 async function smallValues(peer, count, { command, of }) {
   const whole = (i) =>
     encode([command, `value:${twelveDigits(i)}`, ...Array.from({ length: 10 }, (_, e) => of(i * 10 + e))]);
@@ -91,9 +92,9 @@ async function smallValues(peer, count, { command, of }) {
   await expectCount(peer, count, 'DBSIZE');
 }
 
-/** One stream, entries of two fields: a sensor's. */
+/** Loads one stream of sensor readings, two fields per entry. */
 async function bigStream(peer, count) {
-  // One client: the ids rise.
+  // Use one client, because stream ids must increase.
   await load({
     port: peer.port,
     clients: 1,

@@ -1,5 +1,5 @@
-// Counts of waits in buckets that are 1/128 of their value wide: percentiles of any number of waits to better than 1 %,
-// in a few kilobytes. The longest is kept as it was. Types in histogram.d.mts.
+// A latency histogram with buckets 1/128 of their value wide. It gives percentiles to better than 1% in a few
+// kilobytes, and keeps the exact maximum. Types are in histogram.d.mts.
 const SUBBUCKETS = 128;
 const US_MAX = 2 ** 31 - 1;
 const BUCKETS = 25 * SUBBUCKETS;
@@ -10,7 +10,7 @@ function bucketOf(us) {
   return shift * SUBBUCKETS + (us >>> shift);
 }
 
-/** The largest wait, µs, that the bucket counts. */
+/** Returns the largest wait that the bucket counts, in µs. */
 function topOf(bucket) {
   if (bucket < 2 * SUBBUCKETS) return bucket;
   const shift = Math.floor(bucket / SUBBUCKETS) - 1;
@@ -22,7 +22,7 @@ export class Histogram {
   count = 0;
   maxMs = 0;
 
-  /** A wait that is none, because the clock was read in another order, counts as 0. */
+  /** Records a wait. A negative wait, from clock readings taken out of order, counts as 0. */
   record(ms) {
     const us = Math.min(US_MAX, Math.max(0, Math.round(ms * 1000)));
     this.#counts[bucketOf(us)]++;
@@ -36,7 +36,7 @@ export class Histogram {
     this.maxMs = Math.max(this.maxMs, other.maxMs);
   }
 
-  /** Milliseconds that this share of all waits is not above; 0 if there are none. */
+  /** Returns the percentile in ms, or 0 if nothing was recorded. */
   percentile(share) {
     const wanted = Math.ceil(this.count * share);
     let seen = 0;

@@ -1,6 +1,6 @@
-// The harness's own load generator, for what redis-benchmark cannot do: dependent commands, exact percentiles, and the
-// longest wait around one moment. Closed loop: each connection sends `pipeline` operations, waits for all replies, and
-// goes on. One process for every peer alike; it takes a good part of a core, which lessens all differences.
+// A closed-loop load generator for what redis-benchmark cannot do: dependent commands, exact percentiles, and the
+// longest wait around a given moment. Each connection sends `pipeline` operations and waits for all replies before it
+// sends more. The generator uses much of a core for every peer, which narrows the differences between them.
 import { Connection, encode, integerAt } from './resp.mjs';
 
 /** Milliseconds on the monotonic clock. */
@@ -9,7 +9,7 @@ export function nowMs() {
   return seconds * 1000 + nanoseconds / 1e6;
 }
 
-/** xorshift32: the same choices for every peer. */
+/** A seeded xorshift32 generator, so that every peer gets the same commands. */
 export class Random {
   #state;
 
@@ -27,13 +27,13 @@ export class Random {
   }
 }
 
-/** As redis-benchmark writes __rand_int__. */
+/** Formats a number as redis-benchmark formats __rand_int__. */
 export const twelveDigits = (number) => String(number).padStart(12, '0');
 
 /**
  * Runs a closed loop until `requests` operations are done or `stop.asked` is true.
- * `first(random)` is an operation's command as RESP; `second(n)`, if any, the command that follows from its integer
- * reply. `onDone(startMs, endMs)` hears of each round trip of `pipeline` operations.
+ * `first(random)` returns an operation's command as RESP. The optional `second(n)` returns the command that follows
+ * from its integer reply. `onDone(startMs, endMs)` is called for each round trip of `pipeline` operations.
  */
 export async function closedLoop({
   port,
@@ -90,7 +90,7 @@ export async function closedLoop({
     };
     connection.onReply = (bytes, at) => {
       if (second !== undefined && !isSecond) {
-        // ':' – anything else says that the key or member is not there, and the figure would be of misses.
+        // Any reply but an integer (':') means that the key or member is missing, and the bench would measure misses.
         if (bytes[at] !== 0x3a) {
           reject(
             new Error(`port ${port}: a dependent operation got no number: ${bytes.toString('latin1', at, at + 40)}`),
@@ -117,7 +117,7 @@ export async function closedLoop({
 const SATURATION_WARM_UP_REQUESTS = 20_000;
 const SATURATION_MS = 5000;
 
-/** Commands a second of clients that each wait for their reply, once warm. */
+/** Measures commands per second without pipelining, after a warm-up. */
 export async function saturationOf({ port, clients, first }) {
   await closedLoop({ port, clients, requests: SATURATION_WARM_UP_REQUESTS, first });
   const stop = { asked: false };
@@ -134,18 +134,18 @@ export async function load({ port, count, command, clients = 4, pipeline = 64 })
   return elapsedMs / 1000;
 }
 
-/** The value that a share of all is not above; `sorted` ascending. */
+/** Returns a percentile of values that are sorted in ascending order. */
 export function percentile(sorted, share) {
   return sorted[Math.min(sorted.length - 1, Math.ceil(sorted.length * share) - 1)] ?? 0;
 }
 
-/** For closedLoop: GETs and SETs of some keys, half and half. */
+/** Returns a command generator for closedLoop: half GETs, half SETs. */
 export const readsAndWrites = (keys, value) => (random) => {
   const key = `key:${twelveDigits(random.below(keys))}`;
   return random.below(2) === 0 ? encode(['GET', key]) : encode(['SET', key, value]);
 };
 
-/** The longest round trip that overlaps the window; one that is longer than the window counts whole. */
+/** Returns the longest round trip that overlaps the window, at its full length. */
 export const longestWait = (trips, fromMs, toMs) =>
   trips.reduce(
     (longest, { startMs, endMs }) =>

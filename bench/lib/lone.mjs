@@ -1,6 +1,5 @@
-// One server whose directory outlives it: for what is killed and started again. Holdfast with an object store and,
-// where it is asked for, its snapshotter; redis-server. Ends exactly the processes that it started, and what those
-// started.
+// Servers whose directories outlive their processes, for benches that kill and restart them: redis-server, and Holdfast
+// with an object store and optionally its snapshotter. Only processes started here, and their children, are killed.
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -17,14 +16,14 @@ const ASK_EVERY_MS = 5;
 const POLL_MS = 50;
 const CATCH_UP_MS_MAX = 600_000;
 const SNAPSHOT_MS_MAX = 900_000;
-/** The first that a node starts. */
+/** Thread id of consensus: the first worker that a node starts. */
 const CONSENSUS_THREAD = 1;
 
 const addressOf = (port) => `127.0.0.1:${port + PEER_PORT_OFFSET}/${port}`;
 
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Waits until `look` gives something else than undefined or false, and resolves to that. */
+/** Polls until `look` returns something other than undefined or false, and resolves to that. */
 export async function until(what, msMax, look) {
   const deadline = nowMs() + msMax;
   for (;;) {
@@ -35,14 +34,14 @@ export async function until(what, msMax, look) {
   }
 }
 
-/** A folder of its own for each bench, gone when that ends, together with all servers that it has. */
+/** A bench's temporary folder and its servers. Closing it kills the servers and removes the folder. */
 export class Workplace {
   #servers = [];
   #probe;
 
   /**
-   * `bytes` that may be needed at most. With `tellWhose` stalls are told apart for its Holdfast nodes, which takes some
-   * of the CPU.
+   * Checks that the disk has `bytes` free. `tellWhose` attributes the stalls of Holdfast nodes to their cause, which
+   * costs some CPU.
    */
   constructor(options, bytes, { tellWhose = false } = {}) {
     requireDisk(os.tmpdir(), bytes);
@@ -55,7 +54,7 @@ export class Workplace {
 
   static #open = new Set();
 
-  /** For the end of the process by a signal. */
+  /** Closes all workplaces, when a signal stops the bench. */
   static async closeAll() {
     for (const place of [...Workplace.#open]) await place.close();
   }
@@ -73,14 +72,14 @@ export class Workplace {
     );
   }
 
-  /** Nodes with these ids that know each other, of one object store. */
+  /** Creates the nodes of one cluster, which share an object store. */
   cluster(ids, directives) {
     const ports = ids.map((_, i) => this.#nextPort + i);
     const peers = ids.map((id, i) => `${id}=${addressOf(ports[i])}`).join(',');
     return ids.map((id) => this.#member(id, this.#objects, ['--peers', peers, ...directives]));
   }
 
-  /** One more, that is to be added to them. `objects` undefined: it has no object store. */
+  /** Creates a node to be added to the cluster. If `objects` is undefined, it has no object store. */
   joiner(id, { directives, objects }) {
     return this.#member(id, objects, ['--peer-port', String(this.#nextPort + PEER_PORT_OFFSET), ...directives]);
   }
@@ -168,12 +167,12 @@ class LoneServer {
     return readyMs;
   }
 
-  /** Resolves when it has ended by itself. */
+  /** Resolves when the process has exited. */
   ended() {
     return this.#exited;
   }
 
-  /** SIGKILL, to those that it has started as well. */
+  /** Sends SIGKILL to the process and its children. */
   async kill() {
     if (this.#child === undefined) return;
     const pid = this.#child.pid;
@@ -225,7 +224,7 @@ class RedisServer extends LoneServer {
   }
 }
 
-/** No snapshot but those that are asked for, and none is ever deleted. */
+/** Directives that disable automatic snapshots and the deletion of old ones. */
 export const ONLY_ASKED_FOR = [
   '--snapshot-log-bytes',
   '1000gb',
@@ -242,7 +241,7 @@ class HoldfastServer extends LoneServer {
   #directives;
   #probe;
 
-  /** `objects` undefined: without an object store. */
+  /** If `objects` is undefined, the node has no object store. */
   constructor(port, dir, { dist, probe, id, objects, directives }) {
     super(port, path.join(dir, 'node'));
     this.name = 'holdfast';
@@ -273,12 +272,12 @@ class HoldfastServer extends LoneServer {
     return path.join(this.dir, 'data/log');
   }
 
-  /** For HOLDFAST ADDNODE. */
+  /** The node's address, in the form that HOLDFAST ADDNODE takes. */
   get address() {
     return addressOf(this.port);
   }
 
-  /** Makes the directory of a member that was added, as the member on that port tells it. */
+  /** Creates the data directory of a member that was added, by asking the member on `port`. */
   async initJoining(port) {
     const child = spawn(process.execPath, [this.#main, 'init', ...this.#directives, '--join', `127.0.0.1:${port}`], {
       stdio: ['ignore', 'ignore', 'inherit'],
@@ -287,7 +286,7 @@ class HoldfastServer extends LoneServer {
     if (code !== 0) throw new Error(`holdfast init --join ended with ${code}`);
   }
 
-  /** `askEveryMs` it is asked whether it is ready. */
+  /** Starts the node, and polls every `askEveryMs` until it is ready. */
   async start({ snapshotter, askEveryMs }) {
     if (!fs.existsSync(path.join(this.dir, 'data/identity.json'))) this.run(['init', ...this.#directives]);
     return this.launch(
@@ -297,7 +296,7 @@ class HoldfastServer extends LoneServer {
     );
   }
 
-  /** One of holdfast's other commands. */
+  /** Runs a holdfast subcommand and returns its output. */
   run(args) {
     const result = spawnSync(process.execPath, [this.#main, ...args], { encoding: 'utf8', cwd: this.dir });
     if (result.status !== 0) throw new Error(`holdfast ${args.join(' ')} failed: ${result.stderr.slice(-2000)}`);
@@ -312,7 +311,7 @@ class HoldfastServer extends LoneServer {
     return childrenOf(this.pid)[0];
   }
 
-  /** The fields of the newest line of the log with this text; undefined if there is none. */
+  /** Returns the fields of the newest log line that contains the text, or undefined. */
   logged(text) {
     if (!fs.existsSync(this.logFile)) return undefined;
     const lines = fs
@@ -324,13 +323,15 @@ class HoldfastServer extends LoneServer {
         const record = JSON.parse(line);
         if (record.msg === text) return record.fields ?? record;
       } catch {
-        // Something else that names it.
+        // The line contains the text, but is not JSON.
       }
     }
     return undefined;
   }
 
-  /** Longest stalls since `resetStalls`, ms; `own` as lib/stalls.mjs tells them apart, where the workplace does. */
+  /**
+   * Returns the longest stalls since `resetStalls`, in ms. With a probe, also their `own` parts (see lib/stalls.mjs).
+   */
   async stalls() {
     const info = await this.control.info('stats');
     const told = {
@@ -349,12 +350,12 @@ class HoldfastServer extends LoneServer {
 
   async resetStalls() {
     await this.control.call('CONFIG', 'RESETSTAT');
-    // The watch sees stalls from its second firing on.
+    // The node's stall meter sees stalls only from its second tick on.
     await pause(25);
     this.#probe?.reset();
   }
 
-  /** What the snapshotter last told this node; numbers where they are such. */
+  /** Returns the fields of the snapshotter's last report to this node. */
   async snapshotterFacts() {
     const facts = new Map();
     const collect = (list) => {
@@ -367,7 +368,7 @@ class HoldfastServer extends LoneServer {
     return facts;
   }
 
-  /** Until the snapshotter has applied all that is archived, and the archive is no further behind than it should be. */
+  /** Waits until the snapshotter has applied the whole archive, and the archive's lag is normal. */
   async untilFollowed() {
     await until('the snapshotter catching up', CATCH_UP_MS_MAX, async () => {
       const facts = await this.snapshotterFacts();
@@ -382,7 +383,7 @@ class HoldfastServer extends LoneServer {
     });
   }
 
-  /** Resolves once the snapshot is published: what it took to write and to verify it. */
+  /** Takes a snapshot and waits until it is published. Resolves to its size and the times to write and verify it. */
   async takeSnapshot() {
     const before = await this.#snapshotIndex();
     const answer = await this.control.call('BGSAVE');
@@ -398,7 +399,7 @@ class HoldfastServer extends LoneServer {
   }
 }
 
-/** Keys of the server on this port; undefined while it does not answer a read. */
+/** Returns the number of keys on the server at this port, or undefined while it does not answer reads. */
 async function dbSize(port) {
   let client;
   try {

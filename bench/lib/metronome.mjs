@@ -1,6 +1,6 @@
-// Wakes every millisecond and writes each gap above 2 ms, `from to` in ms of the monotonic clock. Run on one CPU at
-// real-time priority, nothing but the machine itself (a hypervisor that stops the CPU, a kernel that does not yield)
-// makes it late.
+// Wakes every millisecond and writes each gap above 2 ms as `from to`, in ms of the monotonic clock. It runs pinned to
+// one CPU at real-time priority, so only the machine itself can delay it: a hypervisor that stops the CPU, or a kernel
+// that does not yield.
 import fs from 'node:fs';
 import { nowMs } from './load.mjs';
 

@@ -1,4 +1,4 @@
-// The command line of `npm run bench`: which benches, and how much of each.
+// Parses the command line of `npm run bench`.
 import path from 'node:path';
 import { root } from '../../scripts/prepare.mjs';
 import { PEER_NAMES } from './peers.mjs';
@@ -22,11 +22,11 @@ export const BENCHES = [
   'join',
   'soak',
 ];
-/** What `all` leaves out: it is for by itself. */
+/** Benches that `all` leaves out: they run only when named. */
 const ALONE = ['soak'];
 const DEFAULT_BENCHES = ['throughput', 'latency', 'leaderboard'];
 
-/** Where a member that joins has its snapshot from. */
+/** Sources from which a joining member can get its snapshot. */
 const SOURCES = ['store', 'peer'];
 
 const NUMBERS = {
@@ -36,17 +36,17 @@ const NUMBERS = {
   scale: { fallback: 1, min: 1e-4, whole: false },
   /** Members of the board; 5 M times scale unless given. */
   members: { fallback: undefined, min: 1000, whole: true },
-  /** Of the benches snapshot, restart, join and soak; 5 M times scale unless given. */
+  /** Keys for the benches snapshot, restart, join and soak; 5 M times scale unless given. */
   keys: { fallback: undefined, min: 1000, whole: true },
-  /** Snapshots under load; restarts of each kind; members added. */
+  /** Number of snapshots under load, of restarts of each kind, or of members added. */
   repeats: { fallback: 3, min: 1, whole: true },
-  /** Load on the three nodes that a member joins, of what saturates them. */
+  /** Load on the three nodes while a member joins, as a share of their saturation load. */
   share: { fallback: 0.5, min: 0.01, whole: false },
-  /** Of the soak. */
+  /** Duration of the soak. */
   minutes: { fallback: 60, min: 0.1, whole: false },
   /** First of 40 ports. */
   port: { fallback: 7600, min: 1024, whole: true },
-  /** How long the memory bench holds what it has loaded, seconds. */
+  /** Seconds for which the memory bench holds its data. */
   hold: { fallback: 10, min: 1, whole: true },
 };
 
@@ -73,7 +73,7 @@ export function parseOptions(words) {
     out: path.join(root, 'bench/results.ndjson'),
     dist: undefined,
     from: SOURCES[0],
-    /** Of the benches memory, free, long and types: those whose names have this in them. */
+    /** Filter for the benches memory, free, long and types: only cases whose names contain this run. */
     case: '',
     ...Object.fromEntries(Object.entries(NUMBERS).map(([name, { fallback }]) => [name, fallback])),
   };

@@ -1,8 +1,8 @@
-// An open-loop load: so many commands a second, whether the server answers or not. A wait counts from when the command
-// was to be sent, so that a server that stands still is charged with all that would have come meanwhile.
+// An open-loop load generator: it sends at a fixed rate, whether or not the server answers. A wait is measured from
+// when the command was due, so a stalled server is charged for every command that was due meanwhile.
 //
-// What must hold: commands are due in groups, one every millisecond, each with its group's time; what this process is
-// late by is in the waits, and told by itself besides.
+// Commands are due in groups, one group every millisecond. This process's own lateness is included in the waits, and
+// also reported separately.
 import { Worker } from 'node:worker_threads';
 import { Histogram } from './histogram.mjs';
 import { nowMs, Random } from './load.mjs';
@@ -10,12 +10,13 @@ import { Connection } from './resp.mjs';
 
 const GROUP_MS = 1;
 /**
- * More than so many without a reply: the server does not hold the rate, and the waits say nothing but how long it ran.
+ * Limit on commands without a reply. Above it the server cannot sustain the rate, and the waits would only reflect the
+ * length of the run.
  */
 const UNANSWERED_MAX = 500_000;
 const ANSWERS_MS_MAX = 60_000;
 
-/** The timers of Node fire up to a millisecond late; a thread that sleeps on an address does not. */
+/** Source of the pacing thread. Node's timers fire up to a millisecond late; Atomics.wait does not. */
 const PACER = `
   const { parentPort, workerData: { cell, groupMs } } = require('node:worker_threads');
   const startMs = performance.now();
@@ -41,7 +42,7 @@ export class PacedLoad {
   #failed;
   #fail;
 
-  /** `command(random)` as RESP. */
+  /** Starts the load. `command(random)` returns a command as RESP. */
   static async start({ port, clients, perSecond, command }) {
     const connections = await Promise.all(Array.from({ length: clients }, () => Connection.open(port)));
     return new PacedLoad(connections, perSecond, command);
@@ -84,14 +85,12 @@ export class PacedLoad {
       this.#fail(new Error(`${UNANSWERED_MAX} commands wait for replies: this rate is not held`));
   }
 
-  /**
-   * What is sent from now on is counted in a new window, which `run` lasts; resolves to it, and what `run` resolved to.
-   */
+  /** Counts the commands sent while `run` runs in a new window. Resolves to the window and the result of `run`. */
   async during(run) {
     const window = (this.#window = newWindow());
     const startMs = nowMs();
     const running = run();
-    // Where the load fails first, what `run` comes to is of no interest.
+    // If the load fails first, the outcome of `run` is irrelevant.
     running.catch(() => {});
     const result = await Promise.race([running, this.#failed]);
     window.seconds = (nowMs() - startMs) / 1000;
@@ -100,7 +99,7 @@ export class PacedLoad {
     return { window, result };
   }
 
-  /** Each wait belongs to when its command was due: the last of a window come after it. */
+  /** Waits for the replies to all commands of the window: a wait belongs to the window in which its command was due. */
   async #allAnswered(window) {
     const deadline = nowMs() + ANSWERS_MS_MAX;
     while (window.waits.count < window.late.count) {

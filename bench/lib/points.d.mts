@@ -8,7 +8,7 @@ export interface Run {
 }
 
 export interface Point {
-  /** Place of the commit among all, by date. */
+  /** Position of the commit among all commits, by date. */
   readonly x: number;
   readonly label: string;
   readonly y: number;
@@ -16,7 +16,7 @@ export interface Point {
 
 export interface Panel {
   readonly title: string;
-  /** The peer that the ratios are to. */
+  /** The reference peer of the ratios. */
   readonly of: string;
   readonly floor: number | undefined;
   readonly series: ReadonlyArray<{ readonly peer: string; readonly points: readonly Point[] }>;

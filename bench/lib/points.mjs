@@ -1,7 +1,7 @@
-// From bench/results.ndjson to the points of the plot: pure functions. Types in points.d.mts.
+// Pure functions that turn bench/results.ndjson into the points of the plot. Types are in points.d.mts.
 //
-// A line is one run of one bench: { at, bench, commit, date, … }. Lines of before there were several benches have
-// neither `bench` nor `date`: they are throughput, and as old as they say in `at`.
+// Each line is one run of one bench: { at, bench, commit, date, … }. Old lines have neither `bench` nor `date`: they
+// are throughput runs, dated by `at`.
 import { LEADERBOARD_FLOORS, THROUGHPUT_FLOORS } from './floors.mjs';
 
 export const SERIES = ['holdfast-1', 'holdfast-3'];
@@ -35,7 +35,7 @@ const PANELS = [
   leaderboardPanel('reads P16'),
 ];
 
-/** The runs of a results file in its order. A line that cannot be used is named by its number. */
+/** Returns the runs of a results file in order. Throws with the line number if a line is invalid. */
 export function parseResults(text) {
   const runs = [];
   for (const [i, line] of text.split('\n').entries()) {
@@ -63,19 +63,19 @@ export function parseResults(text) {
   return runs;
 }
 
-/** The newest run of a bench, by when it ran. */
+/** Returns the most recent run of a bench. */
 export function newest(runs, bench) {
   return runs
     .filter((run) => run.bench === bench)
     .reduce((best, run) => (best === undefined || Date.parse(run.at) >= Date.parse(best.at) ? run : best), undefined);
 }
 
-/** What was measured: a commit, with a star where the sources had changed since. */
+/** Returns the measured commit, with a star if the sources had uncommitted changes. */
 const labelOf = (run) => (run.changed === true ? `${run.commit}*` : run.commit);
 
 /**
- * Commits by date, and for each panel its series' points over them: x is the commit's place, y the ratio. Of several
- * runs of a commit the newest counts; a commit without one leaves a gap.
+ * Returns the commits by date, and the points of each panel's series: x is the commit's position, y the ratio. The
+ * newest run of a commit counts; a commit without a run leaves a gap.
  */
 export function plotOf(runs) {
   const drawn = runs.filter((run) => PANELS.some(({ bench }) => bench === run.bench));

@@ -1,4 +1,4 @@
-// What Linux tells of processes and folders.
+// Reads facts about processes and folders from Linux.
 import fs from 'node:fs';
 import path from 'node:path';
 
@@ -12,7 +12,7 @@ export function residentBytes(pid) {
   return Number(match[1]) * 1024;
 }
 
-/** Fields of /proc/PID/stat, or of a thread's, from the third on: what stands before may have blanks in it. */
+/** Returns the fields of /proc/PID/stat from the third on. The second, the command name, may contain spaces. */
 function statOf(pid) {
   const text = fs.readFileSync(`/proc/${pid}/stat`, 'latin1');
   return text.slice(text.lastIndexOf(')') + 2).split(' ');
@@ -26,11 +26,11 @@ export function cpuSeconds(pid) {
 
 export const threadSeconds = (pid, thread) => cpuSeconds(`${pid}/task/${thread}`);
 
-/** The same in ms, as fine as the scheduler counts it. */
+/** Returns a thread's CPU time in ms, at the scheduler's resolution. */
 export const threadMs = (pid, thread) =>
   Number(fs.readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1').split(' ')[0]) / 1e6;
 
-/** Ids of the processes of which `is` holds. */
+/** Returns the ids of the processes that satisfy `is`. */
 function processesWhere(is) {
   return fs
     .readdirSync('/proc')
@@ -40,7 +40,7 @@ function processesWhere(is) {
       try {
         return is(pid);
       } catch {
-        // It has ended since.
+        // The process has exited since the listing.
         return false;
       }
     });
@@ -48,10 +48,7 @@ function processesWhere(is) {
 
 export const childrenOf = (parent) => processesWhere((pid) => Number(statOf(pid)[1]) === parent);
 
-/**
- * Whether this kernel looks all the time which pages of memory are in use (DAMON): bench/README.md says what that does
- * to waits.
- */
+/** Returns true if the kernel monitors memory accesses (DAMON). bench/README.md explains how that affects waits. */
 export const hasPageMonitor = () =>
   processesWhere((pid) => fs.readFileSync(`/proc/${pid}/comm`, 'latin1').startsWith('kdamond')).length > 0;
 
@@ -63,7 +60,7 @@ export function kill(pid, signal) {
   }
 }
 
-/** Of all files below a folder; one that goes away meanwhile counts nothing. */
+/** Returns the total size of the files under a folder. A file deleted meanwhile counts as 0. */
 export function folderBytes(folder) {
   let bytes = 0;
   for (const entry of fs.readdirSync(folder, { withFileTypes: true })) {
@@ -79,7 +76,7 @@ export function freeBytes(folder) {
   return bavail * bsize;
 }
 
-/** Throws where the folder is in memory, or its disk has not so much room. */
+/** Throws if the folder is on tmpfs, or its disk has less than `bytes` free. */
 export function requireDisk(folder, bytes) {
   if (fs.statfsSync(folder).type === TMPFS)
     throw new Error(`${folder} is in memory, and what is measured is on a disk: set TMPDIR`);

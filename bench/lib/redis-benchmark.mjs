@@ -1,11 +1,13 @@
 // redis-benchmark as a function: runs one load and reads its CSV.
 import { spawn } from 'node:child_process';
 
-/** `args` as on its command line, without port and output format. Resolves to { rps, p50, p99 }, in ms. */
+/**
+ * Runs redis-benchmark with `args`, which omit the port and the output format. Resolves to { rps, p50, p99 }, in ms.
+ */
 export async function redisBenchmark(port, args) {
   const first = await attempt(port, args);
   if (first.result !== undefined) return first.result;
-  // The load generator died, not the server: a run of many minutes need not die with it.
+  // The load generator died, not the server. Retry once, so that a long run is not lost.
   console.error(`bench: redis-benchmark ${args.join(' ')} was ended by ${first.signal}; this sample is taken again`);
   const second = await attempt(port, args);
   if (second.result === undefined)
@@ -29,7 +31,7 @@ async function attempt(port, args) {
   return { result: readCsv(lines.at(0), lines.at(-1)) };
 }
 
-/** Columns by name, from the end: the test's name may hold commas. */
+/** Reads the columns by name, counting from the end, because the test's name may contain commas. */
 function readCsv(head, row) {
   const cells = (line) => line.split(',').map((cell) => cell.replaceAll('"', ''));
   const names = cells(head);

@@ -1,7 +1,7 @@
-// A small RESP2 client: pipelined, without promises on its hot path. Owns one socket a connection.
+// A small pipelined RESP2 client, without promises on its hot path.
 //
-// What must hold: replies are handed over in the order of the commands, each once and whole; an error reply ends the
-// bench unless the caller asked for it, for a figure over refused commands would be a lie.
+// Replies are delivered in the order of the commands, each once and complete. An error reply fails the bench unless the
+// caller expects it, because a figure that counts refused commands would be wrong.
 import net from 'node:net';
 
 const CR = 13;
@@ -10,14 +10,14 @@ const DOLLAR = 0x24;
 const STAR = 0x2a;
 const COLON = 0x3a;
 
-/** A command as RESP, for arguments that are strings. */
+/** Encodes a command of string arguments as RESP. */
 export function encode(args) {
   let text = `*${args.length}\r\n`;
   for (const arg of args) text += `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`;
   return text;
 }
 
-/** Where the reply that begins at `at` ends, or −1 if it is not whole yet. */
+/** Returns the end of the reply that begins at `at`, or −1 if it is incomplete. */
 export function replyEnd(bytes, at) {
   const line = bytes.indexOf(CR, at);
   if (line < 0 || line + 1 >= bytes.length) return -1;
@@ -35,7 +35,7 @@ export function replyEnd(bytes, at) {
   return end;
 }
 
-/** The number behind the type byte at `at`. */
+/** Parses the integer after the type byte at `at`. */
 export function integerAt(bytes, at) {
   let i = at + 1;
   const negative = bytes[i] === MINUS;
@@ -45,7 +45,7 @@ export function integerAt(bytes, at) {
   return negative ? -value : value;
 }
 
-/** A whole reply as a JavaScript value; error replies as Error. */
+/** Parses a complete reply. An error reply becomes an Error. */
 export function parseReply(bytes, at = 0) {
   const line = bytes.indexOf(CR, at);
   const head = bytes.toString('utf8', at + 1, line);
@@ -118,7 +118,7 @@ export class Connection {
   }
 }
 
-/** One connection for single commands: INFO, CONFIG, counts. */
+/** A connection for single commands, such as INFO and CONFIG. */
 export class Client {
   #connection;
   #waiting = [];
@@ -142,7 +142,7 @@ export class Client {
     });
   }
 
-  /** The fields of INFO's sections. */
+  /** Returns the fields of the given INFO sections. */
   async info(...sections) {
     const text = await this.call('INFO', ...sections);
     return new Map(
@@ -160,8 +160,8 @@ export class Client {
 }
 
 /**
- * Sends a command whose reply may be very long, and resolves once all of it has come. Nobody reads it, which would take
- * longer; an error throws.
+ * Sends a command whose reply may be very long, and resolves once all of it has arrived. The reply is not parsed, since
+ * that would add to the time. An error reply throws.
  */
 export function callUnread(port, words) {
   const marker = 'the reply before this one has ended';

@@ -1,4 +1,4 @@
-// What all benches do with their samples: medians, ratios, tables, and one line a run in results.ndjson.
+// Shared handling of samples: medians, ratios, tables, and one line per run in results.ndjson.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -16,9 +16,8 @@ export function geometricMean(values) {
 }
 
 /**
- * Measures every load on every peer, `rounds` times, the peers next to each other, so that the machine's moods hit all
- * alike. Those whose turn it is not are frozen: on two cores the timers of an idle cluster cost its neighbours 12 % of
- * their GETs.
+ * Measures every load on every peer, `rounds` times. Peers take turns, so that noise on the machine affects all
+ * equally. The waiting peers are frozen: on two cores the timers of an idle cluster cost the others 12% of their GETs.
  */
 export async function alternate({ rounds, loads, peers, measure }) {
   const samples = new Map();
@@ -39,7 +38,7 @@ export async function alternate({ rounds, loads, peers, measure }) {
   return (load, peer) => samples.get(`${load}|${peer}`) ?? [];
 }
 
-/** The medians of each field of a peer's samples; none if it did not take part. */
+/** Returns the median of each field of a peer's samples, or undefined if there are none. */
 export function medians(samples) {
   const [example] = samples;
   if (example === undefined) return undefined;
@@ -96,7 +95,7 @@ export function printRatioTable(table) {
   );
 }
 
-/** Appends one line for a run. */
+/** Appends one line for this run to the results file. */
 export function record(options, bench, fields) {
   const git = (...args) => spawnSync('git', args, { cwd: root, encoding: 'utf8' }).stdout.trim();
   const line = {
@@ -104,7 +103,7 @@ export function record(options, bench, fields) {
     bench,
     commit: git('rev-parse', '--short', 'HEAD'),
     date: git('log', '-1', '--format=%cI'),
-    // What is not committed is measured too; the line says so.
+    // Mark the run if it measured uncommitted changes.
     ...(git('status', '--porcelain', '--', 'src').length > 0 ? { changed: true } : {}),
     ...(options.dist === undefined ? {} : { dist: options.dist }),
     scale: options.scale,

@@ -1,13 +1,13 @@
-// Required into a server under test (NODE_OPTIONS): every thread's timer of 5 ms notes each round that came late, with what
-// the kernel says of it: on which CPU the thread was last, and how long it queued for one. Lines of JSON into the file that
-// HOLDFAST_STALL_PROBE names; times of the monotonic clock, ms. What a round took above its 5 ms is its stall.
+// Preloaded into a server under test through NODE_OPTIONS. A 5 ms timer in every thread records each late round, with
+// the CPU that the thread last ran on and the time that it queued for one. A round's stall is its duration minus 5 ms.
+// Writes lines of JSON to the file named by HOLDFAST_STALL_PROBE; times are ms of the monotonic clock.
 const fs = require('node:fs');
 const { threadId } = require('node:worker_threads');
 
 const EVERY_MS = 5;
 const NOTED_MS = 8;
 const NS_PER_MS = 1e6;
-/** Of /proc/…/stat, counted from the state, which follows the name. */
+/** Index of the processor field in /proc/…/stat, counted from the state, which follows the name. */
 const FIELD_PROCESSOR = 36;
 
 const file = process.env.HOLDFAST_STALL_PROBE;

@@ -1,6 +1,6 @@
-// Whose stall is it? The engine's event loop stands still because of what the engine does, because another thread has
-// the CPU, or because the machine gives nobody one. `StallProbe` tells them apart: the rounds of the server's own
-// timers (stall-probe.cjs) beside a metronome on each CPU.
+// Attributes stalls to their cause. An event loop stalls because of its own work, because another thread has the CPU,
+// or because the machine stops the CPU. `StallProbe` tells these apart by comparing the server's own timers
+// (stall-probe.cjs) with a metronome on each CPU.
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -20,7 +20,7 @@ export class StallProbe {
   #metronomes;
   #sinceMs = 0;
 
-  /** `folder` gets the files. */
+  /** Starts the metronomes. The probe's files go into `folder`. */
   constructor(folder) {
     this.#rounds = path.join(folder, 'stall-rounds');
     fs.writeFileSync(this.#rounds, '');
@@ -41,7 +41,7 @@ export class StallProbe {
     });
   }
 
-  /** For the server's environment. */
+  /** Environment variables that load the probe into a server. */
   get environment() {
     return { NODE_OPTIONS: `--require ${path.join(here, 'stall-probe.cjs')}`, HOLDFAST_STALL_PROBE: this.#rounds };
   }
@@ -51,9 +51,9 @@ export class StallProbe {
   }
 
   /**
-   * Since `reset`, ms: the most of any stall of a thread of process `pid`, its engine unless another is named, that was
-   * neither queueing for a CPU nor a stop of the machine, and the machine's own longest stop. Where both overlap only
-   * the longer is taken off, so `own` is rather too much than too little.
+   * Returns the longest own stall of a thread of `pid` (by default the engine) and the machine's longest stop, in ms
+   * since `reset`. An own stall excludes queueing for a CPU and stops of the machine. If these overlap, only the longer
+   * is subtracted, so `own` errs on the high side.
    */
   longest(pid, threadId = 0) {
     const gaps = this.#metronomes.map(({ file, child }) => {

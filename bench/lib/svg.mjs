@@ -1,4 +1,4 @@
-// The plot as SVG, written by hand: small multiples, one per load, readable on light and dark ground. Pure.
+// Renders the plot as SVG: one small panel per load, readable on light and dark backgrounds. Pure.
 const COLUMNS = 4;
 const PANEL = { width: 300, height: 230, left: 46, right: 12, top: 44, bottom: 58 };
 const HEAD = 64;
@@ -23,7 +23,7 @@ const text = (x, y, what, attributes = '') =>
 const line = (x1, y1, x2, y2, className) =>
   `<line class="${className}" x1="${round(x1)}" y1="${round(y1)}" x2="${round(x2)}" y2="${round(y2)}"/>`;
 
-/** A round step that gives four to eight ticks. */
+/** Returns a round step that gives four to eight ticks. */
 function stepFor(top) {
   return [0.1, 0.2, 0.25, 0.5, 1, 2, 5, 10].find((step) => top / step <= 8) ?? top / 8;
 }

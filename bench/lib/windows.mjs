@@ -1,11 +1,11 @@
-// Windows of a load that goes on all the time: what clients of a server felt while something else was done, its longest
-// stalls meanwhile, and a process that only burns as much CPU.
+// Measures a continuous load in windows: the clients' latency and the server's longest stalls while something else
+// happens. Also provides a process that only burns CPU, as a control.
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { Histogram } from './histogram.mjs';
 import { fixed } from './results.mjs';
 
-/** Of a window the longest of each. */
+/** Stall fields, of which a window keeps the maximum. */
 const STALLS = {
   engineMs: 'engineStallMsMax',
   engineOwnMs: 'engineOwnMsMax',
@@ -14,7 +14,7 @@ const STALLS = {
   machineMs: 'machineMsMax',
 };
 
-/** A window of the load with the server's longest stalls in it. */
+/** Measures one window of the load, with the server's longest stalls in it. */
 export async function windowOf(server, load, run) {
   await server.resetStalls?.();
   const { window, result } = await load.during(run);
@@ -22,8 +22,8 @@ export async function windowOf(server, load, run) {
 }
 
 /**
- * Uses so many cores, `sliceMs` at a time, at the priority `nice`; resolves to the seconds of CPU that it got. Its
- * memory grows evenly to `bytes`, and all of it is in use.
+ * Burns `cores` of CPU in slices of `sliceMs`, at priority `nice`, and resolves to the CPU seconds that it got. The
+ * process's memory grows at a constant rate to `bytes`, all of it in use.
  */
 export function burn(cores, seconds, { nice = 0, sliceMs = 5, bytes = 0 }) {
   const options = JSON.stringify({ cores, seconds, nice, sliceMs, bytes });
@@ -45,7 +45,7 @@ export function burn(cores, seconds, { nice = 0, sliceMs = 5, bytes = 0 }) {
 export class Windows {
   #kinds = new Map();
 
-  /** `cores` that a process beside the server used meanwhile. */
+  /** Adds a window. `cores` is the CPU that a process next to the server used during it. */
   add(kind, { window, result, stalls = {} }, cores) {
     let sum = this.#kinds.get(kind);
     if (sum === undefined)
@@ -99,7 +99,7 @@ const COLUMNS = {
   'sent late p99.9': (row) => fixed(row.lateP999),
 };
 
-/** Head and lines of a table of such rows, for `printTable`; columns that no row has are left out. */
+/** Returns the header and rows for `printTable`. Columns that no row has are left out. */
 export function windowTable(rows) {
   const names = Object.keys(COLUMNS).filter((name) => rows.some((row) => COLUMNS[name](row) !== undefined));
   return [

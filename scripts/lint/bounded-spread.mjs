@@ -1,7 +1,7 @@
-// ESLint rule: a list is spread into a call only where a comment on that line names its bound, as in `// at most 16:
-// …`. Each element becomes an argument on the stack: with some 120,000 of them the call throws, and in replicated code
-// that ends every node. No comment is needed for lists that stand in the source (`...(isLate ? ['LATE'] : [])`), nor
-// for a function's own rest parameter, whose elements have come through a call already.
+// ESLint rule: a list may be spread into a call only if a comment on that line names its bound, as in `// at most 16:
+// …`. Each element becomes an argument on the stack, so about 120,000 of them make the call throw. In replicated code
+// that crashes every node. No comment is needed for array literals (`...(isLate ? ['LATE'] : [])`), or for a function's
+// own rest parameter, whose elements have already passed through a call.
 
 const BOUND = /^\s*at most [\d,]+: \S/;
 

@@ -1,5 +1,5 @@
-// ESLint rule: a comment begins with a verb or a named noun. These words begin a riddle instead, which only the code
-// below solves.
+// ESLint rule: a comment begins with a verb or a named noun. A comment that begins with one of these words cannot be
+// understood without the code below it.
 const RIDDLE = /^[*\s]*(Of|What|Where|Who|Whoever|As|One|It|Its|That|Those|Nobody)\b/;
 
 const commentSubject = {

@@ -1,5 +1,5 @@
-// ESLint's settings for src: nothing that a client, a file or a peer can make long costs more than linear time, or the
-// whole stack.
+// ESLint settings for src: input from a client, a file or a peer must not cost more than linear time or overflow the
+// stack.
 import regexp from 'eslint-plugin-regexp';
 import { boundedSpread } from './bounded-spread.mjs';
 
@@ -8,7 +8,7 @@ export const linear = {
   rules: {
     'holdfast/bounded-spread': 'error',
     'regexp/no-super-linear-backtracking': ['error', { report: 'potential' }],
-    // A pattern that may begin anywhere, such as /\s+$/, is tried from every place.
+    // An unanchored pattern, such as /\s+$/, is tried from every position.
     'regexp/no-super-linear-move': ['error', { report: 'potential', ignoreSticky: false, ignorePartial: false }],
   },
 };
