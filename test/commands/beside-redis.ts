@@ -1,4 +1,4 @@
-// Streams of commands that go to this node and to a live redis-server: what the tests of all types share.
+// Shared helpers for tests that send the same commands to this node and to a live redis-server.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type NewerServer, whyMissing } from '../../scripts/newer-servers.mjs';
 import { Oracle, oracleMissing } from './oracle.ts';
@@ -16,7 +16,7 @@ function beside(title: string, missing: string | undefined, start: () => Promise
   });
 }
 
-/** Tests with a redis-server of their own, started with these options; skipped, and said to be, where there is none. */
+/** Declares tests with their own redis-server, started with these options. They are skipped if it is missing. */
 export function besideRedis(what: string, options: readonly string[], tests: Tests): void {
   beside(`${what}: the same replies as redis-server`, oracleMissing, () => Oracle.start(...options), tests);
 }
@@ -27,7 +27,7 @@ export function besideNewer(server: NewerServer, what: string, options: readonly
   beside(`${what}: the same replies as ${server.name} ${server.version}`, whyMissing(server), start, tests);
 }
 
-/** One test a seed: those that failed once, and `fresh` new ones. */
+/** Declares one test per seed: the seeds that failed once, and `fresh` new ones. */
 export function eachSeed(
   regressions: readonly number[],
   fresh: number,
@@ -41,7 +41,7 @@ export function eachSeed(
   );
 }
 
-/** Expects the reply to command i to be redis-server's; says what came before where it is not. */
+/** Expects the reply to command i to equal redis-server's. On a difference it reports the preceding commands. */
 export function expectSame(
   ours: string,
   theirs: string,

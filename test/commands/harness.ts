@@ -1,6 +1,6 @@
-// A tiny single node for tests of commands: every write is applied as one record with the time that the test gives,
-// every read runs in read mode, where a met deadline is first applied as a deletion, as the server does it. Replies
-// come back as wire text and as plain values.
+// A minimal single node for tests of commands. Every write is applied as one record, at the time that the test sets.
+// Every read runs in read mode, where an expired key is first deleted by a record, as in the server. Replies are
+// available as wire text and as plain values.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
@@ -30,7 +30,7 @@ export class Harness {
   accessClockMs = 0;
   db = 0;
   index = 0;
-  /** Changes that writes counted, all together. */
+  /** Total of the changes that writes have counted. */
   dirtyTotal = 0;
   readonly keyspace: Keyspace;
   readonly settings = new ReplicatedSettings();
@@ -67,7 +67,7 @@ export class Harness {
     return this.runList(words);
   }
 
-  /** The same with more words than a call has arguments. */
+  /** Runs a command like `run`, for lists too long to spread into a call. */
   runList(words: readonly Argument[]): ReplyValue {
     return parseReply(this.#wire(words));
   }
@@ -97,7 +97,7 @@ export class Harness {
 
   #fill(words: readonly Argument[]): void {
     const parts = words.map((word) => (word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1')));
-    // A byte before and after, so that a handler which ignores its offsets shows.
+    // Pad with a byte on each side, to expose a handler that ignores its offsets.
     const bytes = Buffer.concat([Buffer.of(0xee), ...parts, Buffer.of(0xee)]);
     this.#args.reset(bytes);
     let at = 1;
@@ -123,7 +123,7 @@ export class Harness {
     const fault = spec.validate?.(this.#args);
     spec.handler(this.context);
     this.dirtyTotal += this.context.dirty;
-    // What validate refuses, the handler refuses in the same words; the other way round need not hold.
+    // If validate refuses a command, the handler must refuse it with the same text. The reverse need not hold.
     if (fault !== undefined && this.context.machineVersion >= MACHINE_VERSION)
       expect(this.reply.peek()).toBe(`-${fault}\r\n`);
   }

@@ -1,5 +1,4 @@
-// Commands that redis-server 7.0, beside which tests run, does not have, each with its subcommands; and why there are
-// such.
+// The commands that redis-server 7.0, the tests' oracle, lacks, each with the reason why Holdfast has it.
 export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
   ['client|no-touch', 'of Redis 7.2: newer clients send it when they connect'],
   ['client|setinfo', 'of Redis 7.2: newer clients send it when they connect'],
@@ -11,5 +10,5 @@ export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
   ['sentinel', 'of redis-sentinel'],
 ]);
 
-/** True of such a command, and of the subcommands of one. */
+/** Returns true for such a command, and for its subcommands. */
 export const isNotInRedis = (name: string): boolean => NOT_IN_REDIS.has(name) || NOT_IN_REDIS.has(name.split('|')[0]!);

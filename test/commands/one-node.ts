@@ -20,7 +20,7 @@ import { replyEnd } from './recorded-reply.ts';
 
 type Word = string | number | Uint8Array;
 
-/** One voter whose disk is always done. */
+/** A single voter that commits at once. */
 class InstantConsensus implements EngineLink, LeaseCellReader {
   poll(): void {}
 
@@ -142,8 +142,8 @@ export class Connection implements ClientSocket {
   }
 
   /**
-   * Sends the commands at once; each one's reply as wire text, '' for those that the closed connection never answered;
-   * and `more` that come of themselves.
+   * Sends the commands at once, and returns each reply as wire text, or '' if the connection closed first. Also waits
+   * for `more` unsolicited messages.
    */
   async wire(commands: ReadonlyArray<readonly Word[]>, more = 0): Promise<string[]> {
     for (const command of commands) {

@@ -10,7 +10,7 @@ export function installedRedisVersion(): string | undefined {
   return found.status === 0 ? /v=(\S+)/.exec(found.stdout)?.[1] : undefined;
 }
 
-/** Why tests against the oracle are skipped, or undefined. Only 7.0 answers as we want to. */
+/** The reason to skip tests against the oracle, or undefined. Only version 7.0 gives the replies that we match. */
 export const oracleMissing: string | undefined = ((): string | undefined => {
   const version = installedRedisVersion();
   if (version === undefined) return 'redis-server is not installed';
@@ -36,12 +36,12 @@ export class Oracle {
     });
   }
 
-  /** Starts one on a free port; `stop` it in the end. */
+  /** Starts a redis-server on a free port. The caller must `stop` it. */
   static async start(...options: string[]): Promise<Oracle> {
     return Oracle.startOf('redis-server', ...options);
   }
 
-  /** Of another program, such as Valkey's. */
+  /** Starts another server program, such as Valkey. */
   static async startOf(program: string, ...options: string[]): Promise<Oracle> {
     for (let tries = 0; tries < 20; tries++) {
       const port = await unusedPort();
@@ -72,14 +72,12 @@ export class Oracle {
     return this.#child.pid ?? -1;
   }
 
-  /** Another connection to the same server; it ends with it. */
+  /** Opens another connection to the same server. */
   async connect(): Promise<Oracle> {
     return new Oracle(this.#child, this.port, await open(this.port));
   }
 
-  /**
-   * Sends the commands at once and returns each one's reply as wire text (latin1), and `more` that come of themselves.
-   */
+  /** Sends the commands at once, and returns each reply as wire text (latin1), plus `more` unsolicited messages. */
   async wire(commands: ReadonlyArray<readonly Word[]>, more = 0): Promise<string[]> {
     this.#socket.write(Buffer.concat(commands.map(encode)));
     const replies: string[] = [];
@@ -107,7 +105,7 @@ export class Oracle {
     return Number(/rdb_changes_since_last_save:(\d+)/.exec(await this.one('INFO', 'persistence'))?.[1]);
   }
 
-  /** This connection alone. */
+  /** Closes only this connection. */
   close(): void {
     this.#socket.destroy();
   }

@@ -1,5 +1,5 @@
-// A Reply that keeps what it was told as wire text, and a parser of such text: small, plain, and apart from src/resp,
-// so that tests of commands do not lean on the code under test there. Text is latin1: a char a byte.
+// A Reply that records its output as wire text, and a parser for that text. Both are independent of src/resp, so that
+// tests of commands do not rely on it. Text is latin1: one character per byte.
 import type { ByteRanges } from '../../src/base/byte-ranges.ts';
 import { formatDouble17 } from '../../src/base/double.ts';
 import type { Reply } from '../../src/resp/reply.ts';
@@ -151,7 +151,7 @@ export class RecordedReply implements Reply {
   }
 }
 
-/** Where the reply that starts at `from` ends, or -1 if it is not all there. */
+/** Returns the end of the reply that starts at `from`, or -1 if it is incomplete. */
 export function replyEnd(text: string, from = 0): number {
   const lineEnd = text.indexOf('\r\n', from);
   if (lineEnd < 0) return -1;
@@ -170,7 +170,7 @@ export function replyEnd(text: string, from = 0): number {
   return at;
 }
 
-/** The one reply that `text` is, as a value. Maps, sets and pushes become flat arrays. */
+/** Parses `text`, which must be exactly one reply. Maps, sets and pushes become flat arrays. */
 export function parseReply(text: string): ReplyValue {
   const [value, end] = parseAt(text, 0);
   if (end !== text.length) throw new Error(`more than one reply: ${JSON.stringify(text)}`);

@@ -1,5 +1,5 @@
-// A connection and a node for tests of session commands: plain objects that remember what was asked of them. Deferred
-// replies are written when the test lets them come.
+// Fakes of a connection and a node for tests of session commands. They record the calls made to them. The test decides
+// when a deferred reply is written.
 import { Prng } from '../../src/base/prng.ts';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import type { AccountApi } from '../../src/commands/acl/api.ts';
@@ -236,7 +236,7 @@ export class FakeServer implements ServerApi {
   status: RaftStatus = THREE;
   sessions: FakeSession[] = [];
   directives = new Map<string, string>([['enable-debug-command', 'yes']]);
-  /** Set: configSet calls back only through `finishConfigSet`. */
+  /** If set, configSet calls back only through `finishConfigSet`. */
   configSetLater = false;
   finishConfigSet: ((error: string | undefined) => void) | undefined;
   configSetError: string | undefined;
@@ -469,7 +469,7 @@ export class SessionHarness {
     this.reply = new RecordedReply(options.protocol ?? 2);
     this.server = new FakeServer(new CommandTable(options.specs ?? sessionCommands));
     this.server.sessions = [this.session];
-    // Session commands use of the keyspace only its databases' numbers.
+    // Session commands use only the database numbers of the keyspace.
     const keyspace = { databases: 16, database: (number: number) => ({ number }) } as unknown as Keyspace;
     this.context = new CommandContext(keyspace, new ReplicatedSettings(), this.#args, this.reply, new Prng(1));
     this.context.users = new Users();
@@ -482,7 +482,7 @@ export class SessionHarness {
     return text === '' ? undefined : parseReply(text);
   }
 
-  /** The error's text of a command that must fail. */
+  /** Runs a command that must fail, and returns its error text. */
   fail(...words: Array<string | number | Uint8Array>): string {
     const value = this.run(...words);
     if (value === null || typeof value !== 'object' || !('error' in value))
@@ -507,7 +507,7 @@ export class SessionHarness {
     return this.reply.take();
   }
 
-  /** What the deferred command has answered; throws while it waits. */
+  /** Returns the reply of the deferred command. Throws while it is still waiting. */
   deferred(): ReplyValue {
     if (this.session.deferring) throw new Error('the deferred command has not finished');
     return parseReply(this.session.deferredReply.take());

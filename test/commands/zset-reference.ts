@@ -1,6 +1,6 @@
-// How machine version 1 was first built: unions, intersections, differences and stored ranges gathered as objects,
-// sorted, and stored member by member. What replaced it must leave the same state, for logs that hold such commands;
-// zset-results.test.ts compares.
+// The original algorithm of machine version 1 for unions, intersections, differences and stored ranges: gather objects,
+// sort them, and store them one by one. The current code must produce the same state, for logs that hold these
+// commands. zset-results.test.ts compares the two.
 import { zsetsOf } from '../../src/commands/zset/values.ts';
 import type { Database } from '../../src/store/keyspace/database.ts';
 import type { Keyspace } from '../../src/store/keyspace/keyspace.ts';
@@ -86,7 +86,7 @@ export class ZsetReference {
     return result.sort((a, b) => (a.score !== b.score ? (a.score < b.score ? -1 : 1) : a.member < b.member ? -1 : 1));
   }
 
-  /** `asTree`: as the commands decided, by what they knew beforehand. */
+  /** Stores the entries. `asTree` is the encoding that the commands chose in advance. */
   store(key: string, entries: readonly Entry[], asTree: boolean): void {
     const name = Buffer.from(key);
     const old = this.#find(key);

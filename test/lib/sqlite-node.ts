@@ -1,5 +1,4 @@
-// For tests of SQLite files: a Node.js that has SQLite, which may be another one than that of the test. OTHER_NODE
-// names it, or it is where our machines have one.
+// Finds a Node.js with SQLite for tests of SQLite files: this one, the one named by OTHER_NODE, or /opt/node24.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { findSqlite } from '../../src/platform/sqlite.ts';
@@ -20,14 +19,14 @@ const can = spawnSync(
   { encoding: 'utf8' },
 );
 
-/** Why there is none, or undefined. */
+/** The reason to skip SQLite tests, or undefined. */
 export const sqliteMissing =
   can.stdout?.trim() === 'true' ? undefined : `${program} is not there, or has no SQLite; OTHER_NODE may name another`;
 
-/** The command line, from its sources. */
+/** Runs the holdfast command from its sources. */
 export const holdfast = (...args: readonly string[]): string => run(MAIN, ...args);
 
-/** Rows of values. */
+/** Runs a query, and returns each row as a list of values. */
 export function select(file: string, sql: string): unknown[][] {
   const code = `const rows = new (require('node:sqlite').DatabaseSync)(process.argv[1], { readOnly: true }).prepare(process.argv[2]).all();
     console.log(JSON.stringify(rows.map((row) => Object.values(row))));`;

@@ -1,4 +1,4 @@
-// Directories for the tests of the adapters, and copies of a log as a crash would leave it.
+// Temporary directories for tests, and copies of a log as a crash would leave it.
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,10 +22,7 @@ afterEach(() => {
   for (const dir of made.splice(0)) removeWhole(dir);
 });
 
-/**
- * Runs `test` with a file system of its own, so large (as mount says it); the test is skipped where none can be
- * mounted.
- */
+/** Runs `test` on its own file system of `size`, in mount's notation. Skips the test if none can be mounted. */
 export async function onSmallDisk(
   context: TestContext,
   size: string,
@@ -44,10 +41,10 @@ export async function onSmallDisk(
   }
 }
 
-/** A fresh seed a run; every failure message must carry it. */
+/** Returns a fresh seed. Every failure message must include it. */
 export const freshSeed = (): number => Math.floor(Math.random() * 0x1_0000_0000);
 
-/** Its bytes are not zeros unless `fill` says so: zeros cannot be told from what a tear leaves. */
+/** Returns a sealed entry. Its bytes are not zeros by default, because zeros look like a torn write. */
 export function sealed(index: number, term: number, bytes: number, fill = index & 0xff || 1): Uint8Array {
   const entry = makeEntry(EntryKind.commands, 1, 1, 1_700_000_000_000 + index, new Uint8Array(bytes).fill(fill));
   sealEntry(entry, term, index, 0);
@@ -62,8 +59,8 @@ export function appended(log: LogStore, append: LogAppend): Promise<void> {
 }
 
 /**
- * What `look` finds in the directory of a log: again where the thread pool has just made, named or removed a segment
- * there, for a log that is closed, too.
+ * Runs `look` on a log's directory, and retries if a segment was just created, renamed or removed. The thread pool can
+ * still do that after the log is closed.
  */
 function steadily<T>(look: () => T): T {
   for (;;) {
@@ -75,7 +72,7 @@ function steadily<T>(look: () => T): T {
   }
 }
 
-/** The directory of the log as it is now: what a killed process leaves. */
+/** Copies the log's directory as it is now, which is what a killed process would leave. */
 export function copyLog(from: string, toDir: string): string {
   const to = join(toDir, 'log');
   steadily(() => {
@@ -85,7 +82,7 @@ export function copyLog(from: string, toDir: string): string {
   return to;
 }
 
-/** Of all files of the log in `path`, in the order of their names. */
+/** Returns the bytes of all files of the log in `path`, in the order of their names. */
 export const allBytes = (path: string): Buffer =>
   steadily(() =>
     Buffer.concat(
@@ -104,7 +101,9 @@ export const segmentsOf = (path: string): string[] =>
     .sort()
     .map((name) => join(path, name));
 
-/** Where frames begin in a segment, found by its salt: independent of the code that reads it. */
+/**
+ * Returns the offsets of the frames in a segment. It searches for the salt, so it does not depend on the log's reader.
+ */
 export function framesIn(segment: string): number[] {
   const bytes = fs.readFileSync(segment);
   const salt = bytes.subarray(24, 32);
@@ -113,7 +112,7 @@ export function framesIn(segment: string): number[] {
   return frames;
 }
 
-/** Where the last byte other than zero stands, plus one. */
+/** Returns the offset after the last non-zero byte. */
 export function usedBytes(segment: string): number {
   const bytes = fs.readFileSync(segment);
   let end = bytes.length;
@@ -121,7 +120,7 @@ export function usedBytes(segment: string): number {
   return end;
 }
 
-/** Zeros over bytes [from, to): what a write that did not reach the disk leaves. */
+/** Zeroes bytes [from, to), like a write that did not reach the disk. */
 export function wipe(path: string, from: number, to: number): void {
   const fd = fs.openSync(path, 'r+');
   fs.writeSync(fd, Buffer.alloc(to - from), 0, to - from, from);

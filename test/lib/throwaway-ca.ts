@@ -1,4 +1,4 @@
-// Certificates for tests, made by openssl on this machine: an authority, and what it signs.
+// A throwaway CA for tests, and the certificates that it signs, made with openssl.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ export interface Pair {
 
 export interface Wish {
   readonly days?: number;
-  /** Of the key. */
+  /** Passphrase of the key. */
   readonly password?: string;
   /** extendedKeyUsage */
   readonly use?: 'serverAuth' | 'clientAuth';
@@ -61,7 +61,7 @@ export class ThrowawayCa {
     return cert;
   }
 
-  /** A certificate for this machine, in files of its own; one of −1 days is over. */
+  /** Signs a certificate for this machine, in new files. With `days` −1 it has already expired. */
   sign(name: string, { days = 365, password, use }: Wish = {}): Pair {
     const [cert, key, request, extensions] = ['pem', 'key', 'csr', 'ext'].map((end) =>
       join(this.dir, `${name}.${end}`),

@@ -1,8 +1,7 @@
-// A node's two threads and its clocks. A thread runs one event at a time and can be stalled: what arrives meanwhile
-// waits in order, and runs when it is over, as after a long garbage collection. Both threads of a node share its
-// clocks.
+// Simulates a node's two threads and the clocks that they share. A thread runs one event at a time and can be stalled,
+// as by a long garbage collection: events that arrive meanwhile run afterwards, in order.
 //
-// What must hold: a timer never fires before its delay has passed on the node's own monotonic clock.
+// Invariant: a timer never fires before its delay has passed on the node's own monotonic clock.
 import type { Clock, Timer } from '../../src/base/interfaces/clock.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -10,7 +9,7 @@ import type { Scheduler } from './scheduler.ts';
 /** 2024-01-01T00:00:00Z. */
 const EPOCH_MS = 1_704_067_200_000;
 
-/** Survives crashes of the node's process: it is the machine's clock. */
+/** The clocks of a node's machine. They survive crashes of the process. */
 export class NodeTime {
   readonly #scheduler: Scheduler;
   /** Monotonic milliseconds for each simulated one. */
@@ -37,7 +36,7 @@ export class NodeTime {
     this.#wallSkewMs += byMs;
   }
 
-  /** Simulated time that surely lasts `delayMs` on this node's clock. */
+  /** Returns a simulated duration that lasts at least `delayMs` on this node's clock. */
   simulatedMs(delayMs: number): number {
     return delayMs / this.rate + 1e-6;
   }
@@ -49,7 +48,7 @@ export class SimThread {
   readonly #prng: Prng;
   readonly #time: NodeTime;
   alive = true;
-  /** Whether what a task has thrown is the end of this thread, and no fault of the run. */
+  /** Tells whether a thrown value is a simulated crash of this thread, rather than a failure of the run. */
   endsBy: (thrown: unknown) => boolean = () => false;
   #stalledUntilMs = 0;
   #backlog: (() => void)[] = [];
@@ -104,7 +103,7 @@ export class SimThread {
     }
   }
 
-  /** The Clock port as this thread sees it. */
+  /** The Clock interface as this thread sees it. */
   get clock(): Clock {
     return {
       wallMs: () => this.#time.wallMs(),

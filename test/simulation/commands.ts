@@ -1,9 +1,8 @@
-// The commands that clients send, drawn by their client. Strings (r…) are set, appended to and deleted; counters (c…)
-// are only ever added to, by command and by script; accounts (a…) exchange sums by script; lists (q…) are queues;
-// hashes (h…) have fields that run out.
+// Generates the clients' commands. Strings (r…) are set, appended to and deleted. Counters (c…) are only incremented,
+// by command and by script. Accounts (a…) exchange sums by script. Lists (q…) are queues. Hashes (h…) have fields that
+// expire.
 //
-// Values are unique, and so is each record's payload within its session, so that what stands in the log can be told
-// apart.
+// Values are unique, and so is each record's payload within its session, so that records in the log can be identified.
 import { BATCH_TARGET_BYTES } from '../../src/base/limits.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { WorkloadProfile } from './workload.ts';
@@ -11,7 +10,7 @@ import type { WorkloadProfile } from './workload.ts';
 export const SCRIPTS = {
   add: "return redis.call('INCRBY', KEYS[1], ARGV[1])",
   move: "redis.call('DECRBY', KEYS[1], ARGV[1]) return redis.call('INCRBY', KEYS[2], ARGV[1])",
-  /** Whatever it draws: the same on every node. */
+  /** The random number must be the same on every node. */
   dice: "redis.call('SET', KEYS[1], math.random(1, 1000000) .. ARGV[1]) return redis.call('GET', KEYS[1])",
 } as const;
 
@@ -80,7 +79,7 @@ export class Commands {
     }
   }
 
-  /** Waits up to half a second, or somewhat longer. */
+  /** Returns a BLPOP that usually waits up to half a second, sometimes two. */
   wait(): string[] {
     const ms = 20 + this.#prng.below(this.#prng.chance(0.7) ? 500 : 2000);
     return ['BLPOP', this.#of('q', QUEUES), (ms / 1000 + this.#unique.uniqueNumber() * 1e-9).toFixed(9)];

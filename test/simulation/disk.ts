@@ -1,8 +1,8 @@
-// A node's disk. SimDisk is what survives; SimLogStore is the open log of one life of the node, as the port asks for:
-// reads see every append handed over, a crash keeps a prefix of them.
+// A node's simulated disk. SimDisk is the state that survives a crash. SimLogStore is the open log of one life of the
+// node: reads see every submitted append, and a crash keeps a prefix of them.
 //
-// What must hold here, so that a fault found is the product's: an append is reported only after it is in `durable`;
-// appends become durable in order; after a failure nothing does.
+// These invariants ensure that a fault found is the product's: an append is reported only after it is in `durable`;
+// appends become durable in order; after a failure none does.
 import { assert } from '../../src/base/assert.ts';
 import { entryFault, entryIndex, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../src/base/log-base.ts';
@@ -21,7 +21,7 @@ interface Write extends LogAppend {
 class Contents {
   hardState: HardState = { term: 0, vote: 0, commit: 0 };
   base: LogBase = LOG_START;
-  /** Behind the base: the entry at `index` stands at [index − base.index − 1]. */
+  /** Entries after the base: the entry at `index` is at [index − base.index − 1]. */
   entries: Uint8Array[] = [];
   meta = new Map<string, Uint8Array>();
 
@@ -52,7 +52,7 @@ class Contents {
     if (append.meta !== undefined) for (const [name, value] of append.meta) this.meta.set(name, value);
   }
 
-  /** As the real store checks it at open. */
+  /** Runs the checks that the real store runs when it opens. */
   check(): void {
     let term = this.base.term;
     this.entries.forEach((entry, i) => {
@@ -97,7 +97,7 @@ class Contents {
 }
 
 const CUT_TOO_FAR = 20;
-/** Between two looks for room on a full disk. */
+/** Interval between checks for space on a full disk. */
 const ROOM_WAIT_MS = 5;
 
 /** Seeded bugs of the disk, for the tests of the simulation. */
@@ -106,13 +106,13 @@ export interface DiskBugs {
   readonly reportEarly?: boolean;
   /** A crash loses the newest vote. */
   readonly dropVote?: boolean;
-  /** A cut takes some entries more than it was told. */
+  /** A compaction removes more entries than requested. */
   readonly cutTooFar?: boolean;
-  /** A reset leaves what the old log had behind the new base. */
+  /** A reset keeps the old log's entries after the new base. */
   readonly resetKeepsSuffix?: boolean;
-  /** The term of the entry that the log begins behind is not kept. */
+  /** The term of the log's base entry is lost. */
   readonly forgetBaseTerm?: boolean;
-  /** What does not verify is used all the same. */
+  /** Entries that fail verification are used anyway. */
   readonly trustDamage?: boolean;
 }
 
@@ -129,20 +129,20 @@ export class SimDisk {
   #previousHardState: HardState = this.durable.hardState;
   /** Index of the first entry of the last append that had any. */
   #lastAppendAt = 0;
-  /** The next append that ends fails, and everything after it. */
+  /** If set, the next append to complete fails, and so do all later ones. */
   failNext = false;
-  /** Appends wait, in this life of the node and the next. */
+  /** If set, appends wait, even across a restart of the node. */
   isFull = false;
-  /** Appends that a crash has cut off. */
+  /** Number of appends torn by a crash. */
   torn = 0;
-  /** Everything takes at least this long while it lasts. */
+  /** Until this time every operation is slow. */
   slowUntilMs = 0;
   readonly profile: DiskProfile;
   readonly bugs: DiskBugs;
   store: SimLogStore | undefined;
-  /** The log begins behind this entry now, after a cut. */
+  /** Called after a compaction, with the log's new base. */
   onCut: (baseIndex: number) => void = () => undefined;
-  /** Something has happened behind which a crash is of interest. */
+  /** Called at points where a crash is especially interesting. */
   onPoint: (what: string) => void = () => undefined;
 
   constructor(profile: DiskProfile, bugs: DiskBugs) {
@@ -159,7 +159,7 @@ export class SimDisk {
     this.isFull = false;
   }
 
-  /** Of some entry before the last append, which could be told from a tear no more. */
+  /** Flips a bit in an entry before the last append, where damage cannot be mistaken for a torn write. */
   flipBit(prng: Prng): void {
     const { entries } = this.durable;
     const last = Math.min(entries.length, this.#lastAppendAt - this.durable.base.index - 1);
@@ -170,7 +170,7 @@ export class SimDisk {
     this.durable.entries = entries.with(at, flipped);
   }
 
-  /** As the real store finds at open: an entry that does not verify. */
+  /** True if an entry fails verification, as the real store would find when it opens. */
   get isDamaged(): boolean {
     return this.bugs.trustDamage !== true && this.durable.entries.some((entry) => entryFault(entry) !== undefined);
   }
@@ -189,7 +189,7 @@ export class SimDisk {
     if (first !== undefined) this.#lastAppendAt = entryIndex(first);
   }
 
-  /** The machine loses power: of what was handed over and not yet durable a random prefix is kept. */
+  /** Simulates a power loss: a random prefix of the pending appends is kept. */
   crash(prng: Prng): void {
     const pending = this.store?.abandon() ?? [];
     if (!this.bugs.reportEarly) {
@@ -212,8 +212,8 @@ export class SimDisk {
   }
 
   /**
-   * What is durable now, to be put back later in place of what is then: an old copy of the directory, or a disk that
-   * lied.
+   * Copies the durable state, and returns a function that puts it back. This simulates an old copy of the directory, or
+   * a disk that lost synced data.
    */
   copy(): () => void {
     const copy = this.durable.copy();
@@ -291,7 +291,7 @@ export class SimLogStore implements LogStore {
 
   append(append: LogAppend, done: (error?: Error) => void): void {
     assert(!this.#closed, 'nothing is appended to a closed log');
-    // Copied: what the caller does to its arrays later is not on the disk.
+    // Copy the bytes, so that the caller's later changes do not reach the disk.
     const own: LogAppend = {
       ...append,
       entries: append.entries.map((entry) => entry.slice()),
@@ -374,7 +374,7 @@ export class SimLogStore implements LogStore {
     if (report) this.#thread.post(this.#prng.unit() * 0.1, () => next.done());
   }
 
-  /** The node is gone: what was not durable is handed back, unless the disk had failed. */
+  /** Returns the appends that were not yet durable when the node died, or none if the disk had failed. */
   abandon(): Write[] {
     const pending = this.#pending.map(({ append }) => append);
     this.#pending = [];

@@ -1,6 +1,6 @@
-// Commands that end the processes that apply them (DEBUG RECORD): each one after its plan, on all nodes or on some, at
-// every try or at the first, before it has changed anything or after, with a word or without. And the operator, who
-// decides once the faults are over and the members can't.
+// Simulates commands that crash the processes that apply them (DEBUG RECORD). Each has a plan: all nodes or some, on
+// every attempt or only the first, before or after it changes anything, and with or without an error. Also simulates
+// the operator, who decides after the faults are over if the members cannot.
 import { LocalFault } from '../../src/base/assert.ts';
 import type { LogPlace } from '../../src/base/log-place.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -8,27 +8,27 @@ import type { Life } from './node.ts';
 import type { Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
 
-/** What ends a process, and passes through the machine as a fault of that node alone. */
+/** A simulated crash. It passes through the machine as a fault of that node alone. */
 export class ProcessEnded extends LocalFault {}
 
 interface Plan {
   readonly how: 'throw' | 'loop' | 'heap';
-  /** Whom it ends; undefined: all nodes. */
+  /** The nodes that it crashes; undefined: all. */
   readonly nodes: readonly number[] | undefined;
-  /** Each of them ends once, and can apply it when it tries again. */
+  /** If true, each node crashes once, and applies the record on its next attempt. */
   readonly isOnce: boolean;
-  /** The record is applied; the process ends before anybody hears of it. */
+  /** If true, the record is applied, and the process crashes before anybody hears of it. */
   readonly isLate: boolean;
   readonly ended: Set<number>;
 }
 
 const GAP_MS = 1500;
-/** A thread that hangs is noticed after up to so long. */
+/** Longest time until a hung thread is noticed. */
 const HANG_MS = 600;
 const RESTART_MS = 700;
-/** What the members wait for in vain. */
+/** Matches the reasons for which the members cannot decide by themselves. */
 const NEEDS_OPERATOR = /a client may have been told|has left the cluster|within an hour/;
-/** An operator looks into it after so long without a decision. */
+/** Time without a decision after which the operator steps in. */
 const OPERATOR_MS = 3000;
 
 export class FatalRecords {
@@ -47,7 +47,7 @@ export class FatalRecords {
     this.enabled = enabled;
   }
 
-  /** The words of the next one, where it is time for it. */
+  /** Returns the next such command, if one is due. */
   next(): string[] | undefined {
     const prng = this.#prng;
     const { nowMs } = this.#sim.scheduler;
@@ -69,7 +69,7 @@ export class FatalRecords {
     return ['DEBUG', 'RECORD', plan.how, name, ''];
   }
 
-  /** This record is being applied there. */
+  /** Called while a node applies the named record; crashes the node if the plan says so. */
   applied(life: Life, name: string): void {
     const { id } = life.node;
     const plan = this.#plans.get(name);
@@ -85,7 +85,7 @@ export class FatalRecords {
     else end();
   }
 
-  /** True where `thrown` is the end of this life's process. */
+  /** Returns true if `thrown` is a simulated crash of this life's process. */
   caught(life: Life, thrown: unknown): boolean {
     const ended = thrown instanceof ProcessEnded ? thrown : thrown instanceof LocalFault ? thrown.cause : undefined;
     if (!(ended instanceof ProcessEnded)) return false;
@@ -104,7 +104,9 @@ export class FatalRecords {
     return true;
   }
 
-  /** Called now and then once the faults are over: members that can't decide for so long ask their operator. */
+  /**
+   * Acts as the operator if the members have not decided for too long. Called periodically once the faults are over.
+   */
   operate(): void {
     const { nodes, scheduler, history } = this.#sim;
     const leader = nodes.find(({ life }) => life?.cell.current.selfIsLeader === true)?.life;

@@ -1,7 +1,7 @@
-// What goes wrong in a run. Each kind is on or off for a whole run, so that runs differ in character (swarm testing);
-// while it is on it strikes at random moments. Everything ends by itself or with `heal`.
+// Injects faults. Each kind is on or off for a whole run, so that runs differ in character (swarm testing). An enabled
+// kind strikes at random moments. Every fault ends by itself or with `heal`.
 //
-// Limits that the product states: a replaced node (emptied disk) one at a time, and disks fail on a minority at a time.
+// Faults stay within the product's stated limits: one node at a time loses its disk, and disks fail only on a minority.
 import { Prng } from '../../src/base/prng.ts';
 import type { SimNode } from './node.ts';
 import type { RunOptions, Simulator } from './simulator.ts';
@@ -32,12 +32,12 @@ export const FAULT_KINDS = [
   'replace',
 ] as const;
 /**
- * 'old-copy' only where it is asked for, beside nothing that moves leadership: until it is recognised, it is a fault
- * that no cluster stands.
+ * 'old-copy' is used only on request, and without faults that move leadership: no cluster tolerates it until it is
+ * detected.
  */
 export type FaultKind = (typeof FAULT_KINDS)[number] | 'old-copy';
 
-/** How often each strikes, next to the others. */
+/** Relative frequency of each kind. */
 const WEIGHTS: Record<FaultKind, number> = {
   crash: 6,
   'crash-minority': 2,
@@ -67,8 +67,8 @@ const WEIGHTS: Record<FaultKind, number> = {
 
 const POINT_CHANCE = 0.1;
 /**
- * How many starts take long, and the longest: with much to apply a node takes part in elections long before it could
- * serve.
+ * Share of starts that are slow, and their longest duration. A node with much to apply takes part in elections long
+ * before it can serve.
  */
 const SLOW_START_CHANCE = 0.2;
 const SLOW_START_MS_MAX = 6000;
@@ -77,9 +77,9 @@ const NOTICED_MS = 2000;
 
 export class Faults {
   readonly #sim: Simulator;
-  /** When the next one strikes, and which. */
+  /** Random source for the time and kind of the next fault. */
   readonly #schedule: Prng;
-  /** Of the one that strikes: without it the others are the same. */
+  /** Random source of the current fault alone, so that removing one fault leaves the others unchanged. */
   #prng: Prng;
   readonly #without: ReadonlySet<number>;
   readonly #pointPrng: Prng;
@@ -88,7 +88,7 @@ export class Faults {
   readonly #meanGapMs: number;
   readonly enabled: readonly FaultKind[];
   readonly counts: Record<string, number> = {};
-  /** So many have had their turn. */
+  /** Number of faults scheduled so far. */
   struck = 0;
   /** Nodes that noticed that they had lost entries. */
   forgotten = 0;
@@ -119,7 +119,7 @@ export class Faults {
     this.#next();
   }
 
-  /** A moment between two steps that belong together, at which a crash is worth more than at most others. */
+  /** Marks a point between two related steps, where a crash is especially likely to expose a bug. */
   point(node: SimNode, what: string): void {
     if (
       !this.#active ||
@@ -136,7 +136,7 @@ export class Faults {
     });
   }
 
-  /** How long the engine of this node takes to apply what there was before it started. */
+  /** Returns how long this node's engine takes to apply its log after a start. */
   loadingMs({ id, lives }: SimNode): number {
     const prng = new Prng(this.#sim.seed, 4000 + id * 100_000 + lives);
     return this.#active && prng.chance(SLOW_START_CHANCE) ? prng.unit() * SLOW_START_MS_MAX : 0;
@@ -163,7 +163,7 @@ export class Faults {
     return this.enabled[0]!;
   }
 
-  /** An end to all faults: links whole, disks mended, everybody up. */
+  /** Ends all faults: restores the links, repairs the disks and starts all nodes. */
   heal(): void {
     this.#active = false;
     const { network, nodes } = this.#sim;
@@ -173,7 +173,7 @@ export class Faults {
       node.disk.slowUntilMs = 0;
       if (node.disk.failNext) node.crash();
       node.disk.mend();
-      // One that is on its way to a clean stop gets there, and is started again by the simulator.
+      // A node that is stopping cleanly finishes its stop; the simulator restarts it.
       if (node.life === undefined) node.start();
     }
   }
@@ -245,8 +245,8 @@ export class Faults {
         return;
       }
       case 'ring': {
-        // Each reaches its two neighbours; of three, where all are neighbours, the ends of a row do not reach one
-        // another.
+        // Each node reaches only its two neighbours. Three nodes form a line instead, since in a ring of three all are
+        // neighbours.
         const round = prng.shuffle([...nodes]);
         const apart = (a: number, b: number): boolean =>
           Math.abs(a - b) > 1 && (round.length === 3 || Math.abs(a - b) < round.length - 1);
@@ -302,7 +302,7 @@ export class Faults {
         if (nodes.filter((each) => each.disk.isBroken).length * 2 + 2 > nodes.length) return;
         if (kind === 'disk-full') node.disk.isFull = true;
         else node.disk.failNext = true;
-        // The operator mends it, and starts the node again unless the disk was only full.
+        // The operator repairs the disk, and restarts the node unless the disk was only full.
         scheduler.after(500 + prng.unit() * 3000, () => {
           if (!this.#active) return;
           if (kind === 'disk-full') {
@@ -347,7 +347,9 @@ export class Faults {
 
   #oldCopies = 0;
 
-  /** One node at a time, as with `replace`, and only where everybody else has what it forgets. */
+  /**
+   * Restores an old copy of a node's disk: one node at a time, and only if all others are up and nearly current.
+   */
   #oldCopy(node: SimNode, afterMs: number): void {
     const { nodes, scheduler } = this.#sim;
     const putBack = node.disk.copy();
@@ -367,7 +369,7 @@ export class Faults {
   #cut(pairs: readonly (readonly [number, number])[], lastsMs: number): void {
     const { network, scheduler } = this.#sim;
     for (const [from, to] of pairs) network.block(from, to);
-    // Long enough, and the connections break as well.
+    // If the partition lasts long enough, the connections break too.
     scheduler.after(300 + this.#prng.unit() * 1000, () => {
       for (const [from, to] of pairs) if (network.isBlocked(from, to)) network.disconnect(from, to);
     });

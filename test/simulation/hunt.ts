@@ -13,18 +13,17 @@ export interface Catch {
   readonly failure: Error;
 }
 
-/** What a run has ended with. */
+/** Returns the rule that a failed run violated. */
 export const ruleOf = (failure: Error): string => (failure instanceof Violation ? failure.rule : 'assertion');
 
-/** Of this process: others may keep the machine busy. */
+/** Returns this process's CPU time, which other load on the machine does not affect. */
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6;
 }
 
 /**
- * Throws where the minute is over. What shows first differs with the run: a seed that ends with something else has not
- * found it.
+ * Runs seeds until one fails with a rule expected for the bug; other failures do not count. Throws when the time is up.
  */
 export function hunt(
   { name, bugs, options, rules }: SeededBug,

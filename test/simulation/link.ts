@@ -12,7 +12,7 @@ class OneWay<M> {
   readonly #to: SimThread;
   #lastArrivalMs = 0;
   #handler: ((message: M) => void) | undefined;
-  /** As a MessagePort that nobody listens to yet. */
+  /** Messages held until there is a listener, as in a MessagePort. */
   #held: M[] = [];
 
   constructor(scheduler: Scheduler, prng: Prng, to: SimThread) {

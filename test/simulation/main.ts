@@ -1,5 +1,4 @@
-// What scripts/simulate.mjs and the tests run: one seed, the looks of its result, the hunt for what was broken on
-// purpose.
+// Entry point for scripts/simulate.mjs and the tests: run a seed, describe its result, and search for seeded bugs.
 import { Simulator, type RunOptions, type RunResult } from './simulator.ts';
 
 export { hunt } from './hunt.ts';
@@ -37,7 +36,7 @@ export function describeTotals({ seeds, steps, simulatedMs, entries, faults, cou
   return `${seeds} seeds, ${steps} events, ${(simulatedMs / 1000).toFixed(0)} simulated seconds, ${entries} log entries, ${faults} faults; ${counts}`;
 }
 
-/** What a failing seed says: the finding, the way to see it again, and what led to it. */
+/** Describes a failing seed: the violation, the command to reproduce it, and the events before it. */
 export function describeFailure(
   result: RunResult,
   { seed, ...options }: RunOptions,

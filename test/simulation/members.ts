@@ -1,8 +1,8 @@
-// Members that come and go in a run: an operator who asks the leader to take a new node in or to have one leave, makes
-// the new nodes that the log knows of, and starts those that were removed once more, to see them stop.
+// Simulates an operator who changes the members: asks the leader to add or remove nodes, creates the nodes that were
+// added, and restarts removed nodes to check that they stop.
 //
-// Limits that the product states: a member that lost its disk comes back with the help of a majority of the others, so
-// that there are three voters at least where disks are lost.
+// A member that lost its disk needs a majority of the others to rejoin, so runs that lose disks keep at least three
+// voters.
 import { decodeConfiguration, type Configuration, type MemberAddress } from '../../src/base/configuration.ts';
 import { entryKind } from '../../src/base/entry.ts';
 import type { MemberChange } from '../../src/base/interfaces/link.ts';
@@ -13,7 +13,7 @@ import type { RunOptions, Simulator } from './simulator.ts';
 
 const VOTERS_MIN = 3;
 const VOTERS_MAX = 5;
-/** Nodes that there ever are in a run. */
+/** Maximum number of nodes ever created in a run. */
 const NODES_MAX = 12;
 
 export function addressOf(id: number): MemberAddress {
@@ -28,11 +28,11 @@ export class MemberWork {
   readonly #hasty: boolean;
   readonly #votersMin: number;
   readonly #first: Configuration;
-  /** The newest that was committed. */
+  /** The newest committed configuration. */
   configuration: Configuration;
   active = true;
   #named = 0;
-  /** Lives that have been asked something and have not answered. */
+  /** Lives with an unanswered request. */
   readonly #asked = new Set<Life>();
   readonly counts = {
     'adds asked': 0,
@@ -60,7 +60,7 @@ export class MemberWork {
     this.configuration = this.#first;
   }
 
-  /** Those that the group was made with. */
+  /** The configuration that the cluster started with. */
   get first(): Configuration {
     return this.#first;
   }
@@ -69,7 +69,7 @@ export class MemberWork {
     return this.configuration.members.some((member) => member.id === id);
   }
 
-  /** No change is under way, and nobody learns any more. */
+  /** True if no change is in progress and there is no learner. */
   get settled(): boolean {
     const waits = !this.#hasty && [...this.#asked].some((life) => life.node.life === life && !life.stopping);
     const { outgoing, learners, members } = this.configuration;
@@ -82,7 +82,7 @@ export class MemberWork {
     return !waits && !pending && outgoing.length === 0 && learners.length === 0;
   }
 
-  /** From when a member is in the log until its node is there. */
+  /** Returns the delay between a member's addition to the log and the start of its node. */
   delayMs(): number {
     return this.#prng.unit() * 500;
   }
@@ -139,7 +139,7 @@ export class MemberWork {
     });
   }
 
-  /** A node stops by itself. False where it has no reason to. */
+  /** Called when a node stops by itself. Returns false if it had no reason to. */
   stopped(node: SimNode): boolean {
     this.counts['nodes stopped']++;
     return this.enabled && !this.isMember(node.id) && node.id <= this.configuration.lastId;

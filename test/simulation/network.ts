@@ -1,8 +1,8 @@
-// The network between the nodes: connections that come up by a handshake and break, and messages that are late, lost,
-// doubled or out of order. Owns who can reach whom.
+// Simulates the network between the nodes. Connections are set up by a handshake and can break. Messages can be
+// delayed, lost, duplicated or reordered.
 //
-// What must hold here: a message is delivered whole or not at all, never altered, only to the life of the receiver that
-// is connected with the sender, and only while the sender's data directory is the one that it came from.
+// Invariant: a message is delivered whole and unaltered or not at all, only to the life of the receiver that is
+// connected with the sender, and only while the sender still has the same data directory.
 import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../../src/base/interfaces/transport.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { SimThread } from './clock.ts';
@@ -19,7 +19,7 @@ export interface NetworkProfile {
   readonly reorder: boolean;
 }
 
-/** What one link has to stand beyond that, each way. */
+/** Extra delay and loss on one link, in both directions. */
 export interface Disturbance {
   readonly delayMs: number;
   readonly lossChance: number;
@@ -43,7 +43,7 @@ export class SimNetwork {
   readonly profile: NetworkProfile;
   readonly stats: NetworkStats = { sent: 0, delivered: 0, lost: 0, duplicated: 0, connects: 0, refusals: 0 };
   readonly endpoints = new Map<number, SimTransport>();
-  /** Faults apply; off once the cluster heals. */
+  /** True while faults apply; false once the cluster heals. */
   faulty = true;
   readonly #blocked = new Set<string>();
   readonly #disturbed = new Map<string, Disturbance>();
@@ -102,7 +102,7 @@ export class SimNetwork {
     }
   }
 
-  /** One more node, beside these. */
+  /** Adds a node, and starts connecting it to the others. */
   add(node: number, others: readonly number[]): void {
     for (const other of others) this.#tryLater(Math.min(node, other), Math.max(node, other));
   }
@@ -122,7 +122,7 @@ export class SimNetwork {
     if (!left.known.has(b) && !right.known.has(a)) return;
     if (left.peers.get(b) === right && right.peers.get(a) === left) return;
     if (left.handshaking.get(b) === right || right.handshaking.get(a) === left) return;
-    // What one side still takes for a connection to an earlier life is dropped first.
+    // First drop a stale connection that one side still has to an earlier life.
     if (left.peers.has(b) || right.peers.has(a)) {
       this.disconnect(a, b);
       return;
@@ -175,7 +175,7 @@ export class SimNetwork {
     }
     const copies = this.faulty && prng.chance(profile.duplicateChance) ? 2 : 1;
     if (copies === 2) stats.duplicated++;
-    // What is sent is on the wire: neither side sees what the other does to its buffers.
+    // Copy the bytes: neither side may see the other's later changes to its buffers.
     const headBytes = head.slice();
     const bodyBytes = body.map((part) => part.slice());
     const { incarnation } = from.identity;
@@ -218,7 +218,7 @@ const NO_EVENTS: TransportEvents = {
   refused: () => undefined,
 };
 
-/** One life of one node on the network. */
+/** The network endpoint of one life of a node. */
 export class SimTransport implements Transport {
   identity: PeerIdentity;
   readonly thread: SimThread;
@@ -228,9 +228,9 @@ export class SimTransport implements Transport {
   open = false;
   readonly peers = new Map<number, SimTransport>();
   readonly handshaking = new Map<number, SimTransport>();
-  /** Whose address it has: only to those it can send. */
+  /** The nodes whose addresses this one has. It can send only to them. */
   known: ReadonlySet<number> = new Set();
-  /** Of whom it has said that they are connected. */
+  /** The nodes that this transport has reported as connected. */
   readonly #reached = new Set<number>();
 
   constructor(
@@ -251,7 +251,7 @@ export class SimTransport implements Transport {
     this.#network.endpoints.set(this.identity.nodeId, this);
   }
 
-  /** On this node's thread. */
+  /** Completes a connection. Must run on this node's thread. */
   connect(peer: SimTransport): void {
     this.peers.set(peer.identity.nodeId, peer);
     this.#reach(peer);
@@ -302,7 +302,7 @@ export class SimTransport implements Transport {
     return 0;
   }
 
-  /** As the TCP transport's setRejoining: peers are met anew under the new description. */
+  /** Reconnects to all peers with the new identity, like the TCP transport's setRejoining. */
   setRejoining(rejoining: boolean): void {
     this.identity = { ...this.identity, rejoining };
     for (const node of [...this.peers.keys()]) this.#network.disconnect(this.identity.nodeId, node);

@@ -1,5 +1,5 @@
-// One node: what survives (disk, clocks, data directory's identity) and its lives, each a whole holdfast with its two
-// threads: consensus, engine, machine and the real server with its sessions, on simulated ports.
+// A simulated node: the state that survives a crash (disk, clocks, identity), and its lives. A life is one run of the
+// process, with the real consensus, engine, machine and server on two simulated threads.
 import { must } from '../../src/base/assert.ts';
 import type { MemberAddress } from '../../src/base/configuration.ts';
 import type { ApplyMarker } from '../../src/base/interfaces/apply-marks.ts';
@@ -57,11 +57,11 @@ export class SimNode {
   incarnation: string;
   /** In the data directory: survives a crash. */
   rejoining = false;
-  /** Likewise: how far it has got with its log. It also survives what ends the process alone, and is not synced. */
+  /** The node's apply marks. They are in the data directory and survive a process crash, but are not synced. */
   marks = new Uint8Array(0);
-  /** Of the machine. */
+  /** Number of times that the machine has booted. */
   #boots = 1;
-  /** The members that a node that came later was told of when it was made. */
+  /** For a node added later: the members that it was told of when it was created. */
   readonly joined: readonly MemberAddress[] | undefined;
   life: Life | undefined;
   lives = 0;
@@ -104,7 +104,7 @@ export class SimNode {
     this.life.start();
   }
 
-  /** The machine loses power. */
+  /** Simulates a power loss. */
   crash(): void {
     const { life } = this;
     if (life === undefined) return;
@@ -120,7 +120,7 @@ export class SimNode {
     return new Uint8Array(16).fill(1 + (this.#boots % 255));
   }
 
-  /** The process has ended by itself, its writes done. */
+  /** Called when the process has exited by itself, with its writes completed. */
   ended(life: Life): void {
     if (this.life !== life) return;
     this.sim.note(`node ${this.id} has stopped`);
@@ -129,7 +129,7 @@ export class SimNode {
     this.disk.crash(this.prng);
   }
 
-  /** Crashes, and comes back with its log as `putBack` has it. */
+  /** Crashes the node, and restores the log state saved in `putBack`. */
   forget(putBack: () => void): void {
     this.crash();
     const { lastIndex } = this.disk.durable;
@@ -138,7 +138,7 @@ export class SimNode {
     this.sim.note(`the log of node ${this.id} ends at ${this.disk.durable.lastIndex} again, not at ${lastIndex}`);
   }
 
-  /** A new, empty data directory, set up with --rejoin. */
+  /** Replaces the data directory with an empty one, set up with --rejoin. */
   replace(): void {
     this.crash();
     this.disk.wipe();
@@ -175,9 +175,9 @@ export class Life {
   };
   readonly marks: ApplyMarks;
   readonly #marksStore: MarksStore;
-  /** Called once the record that is being applied is. */
+  /** Called once the current record has been applied. */
   endsAfterRecord: (() => void) | undefined;
-  /** Applied, and nobody has heard of it yet: entries and what the checkers need of them. */
+  /** Entries that are applied but not yet visible to clients, with what the checkers need of them. */
   #unseen: {
     readonly entry: Uint8Array;
     readonly index: number;
@@ -245,7 +245,7 @@ export class Life {
       logKeepBytesMax: keepBytesMax,
       transport: this.transport,
       link: node.bugs.link?.(link.consensus) ?? link.consensus,
-      // Whoever still has it reads nonsense.
+      // Overwrite a discarded buffer, so that any later use of it shows.
       discard: (bytes) => bytes.fill(0xdd),
       clock: this.consensusThread.clock,
       cell: this.cell,
@@ -378,12 +378,12 @@ export class Life {
     return machine;
   }
 
-  /** Notes the record that is being applied as what ends this process. */
+  /** Marks the current record as the one that crashes this process. */
   nameRecord(): void {
     nameCurrent(this.marks.forEngine(0), this.#marksStore);
   }
 
-  /** Has the checkers hear of what is applied before anybody else can. */
+  /** Returns a marker that reports applied entries to the checkers before anybody else sees them. */
   #marker(): ApplyMarker {
     const { sim } = this.node;
     const marks = new EngineMarks(this.marks.forEngine(0), this.#marksStore);
@@ -401,7 +401,7 @@ export class Life {
     };
   }
 
-  /** Has the checkers look at every entry that is applied, in however many turns. */
+  /** Makes the checkers inspect every applied entry, even one that takes several turns. */
   #watch(machine: Machine): void {
     const { node } = this;
     const { sim } = node;
@@ -434,7 +434,7 @@ export class Life {
     };
   }
 
-  /** Some lives apply record by record and stop after any of them, some after whole entries only, some never. */
+  /** Chooses where this life may pause while applying: after any record, only after whole entries, or never. */
   #pace(): ApplyPace {
     const { node } = this;
     const prng = new Prng(node.sim.seed, 3000 + node.id * 100_000 + this.number);

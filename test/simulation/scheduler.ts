@@ -28,7 +28,7 @@ export class Scheduler {
     return this.at(this.nowMs + delayMs, run);
   }
 
-  /** Runs the next event that is due by `untilMs`; false when there is none, and then it is `untilMs`. */
+  /** Runs the next event due by `untilMs`. If there is none, advances the time to `untilMs` and returns false. */
   step(untilMs: number): boolean {
     for (;;) {
       const first = this.#heap[0];

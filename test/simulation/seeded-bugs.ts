@@ -1,6 +1,5 @@
-// Tests of the test: faults of the kind that the simulation is there to find, put in on purpose. Either the product's
-// interfaces and inputs are wrapped, or its source is edited in the copy that runs (scripts/simulation.mjs). `hunt` must
-// find each within a minute, whatever the seed.
+// Seeded bugs, which test the simulation itself. A bug either wraps the product's interfaces and inputs, or edits its
+// source in the bundle that runs (scripts/simulation.mjs). `hunt` must find each within a minute, from any seed.
 import type { Edit } from '../../scripts/simulation.mjs';
 import { EntryKind, entryKind, entryRecordCount, ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
 import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
@@ -15,13 +14,13 @@ export interface SeededBug {
   readonly edits?: readonly Edit[];
   readonly bugs?: SeededBugs;
   readonly options: Partial<RunOptions>;
-  /** Rules of which one must be what the run fails with. */
+  /** The run must fail with one of these rules. */
   readonly rules: readonly string[];
-  /** Found in the first runs: one of those that `npm test` looks for. */
+  /** True if the first few runs find the bug. `npm test` searches only for these. */
   readonly isQuick?: boolean;
 }
 
-/** Everything that shows to clients or between nodes, for bugs whose own checks are off. */
+/** Rules for lost data that is visible to clients or between nodes, for bugs whose direct checks are off. */
 const LOST_DATA = [
   'durability',
   'recognition',
@@ -38,7 +37,7 @@ const LOST_DATA = [
   'liveness',
   'applied once',
 ];
-/** What clients see of a state that is not the newest. */
+/** Rules that a stale read violates. */
 const STALE = ['linearizability', 'session order', 'WATCH', 'monotonic reads', 'real time'];
 
 /** Turns a letter of the values in an entry's records into another, on one node only. */
@@ -51,7 +50,7 @@ function flipValue(entry: Uint8Array, index: number): Uint8Array {
   return altered;
 }
 
-/** Its records stand there twice, where this node has started again and applies what it had applied. */
+/** Duplicates an entry's records when a restarted node applies it again. */
 function appliedTwice(entry: Uint8Array, index: number, life: number): Uint8Array {
   const count = entryRecordCount(entry);
   if (life === 1 || index < 10 || entryKind(entry) !== EntryKind.commands || count === 0) return entry;
@@ -85,8 +84,8 @@ function withoutCommit(reader: LeaseCellReader): LeaseCellReader {
 }
 
 /**
- * Leaders cut off from their followers, not from their clients, who write and read the same few keys as fast as they
- * can. Transfers, for by itself leadership goes to the fastest clock, whose lease is the shortest.
+ * Isolates leaders from their followers but not from their clients, who write and read a few keys as fast as they can.
+ * Transfers are needed because elections favour the fastest clock, whose lease is the shortest.
  */
 const STALE_READS: Partial<RunOptions> = {
   faults: ['isolate-leader', 'transfer'],
@@ -105,7 +104,7 @@ const STALE_READS: Partial<RunOptions> = {
   },
 };
 
-/** Nodes cut off, while the others write and cut their logs at once; what comes back has to start from a snapshot. */
+/** Isolates nodes while the others write and compact their logs at once, so that a returning node needs a snapshot. */
 const BEHIND: Partial<RunOptions> = {
   nodes: 3,
   snapshots: true,
@@ -116,8 +115,8 @@ const BEHIND: Partial<RunOptions> = {
 };
 
 /**
- * A leader that is cut off has more in its log than the others write until they cut theirs: its clients send much at
- * once, and each command is an entry.
+ * Gives an isolated leader more entries than the others write before they compact: its clients send large pipelines,
+ * and each command is an entry.
  */
 const DIVERGED_AND_BEHIND: Partial<RunOptions> = {
   ...BEHIND,
@@ -138,7 +137,7 @@ const DIVERGED_AND_BEHIND: Partial<RunOptions> = {
   },
 };
 
-/** Commands that end nodes, which start again while the others decide. */
+/** Commands that crash nodes, which restart while the others decide. */
 const FATAL_RECORDS: Partial<RunOptions> = {
   nodes: 3,
   fatalRecords: true,
@@ -176,7 +175,7 @@ function goesBack(machine: Machine): void {
   };
 }
 
-/** Between two turns of one entry this machine changes by itself. */
+/** Makes the machine change its state between two turns of one entry. */
 function changesWhilePaused(machine: Machine): void {
   const proceed = machine.proceed.bind(machine);
   machine.proceed = (sink, bytes) => {
@@ -186,14 +185,14 @@ function changesWhilePaused(machine: Machine): void {
   };
 }
 
-/** Node 1 leads now and then, and its clock is slow: so is the end of its lease. */
+/** Node 1 sometimes leads, and its clock is slow, so its lease ends late. */
 const SLOW_LEADER: Pick<RunOptions, 'nodes' | 'transferTo'> & { readonly bugs: SeededBugs } = {
   nodes: 3,
   transferTo: 1,
   bugs: { clockRate: (id) => (id === 1 ? 0.4 : 1.4) },
 };
 
-/** Few nodes, slow in turns, and one change of members after the other. */
+/** A few nodes that are slow in turn, with continuous membership changes. */
 const MEMBERS_COME_AND_GO: Partial<RunOptions> = {
   nodes: 4,
   membership: true,
@@ -206,7 +205,7 @@ const MEMBERS_COME_AND_GO: Partial<RunOptions> = {
   workload: { clients: 3, thinkMs: 10, pipelineMax: 1 },
 };
 
-/** A leader that is cut off, and is asked one change after the other. */
+/** An isolated leader that is asked for one membership change after another. */
 const MEMBERS_IN_HASTE: Partial<RunOptions> = {
   ...MEMBERS_COME_AND_GO,
   nodes: 3,
@@ -219,7 +218,7 @@ const MEMBERS_IN_HASTE: Partial<RunOptions> = {
 const E = (file: string, from: string, to: string): Edit => ({ file: `src/${file}`, from, to });
 const SMALL_BATCHES = E('base/limits.ts', 'BATCH_TARGET_BYTES = 256 * KiB;', 'BATCH_TARGET_BYTES = 200;');
 
-/** Leaders change, and leave to others what they have not committed. */
+/** Frequent leader changes that leave uncommitted entries behind. */
 const LEADERS_CHANGE: Partial<RunOptions> = {
   faults: ['isolate-leader', 'transfer', 'crash', 'pause'],
   faultGapMs: 250,
@@ -228,9 +227,7 @@ const LEADERS_CHANGE: Partial<RunOptions> = {
   workload: { thinkMs: 3, readShare: 0.3, variety: 0.2 },
 };
 
-/**
- * Leaders cut off with several entries that they could not commit, and the next one hands over before they are back.
- */
+/** Isolated leaders with several uncommitted entries, whose successor transfers leadership before they return. */
 const LEADERS_DIVERGE: Partial<RunOptions> = {
   nodes: 3,
   faults: ['isolate-leader', 'transfer'],

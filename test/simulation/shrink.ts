@@ -1,4 +1,4 @@
-// Makes a failing run small: as few faults, nodes and clients as still end with the same finding.
+// Shrinks a failing run to the fewest faults, nodes and clients that still violate the same rule.
 import { ruleOf } from './hunt.ts';
 import { Simulator, type RunOptions, type RunResult } from './simulator.ts';
 
@@ -8,7 +8,7 @@ export interface Shrunk {
   readonly runs: number;
 }
 
-/** Tries for so long, of real time. */
+/** Shrinks for at most `seconds` of real time. */
 export function shrink(options: RunOptions, result: RunResult, seconds: number): Shrunk {
   const rule = ruleOf(result.failure!);
   const untilMs = Date.now() + seconds * 1000;

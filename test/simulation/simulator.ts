@@ -1,5 +1,5 @@
-// One run: a cluster with its clients and faults, driven by one seed, checked at every step; then healed, and required
-// to come to one state and to serve again. Everything random comes from the seed, everything timed from the scheduler.
+// Runs one seed: a cluster with clients and faults, checked at every step. Then the faults are healed, and the cluster
+// must converge and serve again. All randomness comes from the seed, and all time from the scheduler.
 import type { MemberAddress } from '../../src/base/configuration.ts';
 import { NOTIFICATION_CLASSES_MAX } from '../../src/base/notification-classes.ts';
 import { Prng } from '../../src/base/prng.ts';
@@ -23,20 +23,20 @@ import { Snapshots, type SnapshotProfile } from './snapshots.ts';
 import { Trace, Violation } from './trace.ts';
 import { Workload, type WorkloadProfile } from './workload.ts';
 
-/** What a test of the simulation breaks on purpose. */
+/** Bugs that a test of the simulation injects. */
 export interface SeededBugs {
   readonly disk?: DiskBugs;
-  /** Of one node; the others are sound. */
+  /** Bugs of one node; the other nodes are sound. */
   readonly node?: (id: number) => NodeBugs;
   /** Speed of a node's monotonic clock. */
   readonly clockRate?: (id: number) => number;
-  /** What whoever starts from a snapshot lacks. */
+  /** The data that a node loses when it loads a snapshot. */
   readonly snapshotsLose?: 'key' | 'published';
-  /** A published snapshot is taken for there without a look. */
+  /** A published snapshot is assumed to exist without a check. */
   readonly blindTrust?: boolean;
-  /** Breaks changes of members for the time of the run; the result mends them. */
+  /** Breaks membership changes for the run, and returns a function that repairs them. */
   readonly membership?: () => () => void;
-  /** Checks that are left out, so that others have to find it. */
+  /** Checks to disable, so that other checks must find the bug. */
   readonly withoutPersistChecks?: boolean;
   readonly withoutLeaseChecks?: boolean;
   readonly withoutHistoryChecks?: boolean;
@@ -50,44 +50,35 @@ export interface RunOptions {
   /** Simulated time with faults; chosen by the seed if absent. */
   readonly chaosMs?: number;
   /**
-   * In place of a time: the faults go on until clients have sent so many reads and writes, and so many faults have
-   * struck.
+   * Alternative to `chaosMs`: faults continue until this many operations were sent and this many faults were injected.
    */
   readonly until?: { readonly operations: number; readonly faults: number };
   readonly faults?: readonly FaultKind[];
-  /** To whom leadership is handed over where that is a fault; else to anybody. */
+  /** Target of the fault 'transfer'; any node if absent. */
   readonly transferTo?: number;
   readonly bugs?: SeededBugs;
-  /** These in place of what the seed would choose. */
+  /** Overrides for what the seed would choose. */
   readonly workload?: Partial<WorkloadProfile>;
   readonly timing?: Partial<Timing>;
-  /**
-   * Settings of the product; chosen by the seed if absent, and as they are by default where something is broken on
-   * purpose.
-   */
+  /** Settings of the product. If absent, the seed chooses them, except that runs with seeded bugs use the defaults. */
   readonly settings?: Settings;
   readonly network?: Partial<NetworkProfile>;
-  /**
-   * Whether logs are cut behind snapshots; chosen by the seed if absent, and not where something is broken on purpose.
-   */
+  /** Whether logs are compacted up to snapshots. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly snapshots?: boolean;
   readonly snapshotProfile?: Partial<SnapshotProfile>;
-  /** Whether members come and go; chosen by the seed if absent, and not where something is broken on purpose. */
+  /** Whether members are added and removed. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly membership?: boolean;
   /**
-   * Changes of members are asked for so often (mean), whether the one before is over or not, and down to so few voters.
+   * Requests membership changes every `gapMs` on average, even while one is in progress, down to `votersMin` voters.
    */
   readonly hastyMembers?: { readonly gapMs: number; readonly votersMin: number };
-  /**
-   * Whether clients send commands that end the nodes that apply them; chosen by the seed if absent, and not where
-   * something is broken on purpose.
-   */
+  /** Whether clients send commands that crash nodes. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly fatalRecords?: boolean;
-  /** Numbers of faults that do not strike after all; the others are the same. */
+  /** Numbers of the faults to skip. The other faults are unchanged. */
   readonly without?: readonly number[];
   /** Mean time from fault to fault. */
   readonly faultGapMs?: number;
-  /** Of the steps of a cut or an installation at which nodes crash now and then, the one at which they always do. */
+  /** The step of a compaction or snapshot install at which nodes always crash, instead of occasionally. */
   readonly crashAt?: string;
   /** Every trace line, as it happens. */
   readonly onTrace?: (line: string) => void;
@@ -101,15 +92,15 @@ export interface RunResult {
   readonly entries: number;
   readonly traceHash: string;
   readonly counts: Readonly<Record<string, number>>;
-  /** Faults that had their turn. */
+  /** Number of faults scheduled. */
   readonly faults: number;
-  /** undefined: everything held. */
+  /** The failure, or undefined if all checks passed. */
   readonly failure: Error | undefined;
   readonly tail: readonly string[];
 }
 
 const HEAL_LIMIT_MS = 30_000;
-/** Of a run that goes by what was done. */
+/** Time limit for a run that is bounded by `until`. */
 const CHAOS_LIMIT_MS = 120_000;
 const JUDGED_CALLS_MAX = 1500;
 const JUDGE_STEPS_MAX = 100_000;
@@ -122,11 +113,11 @@ export interface Timing {
   readonly readConsistency: 'lease' | 'quorum';
 }
 
-/** What users set beside a cluster's size and timing. */
+/** User settings, apart from the cluster's size and timing. */
 export interface Settings {
   /** min-replicas-to-write */
   readonly replicas: number;
-  /** Those that the log has. */
+  /** Values of replicated settings. */
   readonly replicated: readonly (readonly [ReplicatedSettingName, number])[];
 }
 const DEFAULT_SETTINGS: Settings = { replicas: 0, replicated: [] };
@@ -148,7 +139,7 @@ export class Simulator {
   readonly settings: Settings;
   /** Times that an engine stopped between two records of an entry. */
   pausedEntries = 0;
-  /** Keys by what clients saw of them. */
+  /** Number of keys by the verdict of the linearizability check. */
   readonly judged = { linearizable: 0, 'not linearizable': 0, undecided: 0 };
   readonly #breakMembership: () => () => void;
   readonly #chaosMs: number;
@@ -162,7 +153,7 @@ export class Simulator {
     this.#onTrace = options.onTrace;
     this.#breakMembership = bugs?.membership ?? (() => () => undefined);
     const prng = new Prng(seed, 1);
-    // Drawn whether it counts or not: what is given changes nothing else of the run.
+    // Always draw both values, so that overriding one changes nothing else in the run.
     const drawn = { nodes: prng.chance(0.7) ? 3 : 5, chaosMs: 3000 + prng.unit() * 12_000 };
     const nodeCount = options.nodes ?? drawn.nodes;
     this.#chaosMs = options.chaosMs ?? drawn.chaosMs;
@@ -216,8 +207,7 @@ export class Simulator {
     };
     for (const id of ids) this.#makeNode(id, undefined);
     const kinds = FAULT_KINDS.filter(() => prng.chance(0.5));
-    // Where faults and operations are counted they come thick, so that the time goes into them and not into the quiet
-    // between.
+    // A run bounded by counts injects faults more densely, so that little time is spent between them.
     const density = options.until === undefined ? 1 : 4;
     const gapMs = (100 + prng.unit() * 1200) / density;
     this.faults = new Faults(this, options.faults ?? kinds, options.faultGapMs ?? gapMs, options);
@@ -246,7 +236,7 @@ export class Simulator {
     );
   }
 
-  /** A new machine, on which a node is made that is to join; the operator takes a while. */
+  /** Creates a node that is to join, after a delay for the operator. */
   addNode(id: number, joined: readonly MemberAddress[]): void {
     this.network.add(
       id,
@@ -256,7 +246,7 @@ export class Simulator {
     this.scheduler.after(this.members.delayMs(), () => node.start());
   }
 
-  /** The nodes that are to be there in the end. */
+  /** The nodes that are current members. */
   get #present(): SimNode[] {
     return this.nodes.filter((node) => this.members.isMember(node.id));
   }
@@ -266,7 +256,7 @@ export class Simulator {
     this.#onTrace?.(`${this.scheduler.nowMs.toFixed(3).padStart(11)} ${text}`);
   }
 
-  /** As trace, for what matters in the large. */
+  /** Traces a major event. */
   note(text: string): void {
     this.trace(`--- ${text}`);
   }
@@ -338,7 +328,7 @@ export class Simulator {
     return writes + reads + execs >= operations && this.faults.struck >= faults;
   }
 
-  /** A node that was stopped cleanly is started again after a while. */
+  /** Periodically restarts the nodes that were stopped cleanly. */
   #startStoppedNodes(): void {
     this.scheduler.after(2500, () => {
       for (const node of this.nodes) node.start();
@@ -346,7 +336,7 @@ export class Simulator {
     });
   }
 
-  /** Until `condition` holds; it must within `limitMs`. */
+  /** Runs until `condition` holds, and fails if that takes longer than `limitMs`. */
   #await(what: string, limitMs: number, condition: () => boolean): void {
     const deadlineMs = this.scheduler.nowMs + limitMs;
     while (!condition()) {
@@ -393,7 +383,7 @@ export class Simulator {
     }
   }
 
-  /** By what clients saw alone, which does not tell of evictions. */
+  /** Checks linearizability from the clients' view. Skipped after evictions, which that view does not include. */
   #judge(): void {
     if (this.history.counts.evicted > 0) return;
     for (const [key, calls] of callsByKey(this.history.operations)) {
@@ -408,7 +398,7 @@ export class Simulator {
     return node.life?.machine.appliedIndex === this.checker.committed.length;
   }
 
-  /** A write through every node, then a read of everything there. */
+  /** Requires every node to accept a write, and then to read all data. */
   #everyNodeServes(): void {
     for (const client of this.workload.clients) client.calm = true;
     const client = this.workload.clients[0]!;
@@ -419,12 +409,12 @@ export class Simulator {
         this.#await(`${what} through node ${node.id} succeeds`, HEAL_LIMIT_MS, () => {
           // It was removed meanwhile.
           if (!this.members.isMember(node.id)) return true;
-          // A record from before the faults were over may end the node only now.
+          // A record from the time of the faults may crash the node only now.
           if (!client.isConnected && node.life !== undefined) {
             client.connect(node.life);
             operation = undefined;
           }
-          // Refused for want of a leader is no failure yet: asked again.
+          // A refusal for lack of a leader is not a failure yet: ask again.
           if (operation === undefined || isRefused(operation)) operation = ask();
           return operation?.reply !== undefined && !isRefused(operation);
         });
@@ -439,8 +429,8 @@ export class Simulator {
 }
 
 /**
- * Each of them half of the time, so that pairs are common. Only policies that always find a key: the cluster has to
- * take writes in the end.
+ * Draws settings, each with probability one half, so that pairs are common. Uses only eviction policies that always
+ * find a key, because the cluster must accept writes in the end.
  */
 function anySettings(prng: Prng): Settings {
   const replicas = prng.chance(0.5) ? 1 : 0;

@@ -1,8 +1,8 @@
-// Snapshots in a run: an object store in memory, a snapshotter that writes what a node's machine holds and has the log
-// publish it, and what nodes start from. Logs are cut soon behind a published snapshot, so that nodes that were away or
-// replaced have to start from one.
+// Simulates snapshots: an object store in memory, a snapshotter that stores a node's state and publishes it through the
+// log, and the loading of snapshots. Logs are compacted soon after a publication, so that nodes that were down or
+// replaced need a snapshot.
 //
-// What must hold here, so that a fault found is the product's: a stored snapshot is of a state that the log has had.
+// Invariant, so that a fault found is the product's: a stored snapshot is of a state that the log has had.
 import type { LogBase } from '../../src/base/log-base.ts';
 import type { SnapshotReference } from '../../src/base/interfaces/link.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -25,22 +25,22 @@ interface Stored {
 }
 
 export interface SnapshotProfile {
-  /** Mean time from one to the next. */
+  /** Mean time between snapshots. */
   readonly gapMs: number;
-  /** Loading one takes up to this. */
+  /** Longest time to load a snapshot. */
   readonly slowMs: number;
-  /** What nodes keep of their logs. */
+  /** Bytes of log that nodes keep before a snapshot. */
   readonly keepBytes: number;
   readonly keepBytesMax: number;
-  /** Those before the newest that is published are deleted. */
+  /** If true, snapshots older than the newest published one are deleted. */
   readonly tidy: boolean;
 }
 
-/** What is older than a published snapshot goes after so long. */
+/** Delay before snapshots older than a published one are deleted. */
 const RETAINED_MS = 2000;
-/** Once the faults are over there is time to load one before the next. */
+/** Time between snapshots after the faults are over: enough to load one before the next. */
 const CALM_GAP_MS = 4000;
-/** Retries of a node that finds no snapshot to start from. */
+/** Retry interval of a node that finds no snapshot to start from. */
 const RETRY_MS = 50;
 
 export class Snapshots {
@@ -51,7 +51,7 @@ export class Snapshots {
   #coveredIndex = 0;
   readonly profile: SnapshotProfile;
   readonly #stored = new Map<string, Stored>();
-  /** The object store answers nobody until then. */
+  /** The object store is unavailable until this time. */
   outageUntilMs = 0;
   readonly counts = { snapshots: 0, published: 0, 'made up': 0, cuts: 0, starts: 0, installs: 0, 'failed installs': 0 };
 
@@ -84,7 +84,7 @@ export class Snapshots {
     return this.#sim.scheduler.nowMs < this.outageUntilMs;
   }
 
-  /** Of whichever node: its state is the log's at its index. */
+  /** Takes a snapshot of any node: its state is the log's state at its index. */
   #take(): void {
     if (this.#isOut) return;
     const prng = this.#prng;
@@ -133,7 +133,7 @@ export class Snapshots {
     });
   }
 
-  /** A node has applied this record. */
+  /** Called when a node has applied a publication record. */
   published(newest: PublishedRecord | undefined): void {
     const stored = newest === undefined ? undefined : this.#stored.get(newest.manifestKey);
     if (stored === undefined || stored.index <= this.#coveredIndex) return;
@@ -145,7 +145,7 @@ export class Snapshots {
     });
   }
 
-  /** What is cut from a log is in a snapshot that is stored and published. */
+  /** Checks that the entries compacted from a log are covered by a stored and published snapshot. */
   cut(node: number, baseIndex: number): void {
     this.counts.cuts++;
     if (baseIndex <= this.#coveredIndex || this.#bugs.withoutCutChecks === true) return;

@@ -1,5 +1,5 @@
-// What happened, as text: the tail is kept for failure reports, and a hash of all of it shows whether two runs of one
-// seed were the same run.
+// The trace of a run. Its tail is kept for failure reports, and its hash shows whether two runs of a seed were
+// identical.
 
 const TAIL_LINES = 400;
 
@@ -29,7 +29,7 @@ export class Trace {
   }
 }
 
-/** What a checker throws: the cluster did what it must never do. */
+/** Thrown by a checker when the cluster violates a rule. */
 export class Violation extends Error {
   readonly rule: string;
 

@@ -1,6 +1,5 @@
-// The clients: each holds a connection to some node and sends it batches of commands as bytes, now and then in pieces,
-// and reads the replies from the bytes that come back. Everything sent and answered goes through the history checker.
-// Some of them listen to a channel as well, and hear what others publish.
+// Simulated clients. Each sends batches of commands to some node as bytes, sometimes in pieces, and parses the replies.
+// The history checker sees every command and reply. Some clients also subscribe to a channel on which others publish.
 import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { plain, ReplyParser } from '../../src/resp/reply-parser.ts';
@@ -15,23 +14,23 @@ export interface WorkloadProfile {
   readonly clients: number;
   readonly registers: number;
   readonly counters: number;
-  /** Least length of a string's value. */
+  /** Minimum length of a string value. */
   readonly valueBytes: number;
   readonly thinkMs: number;
   readonly pipelineMax: number;
   readonly readShare: number;
   readonly expiryShare: number;
   readonly eventualShare: number;
-  /** Of the writes, those that fill an entry by themselves, so that several are under way at once. */
+  /** Share of writes that fill an entry by themselves, so that several entries are in flight at once. */
   readonly bulkShare: number;
   /**
-   * Of all commands, those on lists, hashes and accounts, scripts and users; of the batches, such a part of this that
-   * wait or publish; and of the sessions, those that listen.
+   * Share of commands on lists, hashes and accounts, scripts and users. It also scales the share of batches that block
+   * or publish, and of sessions that subscribe.
    */
   readonly variety: number;
-  /** Operations after which a client connects anew, elsewhere. */
+  /** Number of operations after which a client reconnects to another node. */
   readonly sessionOperationsMax: number;
-  /** Reads stand between writes in a pipeline; otherwise behind them. */
+  /** If true, a pipeline mixes reads with its writes; otherwise the reads come last. */
   readonly interleave: boolean;
 }
 
@@ -92,7 +91,7 @@ class SimSocket implements ClientSocket {
     this.#toClient(() => this.#client.lost(this));
   }
 
-  /** A connection keeps its order. */
+  /** Delivers an event to the client, in order. */
   #toClient(event: () => void): void {
     const { scheduler } = this.#client.workload.sim;
     this.#lastArrivalMs = Math.max(this.#lastArrivalMs, scheduler.nowMs + this.#client.delayMs());
@@ -100,7 +99,7 @@ class SimSocket implements ClientSocket {
   }
 }
 
-/** A transaction on its way: WATCH and GET were sent, EXEC follows with what they said. */
+/** A transaction in progress: WATCH and GET were sent, and EXEC follows with their result. */
 interface Watching {
   readonly key: string;
   readonly watch: Operation;
@@ -116,7 +115,7 @@ export class Client {
   #socket: SimSocket | undefined;
   #session: SessionHistory | undefined;
   #parser = new ReplyParser();
-  /** In order of their replies. */
+  /** Operations that wait for a reply, in order. */
   #waiting: Operation[] = [];
   /** Replies of MULTI and QUEUED to be skipped stand here as 'other' operations. */
   #watching: Watching | undefined;
@@ -124,7 +123,7 @@ export class Client {
   /** Arrival of the last bytes: a connection keeps its order. */
   #lastPartMs = 0;
   #timer = 0;
-  /** Sends only this from now on (liveness). */
+  /** If true, the client sends only what the liveness checks ask for. */
   calm = false;
 
   constructor(workload: Workload, id: number, prng: Prng) {
@@ -174,13 +173,13 @@ export class Client {
       const first = eventual ? [this.#invoke('other', [['HOLDFAST', 'READ', 'eventual']])] : [];
       const listens = !this.calm && this.#prng.chance(this.workload.profile.variety);
       if (listens) first.push(this.#invoke('other', [['HELLO', '3']]));
-      // Its answer is a push.
+      // The reply to SUBSCRIBE is a push.
       if (first.length > 0) this.#send(first, listens ? encodeCommand(['SUBSCRIBE', CHANNEL]) : '');
       if (!this.calm) this.#turn();
     });
   }
 
-  /** The node died, the connection with it. */
+  /** Called when the node has died, which ends the connection. */
   nodeGone(life: Life): void {
     if (this.#life === life && this.#socket !== undefined) this.lost(this.#socket);
   }
@@ -301,7 +300,7 @@ export class Client {
     );
   }
 
-  /** MULTI, commands, EXEC: the answers before EXEC's are of no interest. */
+  /** Builds MULTI, commands and EXEC. Only the reply to EXEC is checked. */
   #transaction(readOnly: boolean, watched: ReadonlyMap<string, string | null>, key?: string): Operation[] {
     const commands: string[][] = [];
     for (let i = 0; i < 2; i++) {
@@ -399,7 +398,7 @@ export class Workload {
     for (const client of this.clients) client.connect();
   }
 
-  /** Nobody sends any more; connections close. */
+  /** Stops all clients and closes their connections. */
   stop(): void {
     this.stopped = true;
     for (const client of this.clients) client.close();

@@ -1,4 +1,4 @@
-// Lua 5.1 itself, the oracle of these tests, and the same programs in ours.
+// Runs programs in Lua 5.1 itself, the oracle of these tests, and in our implementation.
 import { spawnSync } from 'node:child_process';
 import { typeName } from '../../../src/commands/lua/arguments.ts';
 import { Budget } from '../../../src/commands/lua/budget.ts';
@@ -13,7 +13,7 @@ export const luaMissing: string | undefined =
   spawnSync('lua5.1', ['-v']).status === 0 ? undefined : 'lua5.1 is not installed';
 export const luaSkipped = luaMissing === undefined ? '' : ` (skipped: ${luaMissing})`;
 
-/** What a program prints, given `input`; both are bytes (latin1). */
+/** Returns what a program prints for `input`. Both are bytes (latin1). */
 export function runLua(program: string, input = ''): string {
   const run = spawnSync('lua5.1', ['-e', 'assert(loadstring(io.read(tonumber(io.read("*l")))))()'], {
     input: Buffer.from(`${program.length}\n${program}${input}`, 'latin1'),
@@ -40,21 +40,21 @@ while true do
   write("\\1\\2\\1\\2")
 end`;
 
-/** Addresses differ, and with them the names of values. */
+/** Removes addresses from printed values, since they differ between runs. */
 function withoutAddresses(text: string): string {
   return text.replace(/\b(table|function|userdata|thread): 0x[\da-f]+/g, '$1: 0x');
 }
 
 /**
- * What lua5.1 prints for each program, its last error included. Programs share its globals, so they must leave them as
- * they are.
+ * Returns what lua5.1 prints for each program, including a final error. The programs share globals, and must not change
+ * them.
  */
 export function outputsOfLua(programs: readonly string[]): string[] {
   const output = runLua(DRIVER, programs.map((program) => `${program.length}\n${program}`).join(''));
   return output.split('\x01\x02\x01\x02').slice(0, -1).map(withoutAddresses);
 }
 
-/** The same, in ours. */
+/** Returns what our implementation prints for a program. */
 export function outputOfOurs(program: string, budget = new Budget()): string {
   const lines: string[] = [];
   const library = makeLibrary({

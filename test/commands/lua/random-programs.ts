@@ -1,6 +1,6 @@
-// Programs from a seed, for ours and for lua5.1. They end by themselves, catch their errors, and print what does not
-// hang on addresses or on the order of a table. Left out is what Lua's documentation leaves open: the length of a table
-// with holes; and a fault of lua5.1, whose constants 0 and -0 are one, so no arithmetic has two constants.
+// Generates Lua programs from a seed, for our implementation and for lua5.1. They terminate, catch their errors, and
+// print nothing that depends on addresses or table order. They avoid the length of a table with holes, which Lua leaves
+// undefined. They also avoid arithmetic on two constants, because lua5.1 merges the constants 0 and -0.
 import { Prng } from '../../../src/base/prng.ts';
 
 const PRELUDE = `local one, two, text, list, none = 1, 2, 'text', {1, 2, 3}
@@ -72,7 +72,7 @@ const PATTERN_PARTS = [
 const SUBJECTS = ['hello world', 'aabbab', 'x=1, y=22', '(a(b)c)', '', 'foo.bar', '  trim  ', 'THE END', '123abc456'];
 const FLAGS = ['', '-', '+', ' ', '0', '#', '-+', '05', '10', '-8', '.0', '.3', '8.3', '-10.2', '+.1', '#.4', '020.10'];
 
-/** Where names are looked up: locals of the function, and of those around it. */
+/** The names in scope: the locals of a function and of the functions around it. */
 interface Scope {
   readonly locals: readonly string[];
   readonly functions: readonly string[];

@@ -1,4 +1,4 @@
-// What an entry of the log does to a machine, for comparing machines.
+// The result of applying a log entry, for comparing machines.
 import { entryTimeMs } from '../../../src/base/entry.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { sinkInto } from '../../snapshots/twins.ts';

@@ -1,6 +1,6 @@
-// A machine in a process of its own, so that it may run on another version of Node than the test. Each line that it
-// reads is an entry of the log in base64; it answers each with a line of JSON, an Applied. Its sources are TypeScript:
-// Node has to take that as it is.
+// Runs a machine in its own process, so that it can use another version of Node than the test. Each input line is a log
+// entry in base64, and is answered with an Applied as a line of JSON. That Node must be able to run TypeScript
+// directly.
 import { createInterface } from 'node:readline';
 import { newMachine } from '../../snapshots/twins.ts';
 import { applyTo, type Applied } from './applied.ts';

@@ -1,5 +1,4 @@
-// A machine on another version of Node than that of the test: OTHER_NODE names the program, or it is where our machines
-// have one.
+// A machine on another version of Node than the test's: the one named by OTHER_NODE, or /opt/node24.
 import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -15,9 +14,9 @@ const [version = '', typescript] =
     .stdout?.trim()
     .split(' ') ?? [];
 
-/** Of the other Node. */
+/** Version of the other Node. */
 export const otherVersion = version;
-/** Why there is none, or undefined. */
+/** The reason to skip tests on the other Node, or undefined. */
 export const otherMissing: string | undefined =
   version === ''
     ? `${PROGRAM} is not there; OTHER_NODE may name another`

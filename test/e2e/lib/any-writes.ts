@@ -1,8 +1,8 @@
-// Writes by chance that a stock redis-server knows too.
+// Random writes that a stock redis-server also supports.
 import { isNotInRedis } from '../../commands/newer-than-redis.ts';
 import { RARE, WRITES, type Make, type Situation } from '../../snapshots/any-command.ts';
 
-/** Deadlines of fields, which redis-server 7.0 does not have; scripts call them too. */
+/** Matches the commands on hash field TTLs, which redis-server 7.0 lacks. Scripts call them too. */
 const OF_LATER_REDIS = /\b(H(GET|SET)EX|HGETDEL|HP?(EXPIRE|EXPIREAT|PERSIST))\b/i;
 const makes: readonly Make[] = Object.entries(WRITES)
   .filter(([name]) => !isNotInRedis(name) && !/^(holdfast|acl)/.test(name))
@@ -20,7 +20,7 @@ function anyWrite(at: Situation): (string | number)[] {
   }
 }
 
-/** Commands for one connection: those that might wait only in transactions, where none does. */
+/** Returns commands for one connection. Blocking commands appear only in transactions, where they do not block. */
 export function anyWrites(at: Situation): (string | number)[][] {
   const commands = Array.from({ length: at.random.between(1, 5) }, () => anyWrite(at));
   const mayWait = commands.some((words) => /^B[LRZ].*(POP|MOVE)/.test(String(words[0])) || words.includes('BLOCK'));
@@ -28,15 +28,15 @@ export function anyWrites(at: Situation): (string | number)[][] {
 }
 
 /**
- * Commands whose outcome Redis leaves to chance, so that its own replicas differ: the order of equal elements where
- * SORT has BY, and a range of members whose scores differ, where ZREMRANGEBYLEX goes by the random levels of a skip
- * list. PFCOUNT writes down what it found, which is no change here.
+ * Matches commands whose outcome in Redis is not deterministic, so that even its own replicas differ. SORT with BY
+ * leaves the order of equal elements open. ZREMRANGEBYLEX over members with different scores depends on the random
+ * levels of a skip list. PFCOUNT caches its result in the value, which is not a write here.
  */
 const UNSETTLED = /\bSORT\b.*\bBY\b|\bPFCOUNT\b|\bZREMRANGEBYLEX\b(?! \S+ - \+)/is;
 
 /**
- * Returns the same as `anyWrites`, or nothing where chance would decide: for tests that compare the data with a
- * redis-server's.
+ * Returns the result of `anyWrites`, or no commands if their outcome is not deterministic. For tests that compare the
+ * data with a redis-server's.
  */
 export function settledWrites(at: Situation): (string | number)[][] {
   const commands = anyWrites(at);

@@ -1,4 +1,4 @@
-// Debian's chromium without a window, driven over a pipe by its own protocol
+// Drives Debian's headless chromium over a pipe, with the DevTools protocol
 // (chromedevtools.github.io/devtools-protocol).
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
@@ -11,7 +11,7 @@ const program = ['chromium', 'chromium-browser', 'google-chrome'].find(
   (name) => spawnSync(name, ['--version']).status === 0,
 );
 
-/** Why there is none, or undefined. */
+/** The reason to skip browser tests, or undefined. */
 export const browserMissing = program === undefined ? 'chromium is not installed' : undefined;
 
 interface Message {
@@ -28,7 +28,7 @@ export class Browser {
   readonly #waiting = new Map<number, { resolve(result: unknown): void; reject(error: Error): void }>();
   #lastId = 0;
   #session: string | undefined;
-  /** Exceptions in the page, and what its Content-Security-Policy has kept from it. */
+  /** Exceptions in the page, and violations of its Content-Security-Policy. */
   readonly complaints: string[] = [];
 
   private constructor() {
@@ -108,7 +108,7 @@ export class Browser {
     await this.#send('Page.navigate', { url });
   }
 
-  /** What an expression gives in the page. */
+  /** Evaluates an expression in the page. */
   async eval<Value>(expression: string): Promise<Value> {
     const { result, exceptionDetails } = (await this.#send('Runtime.evaluate', {
       expression,
@@ -124,7 +124,7 @@ export class Browser {
     return result.value;
   }
 
-  /** Waits until the page shows this text, in what the selector names; gives all of the text there. */
+  /** Waits until the selected elements show this text, and returns all of their text. */
   sees(text: string, selector = 'body'): Promise<string> {
     return until(`'${text}' in ${selector}`, async () => {
       const found = await this.eval<string>(
@@ -135,7 +135,7 @@ export class Browser {
     });
   }
 
-  /** Clicks what has this text, or what is in the place that the selector names, once it is there. */
+  /** Waits for a selected element that has this text, and clicks it. */
   async click(selector: string, text = ''): Promise<void> {
     await until(`${selector} '${text}' to click`, () =>
       this.eval<boolean>(`(() => {
@@ -159,7 +159,7 @@ export class Browser {
     );
   }
 
-  /** A picture of the whole page. */
+  /** Saves a screenshot. */
   async picture(file: string): Promise<void> {
     const { data } = (await this.#send('Page.captureScreenshot', { format: 'png', captureBeyondViewport: false })) as {
       data: string;
@@ -169,7 +169,7 @@ export class Browser {
 
   async close(): Promise<void> {
     const ended = new Promise((resolve) => this.#process.once('exit', resolve));
-    // Killed, it would leave processes that go on writing.
+    // Close the browser instead of killing it, which would leave child processes writing to the profile.
     this.#session = undefined;
     void this.#send('Browser.close');
     await ended;

@@ -1,5 +1,5 @@
-// The two client libraries behind one face, with everything switched off that would send a command again or hold it
-// back: an unknown outcome has to reach the test as what it is.
+// Two client libraries behind one interface. Retries and offline queues are off, so that an unknown outcome reaches the
+// test as unknown.
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { onTestFinished } from 'vitest';
@@ -13,12 +13,12 @@ export type Library = (typeof LIBRARIES)[number];
 
 export type Word = string | number;
 
-/** One connection of one library. Errors of the server and of the library alike are thrown. */
+/** A connection of one library. Errors of the server and of the library are both thrown. */
 export interface TestClient {
   readonly node: TestNode;
-  /** One command, by the library's own way of sending any command. */
+  /** Sends one command through the library's generic command method. */
   call(...words: readonly Word[]): Promise<unknown>;
-  /** MULTI, the commands, EXEC in the library's own way; null if a watched key had changed. */
+  /** Runs a transaction through the library's own API. Resolves to null if a watched key had changed. */
   multi(commands: readonly (readonly Word[])[]): Promise<readonly unknown[] | null>;
   watch(...keys: readonly string[]): Promise<void>;
   close(): void;
@@ -102,7 +102,7 @@ class NodeRedisClient implements TestClient {
   }
 }
 
-/** Closed with the running test. */
+/** Connects a client that is closed when the running test ends. */
 export async function connectLibrary(library: Library, node: TestNode, resp: 2 | 3 = 3): Promise<TestClient> {
   const client = library === 'ioredis' ? new IoredisClient(node) : new NodeRedisClient(node, resp);
   onTestFinished(() => {
@@ -116,7 +116,7 @@ export async function connectLibrary(library: Library, node: TestNode, resp: 2 |
   return client;
 }
 
-/** What became of a command whose promise was rejected. */
+/** Classifies the outcome of a command whose promise was rejected. */
 export function outcomeOfError(thrown: unknown): Exclude<Outcome, 'acked'> {
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
   const text = error.message;

@@ -1,4 +1,4 @@
-// A cluster of real processes for one test, in a directory of its own, gone when the test ends however it ends.
+// A cluster of real processes in a temporary directory. It is removed when the test ends, even on failure.
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -16,17 +16,17 @@ export function tempDir(): string {
 
 export interface ClusterOptions {
   readonly nodes?: number;
-  /** For every node. */
+  /** Directives for every node. */
   readonly directives?: readonly string[];
-  /** For one node, by its place; the port at HTTP_PORT_OFFSET above that for clients is its own too. */
+  /** Directives for one node, by its index. The node also owns the port at HTTP_PORT_OFFSET above its client port. */
   readonly nodeDirectives?: (place: number, port: number) => readonly string[];
-  /** The data directory of a node, by its place, where it is not to be in the cluster's own directory. */
+  /** Returns a node's data directory, to place it outside the cluster's directory. */
   readonly nodeDir?: (place: number, dir: string) => string;
-  /** Nodes keep their default, a folder of their own with a snapshotter; else there is none unless a test gives one. */
+  /** Keeps the default object store: each node's own folder, with a snapshotter. Otherwise there is none. */
   readonly ownStores?: boolean;
-  /** Stands between the nodes: makes a way to a node's port for the others, and gives its port. */
+  /** Puts a proxy in front of a node's peer port, and returns the proxy's port. */
   readonly between?: (peerPort: number) => Promise<number>;
-  /** Do not wait until it is ready. */
+  /** Skips the wait until the cluster is ready. */
   readonly cold?: boolean;
 }
 
@@ -71,7 +71,7 @@ export class Cluster {
     return new Cluster(dir, nodes);
   }
 
-  /** One more node, with a configuration of its own that names no peers; it is neither made nor started. */
+  /** Adds a node whose configuration names no peers. It is neither initialised nor started. */
   async another(name: string, directives: readonly string[] = []): Promise<TestNode> {
     const port = await freePort();
     const peerPort = port + PEER_PORT_OFFSET;
@@ -120,7 +120,7 @@ export class Cluster {
     await this.waitReady();
   }
 
-  /** Every node up, and no keys. */
+  /** Starts the nodes that are down, and deletes all keys. */
   async renew(): Promise<void> {
     for (const node of this.nodes) if (!node.alive) node.start();
     await this.waitReady();
@@ -131,7 +131,7 @@ export class Cluster {
     await Promise.all(this.alive.map((node) => node.waitReady(timeoutMs)));
   }
 
-  /** The node that leads and knows that the others follow it. */
+  /** Waits for a leader that knows that the others follow it. */
   async leader(timeoutMs = PATIENCE_MS): Promise<TestNode> {
     return until(
       'a leader',
@@ -171,7 +171,7 @@ export class Cluster {
     return this.nodes.map((node) => `--- log of ${node.name}, its end:\n${node.output.slice(-charsEach)}`).join('\n');
   }
 
-  /** Waits until these nodes have applied the same index, then demands that they hold the same keyspace; returns it. */
+  /** Waits until these nodes have applied the same index, expects them to hold the same keyspace, and returns it. */
   async agree(
     alive: readonly TestNode[] = this.alive,
     timeoutMs = PATIENCE_MS,
@@ -208,7 +208,7 @@ function demandEqualDumps(a: Map<string, string>, b: Map<string, string>, who: s
     );
 }
 
-/** Everything that a node holds, as it sees it: "db/key" → "deadline value". */
+/** Returns all data of a node, read locally: "db/key" → "deadline value". */
 export async function dumpOf(node: TestNode): Promise<Map<string, string>> {
   return node.withClient(async (client) => {
     const dump = new Map<string, string>();
@@ -223,7 +223,7 @@ export async function dumpOf(node: TestNode): Promise<Map<string, string>> {
   });
 }
 
-/** The command that gives all of a value of this type, in an order that is the same on every node. */
+/** The command that reads a whole value of each type, in the same order on every node. */
 const WHOLE: Readonly<Record<string, (key: string) => readonly (string | number)[]>> = {
   zset: (key) => ['ZRANGE', key, 0, -1, 'WITHSCORES'],
   hash: (key) => ['HGETALL', key],
@@ -242,7 +242,7 @@ async function dumpDatabase(client: RespClient, db: number, dump: Map<string, st
     );
     for (const [i, key] of page[1].entries()) {
       const value = replies[2 * i];
-      // The order of a set's members is each node's own.
+      // The order of a set's members may differ between nodes.
       const whole = types[i] === 'set' && Array.isArray(value) ? value.map(textOf).sort() : value;
       dump.set(`${db}/${key}`, `${textOf(replies[2 * i + 1])} ${textOf(whole)}`);
     }
@@ -252,7 +252,7 @@ async function dumpDatabase(client: RespClient, db: number, dump: Map<string, st
 const textOf = (reply: Reply | undefined): string =>
   reply instanceof ErrorReply ? reply.text : typeof reply === 'object' ? JSON.stringify(reply) : String(reply);
 
-/** A cluster for the running test: ready, and gone with it; its logs are printed if the test fails. */
+/** Starts a cluster for the running test, and removes it afterwards. Its logs are printed if the test fails. */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const cluster = await Cluster.make(options);
   onTestFailed(() => console.error(cluster.logs()));
@@ -262,8 +262,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
 }
 
 /**
- * One cluster for all tests of a file, each of which begins with every node up and no keys: to start three nodes takes
- * two seconds of CPU.
+ * Shares one cluster among the tests of a file, because starting three nodes takes two seconds of CPU. Each test begins
+ * with every node up and no keys.
  */
 export function sharedCluster(options: ClusterOptions = {}): () => Cluster {
   let cluster: Cluster | undefined;

@@ -1,4 +1,4 @@
-// Calls of every command with arguments of every kind: short valid ones, of which some part is then made long.
+// Generates calls of every command with arguments of every kind: a short valid call, of which one part is made long.
 import type { Prng } from '../../../src/base/prng.ts';
 import { allCommands } from '../../../src/commands/all.ts';
 import { READS, WRITES } from '../../snapshots/any-command.ts';
@@ -17,8 +17,8 @@ interface Argument {
 export type Grammar = ReadonlyMap<string, { readonly group: string; readonly parts: readonly Argument[] }>;
 
 /**
- * Commands that no call is made of: they test themselves for long, stop or hold the server, end or silence the
- * connection, name files or other hosts, or empty the data.
+ * Matches the commands that are never called. They run long self-tests, stop or block the server, close or silence the
+ * connection, name files or other hosts, or delete the data.
  */
 const LEFT_OUT =
   /^(pfselftest|shutdown|debug|migrate|replicaof|slaveof|sync|psync|replconf|monitor|multi|exec|discard|flushall|flushdb|swapdb|save|bgsave|bgrewriteaof|wait|sentinel\|.*|holdfast\|.*|module\|.*|cluster\|(meet|failover|forget|replicate|reset)|client\|(reply|pause|kill)|config\|rewrite|acl\|(load|save)|script\|(debug|kill)|function\|kill)$/;
@@ -45,7 +45,7 @@ const TEXTS: Readonly<Record<string, (length: number) => string>> = {
   highBytes: (length) => '\xff\x91'.repeat(length / 2),
 };
 
-/** Scripts over two arguments. */
+/** Scripts that take two arguments. */
 const SCRIPTS = [
   'tonumber(ARGV[1])',
   'ARGV[1] == ARGV[2] .. ""',
@@ -77,7 +77,7 @@ const SCRIPTS = [
   'string.len(ARGV[1] .. ARGV[2])',
 ].map((expression) => `local r for i = 1, 20 do r = ${expression} end return r`);
 
-/** Values of arguments that mean something by their name. */
+/** Meaningful values for arguments, by the argument's name. */
 const NAMED: Readonly<Record<string, readonly string[]>> = {
   username: ['ann'],
   rule: ['on', '~a*', '+get', '-@write', '(+set ~c)', '>word', '&news'],
@@ -169,8 +169,8 @@ function valueOf({ type, name }: Argument, group: string, random: Prng): string 
 }
 
 /**
- * Makes arguments by their description. Of those that may come several times one comes `many` times, if that is over 0,
- * and what counts them says so.
+ * Generates arguments from their description. If `many` is above 0, one repeatable argument appears that many times,
+ * and its count argument matches.
  */
 function wordsOf(parts: readonly Argument[], group: string, random: Prng, many: number): Words {
   const words: Words = [];
@@ -195,13 +195,13 @@ function wordsOf(parts: readonly Argument[], group: string, random: Prng, many: 
   return words;
 }
 
-/** A call by the description of redis-server. */
+/** Generates a call from redis-server's description of the command. */
 const documentedCall = (name: string, grammar: Grammar, random: Prng, many = 0): Words => {
   const { parts, group } = grammar.get(name) ?? { parts: [], group: '' };
   return [...name.toUpperCase().split('|'), ...wordsOf(parts, group, random, many)];
 };
 
-/** A short call of this command, mostly valid. */
+/** Generates a short call of this command, usually valid. */
 function shortCall(name: string, grammar: Grammar, random: Prng): Words {
   if (name === 'eval' && random.chance(0.7)) return ['EVAL', random.pick(SCRIPTS), 0, 'x', 'x'];
   const make = name.startsWith('acl|') ? undefined : (WRITES[name] ?? READS[name]);
@@ -212,8 +212,7 @@ function shortCall(name: string, grammar: Grammar, random: Prng): Words {
 }
 
 /**
- * Repeats some words in the middle, equal or numbered, until they have about so many bytes; a count before them is set
- * to match.
+ * Repeats some words in the middle, identical or numbered, until they fill about `bytes`. Adjusts a preceding count.
  */
 function repeated(words: Words, from: number, bytes: number, random: Prng): Words {
   const first = random.between(from, words.length - 1);
@@ -229,7 +228,7 @@ function repeated(words: Words, from: number, bytes: number, random: Prng): Word
   return [...head, ...many, ...words.slice(first + slice.length)];
 }
 
-/** A call of which some part is about so many bytes long; and what that is. */
+/** Generates a call with one part of about `bytes`, and says which part that is. */
 function longCall(name: string, grammar: Grammar, bytes: number, random: Prng): { how: string; words: Words } {
   const takesMany = (arities.get(name) ?? 0) < 0;
   const how = random.pick([
@@ -271,14 +270,14 @@ export interface Call {
 
 const mayWait = (words: Words): boolean => /^B[LRZ]/.test(String(words[0])) || words.includes('BLOCK');
 
-/** One command by chance: once or some times, alone, in a transaction or in a script. */
+/** Generates a random call: once or repeated, and alone, in a transaction or in a script. */
 export function anyCall(names: readonly string[], grammar: Grammar, bytes: number, random: Prng): Call {
   const name = random.pick(names);
   const { how, words } = longCall(name, grammar, bytes, random);
   const length = words.reduce<number>((sum, word) => sum + String(word).length + 8, 0);
   const times = random.chance(0.3) ? Math.min(50, Math.ceil(2 ** 21 / length)) : 1;
-  // What may wait for others does so only outside transactions and scripts; subscriptions are refused there by
-  // redis-server.
+  // A blocking command goes into a transaction or script, where it does not block. Subscriptions stay outside, because
+  // redis-server refuses them there.
   const form = name.endsWith('subscribe')
     ? 'plain'
     : random.pick(
@@ -300,14 +299,14 @@ const shown = (word: string | number): string =>
     ? `${JSON.stringify(String(word).slice(0, 16))}…${String(word).length} bytes`
     : JSON.stringify(word);
 
-/** A call in one line, without its length. */
+/** Describes a call in one short line. */
 export function described({ commands, form }: Call): string {
   const words = commands[form === 'transaction' ? 1 : 0] ?? [];
   const more = words.length > 14 ? ` … ${words.length} words` : '';
   return `${commands.length > 1 ? `${commands.length} times ` : ''}${form}: ${words.slice(0, 14).map(shown).join(' ')}${more}`;
 }
 
-/** Commands that fill the keys that calls name with values of about so many bytes. */
+/** Returns commands that fill the keys used by calls with values of about `bytes`. */
 export function filling(bytes: number): Words[] {
   const count = Math.ceil(bytes / 16);
   const commands: Words[] = [['FLUSHALL']];

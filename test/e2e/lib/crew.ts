@@ -1,5 +1,5 @@
-// Clients at work while the leader is killed: connections that move to another node when theirs is gone, workers that
-// can be paused for a quiet moment, and the kill itself.
+// Helpers for clients that keep working while the leader is killed: connections that move to another node, workers that
+// can be paused, and the kill itself.
 import { onTestFinished } from 'vitest';
 import type { Attempt } from './clients.ts';
 import type { Cluster } from './cluster.ts';
@@ -11,7 +11,7 @@ import { PATIENCE_MS, pause, until } from './until.ts';
 const RETRY_MS = 20;
 const RECONNECT_MS_MAX = 30_000;
 
-/** Every connection of one test, through one library; gone with the test. */
+/** All connections of one test, through one library. They are closed when the test ends. */
 export class Fleet {
   readonly name: DriverName;
   readonly cluster: Cluster;
@@ -46,7 +46,9 @@ export class Fleet {
   }
 }
 
-/** A client that knows all nodes: it stays with one until that connection is gone, then takes the next that answers. */
+/**
+ * A client that knows all nodes. It stays with one until the connection is lost, then moves to the next that answers.
+ */
 export class Roamer {
   readonly #fleet: Fleet;
   #place: number;
@@ -92,7 +94,7 @@ export class Roamer {
       return { outcome: 'acked', value: await run(driver) };
     } catch (thrown) {
       const outcome = outcomeOfDriverError(thrown);
-      // What the server says itself leaves the connection as it was.
+      // An error reply from the server leaves the connection usable.
       const isOfServer =
         thrown instanceof Error && /^(ResponseError: )?.{0,120}(UNCERTAIN|CLUSTERDOWN|LOADING) /.test(thrown.message);
       if (!isOfServer && this.#driver === driver) this.#leave(driver);
@@ -102,12 +104,12 @@ export class Roamer {
   }
 }
 
-/** One turn of a worker; true if something was acknowledged. */
+/** A worker's unit of work. Resolves to true if something was acknowledged. */
 export type Turn = () => Promise<boolean>;
 
 export class Crew {
   readonly #runs: Promise<void>[] = [];
-  /** By worker, when the newest turn that got an acknowledgement was begun. */
+  /** Start time of each worker's latest acknowledged turn. */
   readonly #flowedMs: number[] = [];
   #failure: Error | undefined;
   #stopping = false;
@@ -144,7 +146,7 @@ export class Crew {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Lets them work until this holds; throws what a worker threw, as soon as it did. */
+  /** Lets the workers run until the condition holds. Rethrows a worker's error at once. */
   async till(what: string, holds: () => boolean, timeoutMs = PATIENCE_MS): Promise<void> {
     await until(what, () => this.#failure !== undefined || holds(), { timeoutMs, everyMs: 3 });
     this.check();
@@ -155,7 +157,7 @@ export class Crew {
     await this.till(`${count} more turns`, () => this.acked >= target, timeoutMs);
   }
 
-  /** Waits until every worker has had an acknowledgement in a turn begun from now on; how long that took. */
+  /** Waits until every worker has a turn acknowledged that began after this call. Resolves to the time that took. */
   async flowing(timeoutMs = PATIENCE_MS): Promise<number> {
     const fromMs = performance.now();
     await this.till(
@@ -166,7 +168,7 @@ export class Crew {
     return performance.now() - fromMs;
   }
 
-  /** Lets all turns end, runs this while nobody works, and lets them go on. */
+  /** Pauses the workers between turns, runs `run`, and resumes them. */
   async quiet<T>(run: () => Promise<T>): Promise<T> {
     let open: () => void = () => undefined;
     this.#gate = new Promise((resolve) => (open = resolve));
@@ -187,8 +189,8 @@ export class Crew {
 }
 
 /**
- * kill -9 of the leader while the crew works; it stays down until work has gone on without it. How long nobody was
- * served.
+ * Kills the leader with SIGKILL while the crew works, and keeps it down until work has continued without it. Resolves
+ * to the length of the outage.
  */
 export async function killTheLeader(cluster: Cluster, crew: Crew, turnsWithout: number): Promise<number> {
   const leader = await cluster.leader();
@@ -202,8 +204,8 @@ export async function killTheLeader(cluster: Cluster, crew: Crew, turnsWithout: 
 }
 
 /**
- * A write through every node, acknowledged. What an earlier write with an unknown outcome had on its way, from a client
- * that has its answer, is in the log before it or will never be: forwards and appends of one node arrive in order.
+ * Gets a write acknowledged through every node. Afterwards an earlier write with an unknown outcome, whose client has
+ * its answer, is either in the log or never will be: the forwards and appends of one node arrive in order.
  */
 export async function fence(cluster: Cluster): Promise<void> {
   for (const node of cluster.alive)

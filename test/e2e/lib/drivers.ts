@@ -1,5 +1,5 @@
-// The client libraries behind one face, each command by the library's own method where it has one. Nothing is sent
-// twice and nothing is held back; an error says what became of the command (`outcomeOfDriverError`).
+// Client libraries behind one interface. Each command uses the library's own method if there is one. Nothing is retried
+// or queued, and `outcomeOfDriverError` tells a command's outcome from its error.
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { outcomeOfError, type Word } from './clients.ts';
@@ -11,7 +11,7 @@ import { findPython, PythonError, type PythonProcess } from './redis-py.ts';
 export const DRIVERS = ['ioredis', 'node-redis', 'redis-py'] as const;
 export type DriverName = (typeof DRIVERS)[number];
 
-/** What a check of a board reads. */
+/** The reads that the leaderboard checks use. */
 export interface BoardReader {
   zScore(key: string, member: string): Promise<Score>;
   zRank(key: string, member: string): Promise<number | null>;
@@ -51,7 +51,7 @@ export interface Driver extends BoardReader {
   close(): void;
 }
 
-/** Members and scores as any of the libraries and protocols gives them: flat, in pairs, as objects. */
+/** Normalises members and scores from any library and protocol: flat, in pairs, or as objects. */
 export function pairsOf(reply: unknown): Pair[] {
   const items = reply as readonly unknown[];
   if (typeof items[0] !== 'string') {
@@ -332,7 +332,7 @@ class NodeRedisDriver implements Driver {
   }
 }
 
-/** One thread of the Python process with one redis.Redis; redis-py speaks RESP2. */
+/** A thread of the Python process with its own redis.Redis. redis-py speaks RESP2. */
 class RedisPyDriver implements Driver {
   readonly #python: PythonProcess;
   #connection = -1;
@@ -460,12 +460,12 @@ class RedisPyDriver implements Driver {
   }
 }
 
-/** Why this driver cannot be had on this machine. */
+/** Returns why this driver is unavailable on this machine, or undefined. */
 export function driverMissing(name: DriverName): string | undefined {
   return name === 'redis-py' && findPython() === undefined ? 'redis-py is not installed (python3-redis)' : undefined;
 }
 
-/** Fails if the node does not take the connection. */
+/** Connects a driver. Fails if the node does not accept the connection. */
 export async function openDriver(name: DriverName, node: TestNode, python: () => PythonProcess): Promise<Driver> {
   const driver =
     name === 'ioredis'
@@ -482,7 +482,7 @@ export async function openDriver(name: DriverName, node: TestNode, python: () =>
   }
 }
 
-/** What became of a command that threw; throws on what is a fault of the test or the server. */
+/** Classifies the outcome of a command that threw. Rethrows errors that mean a bug in the test or the server. */
 export function outcomeOfDriverError(thrown: unknown): Exclude<Outcome, 'acked'> {
   if (thrown instanceof PythonError) return thrown.outcome;
   // A command of the transaction was refused while it was queued; nothing of it is applied.

@@ -1,12 +1,11 @@
-// Players' inventories as the tests keep them, one hash a player, and what must hold of them at any moment: no I/O
-// here.
+// A model of players' inventories, one hash per player, and the invariants that hold at any moment. No I/O.
 //
-// A hash has `gold`, one field a unique item (`item:…`, its value is what it is), and `xp:W` that only writer W adds
-// to. Each transfer also writes itself into the hash `ledger` in the same transaction: so an outcome that the client
-// never heard is found there in the end, and the ledger adds up to what every player holds.
+// A hash has `gold`, one field per unique item (`item:…`), and `xp:W`, to which only writer W adds. Each transfer also
+// records itself in the hash `ledger`, in the same transaction. The ledger thus reveals outcomes that a client never
+// heard, and must add up to what every player holds.
 
 export const PLAYERS = 12;
-/** One player holds a vault: more than the packed form of a hash takes. */
+/** Items of the player with the vault: too many for the listpack encoding of a hash. */
 export const VAULT_ITEMS = 650;
 export const OTHER_ITEMS = 25;
 export const GOLD = 1000;
@@ -17,7 +16,7 @@ export type Fields = Readonly<Record<string, string>>;
 export const playerKey = (player: number): string => `player:${player}`;
 export const itemsOf = (player: number): number => (player === 0 ? VAULT_ITEMS : OTHER_ITEMS);
 export const itemName = (player: number, i: number): string => `item:${player}.${i}`;
-/** Some are too long for the packed form. */
+/** Returns an item's value. Some values are too long for the listpack encoding. */
 export const itemValue = (item: string): string =>
   item.endsWith('.7') ? `${item} ${'of legend '.repeat(12)}` : `sword ${item}`;
 
@@ -34,7 +33,7 @@ export type Transfer =
 
 export const transferText = (transfer: Transfer): string => JSON.stringify(transfer);
 
-/** Of all hashes at one moment: gold that was made or lost, debts, items that are nowhere or in two places. */
+/** Checks all hashes at one moment for gold created or lost, debts, and items missing or duplicated. */
 export function totalsFaults(players: readonly Fields[]): string[] {
   const faults: string[] = [];
   const gold = players.map((fields) => Number(fields['gold']));
@@ -59,7 +58,7 @@ export function totalsFaults(players: readonly Fields[]): string[] {
   return faults;
 }
 
-/** Of the ledger and the hashes at one moment, and what the clients were told. */
+/** Checks the ledger against the hashes at the same moment, and against the replies that clients got. */
 export function ledgerFaults(
   players: readonly Fields[],
   ledger: Fields,

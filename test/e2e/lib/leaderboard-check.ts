@@ -1,5 +1,5 @@
-// Compares what a board's commands answer with the plain model. Only the reads of a driver are used, so that the checks
-// themselves are tested on a board in memory that makes mistakes (test/e2e-model).
+// Compares the replies of leaderboard commands with the model. The checks use only a driver's reads, so that they can
+// themselves be tested against a faulty in-memory board (test/e2e-model).
 import type { Prng } from '../../../src/base/prng.ts';
 import type { Word } from './clients.ts';
 import { pairsOf, type BoardReader } from './drivers.ts';
@@ -20,7 +20,9 @@ class Differences {
   }
 }
 
-/** Scores that members have, so that it shows whether a bound is in or out; both ends are open. */
+/**
+ * Returns bucket edges at scores that members have, which exposes inclusive and exclusive bounds. Both ends are open.
+ */
 function bucketEdges(ranking: Ranking, count = 8): string[] {
   const inner = Array.from(
     { length: count - 1 },
@@ -29,20 +31,17 @@ function bucketEdges(ranking: Ranking, count = 8): string[] {
   return ['-inf', ...[...new Set(inner)].map(String), '+inf'];
 }
 
-/** [from, to), the last one closed. */
+/** Returns the ranges [from, to); the last one is closed. */
 const buckets = (edges: readonly string[]): (readonly [string, string])[] =>
   edges.slice(1).map((edge, i) => [edges[i] ?? '', edge === '+inf' ? edge : `(${edge}`]);
 
 function sample(ranking: Ranking, prng: Prng, count = SAMPLES): string[] {
-  // Always the two ends; between them any.
+  // Always take both ends, and random places between them.
   const places = [0, ranking.size - 1, ...Array.from({ length: count - 2 }, () => prng.below(ranking.size))];
   return places.map((place) => ranking.at(place));
 }
 
-/**
- * What one node answers while nobody writes. Compares the whole board, then ranks, neighbours, the top and the
- * distribution.
- */
+/** Checks one node while nobody writes: the whole board, then ranks, neighbours, the top and the distribution. */
 export async function quietFaults(reader: BoardReader, model: BoardModel, prng: Prng): Promise<string[]> {
   const { key } = model;
   const whole = await reader.zRange(key, 0, -1);
@@ -54,7 +53,7 @@ export async function quietFaults(reader: BoardReader, model: BoardModel, prng: 
     differences.compare(`ZREVRANK ${member}`, await reader.zRevRank(key, member), ranking.revRank(member));
     const rank = await reader.zRank(key, member);
     differences.compare(`ZRANK ${member}`, rank, ranking.rank(member));
-    // Around me.
+    // The member's neighbours.
     const from = Math.max(0, (rank ?? 0) - AROUND);
     const to = (rank ?? 0) + AROUND;
     differences.compare(`ZRANGE ${from} ${to}`, await reader.zRange(key, from, to), ranking.range(from, to));
@@ -82,7 +81,7 @@ export async function quietFaults(reader: BoardReader, model: BoardModel, prng: 
   return [...faults, ...differences.found.map((text) => `${key}: ${text}`)];
 }
 
-/** Of a board whose members all have the same score. */
+/** Checks the lexicographic commands on a board whose members all have the same score. */
 export async function lexFaults(reader: BoardReader, model: BoardModel, prng: Prng): Promise<string[]> {
   const whole = await reader.zRange(model.key, 0, -1);
   const ranking = new Ranking(whole);
@@ -107,8 +106,8 @@ export async function lexFaults(reader: BoardReader, model: BoardModel, prng: Pr
 }
 
 /**
- * A board at one moment while others write: everything in one transaction, compared with the board that it gives
- * itself.
+ * Checks a board while others write: reads everything in one transaction, and compares the replies with the whole board
+ * from the same transaction.
  */
 export async function snapshotFaults(
   reader: BoardReader,
@@ -147,7 +146,7 @@ export async function snapshotFaults(
   return differences.found.map((text) => `${key} while others write: ${text}`);
 }
 
-/** The same where the board is too large to be read whole each time: what its parts say must fit together. */
+/** Checks a board that is too large to read whole each time: the replies of one transaction must agree. */
 export async function partsFaults(reader: BoardReader, key: string, member: string): Promise<string[]> {
   const replies = await reader.multi([
     ['ZSCORE', key, member],

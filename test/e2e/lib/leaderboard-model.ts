@@ -30,7 +30,7 @@ export function applied(op: ScoreOp, before: Score): Score {
   }
 }
 
-/** ZINCRBY answers the score; ZADD with CH how many changed; ZREM how many went. */
+/** Returns the expected reply: the score for ZINCRBY, the number changed for ZADD CH, the number removed for ZREM. */
 export function replyOf(op: ScoreOp, before: Score): number {
   const after = applied(op, before);
   return op.kind === 'add' ? (after ?? NaN) : Number(before !== after);
@@ -38,22 +38,22 @@ export function replyOf(op: ScoreOp, before: Score): number {
 
 interface State {
   readonly score: Score;
-  /** Operations of unknown outcome that are not in `score` and may still land. */
+  /** Operations with an unknown outcome that are not in `score` and may still be applied. */
   readonly open: readonly ScoreOp[];
 }
 
-/** What was possible when a read was sent. */
+/** The possible states at the moment when a read was sent. */
 export interface ReadMark {
   readonly states: readonly State[];
   readonly startedCount: number;
 }
 
-/** More open operations than this on one member would make too many states; writers leave such a member alone. */
+/** Limit on open operations per member, which bounds the number of states. Writers skip a member at the limit. */
 export const OPEN_MAX = 4;
-/** A read during which more operations were begun than this says nothing. */
+/** A read that overlaps more operations than this is not checked. */
 const READ_OPEN_MAX = 7;
 
-/** The states, and what becomes of them as any of their open operations land in any order. */
+/** Returns the states, and all states reached by applying any of their open operations in any order. */
 function closure(states: readonly State[]): State[] {
   const numbers = new Map<ScoreOp, number>();
   for (const op of states.flatMap((state) => state.open)) if (!numbers.has(op)) numbers.set(op, numbers.size);
@@ -92,7 +92,7 @@ export class ScoreHistory {
     this.#started.push(op);
   }
 
-  /** What the operation under way came to; the fault, if its reply is impossible. */
+  /** Records the outcome of the running operation. Returns a fault if its reply is impossible. */
   end(outcome: Outcome, reply?: number): string | undefined {
     const op = this.#running;
     if (op === undefined) throw new Error('no operation is under way');
@@ -121,7 +121,7 @@ export class ScoreHistory {
     return { states, startedCount: this.#started.length };
   }
 
-  /** The fault, if a linearizable read that was sent at the mark and is answered now cannot have seen this score. */
+  /** Returns a fault if a linearizable read, sent at the mark and answered now, cannot have seen this score. */
   readFault(mark: ReadMark, score: Score): string | undefined {
     const since = this.#started.slice(mark.startedCount);
     const states = mark.states.map((state) => ({ score: state.score, open: [...state.open, ...since] }));
@@ -131,7 +131,7 @@ export class ScoreHistory {
     return `read ${score}, with ${listText(could)} possible`;
   }
 
-  /** A read while nothing is under way. */
+  /** Records a read made while no operation is running. */
   observe(score: Score): string | undefined {
     if (this.#running !== undefined) throw new Error('an operation is under way');
     const could = closure(this.#states);
@@ -140,7 +140,7 @@ export class ScoreHistory {
     return fitting.length > 0 ? undefined : `is ${score}, with ${listText(could)} possible`;
   }
 
-  /** Nothing that is open lands from now on; whether it did before is as unknown as ever. */
+  /** Declares that no open operation is applied from now on. Whether one was applied before stays unknown. */
   settle(): void {
     this.#states = this.possible.map((score) => ({ score, open: [] }));
   }
@@ -201,7 +201,7 @@ export class Ranking {
     return this.#ranked.map(pairOf);
   }
 
-  /** The member at this place from below. */
+  /** Returns the member at this rank, lowest first. */
   at(place: number): string {
     return this.#ranked[place]?.member ?? '';
   }
@@ -243,7 +243,7 @@ export class Ranking {
   }
 }
 
-/** One board: the history of each of its members. */
+/** A model of one board: the history of each member. */
 export class BoardModel {
   readonly key: string;
   readonly members: ReadonlyMap<string, ScoreHistory>;
@@ -263,7 +263,7 @@ export class BoardModel {
     for (const history of this.members.values()) history.settle();
   }
 
-  /** The whole board as one node gave it, low to high, while nobody wrote: what is wrong with it. */
+  /** Returns the faults in a whole board, read low to high from one node while nobody wrote. */
   boardFaults(pairs: readonly Pair[], ranking = new Ranking(pairs)): string[] {
     const faults: string[] = [];
     const seen = new Map<string, number>();
@@ -283,7 +283,7 @@ export class BoardModel {
   }
 }
 
-/** The name of a member: of several lengths, and such that bytes and UTF-16 units sort differently. */
+/** Returns a member's name. Names vary in length, and some sort differently as bytes and as UTF-16 units. */
 export function memberName(i: number, { long = true } = {}): string {
   if (i % 11 === 1) return `é:${i}`;
   if (i % 13 === 2) return `\u{1f3c6}${i}`;
@@ -296,8 +296,8 @@ export function memberName(i: number, { long = true } = {}): string {
 export const INITIAL_SCORES = 2000;
 
 /**
- * The n-th thing to do with the member at place i of a board. A third is raised, a third set up and down, a third added
- * to. Halves only: node-redis adds a double up digit by digit, and makes 1.7500000000000002 of 1.75.
+ * Returns the n-th operation for member i. A third of the members are raised, a third set up and down, and a third
+ * incremented. Scores are multiples of 0.5, because node-redis parses 1.75 as 1.7500000000000002.
  */
 export function scoreOp(i: number, n: number, prng: Prng): ScoreOp {
   switch (i % 3) {
@@ -310,5 +310,5 @@ export function scoreOp(i: number, n: number, prng: Prng): ScoreOp {
   }
 }
 
-/** A board of names, all with score 0: there or not. */
+/** Returns the n-th operation for a board of names, which all have score 0: add or remove. */
 export const nameOp = (n: number): ScoreOp => (n % 2 === 0 ? { kind: 'remove' } : { kind: 'set', score: 0 });

@@ -1,5 +1,5 @@
-// Clients that are led to the leader by the cluster itself, in the cluster mode or the Sentinel mode of their library:
-// how each is set up so that it finds the next leader when one dies (docs/clients.md), behind one face.
+// Clients that find the leader through their library's cluster mode or Sentinel mode, behind one interface. Each is
+// configured to find the next leader when one dies (docs/clients.md).
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
@@ -15,12 +15,12 @@ export interface LedClient {
   /** Rejects if there was no reply, or an error. */
   set(key: string, value: string): Promise<unknown>;
   get(key: string): Promise<unknown>;
-  /** The port of what it takes for the master. */
+  /** Returns the port of the node that the client believes to be the master. */
   master(): Promise<number | undefined>;
   close(): void;
 }
 
-/** Given the clients' ports in cluster mode, those of the Sentinels in Sentinel mode. */
+/** Opens a client, given the client ports in cluster mode or the Sentinel ports in Sentinel mode. */
 export type OpenLedClient = (ports: readonly number[]) => Promise<LedClient>;
 
 const host = '127.0.0.1';
@@ -123,7 +123,7 @@ export const glideCluster: OpenLedClient = async (ports) => {
   };
 };
 
-/** Runs a line each: SET, GET and MASTER, answered by a line each, with ! before an exception. */
+/** Python loop that answers each input line (SET, GET or MASTER) with one line. An exception is prefixed with !. */
 const PYTHON_LOOP = `
 import sys, logging
 logging.disable(logging.CRITICAL)
@@ -161,7 +161,9 @@ async function openPython(name: string, setUp: string, ports: readonly number[])
   };
 }
 
-/** A RedisCluster of redis-py 4.3 cannot go on without the node that it first met; newer ones can. */
+/**
+ * Opens redis-py's RedisCluster. Version 4.3 cannot continue without the node that it first contacted; newer ones can.
+ */
 export const redisPyCluster: OpenLedClient = (ports) =>
   openPython(
     'redis-py RedisCluster',

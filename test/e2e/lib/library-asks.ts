@@ -1,6 +1,6 @@
-// Questions of libraries that don't run in these tests, asked over a plain socket, and how each library chooses from
-// the answers where to write. The questions were recorded between the libraries and a node. Each library asks the same
-// when it connects and after a failover.
+// The discovery commands of libraries that these tests do not run, sent over a plain socket, and each library's rule
+// for choosing where to write. The commands were recorded between the libraries and a node. A library sends the same
+// ones when it connects and after a failover.
 import { RespClient, type Reply } from './resp.ts';
 
 interface Library {
@@ -76,7 +76,7 @@ const LIBRARIES: readonly Library[] = [
       'SENTINEL REPLICAS mymaster',
       'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster',
     ],
-    // The library takes nothing else for a Sentinel.
+    // The library recognises a Sentinel only by this field.
     choose: (answers) => (says(answers[0], /^redis_mode:sentinel\r?$/m) ? sentinelMaster(answers) : undefined),
   },
   {

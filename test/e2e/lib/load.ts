@@ -11,7 +11,7 @@ import type { TestNode } from './node-process.ts';
 import { ConnectionLost, ErrorReply, RespClient, type Reply } from './resp.ts';
 import { PATIENCE_MS, pause, until } from './until.ts';
 
-/** Errors by which a node promises that the write did not happen and will not. */
+/** Error codes that guarantee that the write was not and will not be applied. */
 const REFUSALS = new Set(['CLUSTERDOWN', 'LOADING', 'MISCONF', 'OOM', 'MOVED', 'READONLY', 'BUSY', 'NOAUTH']);
 const RECONNECT_MS = 10;
 const READ_EVERY = 8;
@@ -38,7 +38,7 @@ class Lane {
   sent = 0;
   lastAcked = 0;
   #next = 1;
-  /** unique: the number whose earlier attempt is unknown; a later refusal speaks only for itself. */
+  /** unique: the number whose earlier attempt has an unknown outcome. A later refusal does not settle that attempt. */
   #open = 0;
 
   constructor(key: string, kind: LaneKind) {
@@ -46,7 +46,7 @@ class Lane {
     this.kind = kind;
   }
 
-  /** The next write, and what its outcome changes. */
+  /** Returns the next write, and a callback that records its outcome. */
   next(padding: string): { words: readonly (string | number)[]; done: (outcome: Outcome) => void } {
     if (this.kind === 'counter') {
       return {
@@ -71,7 +71,7 @@ class Lane {
           else this.refused.push(number);
         } else {
           this.unknown++;
-          // Sent again, the same: it must be there in the end.
+          // Send the same write again: the key must exist in the end.
           if (this.kind === 'unique') this.#next = this.#open = number;
         }
       },
@@ -165,14 +165,14 @@ export class Load {
   readonly #unknownOn = new Map<TestNode, number>();
   #failure: Error | undefined;
   stopping = false;
-  /** Stands behind the number in every value that is SET. */
+  /** Padding after the number in every value that is SET. */
   readonly padding: string;
   markMs = 0;
   acked = 0;
   refused = 0;
   unknown = 0;
 
-  /** `lanesPerWriter` writes at a time on each of `writersPerNode` connections to each node. */
+  /** Runs `lanesPerWriter` concurrent writes on each of `writersPerNode` connections to each node. */
   constructor(nodes: readonly TestNode[], { writersPerNode = 2, lanesPerWriter = 6, valueBytes = 0 } = {}) {
     this.padding = valueBytes === 0 ? '' : `:${'x'.repeat(valueBytes)}`;
     const kinds: readonly LaneKind[] = ['unique', 'register', 'counter'];
@@ -193,7 +193,7 @@ export class Load {
     else if (outcome === 'unknown') this.#unknownOn.set(node, this.unknownOn(node) + 1);
   }
 
-  /** Writes through this node whose outcome it did not tell. */
+  /** Counts the writes through this node whose outcome is unknown. */
   unknownOn(node: TestNode): number {
     return this.#unknownOn.get(node) ?? 0;
   }
@@ -219,15 +219,15 @@ export class Load {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** From now on `flowing` looks at writes that are sent after this. */
+  /** Sets the mark: `flowing` considers only writes sent after it. */
   mark(): void {
     this.markMs = performance.now();
     for (const writer of this.#writers) writer.firstAckMs = undefined;
   }
 
   /**
-   * Waits until every writer of these nodes had a write acknowledged that was sent after the mark; ms after the mark of
-   * the first and the last of them.
+   * Waits until every writer of these nodes has a write acknowledged that was sent after the mark. Resolves to the ms
+   * from the mark to the first and to the last of them.
    */
   async flowing(nodes: readonly TestNode[], timeoutMs = PATIENCE_MS): Promise<{ firstMs: number; lastMs: number }> {
     const writers = this.#writers.filter((writer) => nodes.includes(writer.node));
@@ -264,7 +264,7 @@ export class Load {
     this.check();
   }
 
-  /** What does not agree with the outcomes; empty when all is well. */
+  /** Returns the differences between the data and the recorded outcomes; empty if there are none. */
   faults(dump: ReadonlyMap<string, string>): string[] {
     const faults: string[] = [];
     const valueOf = (key: string): string | undefined => dump.get(`0/${key}`)?.split(' ')[1]?.split(':', 1)[0];

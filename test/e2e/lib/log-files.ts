@@ -1,4 +1,4 @@
-// The log of a node that is down, as files: where its frames are, and how to damage them.
+// Finds the frames in the log files of a stopped node, and damages them.
 import fs from 'node:fs';
 import path from 'node:path';
 import type { TestNode } from './node-process.ts';
@@ -16,7 +16,7 @@ export function flipBit(file: string, at: number, bit = 3): void {
 }
 
 /**
- * Segments of the node's log that have frames, and where those begin (by the salt in each, src/log/disk/wal-frame.ts).
+ * Returns the log segments that have frames, and the frames' offsets, found by their salt (src/log/disk/wal-frame.ts).
  */
 export function framesOf(node: TestNode): { segment: string; frames: number[] }[] {
   const dir = path.join(node.dir, 'log');

@@ -1,4 +1,4 @@
-// A server process whose processor time is read before and after what it is sent.
+// A server process whose CPU time is measured around the commands sent to it.
 import fs from 'node:fs';
 import net from 'node:net';
 import { encodeCommand } from './resp.ts';
@@ -7,12 +7,12 @@ import { pause } from './until.ts';
 /** Linux counts processor time in hundredths of a second for all programs. */
 const TICK_MS = 10;
 const POLL_MS = 20;
-/** A connection that neither gets an answer nor costs anything for so long waits for others. */
+/** A connection that gets no answer and costs no CPU for this long is taken to be blocked. */
 const IDLE_MS = 3000;
 
 export interface Cost {
   readonly cpuMs: number;
-  /** How it went wrong, if it did: a fault of the server, or the limit was reached. */
+  /** The failure, if any: a fault of the server, or the limit was reached. */
   readonly fault: string | undefined;
 }
 
@@ -40,7 +40,7 @@ export class MeasuredServer {
     }
   }
 
-  /** Opens a connection that sends this and reads whatever comes from then on. */
+  /** Opens a connection that sends these commands and then discards whatever arrives. */
   async listen(commands: Uint8Array): Promise<void> {
     const socket = net.connect(this.port, '127.0.0.1');
     this.#listeners.push(socket);
@@ -123,7 +123,7 @@ class Answer {
   }
 }
 
-/** These commands as they are sent. One that comes again at once is written only once. */
+/** Encodes commands as RESP. A repeated command is encoded only once. */
 export function wireOf(commands: readonly (readonly (string | number)[])[]): Uint8Array {
   const written = new Map<readonly (string | number)[], Buffer>();
   return Buffer.concat(

@@ -1,5 +1,4 @@
-// One `holdfast serve` as a real process: started, killed, stopped, and what it logged. Owns the process and nothing
-// else; its directory and its ports are the cluster's.
+// Runs one `holdfast serve` as a real process, and collects its output. The cluster owns its directory and ports.
 import { spawn, type ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -31,14 +30,14 @@ export interface ProcessOptions {
   readonly env?: NodeJS.ProcessEnv | undefined;
 }
 
-/** Any command of the holdfast binary, with all that it says. */
+/** A running holdfast subcommand, with all its output. */
 export class HoldfastProcess {
   readonly child: ChildProcess;
   readonly exited: Promise<Exit>;
   exit: Exit | undefined;
   output = '';
 
-  /** `openFilesMax`: as `ulimit -n` sets it; `runtime`: options of Node itself; `main`: of another build. */
+  /** `openFilesMax` is set by `ulimit -n`, `runtime` holds options for Node, and `main` selects another build. */
   constructor(args: readonly string[], { openFilesMax, runtime = [], main = MAIN, ...options }: ProcessOptions = {}) {
     const limited = openFilesMax === undefined ? [] : ['/bin/sh', '-c', `ulimit -n ${openFilesMax} && exec "$0" "$@"`];
     const [command = '', ...rest] = [...limited, process.execPath, ...runtime, main, ...args];
@@ -111,13 +110,13 @@ export class TestNode {
   readonly #spec: NodeSpec;
   readonly password: string | undefined;
   process: HoldfastProcess | undefined;
-  /** As `ulimit -n` sets it. */
+  /** Limit on open files, set by `ulimit -n`. */
   openFilesMax: number | undefined;
   /** Options of Node itself. */
   runtime: readonly string[] = [];
-  /** Of another build. */
+  /** Main module of another build to run. */
   main: string | undefined;
-  /** Its environment, where it is not this process's. */
+  /** Environment of the node, if it differs from this process's. */
   env: NodeJS.ProcessEnv | undefined;
   /** Everything logged by earlier processes of this node. */
   #earlier = '';
@@ -137,8 +136,8 @@ export class TestNode {
   }
 
   /**
-   * In this process where nothing is asked for but a new directory: it is done for every cluster, and a process costs
-   * as much CPU as a third of a start.
+   * Creates the data directory. The plain case runs in this process: every cluster needs it, and a new process costs a
+   * third of a node's start in CPU.
    */
   async init(...more: readonly string[]): Promise<void> {
     if (more.length === 0 && this.main === undefined) {
@@ -173,13 +172,13 @@ export class TestNode {
     return this.process;
   }
 
-  /** kill -9, and waits for the end. */
+  /** Sends SIGKILL, and waits for the exit. */
   async kill9(): Promise<void> {
     this.process?.kill('SIGKILL');
     await this.process?.exited;
   }
 
-  /** The clean stop. */
+  /** Stops the node cleanly with SIGTERM. */
   async stop(timeoutMs = PATIENCE_MS): Promise<Exit> {
     this.running.kill('SIGTERM');
     return within(
@@ -189,7 +188,7 @@ export class TestNode {
     );
   }
 
-  /** A node that runs opens its port once it can serve, or no other can. */
+  /** Connects, waiting for the port: a node opens it only once it can serve, or when no other node can. */
   async connect(): Promise<RespClient> {
     const client = await this.#reach(performance.now() + PATIENCE_MS);
     if (this.password !== undefined) await client.ask('AUTH', this.password);
@@ -216,7 +215,7 @@ export class TestNode {
     }
   }
 
-  /** One command on a connection of its own; an error reply throws. */
+  /** Sends one command on a new connection. An error reply throws. */
   async ask(...words: readonly (string | number)[]): Promise<unknown> {
     return this.withClient((client) => client.ask(...words));
   }

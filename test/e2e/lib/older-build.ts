@@ -1,5 +1,5 @@
-// The build of an earlier commit, made from the git history with the dependencies that are installed, and kept in the
-// temporary directory: for tests in which releases meet.
+// Builds an earlier commit from the git history with the installed dependencies, for tests that mix releases. The build
+// is cached in the temporary directory.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -9,11 +9,11 @@ import { stripFolder } from '../../lib/native-sources.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** The last one that runs machine version 1 only. */
+/** The last commit that runs only machine version 1. */
 export const FIRST_VERSION_COMMIT = 'f45cf4e8';
 
 /**
- * The main module of that commit's build, or undefined where the history does not reach there (a shallow clone, a
+ * Returns the main module of that commit's build, or undefined if the history lacks the commit (a shallow clone, a
  * source archive).
  */
 export function olderBuild(commit: string): string | undefined {
@@ -22,7 +22,7 @@ export function olderBuild(commit: string): string | undefined {
   if (!fs.existsSync(main)) {
     const sources = sourcesOf(commit);
     if (sources === undefined) return undefined;
-    // Under another name until it is whole: two test runs may make it at once.
+    // Build under a temporary name, because two test runs may build at once.
     const making = fs.mkdtempSync(`${dir}-`);
     execFileSync('tar', ['-x', '-C', making], { input: sources });
     stripFolder(path.join(making, 'src'), path.join(making, 'dist'));
@@ -45,7 +45,7 @@ function sourcesOf(commit: string): Buffer | undefined {
   }
 }
 
-/** To those of this checkout, which may not be the one that made the build. */
+/** Links node_modules to this checkout's. Another checkout may have made the build. */
 function linkModules(dir: string): void {
   const link = path.join(dir, 'node_modules');
   const target = path.join(root, 'node_modules');

@@ -1,5 +1,5 @@
-// What an earlier commit left on disk, kept with the tests: a node's data directory, its object store, and all that the
-// node answered when asked for its data. `makeOlderData` says how it was made.
+// Fixtures written by earlier commits: a node's data directory, its object store, and a dump of the node's data.
+// `makeOlderData` creates them.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -16,11 +16,11 @@ import { until } from './until.ts';
 type Command = readonly (string | number)[];
 
 export interface OlderData {
-  /** The last entry that the dump tells of. */
+  /** Index of the last entry that the dump includes. */
   readonly index: number;
   /** DEBUG DIGEST, as stock Redis computes it. */
   readonly digest: string;
-  /** As `dumpOf` gives it. */
+  /** All data, in the form of `dumpOf`. */
   readonly dump: Readonly<Record<string, string>>;
 }
 
@@ -43,18 +43,18 @@ export function unpackOlderData(commit: string, dir: string): OlderData {
 
 /** The year 2100. */
 const FAR_MS = 4_102_444_800_000;
-/** Any command may come here; the items stand in the databases behind these. */
+/** Databases for random commands. The known items are in the databases after these. */
 const ANY_DATABASES = 3;
 const ANY_COMMANDS = 2500;
 const EVICTED_DATABASE = 14;
-/** With nothing there they would keep the one client. */
+/** Matches blocking commands, which would block the only client on an empty key. */
 const BLOCKING = /^b[lrz]/;
 
-/** A key whose value is known without asking. */
+/** A key with a known expected value. */
 interface Item {
   readonly db: number;
   readonly key: string;
-  /** Without the key. */
+  /** Commands to run before the snapshot, without the key argument. */
   readonly beforeSnapshot: readonly Command[];
   readonly afterSnapshot?: readonly Command[];
   readonly value: string | readonly string[];
@@ -144,7 +144,7 @@ async function write(client: RespClient, part: 'beforeSnapshot' | 'afterSnapshot
   }
 }
 
-/** Every write that there is, some in transactions; what that build does not know it refuses. */
+/** Sends every kind of write, some in transactions. The older build refuses those that it does not know. */
 async function writeAnything(client: RespClient, random: Prng, rare: boolean): Promise<void> {
   const names = Object.keys(WRITES).filter(
     (name) => name !== 'holdfast|publish' && !BLOCKING.test(name) && !name.startsWith('acl'),
@@ -170,7 +170,7 @@ async function writeAnything(client: RespClient, random: Prng, rare: boolean): P
   }
 }
 
-/** What has a deadline there has one soon. */
+/** Extends the short TTLs that the random commands have set, so that the keys outlive the fixture. */
 async function keepForLong(client: RespClient): Promise<void> {
   for (let db = 0; db < ANY_DATABASES; db++) {
     await client.ask('SELECT', db);
@@ -181,7 +181,7 @@ async function keepForLong(client: RespClient): Promise<void> {
   }
 }
 
-/** The same for the fields of a hash. Builds before machine version 3 answer with an error, and have no such fields. */
+/** Extends the TTLs of a hash's fields. Builds before machine version 3 have none, and answer with an error. */
 async function keepFieldsForLong(client: RespClient, key: string): Promise<void> {
   const fields = (await client.ask('HKEYS', key)) as readonly string[];
   if (fields.length === 0) return;
@@ -224,8 +224,8 @@ async function fill(node: TestNode): Promise<void> {
 }
 
 /**
- * Writes the archive anew: one node of that commit's build, filled, with a snapshot half-way, stopped once all is in
- * the object store.
+ * Recreates a commit's fixture: runs one node of that build, fills it with a snapshot half-way, and stops it once
+ * everything is in the object store.
  */
 export async function makeOlderData(commit: string): Promise<void> {
   const main = olderBuild(commit);

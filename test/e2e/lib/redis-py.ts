@@ -8,7 +8,7 @@ const SCRIPT = fileURLToPath(new URL('redis_py_driver.py', import.meta.url));
 
 let python: string | undefined;
 
-/** A Python that has redis-py. */
+/** Returns a Python interpreter that has redis-py, or undefined. */
 export function findPython(): string | undefined {
   return (python ??= ['/usr/bin/python3', 'python3'].find(
     (candidate) => spawnSync(candidate, ['-c', 'import redis']).status === 0,
@@ -41,7 +41,7 @@ export class PythonError extends Error {
         return /connecting to/i.test(this.message) ? 'refused' : 'unknown';
       case 'WatchError':
         return 'unknown';
-      // redis-py takes the code away from these.
+      // redis-py strips the error code from these messages.
       case 'BusyLoadingError':
       case 'ReadOnlyError':
       case 'ExecAbortError':
@@ -109,7 +109,7 @@ export class PythonProcess {
     });
   }
 
-  /** The number of a new connection, which has answered a PING. */
+  /** Opens a connection, checks it with PING, and returns its number. */
   async open(port: number): Promise<number> {
     const connection = this.#nextConnection++;
     try {

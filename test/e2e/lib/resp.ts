@@ -1,5 +1,5 @@
-// A plain RESP2 client for the harness: one socket, no retries, no reconnecting, nothing hidden. What a library would
-// smooth over is what the tests want to see.
+// A plain RESP2 client for the harness: one socket, no retries and no reconnecting. Tests need to see the failures that
+// a library would hide.
 import net from 'node:net';
 import { ReplyParser, type RespValue } from '../../../src/resp/reply-parser.ts';
 
@@ -16,7 +16,7 @@ export class ErrorReply {
   }
 }
 
-/** The connection ended while commands were waiting: what became of them is not known. */
+/** The connection ended while commands were waiting: their outcome is unknown. */
 export class ConnectionLost extends Error {}
 
 function plain(value: RespValue): Reply {
@@ -70,7 +70,7 @@ export class RespClient {
   readonly #waiting: Waiting[] = [];
   #closed: Error | undefined;
   readonly closed: Promise<void>;
-  /** Hears what comes without having been asked for. */
+  /** Called for messages that arrive without a request. */
   onMessage: (message: Reply) => void = () => undefined;
 
   private constructor(socket: net.Socket) {
@@ -132,7 +132,7 @@ export class RespClient {
     });
   }
 
-  /** Several commands in one write. */
+  /** Sends several commands in one write. */
   pipeline(commands: readonly (readonly (string | number)[])[]): Promise<Reply[]> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed);
     const replies = commands.map(
@@ -142,14 +142,14 @@ export class RespClient {
     return Promise.all(replies);
   }
 
-  /** As `send`, but an error reply throws. */
+  /** Sends a command like `send`, but throws on an error reply. */
   async ask(...words: readonly (string | number)[]): Promise<Exclude<Reply, ErrorReply>> {
     const reply = await this.send(...words);
     if (reply instanceof ErrorReply) throw new Error(`${words.join(' ').slice(0, 80)}: ${reply.text}`);
     return reply;
   }
 
-  /** Bytes on the wire, with no reply expected. */
+  /** Writes raw bytes, and expects no reply. */
   writeRaw(bytes: Uint8Array): Promise<void> {
     return new Promise((resolve) => this.#socket.write(bytes, () => resolve()));
   }

@@ -1,7 +1,7 @@
-// What a server holds, in words that do not depend on its release: redis-server from 8.0 on and Valkey write numbers
-// and deadlines of fields otherwise, so that DEBUG DIGEST differs.
+// Dumps a server's data in a form that does not depend on its release. DEBUG DIGEST cannot be compared, because
+// redis-server 8 and Valkey write numbers and field TTLs differently.
 
-/** For EVAL: a line a key, in the order of their names. */
+/** Script that returns one line per key, sorted by name. */
 export const DATA_SCRIPT = `
 local lines = {}
 for _, key in ipairs(redis.call('KEYS', '*')) do

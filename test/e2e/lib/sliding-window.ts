@@ -1,14 +1,13 @@
-// The two right ways to limit a rate over a sliding window with a sorted set of what was admitted (score: when), and
-// the model that judges them by the admitted operations' own times.
+// Two correct sliding-window rate limiters on a sorted set of admitted operations (score: time), and a model that
+// checks them by the admitted operations' own times.
 //
-// A client's clock is read before its transaction takes its place in the log, and across a failover that may be seconds
-// before. So the plain recipe (remove what is older than now − window, count, add) lets too many through: an operation
-// of an early time finds those of its window removed by one of a later time that overtook it. Right are
-// - `guarded`: WATCH, then read; the time is never below the newest in the set, and EXEC fails if anything came
-//   between. So times rise in the order of the log, and what is removed is in no later window.
-// - `lenient`: nothing is removed until it is older than the window and a slack that no transaction is late by; what
-//   counts is ZCOUNT from now − window on, and who is over the limit takes itself out again (`ZREM`, as often as it
-//   takes).
+// A client reads its clock before its transaction gets its place in the log, possibly seconds before during a failover.
+// So the usual recipe (remove entries older than now − window, count, add) admits too many: a later operation can
+// overtake an earlier one and remove the entries of its window. The correct recipes are:
+// - `guarded`: WATCH, then read. The time is never below the newest in the set, and EXEC fails on any change in
+//   between. So times rise in log order, and a removed entry is in no later window.
+// - `lenient`: entries are removed only when older than the window plus a slack that exceeds any delay. The count is
+//   ZCOUNT from now − window on. A client over the limit removes its own entry (`ZREM`, retried until it succeeds).
 import type { Word } from './clients.ts';
 import type { Driver } from './drivers.ts';
 
@@ -18,7 +17,7 @@ export interface Window {
   readonly windowMs: number;
 }
 
-/** over: denied, and still to be taken out. */
+/** over: denied, and its entry must still be removed. */
 export type Verdict = 'admitted' | 'denied' | 'over' | 'conflict';
 
 export interface Decision {
@@ -26,7 +25,7 @@ export interface Decision {
   readonly atMs: number;
 }
 
-/** Called when the transaction is about to be sent: up to there a lost connection changes nothing. */
+/** Called just before the transaction is sent. Until then a lost connection changes nothing. */
 export type Sending = (atMs: number) => void;
 
 export async function guarded(
@@ -78,7 +77,7 @@ export async function lenient(
   return { verdict: count < limit ? 'admitted' : 'over', atMs };
 }
 
-/** The most that any window, both ends included, holds. */
+/** Returns the highest count in any window, both ends included. */
 export function mostInWindow(timesMs: readonly number[], windowMs: number): number {
   const sorted = [...timesMs].sort((a, b) => a - b);
   let most = 0;

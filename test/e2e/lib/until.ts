@@ -1,18 +1,18 @@
-// Waiting for conditions. Nothing in this suite sleeps for a length of time and hopes.
+// Helpers that wait for conditions, so that no test sleeps for a fixed time.
 
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 const nowMs = (): number => performance.now();
 
 /**
- * For what takes a second or two on an idle machine: one that is slow and busy may take thirty times as long, and only
- * a test that fails waits to the end. Shorter limits are for what is itself promised within a time.
+ * Default timeout, for things that take a second or two on an idle machine. A busy one may take thirty times as long,
+ * and only a failing test waits to the end. Use a shorter limit only where the product promises a time.
  */
 export const PATIENCE_MS = 60_000;
 
 /**
- * Polls until `condition` gives something other than undefined or false; a throw counts as "not yet" and is told at the
- * end.
+ * Polls until `condition` returns something other than undefined or false. A throw counts as "not yet", and is reported
+ * on timeout.
  */
 export async function until<T>(
   what: string | (() => string),
@@ -38,7 +38,7 @@ export async function until<T>(
   }
 }
 
-/** Fails after `timeoutMs` instead of hanging. What has come meanwhile is told by a function. */
+/** Fails after `timeoutMs` instead of hanging. `what` may be a function, to report the state at that moment. */
 export async function within<T>(what: string | (() => string), timeoutMs: number, promise: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {

@@ -1,19 +1,19 @@
-// Watches what consensus must never do, at the very step where it does it. Sees every publication of a node's cell,
-// every message as it leaves, and every entry as it is applied.
-//   election safety       one leader a term
-//   log matching          an index, once committed anywhere, has the same bytes everywhere and for ever
-//   leader completeness   a new leader has everything that was committed in earlier terms
-//   state machine safety  the same entry and the same digest after it at each index, on every node
-//   commit                never goes back in a life; nothing beyond it is applied
-//   persist before send   no vote, no acknowledgement and no request for votes leaves before it is on the disk
-//   one vote              a data directory votes for one candidate a term, and a node that lost its log for none
-//   forgotten vote        a vote that has left a node is on its disk whenever it starts
+// Checks the safety rules of consensus at every step. It sees every update of a node's shared cell, every outgoing
+// message, and every applied entry. A life is one run of a node's process.
+//   election safety       at most one leader per term
+//   log matching          an index committed anywhere has the same bytes everywhere, for ever
+//   leader completeness   a new leader has everything committed in earlier terms
+//   state machine safety  each index has the same entry and the same digest after it on every node
+//   commit                never decreases within a life; nothing beyond it is applied
+//   persist before send   no vote, acknowledgement or request for votes is sent before it is on disk
+//   one vote              a data directory votes for one candidate per term; a node that lost its log for none
+//   forgotten vote        a vote that a node has sent is on its disk whenever it starts
 //   counting              a leader commits entries of earlier terms only along with one of its own
-//   applied once          what a life of a node has applied it does not apply again
-//   one change            a leader's log has one change of members that is not committed
-//   durability            what a leader commits is on the disks of a quorum of its voters, as long as no disk was lost
-//   lease                 while a lease is good nobody else leads or commits
-//   digest                the record of the published snapshot is part of it
+//   applied once          a life never applies an entry twice
+//   one change            a leader's log has at most one uncommitted membership change
+//   durability            a committed entry is on the disks of a quorum of voters, unless a disk was lost
+//   lease                 while a lease is valid, no other node leads or commits
+//   digest                the digest covers the record of the published snapshot
 import { crc32 } from '../../../src/base/crc32.ts';
 import { ENTRY_HEADER_BYTES } from '../../../src/base/entry.ts';
 import { recordsOf, REFUSED_KIND, SERVES_NOBODY, SERVING, withRefused } from '../../../src/base/record-envelope.ts';
@@ -29,13 +29,13 @@ import { Violation } from '../trace.ts';
 interface Committed {
   readonly term: number;
   readonly entry: Uint8Array;
-  /** Term of the node that was first to know: the entry was committed in it or earlier. */
+  /** Term of the first node that saw the commit: the entry was committed in this term or earlier. */
   readonly inTerm: number;
 }
 
 const NO_BODY: readonly Uint8Array[] = [];
 
-/** With or without records that were refused since. */
+/** Compares two entries, allowing for records that were refused since. */
 function isSameEntry(entry: Uint8Array, other: Uint8Array): boolean {
   if (crc32(entry, 4) === crc32(other, 4)) return true;
   const refused = [...recordsOf(other)].flatMap((record, number) =>
@@ -47,24 +47,24 @@ function isSameEntry(entry: Uint8Array, other: Uint8Array): boolean {
 const recordsCrc = (entry: Uint8Array): number => crc32(entry, ENTRY_HEADER_BYTES);
 
 export class ConsensusChecker {
-  /** Entry i stands at [i − 1]. */
+  /** Entry i is at [i − 1]. */
   readonly committed: Committed[] = [];
   readonly #digests: string[] = [];
   readonly #leaders = new Map<number, string>();
   /** `incarnation/term` → candidate. */
   readonly #votes = new Map<string, number>();
-  /** Incarnation → the last vote that has left it. */
+  /** Incarnation → the last vote that it has sent. */
   readonly #lastVotes = new Map<string, { readonly term: number; readonly candidate: number }>();
-  /** Life → what it has applied, and where its newest configuration stands. */
+  /** Life → its last applied index, and the index of its newest configuration. */
   readonly #applied = new WeakMap<Life, number>();
   readonly #changes = new WeakMap<Life, number>();
   readonly #nodes: () => readonly SimNode[];
   readonly #onCommitted: (entry: Uint8Array) => void;
   leadersElected = 0;
-  /** For the tests of the simulation: end-to-end checks alone must find the bug. */
+  /** Switches for tests of the simulation in which the end-to-end checks alone must find a bug. */
   persistChecks = true;
   leaseChecks = true;
-  /** A node came back with an empty disk: what it held does not count any more. */
+  /** Set once a node has come back with an empty disk: its earlier entries no longer count. */
   diskLost = false;
 
   constructor(nodes: () => readonly SimNode[], onCommitted: (entry: Uint8Array) => void) {
@@ -72,7 +72,7 @@ export class ConsensusChecker {
     this.#onCommitted = onCommitted;
   }
 
-  /** A node opens its log. */
+  /** Called when a node opens its log. */
   started({ id, incarnation, disk }: SimNode): void {
     const vote = this.#lastVotes.get(incarnation);
     const { hardState } = disk.durable;
@@ -141,7 +141,7 @@ export class ConsensusChecker {
       this.#leaders.set(now.term, who);
     }
     const { raft } = life.consensus;
-    // From the end: by log matching one that agrees vouches for all before it.
+    // Search from the end: by log matching, one matching entry implies all before it.
     for (let index = this.committed.length; index > 0; index--) {
       const entry = this.committed[index - 1]!;
       if (entry.inTerm >= now.term) continue;
@@ -200,7 +200,7 @@ export class ConsensusChecker {
     }
   }
 
-  /** A machine was made of a snapshot. */
+  /** Called when a machine was restored from a snapshot. */
   restored(life: Life, index: number, digest: string): void {
     const known = this.#digests[index];
     if (known !== undefined && !known.endsWith(digest))
@@ -224,8 +224,8 @@ export class ConsensusChecker {
   }
 
   /**
-   * Returns what `shown` is to compare. `published` is told from the digest, so that a digest that lacks it does not
-   * hide that nodes differ.
+   * Checks an applied entry, and returns the fingerprint for `shown`. `published` is passed separately, so that a
+   * digest that omits it cannot hide a difference between nodes.
    */
   applied(life: Life, index: number, entry: Uint8Array, digest: string, published: string): string {
     const known = this.committed[index - 1];
@@ -238,7 +238,7 @@ export class ConsensusChecker {
     return `${recordsCrc(entry)} ${published} ${digest}`;
   }
 
-  /** Clients may hear of it. Before that a record may end the process, and be refused. */
+  /** Called once clients may hear of the entry. Until then a record may still crash the process and be refused. */
   shown(life: Life, index: number, fingerprint: string): void {
     const before = this.#digests[index];
     if (before === undefined) this.#digests[index] = fingerprint;
@@ -284,8 +284,9 @@ export class ConsensusChecker {
   }
 
   /**
-   * Up to what it acknowledges a node's log is that of the leader, if that one still leads. A node that has heard of a
-   * later term since has that leader's entries in their place, and may still say what had reached its disk.
+   * Checks that a node's log equals the leader's up to the index that it acknowledges, if that leader still leads. A
+   * node that has since seen a later term is exempt: it has the new leader's entries, and may still report older
+   * writes.
    */
   #agrees({ node, consensus }: Life, to: number, term: number, index: number): void {
     if (consensus.raft.term > term) return;

@@ -1,14 +1,17 @@
-// What clients were told, against what is in the log. Follows the committed log with a machine of its own (for replies
-// and for whether an EXEC ran) and with the model (for values), and judges each answer when the client has it.
+// Checks the replies that clients got against the log. It follows the committed log with its own machine (for replies,
+// and for whether an EXEC ran) and with the model (for values), and checks each reply when the client gets it.
 //
-// The order of writes is the log's; it must agree with real time. A linearizable read must fit at a position that is no
-// earlier than anything that had been answered before it was asked, and no later than the newest commit: each is given
-// the earliest position that fits, which leaves most room for those after it, so the check is exact, not a search.
+// The log defines the order of writes, which must agree with real time. A linearizable read must fit a position no
+// earlier than anything answered before it was sent, and no later than the newest commit. Each read takes the earliest
+// position that fits. That leaves most room for later reads, so the check is exact without a search.
 //
-// Rules: an acknowledged write is in the log, once, with that reply; one that was refused for certain is not in the
-// log; UNCERTAIN and silence allow both; a session's answers never go back; an EXEC that ran saw what its WATCH saw;
-// nobody waits for a list that has something; messages of one client come once and in order, and whoever has heard one
-// reads what was written before it.
+// Rules:
+// - An acknowledged write is in the log exactly once, with that reply. A definitely refused write is not in the log.
+// - UNCERTAIN and a missing reply allow both.
+// - A session's replies never go back in the log.
+// - An EXEC that ran saw what its WATCH saw.
+// - No client stays blocked on a list that has an element.
+// - A client's messages arrive once and in order, and a receiver then reads what was written before them.
 import { must } from '../../../src/base/assert.ts';
 import { EntryKind, entryKind, entryRecordCount } from '../../../src/base/entry.ts';
 import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
@@ -30,9 +33,9 @@ export interface SessionHistory {
   /** `node:boot:session`, as records name it. */
   readonly origin: string;
   readonly level: 'linearizable' | 'eventual';
-  /** Of its answers so far. */
+  /** Highest log position of the session's replies so far. */
   lastPosition: number;
-  /** What the messages that it has heard were sent after. */
+  /** Highest log position that the received messages were sent after. */
   heardPosition: number;
   /** Publisher → number of the last message of it that was heard. */
   readonly heard: Map<string, number>;
@@ -50,22 +53,22 @@ export interface Operation {
   /** The record's payload, as latin1, for writes and EXEC. */
   readonly payload: string;
   readonly invokedMs: number;
-  /** Everything answered before it was invoked is at or before this. */
+  /** Highest position of anything answered before this operation was invoked. */
   readonly after: number;
-  /** The same for messages that its connection had heard. */
+  /** Highest position implied by the messages that its connection had received. */
   readonly heard: number;
-  /** EXEC: what the keys that it watches were read as after WATCH. */
+  /** EXEC: the values of the watched keys, as read after WATCH. */
   readonly watched: ReadonlyMap<string, string | null>;
   completedMs: number;
   reply: Plain | undefined;
   failed: boolean;
-  /** Of its record; −1 while there is none. For reads where it was found to fit. */
+  /** Position of the operation's record, or −1 while there is none. For a read, the position where it fits. */
   position: number;
-  /** What the reference machine answered. */
+  /** The reply of the reference machine. */
   expected: Plain | undefined;
 }
 
-/** Errors that promise that nothing was done. */
+/** Errors that guarantee that nothing was applied. */
 const DEFINITE_FAILURES = [
   '-REFUSED',
   '-CLUSTERDOWN',
@@ -78,7 +81,7 @@ const DEFINITE_FAILURES = [
   '-NOREPLICAS',
 ];
 
-/** Of a command that the log cannot hold until all members are met. */
+/** Part of the error for a command that needs a higher machine version than the log has yet. */
 const VERSION_TOO_LOW = 'needs machine version';
 
 export class History implements ApplySink {
@@ -86,15 +89,15 @@ export class History implements ApplySink {
   readonly #machine: Machine;
   readonly #writer = new ReplyWriter();
   readonly #args = new Args();
-  /** Clients that wait: origin → their command. */
+  /** Blocked clients: origin → their command. */
   readonly #waiting = new Map<string, Operation>();
   readonly #waitingWriter = new ReplyWriter();
-  /** What the record under way has told those who waited. */
+  /** Replies that the current record has given to blocked clients. */
   #told: { readonly origin: string; readonly reply: Plain }[] = [];
   readonly #open = new Map<string, Operation>();
-  /** Every operation of the run, for the judgement at its end. */
+  /** Every operation of the run, for the final check. */
   readonly operations: Operation[] = [];
-  /** False: answers are taken down and not judged here, so that another checker must find what is wrong with them. */
+  /** If false, replies are only recorded, so that another checker must find the bug. */
   judges = true;
   #nextId = 1;
   #shown: LogPlace = { index: 0, record: 0 };
@@ -137,7 +140,7 @@ export class History implements ApplySink {
     return digestText(this.#machine.digest());
   }
 
-  /** A node is about to tell clients of everything before this place. */
+  /** Called when a node is about to reveal everything before this place to clients. */
   shown(place: LogPlace): void {
     if (isBefore(this.#shown, place)) this.#shown = place;
   }
@@ -187,7 +190,7 @@ export class History implements ApplySink {
 
   // --- the log
 
-  /** A node has applied this entry, or some of its records, and will tell clients. The first one counts. */
+  /** Called when a node has applied this entry, or some of its records. Only the first call for an index counts. */
   applied(index: number, term: number, entry: Uint8Array, timeMs: number): void {
     if (index <= this.#machine.appliedIndex) return;
     this.#entryTimeMs = timeMs;
@@ -227,7 +230,7 @@ export class History implements ApplySink {
     this.#told.push({ origin: originOf(waiter), reply: replyOf(this.#waitingWriter)! });
   }
 
-  /** Behind what the record itself has done. */
+  /** Handles the replies to blocked clients, after the record's own effects. */
   #tellWaiting(): void {
     for (const { origin, reply } of this.#told.splice(0)) {
       const operation = this.#waiting.get(origin);
@@ -247,7 +250,7 @@ export class History implements ApplySink {
     }
   }
 
-  /** A client that sends another command waits no more, nor do those of a node that has started again. */
+  /** Ends the wait of a client that sends another command, and the waits of a node's earlier boots. */
   #endEarlier(record: RecordView): void {
     this.#waiting.delete(originOf(record));
     for (const origin of this.#waiting.keys()) {
@@ -269,7 +272,7 @@ export class History implements ApplySink {
   #record(record: RecordView, reply: Plain | undefined): void {
     switch (record.kind) {
       case RecordKind.command:
-        // A node's own is the publishing of a snapshot, which changes nothing that clients see.
+        // A record of session 0 publishes a snapshot, which changes nothing that clients see.
         if (record.session !== 0) this.#command(record, reply!);
         return;
       case RecordKind.exec:
@@ -294,7 +297,7 @@ export class History implements ApplySink {
   #command(record: RecordView, reply: Plain): void {
     const payload = latin1(record.bytes, record.payload, record.end);
     const words = this.#words(record.bytes, record.payload, record.end).words;
-    // A script is judged where it is applied, by what its record says of memory and replicas: its first write fails.
+    // A script is checked at apply, by the memory and replica flags in its record: its first write fails.
     const isRefused = words[0] === 'EVAL' && typeof reply === 'string' && /^-(OOM|NOREPLICAS)/.test(reply);
     if (!isRefused) this.#same(this.model.run(words), reply, words);
     this.#found(record, payload, reply);
@@ -370,7 +373,7 @@ export class History implements ApplySink {
     );
   }
 
-  /** The operation whose record this is. */
+  /** Returns the operation that this record belongs to. */
   #found(record: RecordView, payload: string, reply: Plain | undefined): Operation {
     const origin = originOf(record);
     const operation = this.#open.get(`${origin}:${nameInLog(payload)}`);
@@ -469,7 +472,7 @@ export class History implements ApplySink {
     const low = Math.max(session.lastPosition, operation.heard, session.level === 'linearizable' ? operation.after : 0);
     let high = this.model.position;
     for (const other of session.operations) {
-      // Behind it in the pipeline: not to be seen by it.
+      // A read must not see a write that follows it in the pipeline.
       if (other.id > operation.id && other.position >= 0) high = Math.min(high, other.position - 1);
     }
     const wanted = JSON.stringify(reply);
@@ -495,7 +498,7 @@ export class History implements ApplySink {
 
   // --- messages
 
-  /** PUBLISH of a message that says who sends it, and what was written before. */
+  /** Returns a PUBLISH whose message names its sender and the log position that the sender has seen. */
   news(session: SessionHistory): string[] {
     return ['PUBLISH', CHANNEL, `${session.origin} ${++session.published} ${session.lastPosition}`];
   }
@@ -511,7 +514,7 @@ export class History implements ApplySink {
     this.counts.heard++;
   }
 
-  /** The connection is gone: the rest will not be answered. */
+  /** Called when the connection is lost: its open operations get no reply. */
   abandon(session: SessionHistory): void {
     for (const operation of session.operations) if (operation.completedMs === Infinity) this.counts.silent++;
   }
@@ -525,8 +528,8 @@ function describe(operation: Operation): string {
 const originOf = ({ node, boot, session }: Omit<WaitingSession, 'sequence'>): string => `${node}:${boot}:${session}`;
 
 /**
- * What tells a payload from the others of its session. ACL SETUSER and DEBUG RECORD have more words in the log than
- * their client gave.
+ * Returns the part of a payload that identifies it within its session. ACL SETUSER and DEBUG RECORD have more words in
+ * the log than the client sent.
  */
 function nameInLog(payload: string): string {
   if (payload.includes('SETUSER')) return payload.slice(payload.lastIndexOf('~'));

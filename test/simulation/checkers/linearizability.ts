@@ -1,9 +1,8 @@
-// The judgement of somebody who sees only what clients sent and got: is there an order of the operations on each key
-// that agrees with real time and with every answer (src/cli/chaos/linearizability.ts)? It knows nothing of the log, the
-// nodes or the checker beside it (history.ts).
+// Checks linearizability from the clients' view alone: each key's operations must have an order that agrees with real
+// time and with every reply (src/cli/chaos/linearizability.ts). It is independent of the log, the nodes and history.ts.
 //
-// It judges the strings and counters; the other types are left to the checker beside it. Operations on several keys are
-// taken apart, which loses some strictness, as do keys with deadlines, which are left out: time is not in this model.
+// It covers strings and counters; history.ts covers the other types. Operations on several keys are split by key, which
+// loses some strictness. Keys with a TTL are left out, because this model has no time.
 import type { KeyCall } from '../../../src/cli/chaos/models.ts';
 import { SCRIPTS } from '../commands.ts';
 import type { Operation } from './history.ts';
@@ -51,7 +50,7 @@ export function callsByKey(operations: readonly Operation[]): ReadonlyMap<string
   return byKey;
 }
 
-/** A command as commands on one key each. */
+/** Splits a command into commands on one key each. */
 function singles(
   words: readonly string[],
   reply: Plain | undefined,
@@ -65,7 +64,7 @@ function singles(
       return [...pairs].map(([key, value]) => ({ words: ['SET', key, value], reply }));
     }
     case 'DEL':
-      // The keys behind the first are there to tell one DEL from another, and never exist.
+      // The keys after the first only make each DEL unique, and never exist.
       return [{ words: words.slice(0, 2), reply }];
     case 'EVAL':
       return words[1] === SCRIPTS.add ? [{ words: ['INCRBY', ...words.slice(3)], reply }] : [];

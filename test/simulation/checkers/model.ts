@@ -1,8 +1,8 @@
-// What the data ought to be: an independent, slow and obvious model of the few commands that the workload uses. It
-// keeps every version of every key, so that "what did a read at position p see" has an answer for every p.
+// An independent, simple model of the few commands that the workload uses. It keeps every version of every key, so it
+// can tell what a read sees at any position.
 //
-// A position is a place in the log between records: position p is the state after the p-th record (an entry without
-// records counts as one, for it moves log time).
+// Position p is the state after the p-th record of the log. An entry without records counts as one record, because it
+// advances log time.
 
 import { SCRIPTS } from '../commands.ts';
 
@@ -15,7 +15,7 @@ interface Version {
 
 export type Plain = string | number | null | Plain[];
 
-/** Lists are kept as their elements, with commas between them; each field of a hash as a key of its own. */
+/** Returns the model's key for a hash field. Lists are stored as their elements joined by commas. */
 const fieldKey = (hash: string, field: string): string => `${hash}.${field}`;
 const isString = (key: string): boolean => !key.startsWith('q') && !key.includes('.');
 
@@ -28,12 +28,12 @@ export class Model {
     return this.#timeMs.length - 1;
   }
 
-  /** Those that are strings. */
+  /** The keys that hold strings. */
   get strings(): readonly string[] {
     return [...this.#keys.keys()].filter(isString);
   }
 
-  /** One more position, at this log time; changes made from now on are its own. */
+  /** Starts the next position, at this log time. Later changes belong to it. */
   advance(timeMs: number): void {
     this.#timeMs.push(Math.max(timeMs, this.#timeMs[this.position]!));
   }
@@ -47,7 +47,7 @@ export class Model {
     return this.#live(key, position, timeMs)?.value ?? null;
   }
 
-  /** As a record at the newest position sees it before it changes anything. */
+  /** Returns the key's value as a record at the newest position sees it. */
   valueNow(key: string): string | null {
     return this.#liveNow(key)?.value ?? null;
   }
@@ -82,7 +82,7 @@ export class Model {
     else versions.push(version);
   }
 
-  /** The deletion record of the active cycle or of a read. */
+  /** Applies an expiry record, from the active cycle or from a read. */
   expire(key: string, deadlineMs: number, seenAtMs: number): void {
     if (key.startsWith('h')) {
       for (const [field, versions] of this.#keys)
@@ -95,7 +95,7 @@ export class Model {
     if (Math.max(this.#timeMs[this.position]!, seenAtMs) > deadlineMs) this.#put(key, null, -1);
   }
 
-  /** The record of the leader that makes room. */
+  /** Applies the leader's eviction record. */
   evict(key: string): void {
     if (key.startsWith('h')) {
       for (const [field, versions] of this.#keys)
@@ -128,7 +128,7 @@ export class Model {
     return this.#add(second, Number(third));
   }
 
-  /** Runs a write at the newest position; the reply it must have, or undefined where that cannot be known. */
+  /** Runs a write at the newest position. Returns its expected reply, or undefined if that cannot be known. */
   run(words: readonly string[]): Plain | undefined {
     const [name = '', key = '', argument = ''] = words;
     const nowMs = this.#timeMs[this.position]!;
@@ -193,7 +193,7 @@ export class Model {
     }
   }
 
-  /** What a read at `position` answers. */
+  /** Returns the expected reply of a read at `position`. */
   read(words: readonly string[], position: number, timeMs = this.timeMs(position)): Plain {
     switch (words[0]) {
       case 'GET':
