@@ -48,7 +48,9 @@ import { streamCommands } from './stream/commands.ts';
 import { streamType } from './stream/type.ts';
 import { bitfieldCommands } from './string/bitfield.ts';
 import { bitCommands } from './string/bits.ts';
+import { boundedCounterCommands } from './string/bounded-counters.ts';
 import { stringCommands } from './string/commands.ts';
+import { comparisonCommands } from './string/comparisons.ts';
 import { counterCommands } from './string/counters.ts';
 import { hyperLogLogCommands } from './string/hyperloglog-commands.ts';
 import { lcs } from './string/lcs.ts';
@@ -75,6 +77,8 @@ export const allCommands: readonly CommandSpec[] = [
   ...stringCommands,
   ...stringPartCommands,
   ...counterCommands,
+  ...boundedCounterCommands,
+  ...comparisonCommands,
   lcs,
   ...keyCommands,
   ...expiryCommands,

@@ -1,11 +1,21 @@
 // Parsers that several families share. They need no state, so `validate` and handlers both use them.
 import type { Args } from '../resp/args.ts';
+import type { LaterOptions } from './declaration.ts';
 import { Errors, invalidExpire, lateExpire } from './errors.ts';
 
 const INT64_MAX = 9223372036854775807n;
 const INT64_MIN = -9223372036854775808n;
 const INT32_MAX = 2147483647;
 const INT32_MIN = -2147483648;
+
+/** Machine version of the commands and options that came with Redis 7.2 to 8.8 and Valkey 8 and 9. */
+export const NEWER_COMMANDS_SINCE = 5;
+
+/** Declares options of that version; see LaterOptions. */
+export const newerOptions = (find: LaterOptions['find']): LaterOptions => ({
+  machineVersion: NEWER_COMMANDS_SINCE,
+  find,
+});
 
 /** Redis allows up to 2^63 − 1. */
 export const DEADLINE_MS_MAX = Number.MAX_SAFE_INTEGER;
@@ -88,6 +98,23 @@ export function deadlineFault(whenMs: number, command: string, machineVersion = 
 
 export const keptDeadline = (whenMs: number): number => Math.min(whenMs, DEADLINE_MS_MAX);
 
+/** Condition on a key's string, or on its digest. */
+export interface Comparison {
+  readonly word: string;
+  readonly ofDigest: boolean;
+  readonly wantsEqual: boolean;
+}
+
+const COMPARISONS: readonly Comparison[] = [
+  { word: 'IFEQ', ofDigest: false, wantsEqual: true },
+  { word: 'IFNE', ofDigest: false, wantsEqual: false },
+  { word: 'IFDEQ', ofDigest: true, wantsEqual: true },
+  { word: 'IFDNE', ofDigest: true, wantsEqual: false },
+];
+
+export const comparisonAt = (args: Args, i: number): Comparison | undefined =>
+  COMPARISONS.find(({ word }) => args.is(i, word));
+
 export class StringOptions {
   nx = false;
   xx = false;
@@ -99,10 +126,14 @@ export class StringOptions {
   unitMs = 1000;
   /** The time is a moment (EXAT, PXAT), not a time to live. */
   absolute = false;
+  comparison: Comparison | undefined = undefined;
+  /** Argument with the value or digest to compare. */
+  comparedAt = 0;
 
   reset(): void {
     this.nx = this.xx = this.get = this.keepTtl = this.persist = this.absolute = false;
-    this.expireAt = 0;
+    this.expireAt = this.comparedAt = 0;
+    this.comparison = undefined;
     this.unitMs = 1000;
   }
 }
@@ -110,7 +141,12 @@ export class StringOptions {
 /** Result of the last parseStringOptions call. */
 export const stringOptions = new StringOptions();
 
-function timeOption(args: Args, i: number): { unitMs: number; absolute: boolean } | undefined {
+export interface TimeOption {
+  readonly unitMs: number;
+  readonly absolute: boolean;
+}
+
+export function timeOption(args: Args, i: number): TimeOption | undefined {
   if (args.is(i, 'EX')) return SECONDS;
   if (args.is(i, 'PX')) return MILLISECONDS;
   if (args.is(i, 'EXAT')) return UNIX_SECONDS;
@@ -124,7 +160,7 @@ const UNIX_SECONDS = { unitMs: 1000, absolute: true };
 const UNIX_MILLISECONDS = { unitMs: 1, absolute: true };
 
 /** Returns false for a syntax error. If a time option is repeated the last one counts, as in Redis. */
-export function parseStringOptions(args: Args, from: number, command: 'set' | 'getex'): boolean {
+export function parseStringOptions(args: Args, from: number, command: 'set' | 'getex' | 'msetex'): boolean {
   const options = stringOptions;
   options.reset();
   let kind: object | undefined;
@@ -142,9 +178,25 @@ export function parseStringOptions(args: Args, from: number, command: 'set' | 'g
       options.persist = true;
     } else if (args.is(i, 'NX') && !options.xx) options.nx = true;
     else if (args.is(i, 'XX') && !options.nx) options.xx = true;
-    else if (args.is(i, 'GET')) options.get = true;
+    else if (args.is(i, 'GET') && command === 'set') options.get = true;
     else if (args.is(i, 'KEEPTTL') && kind === undefined) options.keepTtl = true;
+    else if (command === 'set' && takeComparison(args, i)) i++;
     else return false;
   }
+  return true;
+}
+
+/** Returns the comparison of a well-formed SET, if it has one. Overwrites `stringOptions`. */
+export const setComparison = (args: Args): Comparison | undefined =>
+  args.count > 4 && parseStringOptions(args, 3, 'set') ? stringOptions.comparison : undefined;
+
+/** Accepts one kind of comparison, which may be repeated. NX or XX may follow it but not precede it, as in Redis. */
+function takeComparison(args: Args, i: number): boolean {
+  const options = stringOptions;
+  const comparison = comparisonAt(args, i);
+  if (comparison === undefined || i + 1 === args.count || options.nx || options.xx) return false;
+  if (comparison !== (options.comparison ?? comparison)) return false;
+  options.comparison = comparison;
+  options.comparedAt = i + 1;
   return true;
 }

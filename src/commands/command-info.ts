@@ -126,7 +126,7 @@ function replyKeySpec(reply: Reply, spec: CommandDeclaration, ordinal: number): 
   reply.bulkText('spec');
   reply.map(known ? 3 : 0);
   if (!known) return;
-  if (counted) return replyKeyNumbers(reply);
+  if (counted) return replyKeyNumbers(reply, spec.countedStep ?? 1);
   reply.bulkText('lastkey');
   // Counts from the first key, unlike the range's last key.
   reply.integer(toTheEnd ? -1 : single ? 0 : last < 0 ? last : last - first);
@@ -136,13 +136,13 @@ function replyKeySpec(reply: Reply, spec: CommandDeclaration, ordinal: number): 
   reply.integer(keysBehind === undefined ? 0 : 2);
 }
 
-function replyKeyNumbers(reply: Reply): void {
+function replyKeyNumbers(reply: Reply, step: number): void {
   reply.bulkText('keynumidx');
   reply.integer(0);
   reply.bulkText('firstkey');
   reply.integer(1);
   reply.bulkText('keystep');
-  reply.integer(1);
+  reply.integer(step);
 }
 
 function replyInfo(reply: Reply, command: Named | undefined): void {

@@ -61,6 +61,8 @@ export interface LaterOptions {
   readonly machineVersion: number;
   /** Returns the name of such an option in the arguments, or undefined. Not called once the log has the version. */
   readonly find: (args: Args) => string | undefined;
+  /** Arity in older logs, if the options have changed it. */
+  readonly arityBefore?: number;
 }
 
 /** Type with every field of T present: an optional one may be undefined. */
@@ -81,6 +83,8 @@ interface CommandTraits {
   readonly keysFrom?: (args: Args, push: (position: number) => void) => void;
   /** Argument with the number of keys that follow it (Redis's keynum), besides `keys`. */
   readonly keysCountedAt?: number;
+  /** Distance between counted keys, if not 1. */
+  readonly countedStep?: number;
   /** Options before a key, or with `all` before keys to the end, and their first possible place. For COMMAND INFO. */
   readonly keyWords?: ReadonlyArray<{ readonly word: string; readonly from: number; readonly all?: boolean }>;
   /**

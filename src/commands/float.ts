@@ -29,6 +29,13 @@ const INFINITE = { infinite: true, mantissa: 0n, exponent: 0 } as const;
 const ZERO: LongDouble = { negative: false, infinite: false, mantissa: 0n, exponent: 0 };
 
 export const longDoubleZero = ZERO;
+export const longDoubleMax: LongDouble = {
+  ...ZERO,
+  mantissa: (1n << BigInt(MANTISSA_BITS)) - 1n,
+  exponent: EXPONENT_OVERFLOW - MANTISSA_BITS,
+};
+
+export const negated = (value: LongDouble): LongDouble => ({ ...value, negative: !value.negative });
 
 function bitLength(value: bigint): number {
   const hex = value.toString(16);
@@ -127,6 +134,19 @@ export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undef
   const negative = sum < 0n;
   const value = round(negative, negative ? -sum : sum, exponent, false);
   return value.infinite ? undefined : value;
+}
+
+/** Orders values by sign and size, without their digits: 0 for zero, ±Infinity for infinities. */
+function scaleOf({ negative, infinite, mantissa, exponent }: LongDouble): number {
+  const size = infinite ? Infinity : mantissa === 0n ? 0 : bitLength(mantissa) + exponent - LSB_EXPONENT_MIN;
+  return negative ? -size : size;
+}
+
+export function isLongDoubleLess(a: LongDouble, b: LongDouble): boolean {
+  const [left, right] = [scaleOf(a), scaleOf(b)];
+  if (left !== right || a.infinite || left === 0) return left < right;
+  const difference = addLongDoubles(a, negated(b))!;
+  return difference.negative && difference.mantissa !== 0n;
 }
 
 /** Prints as printf's %.17Lf, without trailing zeros or point, and never "-0". Finite values only. */

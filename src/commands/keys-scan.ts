@@ -9,7 +9,7 @@
 // the hole.
 import type { Args } from '../resp/args.ts';
 import type { Handle } from '../store/keyspace/database.ts';
-import { integerClamped } from './arguments.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE } from './arguments.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import { globMatch, isMatchAll } from './glob.ts';
@@ -133,30 +133,52 @@ export interface ScanOptions {
   pattern: number;
   /** Argument position, or 0. */
   type: number;
+  /** NOVALUES or NOSCORES: the reply has only fields or members. */
+  namesOnly: boolean;
 }
 
-/** Returns an error text for a fault. TYPE is allowed only for scans of keys. */
-export function parseScanOptions(args: Args, from: number, ofKeys: boolean): ScanOptions | string {
-  const options: ScanOptions = { count: SCAN_COUNT_DEFAULT, pattern: 0, type: 0 };
-  for (let i = from; i < args.count; i += 2) {
-    if (i + 1 === args.count) return Errors.syntax;
-    if (args.is(i, 'COUNT')) {
-      options.count = integerClamped(args, i + 1);
+export type ScanCommand = 'SCAN' | 'HSCAN' | 'SSCAN' | 'ZSCAN';
+
+/** Options that leave values out of the reply, each with the one command that takes it. */
+const NAMES_ONLY = [
+  { word: 'NOVALUES', owner: 'HSCAN' },
+  { word: 'NOSCORES', owner: 'ZSCAN' },
+] as const;
+
+/** Parses the options after the cursor. Returns an error text for a fault. */
+export function parseScanOptions(args: Args, command: ScanCommand, machineVersion: number): ScanOptions | string {
+  const options: ScanOptions = { count: SCAN_COUNT_DEFAULT, pattern: 0, type: 0, namesOnly: false };
+  for (let i = command === 'SCAN' ? 2 : 3; i < args.count; i++) {
+    const flag = machineVersion < NEWER_COMMANDS_SINCE ? undefined : NAMES_ONLY.find(({ word }) => args.is(i, word));
+    if (flag !== undefined) {
+      if (flag.owner !== command) return `ERR ${flag.word} option can only be used in ${flag.owner}`;
+      options.namesOnly = true;
+    } else if (i + 1 === args.count) return Errors.syntax;
+    else if (args.is(i, 'COUNT')) {
+      options.count = integerClamped(args, ++i);
       if (Number.isNaN(options.count)) return Errors.notInteger;
       if (options.count < 1) return Errors.syntax;
     } else if (args.is(i, 'MATCH')) {
-      options.pattern = isMatchAll(args.bytes, args.start(i + 1), args.end(i + 1)) ? 0 : i + 1;
-    } else if (ofKeys && args.is(i, 'TYPE')) options.type = i + 1;
+      i++;
+      options.pattern = isMatchAll(args.bytes, args.start(i), args.end(i)) ? 0 : i;
+    } else if (command === 'SCAN' && args.is(i, 'TYPE')) options.type = ++i;
     else return Errors.syntax;
   }
   return options;
+}
+
+/** Returns the word by which a well-formed HSCAN or ZSCAN asks for names only, or undefined. */
+export function namesOnlyWord(args: Args, command: ScanCommand): string | undefined {
+  const options = parseScanOptions(args, command, NEWER_COMMANDS_SINCE);
+  if (typeof options === 'string' || !options.namesOnly) return undefined;
+  return NAMES_ONLY.find(({ owner }) => owner === command)?.word;
 }
 
 function handleScan(context: CommandContext): void {
   const { args, reply, db, nowMs, keyspace } = context;
   const cursor = parseCursor(args, 1);
   if (Number.isNaN(cursor)) return reply.error(invalidCursor);
-  const options = parseScanOptions(args, 2, true);
+  const options = parseScanOptions(args, 'SCAN', context.machineVersion);
   if (typeof options === 'string') return reply.error(options);
   let count = 0;
   const visit = (position: number): void => {

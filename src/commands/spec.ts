@@ -72,6 +72,7 @@ function specOf(
     handler: fields.handler,
     keysFrom: fields.keysFrom,
     keysCountedAt: fields.keysCountedAt,
+    countedStep: fields.countedStep,
     keyWords: fields.keyWords,
     keysBehind: fields.keysBehind,
     keyFlags: fields.keyFlags,

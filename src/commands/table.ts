@@ -161,20 +161,21 @@ function longKeyFault(spec: CommandSpec, args: Args): string | undefined {
 export function pushKeyPositions(spec: CommandDeclaration, args: Args, push: (position: number) => void): void {
   if (spec.keysFrom !== undefined) return spec.keysFrom(args, push);
   const countedAt = spec.keysCountedAt ?? 0;
-  const counted = countedAt === 0 ? 0 : countedKeys(args, countedAt);
+  const countedStep = spec.countedStep ?? 1;
+  const counted = countedAt === 0 ? 0 : countedKeys(args, countedAt, countedStep);
   if (counted === undefined) return;
   const { first, last, step } = spec.keys;
   if (first !== 0) {
     const end = Math.min(last < 0 ? args.count + last : last, args.count - 1);
     for (let position = first; position <= end; position += step) push(position);
   }
-  for (let position = countedAt + 1; position <= countedAt + counted; position++) push(position);
+  for (let i = 0; i < counted; i++) push(countedAt + 1 + i * countedStep);
 }
 
 /** Returns the number at this argument if that many keys follow it. */
-function countedKeys(args: Args, at: number): number | undefined {
+function countedKeys(args: Args, at: number, step: number): number | undefined {
   const count = at < args.count ? args.integer(at) : NaN;
-  return count > 0 && at + count < args.count ? count : undefined;
+  return count > 0 && at + 1 + (count - 1) * step < args.count ? count : undefined;
 }
 
 /**

@@ -59,13 +59,13 @@ async function describedByServer({ program }: NewerServer): Promise<Map<string, 
 }
 
 /** Commands of both servers for which Holdfast takes Valkey's further options. */
-const AS_IN_VALKEY: ReadonlySet<string> = new Set([]);
+const AS_IN_VALKEY: ReadonlySet<string> = new Set(['geosearch', 'geosearchstore', 'zscan']);
 
 /** Parts of the other server's grammar that Holdfast's has otherwise. */
 const DIFFERENCES: ReadonlyArray<readonly [commands: string, theirs: string | RegExp, ours: string, reason: string]> = [
   ['debug', '', '<string> [{<string>}]', 'Redis describes no arguments'],
   ['replconf', '', '[{<string> <string>}]', 'Redis describes no arguments'],
-  ['set', /(IFDEQ|IFDNE) <integer>/g, '$1 <string>', 'a digest has hexadecimal digits'],
+  ['delex set', /(IFDEQ|IFDNE) <integer>/g, '$1 <string>', 'a digest has hexadecimal digits'],
   ['zincrby', '<integer>', '<double>', 'scores have fractions'],
   ['zinter zinterstore zunion zunionstore', '{<integer>}', '{<double>}', 'weights have fractions'],
   [

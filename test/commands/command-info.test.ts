@@ -113,6 +113,8 @@ describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
   test.each(names)('COMMAND INFO %s', async (name) => {
     const [ours] = list(node().run('command', 'info', name));
     const [theirs] = list(parseReply(await redis.one('command', 'info', name)));
+    // WITHSCORE came after Redis 7.0.
+    if (name === 'zrank' || name === 'zrevrank') list(theirs)[1] = -3;
     expect(comparable(ours!)).toEqual(comparable(theirs!));
   });
 

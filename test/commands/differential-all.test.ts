@@ -6,7 +6,7 @@ import { DatasetDigest } from '../../src/commands/debug-digest.ts';
 import { READS, WRITES, type Make, type Situation, type Word } from '../snapshots/any-command.ts';
 import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
 import { Harness } from './harness.ts';
-import { isNotInRedis } from './newer-than-redis.ts';
+import { isNotInRedis, usesLaterOption } from './newer-than-redis.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 
 /** Seeds that failed once. */
@@ -41,6 +41,7 @@ function anyCommand(at: Situation): (string | number)[] {
     const name = String(words[0]);
     if (
       words.some((word) => typeof word === 'string' && /^(EX|PX|EXAT|PXAT|BLOCK|BY|STOREDIST|\*)$/.test(word)) ||
+      usesLaterOption(words) ||
       (name === 'XPENDING' && words.length > 3)
     )
       continue;

@@ -1,4 +1,10 @@
 // The commands that redis-server 7.0, the tests' oracle, lacks, each with the reason why Holdfast has it.
+import { allCommands } from '../../src/commands/all.ts';
+import { CommandTable } from '../../src/commands/table.ts';
+import { Args } from '../../src/resp/args.ts';
+import { commandFrame } from '../../src/resp/frame.ts';
+import { parseRequestInto } from '../../src/resp/multibulk.ts';
+
 export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
   ['client|no-touch', 'of Redis 7.2: newer clients send it when they connect'],
   ['client|setinfo', 'of Redis 7.2: newer clients send it when they connect'],
@@ -6,9 +12,22 @@ export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
     (name) => [name, 'of Redis 7.4'] as const,
   ),
   ...['hgetdel', 'hgetex', 'hsetex'].map((name) => [name, 'of Redis 8.0'] as const),
+  ...['delex', 'digest', 'msetex'].map((name) => [name, 'of Redis 8.4'] as const),
+  ['increx', 'of Redis 8.8'],
+  ['delifeq', 'of Valkey 9.0'],
   ['holdfast', 'ours'],
   ['sentinel', 'of redis-sentinel'],
 ]);
 
 /** Returns true for such a command, and for its subcommands. */
 export const isNotInRedis = (name: string): boolean => NOT_IN_REDIS.has(name) || NOT_IN_REDIS.has(name.split('|')[0]!);
+
+const table = new CommandTable(allCommands);
+
+/** Returns whether a call uses an option that came after Redis 7.0. */
+export function usesLaterOption(words: readonly (string | number)[]): boolean {
+  const args = new Args();
+  const frame = commandFrame(words);
+  parseRequestInto(args, frame, 0, frame.length);
+  return table.lookup(args)?.laterOptions?.find(args) !== undefined;
+}

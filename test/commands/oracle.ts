@@ -72,9 +72,9 @@ export class Oracle {
     return this.#child.pid ?? -1;
   }
 
-  /** Opens another connection to the same server. */
-  async connect(): Promise<Oracle> {
-    return new Oracle(this.#child, this.port, await open(this.port));
+  /** Opens another connection to the same server, or to a node's port. */
+  async connect(port = this.port): Promise<Oracle> {
+    return new Oracle(this.#child, port, await open(port));
   }
 
   /** Sends the commands at once, and returns each reply as wire text (latin1), plus `more` unsolicited messages. */

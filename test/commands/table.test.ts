@@ -191,7 +191,7 @@ describe.skipIf(oracleMissing !== undefined)(
     test.each([...everySpec()].filter(([name]) => !isNotInRedis(name)))('%s', (name, spec) => {
       const { keys } = spec;
       const ours: Info = {
-        arity: spec.arity,
+        arity: spec.laterOptions?.arityBefore ?? spec.arity,
         flags: spec.flags.filter((flag) => flag !== 'movablekeys' && flag !== 'may_replicate').sort(),
         keys: [keys.first, keys.last, keys.step],
         categories: aclCategoriesOf(spec).map((category) => `@${category}`),

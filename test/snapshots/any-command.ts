@@ -100,7 +100,7 @@ const sources = (at: Situation): Word[] => [
   z(at),
   at.random.pick([z, z, set])(at),
   ...maybe(at, 'WEIGHTS', 2, '0.5'),
-  ...maybe(at, 'AGGREGATE', at.random.pick(['SUM', 'MIN', 'MAX'])),
+  ...maybe(at, 'AGGREGATE', at.random.pick(['SUM', 'MIN', 'MAX', 'COUNT'])),
 ];
 const fields = (at: Situation): Word[] => ['FIELDS', 3, field(at), field(at), field(at)];
 const seconds = (at: Situation): number => Math.ceil((at.timeMs + soonMs(at)) / 1000);
@@ -113,6 +113,15 @@ function expiryOption(at: Situation): Word[] {
     ['PXAT', at.timeMs + soonMs(at)],
   ]);
 }
+
+/** The digest is that of "12". */
+const comparison = (at: Situation): Word[] =>
+  at.random.pick<Word[]>([
+    ['IFEQ', text(at)],
+    ['IFNE', at.random.pick([text(at), 'KEEPTTL'])],
+    [at.random.pick(['IFDEQ', 'IFDNE']), '7ecd2e572c949f74'],
+  ]);
+const triangle = (at: Situation): Word[] => ['BYPOLYGON', 3, 12, 36, 16, 36, ...town(at)];
 
 /** What redis-server 7.0 gives for a string, a packed hash and a list. */
 const PAYLOADS = [
@@ -196,6 +205,22 @@ export const WRITES: Readonly<Record<string, Make>> = {
   getex: (at) => ['GETEX', s(at), ...at.random.pick([[], ['PERSIST'], expiryOption(at)])],
   getset: (at) => ['GETSET', s(at), text(at)],
   mset: (at) => ['MSET', ...many(at, 3, () => [s(at), text(at)])],
+  msetex: (at) => [
+    'MSETEX',
+    ...[2, s(at), text(at), s(at), text(at)],
+    ...at.random.pick([[], [], ['NX'], ['XX']]),
+    ...at.random.pick([[], ['KEEPTTL'], expiryOption(at)]),
+  ],
+  delex: (at) => ['DELEX', s(at), ...maybe(at, ...comparison(at))],
+  delifeq: (at) => ['DELIFEQ', s(at), at.random.pick(['1', '1', text(at)])],
+  increx: (at) => [
+    'INCREX',
+    s(at),
+    ...at.random.pick([[], ['BYINT', whole(at)], ['BYFLOAT', decimal(at)]]),
+    ...maybe(at, 'LBOUND', -5, 'UBOUND', 50),
+    ...maybe(at, 'SATURATE'),
+    ...at.random.pick([[], ['PERSIST'], ['PXAT', 1], [...expiryOption(at), ...maybe(at, 'ENX')]]),
+  ],
   msetnx: (at) => ['MSETNX', ...many(at, 2, () => [s(at), text(at)])],
   psetex: (at) => ['PSETEX', s(at), soonMs(at), text(at)],
   set: (at) => [
@@ -203,6 +228,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
     s(at),
     text(at),
     ...at.random.pick([[], [], ['NX'], ['XX'], ['GET'], ['KEEPTTL'], expiryOption(at)]),
+    ...(at.random.chance(0.2) ? comparison(at) : []),
   ],
   setex: (at) => ['SETEX', s(at), 1, text(at)],
   setnx: (at) => ['SETNX', s(at), text(at)],
@@ -261,11 +287,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
     'GEOSEARCHSTORE',
     z(at),
     z(at),
-    'FROMLONLAT',
-    ...town(at),
-    'BYRADIUS',
-    at.random.below(200),
-    'km',
+    ...(at.random.chance(0.3) ? triangle(at) : ['FROMLONLAT', ...town(at), 'BYRADIUS', at.random.below(200), 'km']),
     ...maybe(at, 'COUNT', 3),
     ...maybe(at, 'STOREDIST'),
   ],
@@ -332,7 +354,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
   'xgroup|destroy': (at) => ['XGROUP', 'DESTROY', x(at), group(at)],
   'xgroup|setid': (at) => ['XGROUP', 'SETID', x(at), group(at), at.random.pick(['0', '$'])],
   setbit: (at) => ['SETBIT', s(at), at.random.below(300), at.random.below(2)],
-  bitop: (at) => ['BITOP', at.random.pick(['AND', 'OR', 'XOR']), s(at), s(at), s(at)],
+  bitop: (at) => ['BITOP', at.random.pick(['AND', 'OR', 'XOR', 'DIFF', 'DIFF1', 'ANDOR', 'ONE']), s(at), s(at), s(at)],
   bitfield: (at) => ['BITFIELD', s(at), 'INCRBY', 'i13', at.random.below(90), 77, 'SET', 'u5', 3, 9],
   pfadd: (at) => ['PFADD', hll(at), ...elements(at)],
   pfmerge: (at) => ['PFMERGE', hll(at), hll(at), hll(at)],
@@ -446,6 +468,7 @@ export const READS: Readonly<Record<string, Make>> = {
   'function|dump': () => ['FUNCTION', 'DUMP'],
   'function|stats': () => ['FUNCTION', 'STATS'],
   get: (at) => ['GET', s(at)],
+  digest: (at) => ['DIGEST', s(at)],
   mget: (at) => ['MGET', s(at), s(at)],
   getrange: (at) => ['GETRANGE', s(at), 0, 50],
   substr: (at) => ['SUBSTR', s(at), -3, -1],
@@ -464,12 +487,12 @@ export const READS: Readonly<Record<string, Make>> = {
   hstrlen: (at) => ['HSTRLEN', h(at), field(at)],
   hvals: (at) => ['HVALS', h(at)],
   hrandfield: (at) => ['HRANDFIELD', h(at), at.random.pick([3, -3, 20]), ...maybe(at, 'WITHVALUES')],
-  hscan: (at) => ['HSCAN', h(at), ...at.random.pick(SCANS)],
+  hscan: (at) => ['HSCAN', h(at), ...at.random.pick(SCANS), ...maybe(at, 'NOVALUES')],
   zcard: (at) => ['ZCARD', z(at)],
   zscore: (at) => ['ZSCORE', z(at), member(at)],
   zmscore: (at) => ['ZMSCORE', z(at), member(at), member(at)],
-  zrank: (at) => ['ZRANK', z(at), member(at)],
-  zrevrank: (at) => ['ZREVRANK', z(at), member(at)],
+  zrank: (at) => ['ZRANK', z(at), member(at), ...maybe(at, 'WITHSCORE')],
+  zrevrank: (at) => ['ZREVRANK', z(at), member(at), ...maybe(at, 'WITHSCORE')],
   zrange: (at) => ['ZRANGE', z(at), ...ranks(at), 'WITHSCORES'],
   zrangebylex: (at) => ['ZRANGEBYLEX', z(at), ...lex(at)],
   zrangebyscore: (at) => ['ZRANGEBYSCORE', z(at), ...scores(at)],
@@ -483,7 +506,7 @@ export const READS: Readonly<Record<string, Make>> = {
   zintercard: (at) => ['ZINTERCARD', 2, z(at), z(at)],
   zdiff: (at) => ['ZDIFF', 2, z(at), z(at)],
   zrandmember: (at) => ['ZRANDMEMBER', z(at), at.random.pick([3, -3, 20])],
-  zscan: (at) => ['ZSCAN', z(at), 0, 'COUNT', 1000],
+  zscan: (at) => ['ZSCAN', z(at), 0, 'COUNT', 1000, ...maybe(at, 'NOSCORES')],
   geodist: (at) => ['GEODIST', z(at), member(at), member(at)],
   geohash: (at) => ['GEOHASH', z(at), member(at)],
   geopos: (at) => ['GEOPOS', z(at), member(at)],

@@ -1,14 +1,15 @@
-// Area of a search, a circle or box on a spherical earth, and the cells that cover it: the centre's and its neighbours.
+// Area of a search, a circle, box or polygon on a spherical earth, and the cells that cover it: the centre's and its
+// neighbours.
 //
 // What must hold: stored results depend on it, so all arithmetic is exactly defined (base/trigonometry.ts). Cells come
 // in Redis's order, which shows in unsorted results.
 import { arcSine, cosine, sine } from '../../base/trigonometry.ts';
-import { type Cell, cellAt, HALVINGS_MAX, Place, southOf, westOf } from './cells.ts';
+import { type Cell, cellAt, HALVINGS_MAX, LATITUDE_MAX, Place, southOf, westOf } from './cells.ts';
+import { type Bounds, type Polygon, RADIANS } from './polygon.ts';
 
 const EARTH_RADIUS_M = 6372797.560856;
 /** Half the equator on a Mercator map. */
 const MERCATOR_MAX_M = 20037726.37;
-const RADIANS = Math.PI / 180;
 
 /** Searched area, with lengths in units of `unitM` metres. */
 export class Area {
@@ -18,6 +19,8 @@ export class Area {
   radius = 0;
   width = 0;
   height = 0;
+  /** Replaces the circle or box. */
+  polygon: Polygon | undefined = undefined;
 
   get isBox(): boolean {
     return this.radius < 0;
@@ -39,8 +42,11 @@ export function distance(longitude1: number, latitude1: number, longitude2: numb
 }
 
 /** Returns metres from the centre; -1: outside. */
-export function distanceWithin(area: Area, { longitude, latitude }: Place): number {
-  const { center, unitM } = area;
+export function distanceWithin(area: Area, place: Place): number {
+  const { longitude, latitude } = place;
+  const { center, unitM, polygon } = area;
+  if (polygon !== undefined)
+    return polygon.contains(place) ? distance(center.longitude, center.latitude, longitude, latitude) : -1;
   if (area.isBox) {
     if (northwards(latitude, center.latitude) > (area.height * unitM) / 2) return -1;
     if (distance(longitude, latitude, center.longitude, latitude) > (area.width * unitM) / 2) return -1;
@@ -48,14 +54,6 @@ export function distanceWithin(area: Area, { longitude, latitude }: Place): numb
   }
   const found = distance(center.longitude, center.latitude, longitude, latitude);
   return found > area.radius * unitM ? -1 : found;
-}
-
-/** Sides in degrees. */
-interface Bounds {
-  readonly west: number;
-  readonly east: number;
-  readonly south: number;
-  readonly north: number;
 }
 
 /** Requires an area smaller than a quarter of the earth. */
@@ -114,18 +112,24 @@ const AROUND: ReadonlyArray<readonly [number, number]> = [
   [-1, -1],
 ];
 
+/** Returns metres from the centre to the farthest point or corner. */
+function reachOf({ center, polygon, isBox, radius, width, height, unitM }: Area): number {
+  if (polygon === undefined)
+    return (isBox ? Math.sqrt((width / 2) * (width / 2) + (height / 2) * (height / 2)) : radius) * unitM;
+  const { west, east, south, north } = polygon.bounds;
+  const to = (longitude: number, latitude: number): number =>
+    distance(center.longitude, center.latitude, longitude, latitude);
+  return Math.max(to(west, north), to(east, north), to(west, south), to(east, south));
+}
+
 /** Returns the cells in search order. */
 export function cellsOf(area: Area): Cell[] {
-  const {
-    center: { longitude, latitude },
-    unitM,
-  } = area;
-  const radius = area.isBox
-    ? Math.sqrt((area.width / 2) * (area.width / 2) + (area.height / 2) * (area.height / 2))
-    : area.radius;
-  let halvings = halvingsFor(radius * unitM, latitude);
+  const { longitude } = area.center;
+  // The centre of a polygon may be nearer to a pole than any cell.
+  const latitude = Math.max(-LATITUDE_MAX, Math.min(LATITUDE_MAX, area.center.latitude));
+  let halvings = halvingsFor(reachOf(area), latitude);
   let own = cellAt(longitude, latitude, halvings);
-  const bounds = halvings > 1 ? boundsOf(area) : undefined;
+  const bounds = halvings > 1 ? (area.polygon?.bounds ?? boundsOf(area)) : undefined;
   if (bounds !== undefined && isTooSmall(own, bounds)) own = cellAt(longitude, latitude, --halvings);
   const cells = [own];
   for (const [east, north] of AROUND) {

@@ -1,13 +1,15 @@
 // Commands GEOADD, GEODIST, GEOHASH and GEOPOS, and declarations of the searches. A place is a score in a sorted set
 // (cells.ts).
 import type { Args } from '../../resp/args.ts';
+import { newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import type { LaterOptions } from '../declaration.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { editZset, isZset, MEMBER_BYTES_MAX, memberTooLong, readZset } from '../zset/values.ts';
 import { distance } from './area.ts';
 import { geohashOf, locate, Place, scoreAt } from './cells.ts';
-import { handleSearch } from './search.ts';
+import { handleSearch, hasPolygon } from './search.ts';
 import { parsePlace, parseUnit, replyDistance, replyPlace } from './values.ts';
 
 const place = new Place();
@@ -110,6 +112,9 @@ function handleGeodist(context: CommandContext): void {
   replyDistance(reply, distance(place.longitude, place.latitude, other.longitude, other.latitude) / unit.unitM);
 }
 const searchCost = 'O(N+log(M)) with N members in the cells around the area and M in the set';
+
+const polygonFrom = (options: number): LaterOptions =>
+  newerOptions((args) => (hasPolygon(args, options) ? 'BYPOLYGON' : undefined));
 
 /** Returns the position of the destination of GEORADIUS, by its last STORE or STOREDIST; 0: none. */
 function storeKeyAt(args: Args): number {
@@ -218,24 +223,26 @@ export const geoCommands: readonly CommandSpec[] = [
   }),
   command('geosearch', {
     usage:
-      'key (FROMMEMBER member|FROMLONLAT longitude:double latitude:double) (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI)) [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]',
+      'key [FROMMEMBER member|FROMLONLAT longitude:double latitude:double] (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI)|BYPOLYGON num-vertices:int (longitude:double latitude:double)...) [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]',
     arity: -7,
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
     since: '6.2.0',
-    summary: 'Returns members within a circle or a box',
+    summary: 'Returns members within a circle, a box or a polygon',
+    laterOptions: polygonFrom(2),
     handler: (context) => handleSearch(context, { source: 1, center: 'option', options: 2, stores: 'never' }),
   }),
   command('geosearchstore', {
     usage:
-      'destination:key source:key (FROMMEMBER member|FROMLONLAT longitude:double latitude:double) (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI)) [ASC|DESC] [COUNT count [ANY]] [STOREDIST]',
+      'destination:key source:key [FROMMEMBER member|FROMLONLAT longitude:double latitude:double] (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI)|BYPOLYGON num-vertices:int (longitude:double latitude:double)...) [ASC|DESC] [COUNT count [ANY]] [STOREDIST]',
     arity: -8,
     flags: ['write', 'denyoom'],
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
     since: '6.2.0',
     machineVersion: 2,
-    summary: 'Stores members within a circle or a box under another key',
+    summary: 'Stores members within a circle, a box or a polygon under another key',
+    laterOptions: polygonFrom(3),
     handler: (context) => handleSearch(context, { source: 2, center: 'option', options: 3, stores: 'always' }),
   }),
 ];

@@ -1,6 +1,6 @@
 // Commands GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS family: one search with arguments in different places.
 import type { Args } from '../../resp/args.ts';
-import { integerClamped } from '../arguments.ts';
+import { int32, integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { parseScore } from '../zset/arguments.ts';
@@ -9,6 +9,7 @@ import type { ZsetView } from '../zset/view.ts';
 import { Area, cellsOf, distanceWithin } from './area.ts';
 import { locate, Place, scoreOfCell } from './cells.ts';
 import { Found, type Order } from './found.ts';
+import { Polygon } from './polygon.ts';
 import { parsePlace, parseUnit, replyDistance, replyPlace } from './values.ts';
 
 const noMember = 'ERR could not decode requested zset member';
@@ -29,7 +30,7 @@ export interface SearchForm {
 
 class Query {
   readonly area = new Area();
-  shape: 'radius' | 'box' | undefined = undefined;
+  shape: 'radius' | 'box' | 'polygon' | undefined = undefined;
   withDistance = false;
   withHash = false;
   withPlace = false;
@@ -101,8 +102,36 @@ function storeOption(args: Args, i: number, stores: SearchForm['stores'], query:
   return 2;
 }
 
+/** Parses BYPOLYGON, which excludes all other options of the area: a polygon has its own centre. */
+function polygonOption(args: Args, i: number, query: Query, centers: Set<string>): Option {
+  const left = args.count - i - 1;
+  if (!args.is(i, 'BYPOLYGON') || left < 2 || centers.size > 0 || (query.shape ?? 'polygon') !== 'polygon')
+    return undefined;
+  const count = int32(args, i + 1);
+  if (typeof count === 'string') return 'ERR invalid number of vertices';
+  if (count < 3 || 2 * count > left - 1) return 'ERR GEOSEARCH BYPOLYGON must have at least 3 vertices';
+  const longitudes = new Float64Array(count);
+  const latitudes = new Float64Array(count);
+  for (let n = 0; n < count; n++) {
+    const fault = parsePlace(args, i + 2 + 2 * n, place);
+    if (fault !== undefined) return fault;
+    longitudes[n] = place.longitude;
+    latitudes[n] = place.latitude;
+  }
+  query.shape = 'polygon';
+  query.area.polygon = new Polygon(longitudes, latitudes);
+  return 2 + 2 * count;
+}
+
+/** Returns whether BYPOLYGON is among the options from argument `from` on. */
+export function hasPolygon(args: Args, from: number): boolean {
+  for (let i = from; i < args.count; i += args.is(i, 'FROMMEMBER') ? 2 : 1) if (args.is(i, 'BYPOLYGON')) return true;
+  return false;
+}
+
 /** Parses FROMMEMBER or FROMLONLAT, BYRADIUS or BYBOX. Each may be repeated, but excludes its alternative. */
 function areaOption(args: Args, i: number, view: ZsetView, query: Query, centers: Set<string>): Option {
+  if (query.shape === 'polygon') return undefined;
   const { area } = query;
   const left = args.count - i - 1;
   if (args.is(i, 'FROMMEMBER') && left >= 1 && !centers.has('place')) {
@@ -133,17 +162,19 @@ function parseHead(args: Args, form: SearchForm, view: ZsetView, { area }: Query
 }
 
 /** Returns errors as text. */
-function parseQuery(args: Args, form: SearchForm, view: ZsetView): Query | string {
+function parseQuery({ args, machineVersion }: CommandContext, form: SearchForm, view: ZsetView): Query | string {
   const query = new Query();
   const fault = parseHead(args, form, view, query);
   if (fault !== undefined) return fault;
   if (form.stores === 'always') query.storeAt = 1;
   const centers = new Set<string>();
+  const takesPolygon = form.center === 'option' && machineVersion >= NEWER_COMMANDS_SINCE;
   for (let i = form.options; i < args.count;) {
     const taken =
       replyOption(args, i, query) ??
       storeOption(args, i, form.stores, query) ??
       (form.center === 'option' ? areaOption(args, i, view, query, centers) : undefined) ??
+      (takesPolygon ? polygonOption(args, i, query, centers) : undefined) ??
       Errors.syntax;
     if (typeof taken === 'string') return taken;
     i += taken;
@@ -152,7 +183,8 @@ function parseQuery(args: Args, form: SearchForm, view: ZsetView): Query | strin
     const what = form.stores === 'always' ? 'GEOSEARCHSTORE' : 'STORE option in GEORADIUS';
     return `ERR ${what} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`;
   }
-  if (form.center === 'option') {
+  query.area.polygon?.locateCenter(query.area.center);
+  if (form.center === 'option' && query.shape !== 'polygon') {
     if (centers.size === 0) return `ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ${args.latin1(0)}`;
     if (query.shape === undefined)
       return `ERR exactly one of BYRADIUS and BYBOX can be specified for ${args.latin1(0)}`;
@@ -232,10 +264,10 @@ function store(context: CommandContext, view: ZsetView, query: Query, found: Fou
 }
 
 export function handleSearch(context: CommandContext, form: SearchForm): void {
-  const { args, reply } = context;
+  const { reply } = context;
   const view = readZset(context, form.source);
   if (view === undefined) return;
-  const query = parseQuery(args, form, view);
+  const query = parseQuery(context, form, view);
   if (typeof query === 'string') return reply.error(query);
   const found = search(view, query);
   if (query.storeAt === 0) replyFound(context, view, query, found);

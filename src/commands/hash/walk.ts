@@ -1,11 +1,11 @@
 // Commands HSCAN and HRANDFIELD. HSCAN's cursor is that of SCAN (commands/keys-scan.ts); a packed hash comes whole, as
 // in Redis. Random samples use the order of fields, whatever the hash's form.
 import type { Handle } from '../../store/keyspace/database.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
-import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
+import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../random-sample.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { countFields, hashesOf, isHash, lookupHash, nextField, replyEmpty, replyNull } from './values.ts';
@@ -27,9 +27,9 @@ function handleHscan(context: CommandContext): void {
     return reply.array(0);
   }
   if (!isHash(context, key)) return;
-  const options = parseScanOptions(args, 3, false);
+  const options = parseScanOptions(args, 'HSCAN', context.machineVersion);
   if (typeof options === 'string') return reply.error(options);
-  const { pattern } = options;
+  const { pattern, namesOnly } = options;
   replyElements(context, hashes, key, hashes.isPacked(key), cursor, options.count, () => {
     if (context.hasRunOut(key, hashes.deadline())) return 0;
     const field = hashes.field();
@@ -39,6 +39,7 @@ function handleHscan(context: CommandContext): void {
     )
       return 0;
     reply.bulk(field.bytes, field.start, field.end);
+    if (namesOnly) return 1;
     const { bytes, start, end } = hashes.value();
     reply.bulk(bytes, start, end);
     return 2;
@@ -142,6 +143,7 @@ export const hashWalkCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     summary: 'Returns fields of a hash with their values, some at a time',
     complexity: 'O(1) for a call, O(N) for the whole walk',
+    laterOptions: newerOptions((args) => namesOnlyWord(args, 'HSCAN')),
     handler: handleHscan,
   }),
 ];

@@ -27,6 +27,7 @@ const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
     'hexpiretime',
     'hpexpiretime',
   ],
+  'digest',
   ...['llen', 'lindex', 'lrange', 'lpos'],
   ...[
     'sismember',

@@ -6,8 +6,10 @@
 import { formatDouble17 } from '../../base/double.ts';
 import { Args } from '../../resp/args.ts';
 import { refusalIn, scopeOf } from '../acl/refusals.ts';
+import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
+import { namesOnlyWord } from '../keys-scan.ts';
 import { NAN_TEXT } from '../lua/numbers.ts';
 import { LuaTable, type LuaValue } from '../lua/values.ts';
 import type { CallStats } from '../scripting.ts';
@@ -126,10 +128,12 @@ export class ScriptCalls {
 
   /** Finds a command for redis.acl_check_cmd. Returns errors as text. */
   find(run: ScriptRun, words: readonly LuaValue[]): CommandSpec | string | undefined {
-    const refused = this.#fill(run, words);
-    if (refused !== undefined) return refused;
+    const fault = this.#fill(run, words);
+    if (fault !== undefined) return fault;
     const spec = this.#table.lookup(this.#args);
-    return (spec?.machineVersion ?? 0) > this.#context!.machineVersion ? undefined : spec;
+    // Builds before this version found all of their commands, whatever the log's version.
+    const known = Math.max(this.#context!.machineVersion, NEWER_COMMANDS_SINCE - 1);
+    return (spec?.machineVersion ?? 0) > known ? undefined : spec;
   }
 
   /** Checks the rights for the command that `find` returned. */
@@ -169,7 +173,10 @@ export class ScriptCalls {
   #refusal(run: ScriptRun, spec: CommandSpec | undefined, callable: Callable | undefined): string | undefined {
     const context = this.#context!;
     if (spec === undefined || (spec.machineVersion ?? 0) > context.machineVersion) return Refusal.unknown;
-    const { arity } = spec;
+    const later = spec.laterOptions;
+    const arity =
+      (later !== undefined && context.machineVersion < later.machineVersion ? later.arityBefore : undefined) ??
+      spec.arity;
     const { count } = this.#args;
     if (arity >= 0 ? count !== arity : count < -arity) return Refusal.arity;
     if (callable === undefined) return Refusal.forbidden;
@@ -206,7 +213,7 @@ export class ScriptCalls {
     run.budget.allocate(0);
     run.budget.spend(0);
     const value = reply.take();
-    return isWholeScan ? sortedScan(value) : value;
+    return isWholeScan ? sortedScan(value, args) : value;
   }
 }
 
@@ -228,14 +235,15 @@ function askForAll(context: CommandContext): boolean {
   return true;
 }
 
-/** Sorts members by their bytes, each with its score. */
-function sortedScan(reply: LuaValue): LuaValue {
+/** Sorts the members in the reply to these arguments by their bytes, each with its score unless NOSCORES was given. */
+function sortedScan(reply: LuaValue, args: Args): LuaValue {
   const list = reply instanceof LuaTable ? reply.get(2) : undefined;
   if (!(list instanceof LuaTable)) return reply;
   const items = list.items();
-  const pairs: (readonly [member: string, score: LuaValue])[] = [];
-  for (let i = 0; i < items.length; i += 2) pairs.push([items[i] as string, items[i + 1]]);
-  pairs.sort(([a], [b]) => (a < b ? -1 : 1));
-  list.replaceItems(pairs.flat());
+  const width = namesOnlyWord(args, 'ZSCAN') === undefined ? 2 : 1;
+  const members: LuaValue[][] = [];
+  for (let i = 0; i < items.length; i += width) members.push(items.slice(i, i + width));
+  members.sort(([a], [b]) => ((a as string) < (b as string) ? -1 : 1));
+  list.replaceItems(members.flat());
   return reply;
 }

@@ -1,7 +1,9 @@
 // Steps of commands that read whole values or all keys but reply little. They are charged in advance, so that scripts
 // that repeat such a command end in time.
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
+import { comparisonAt, NEWER_COMMANDS_SINCE, setComparison } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { hasPolygon } from '../geo/search.ts';
 import type { CommandSpec } from '../spec.ts';
 import { pushKeyPositions } from '../table.ts';
 
@@ -13,6 +15,7 @@ const BYTES_PER_STEP = 16;
 const WHOLE: ReadonlySet<string> = new Set([
   ...[
     'copy',
+    'digest',
     'dump',
     'sort',
     'sort_ro',
@@ -30,7 +33,18 @@ const WHOLE: ReadonlySet<string> = new Set([
   ...['georadius', 'georadius_ro', 'georadiusbymember', 'georadiusbymember_ro', 'geosearch', 'geosearchstore'],
 ]);
 export const goesThroughWhole = ({ name }: CommandSpec): boolean =>
-  name === 'keys' || name === 'lcs' || WHOLE.has(name);
+  name === 'keys' || name === 'lcs' || name === 'set' || name === 'delex' || WHOLE.has(name);
+
+function comparesDigest({ args, machineVersion }: CommandContext, name: 'set' | 'delex'): boolean {
+  if (machineVersion < NEWER_COMMANDS_SINCE || args.count < 4) return false;
+  return (name === 'set' ? setComparison(args) : comparisonAt(args, 2))?.ofDigest === true;
+}
+
+/** Returns how many times the usual steps a search takes: each member is tested against every edge of a polygon. */
+function searchFactor({ args, machineVersion }: CommandContext, name: string): number {
+  if (machineVersion < NEWER_COMMANDS_SINCE || !name.startsWith('geosearch')) return 1;
+  return hasPolygon(args, name === 'geosearch' ? 2 : 3) ? 1 + args.count / ELEMENT_STEPS / 2 : 1;
+}
 
 /** Returns 0 for other types. */
 function stringBytes({ keyspace }: CommandContext, key: Handle): number {
@@ -51,12 +65,13 @@ export function stepsThroughWhole(context: CommandContext, spec: CommandSpec): n
   const { args, db } = context;
   if (spec.name === 'keys') return db.size * KEY_STEPS;
   if (spec.name === 'lcs') return (lengthAt(context, 1) * lengthAt(context, 2)) / 2;
+  if ((spec.name === 'set' || spec.name === 'delex') && !comparesDigest(context, spec.name)) return 0;
   let steps = 0;
   pushKeyPositions(spec, args, (position) => {
     const key = db.find(args.bytes, args.start(position), args.end(position));
     if (key !== 0) steps += stepsThrough(context, key);
   });
-  return Math.ceil(steps);
+  return Math.ceil(steps * searchFactor(context, spec.name));
 }
 
 function lengthAt(context: CommandContext, position: number): number {

@@ -126,7 +126,7 @@ function handleSscan(context: CommandContext): void {
     return reply.array(0);
   }
   if (!isSet(context, key)) return;
-  const options = parseScanOptions(args, 3, false);
+  const options = parseScanOptions(args, 'SSCAN', context.machineVersion);
   if (typeof options === 'string') return reply.error(options);
   const sets = setsOf(keyspace);
   const { pattern } = options;

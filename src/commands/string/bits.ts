@@ -1,9 +1,8 @@
 // Strings as arrays of bits: SETBIT, GETBIT, BITCOUNT, BITPOS, BITOP.
-import { copyBytes } from '../../base/bytes.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { countOnes, findOther } from '../../store/memory/bits.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
@@ -14,6 +13,7 @@ const bitFault = 'ERR bit is not an integer or out of range';
 const bitArgumentFault = 'ERR The bit argument must be 1 or 0.';
 const notFault = 'ERR BITOP NOT must be called with a single source key.';
 
+const NO_BYTES = new Uint8Array(0);
 const scratch = new Uint8Array(1);
 
 /** Returns a bit offset, or NaN. */
@@ -144,24 +144,82 @@ function handleBitpos(context: CommandContext): void {
   reply.integer(found === -1 && bit === 0 && args.count < 5 ? length * 8 : found);
 }
 
-type Operation = 'AND' | 'OR' | 'XOR' | 'NOT';
-const OPERATIONS: readonly Operation[] = ['AND', 'OR', 'XOR', 'NOT'];
+/** Operations on the first source and the union of the others, as functions of one byte of each. */
+const WITH_UNION = {
+  DIFF: (first: number, others: number) => first & ~others,
+  DIFF1: (first: number, others: number) => others & ~first,
+  ANDOR: (first: number, others: number) => first & others,
+} as const;
+const OLD_OPERATIONS = ['AND', 'OR', 'XOR', 'NOT'] as const;
+const NEWER_OPERATIONS = ['DIFF', 'DIFF1', 'ANDOR', 'ONE'] as const;
+type Operation = (typeof OLD_OPERATIONS | typeof NEWER_OPERATIONS)[number];
 
-function combine(target: Uint8Array, source: Uint8Array, start: number, end: number, operation: Operation): void {
-  const length = end - start;
-  if (operation === 'OR') for (let i = 0; i < length; i++) target[i]! |= source[start + i]!;
-  else if (operation === 'XOR') for (let i = 0; i < length; i++) target[i]! ^= source[start + i]!;
-  else {
-    for (let i = 0; i < length; i++) target[i]! &= source[start + i]!;
-    target.fill(0, length);
+const newerOperation = (args: Args): Operation | undefined => NEWER_OPERATIONS.find((name) => args.is(1, name));
+const isWithUnion = (operation: Operation): operation is keyof typeof WITH_UNION => operation in WITH_UNION;
+
+/** Sources of BITOP. Each call returns a view that is valid until the next; a missing key is empty. */
+interface Operands {
+  readonly count: number;
+  /** Length of the longest. Shorter ones count as filled with zeros. */
+  readonly length: number;
+  readonly at: (i: number) => Uint8Array;
+}
+
+/** Combines the operands from `from` on. */
+function fold({ count, length, at }: Operands, from: number, operation: 'AND' | 'OR' | 'XOR'): Uint8Array {
+  const result = new Uint8Array(length);
+  result.set(at(from));
+  for (let n = from + 1; n < count; n++) {
+    const source = at(n);
+    if (operation === 'OR') for (let i = 0; i < source.length; i++) result[i]! |= source[i]!;
+    else if (operation === 'XOR') for (let i = 0; i < source.length; i++) result[i]! ^= source[i]!;
+    else {
+      for (let i = 0; i < source.length; i++) result[i]! &= source[i]!;
+      result.fill(0, source.length);
+    }
   }
+  return result;
+}
+
+/** Returns the bits that exactly one operand has. */
+function inExactlyOne({ count, length, at }: Operands): Uint8Array {
+  const once = new Uint8Array(length);
+  const seen = new Uint8Array(length);
+  for (let n = 0; n < count; n++) {
+    const source = at(n);
+    for (let i = 0; i < source.length; i++) {
+      once[i] = (once[i]! & ~source[i]!) | (source[i]! & ~seen[i]!);
+      seen[i]! |= source[i]!;
+    }
+  }
+  return once;
+}
+
+/** Returns a buffer of its own, since the target may be a source. A typed array is outside the JavaScript heap. */
+function combine(operands: Operands, operation: Operation): Uint8Array {
+  if (operation === 'ONE') return inExactlyOne(operands);
+  if (isWithUnion(operation)) {
+    const result = fold(operands, 1, 'OR');
+    const first = operands.at(0);
+    const ofBytes = WITH_UNION[operation];
+    for (let i = 0; i < result.length; i++) result[i] = ofBytes(i < first.length ? first[i]! : 0, result[i]!);
+    return result;
+  }
+  if (operation !== 'NOT') return fold(operands, 0, operation);
+  const result = fold(operands, 0, 'OR');
+  for (let i = 0; i < result.length; i++) result[i] = ~result[i]!;
+  return result;
 }
 
 function handleBitop(context: CommandContext): void {
   const { args, db, keyspace, reply } = context;
-  const operation = OPERATIONS.find((name) => args.is(1, name));
+  const operation =
+    OLD_OPERATIONS.find((name) => args.is(1, name)) ??
+    (context.machineVersion < NEWER_COMMANDS_SINCE ? undefined : newerOperation(args));
   if (operation === undefined) return reply.error(Errors.syntax);
   if (operation === 'NOT' && args.count !== 4) return reply.error(notFault);
+  if (isWithUnion(operation) && args.count < 5)
+    return reply.error(`ERR BITOP ${operation} must be called with at least two source keys.`);
   const sources: Handle[] = [];
   let length = 0;
   for (let i = 3; i < args.count; i++) {
@@ -170,14 +228,12 @@ function handleBitop(context: CommandContext): void {
     sources.push(key);
     if (key !== 0) length = Math.max(length, stringsOf(keyspace).length(key));
   }
-  // Needs its own buffer, since the target may be a source. A typed array is outside the JavaScript heap.
-  const result = new Uint8Array(length);
-  sources.forEach((key, i) => {
-    const { bytes, start, end } = key === 0 ? { bytes: result, start: 0, end: 0 } : stringsOf(keyspace).span(key);
-    if (i === 0) result.set(copyBytes(bytes, start, end));
-    else combine(result, bytes, start, end, operation);
-  });
-  if (operation === 'NOT') for (let i = 0; i < length; i++) result[i] = ~result[i]!;
+  const at = (i: number): Uint8Array => {
+    if (sources[i] === 0) return NO_BYTES;
+    const { bytes, start, end } = stringsOf(keyspace).span(sources[i]!);
+    return bytes.subarray(start, end);
+  };
+  const result = combine({ count: sources.length, length, at }, operation);
   const old = context.lookupWrite(2);
   if (length > 0) db.setStringRaw(args.bytes, args.start(2), args.end(2), result, 0, length, -1);
   else if (old !== 0) db.remove(old);
@@ -237,6 +293,7 @@ export const bitCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Combines strings bit by bit and stores the result',
     complexity: 'O(N) where N is the length of the longest',
+    laterOptions: newerOptions(newerOperation),
     handler: handleBitop,
   }),
 ];

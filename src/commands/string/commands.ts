@@ -1,18 +1,23 @@
 // Commands on whole strings: GET, SET, MGET, MSET and variants. Hot paths index the argument offsets directly and
 // create no strings.
 import type { Args } from '../../resp/args.ts';
-import { ValueType } from '../../store/keyspace/types.ts';
+import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import {
   deadlineFault,
+  integerClamped,
   keptDeadline,
+  NEWER_COMMANDS_SINCE,
+  newerOptions,
   parseStringOptions,
+  setComparison,
   positiveDeadline,
   SPAN_BASE_MS_MAX,
   stringOptions,
 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors, wrongArity } from '../errors.ts';
-import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { ALL_KEYS, NO_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { compare } from './comparisons.ts';
 import { isString, lookupWriteCounted, replyString, setTo } from './values.ts';
 
 const validateDeadline = (
@@ -32,6 +37,8 @@ function handleSet(context: CommandContext): void {
   }
   if (!parseStringOptions(args, 3, 'set')) return reply.error(Errors.syntax);
   const options = stringOptions;
+  if (options.comparison !== undefined && context.machineVersion < NEWER_COMMANDS_SINCE)
+    return reply.error(Errors.syntax);
   let expiryMs = -1;
   if (options.expireAt !== 0) {
     expiryMs = positiveDeadline(args, options.expireAt, options.unitMs, options.absolute ? 0 : context.nowMs);
@@ -40,18 +47,24 @@ function handleSet(context: CommandContext): void {
     expiryMs = keptDeadline(expiryMs);
   }
   const key = options.get ? lookupWriteCounted(context, 1) : context.lookupWrite(1);
-  if (options.get) {
-    if (key === 0) reply.null();
-    else if (!isString(context, key)) return;
-    else replyString(context, key);
-  }
-  if (options.nx ? key !== 0 : options.xx && key === 0) {
-    if (!options.get) reply.null();
-    return;
-  }
+  if (options.get && key !== 0 && !isString(context, key)) return;
+  const isMet = meetsConditions(context, key);
+  if (typeof isMet === 'string') return reply.error(isMet);
+  if (options.get && key !== 0) replyString(context, key);
+  else if (options.get || !isMet) reply.null();
+  if (!isMet) return;
   if (options.keepTtl && key !== 0) expiryMs = context.keyspace.expiryMs(key);
   setTo(context, 2, expiryMs);
   if (!options.get) reply.ok();
+}
+
+/** Returns whether SET's parsed options let it write the key, or an error text. A missing key equals nothing. */
+function meetsConditions(context: CommandContext, key: Handle): boolean | string {
+  const { nx, xx, comparison, comparedAt } = stringOptions;
+  if (key === 0) return !xx && comparison?.wantsEqual !== true;
+  if (nx || comparison === undefined) return !nx;
+  if (context.keyspace.type(key) !== ValueType.string) return Errors.wrongType;
+  return compare(context, key, comparison, comparedAt);
 }
 
 function validateSet(args: Args): string | undefined {
@@ -159,9 +172,47 @@ function handleMsetnx(context: CommandContext): void {
   reply.integer(1);
 }
 
+const INT32_MAX = 0x7fff_ffff;
+
+/** Returns the position after MSETEX's pairs and fills `stringOptions`, or returns an error text. */
+function parseMsetex(args: Args): number | string {
+  const pairs = integerClamped(args, 1);
+  if (!(pairs >= 1 && pairs <= INT32_MAX)) return 'ERR invalid numkeys value';
+  const end = 2 + 2 * pairs;
+  if (end > args.count) return 'ERR wrong number of key-value pairs';
+  return parseStringOptions(args, end, 'msetex') ? end : Errors.syntax;
+}
+
+function validateMsetex(args: Args): string | undefined {
+  const end = parseMsetex(args);
+  if (typeof end === 'string') return end;
+  const { expireAt, unitMs, absolute } = stringOptions;
+  return expireAt === 0 ? undefined : validateDeadline(args, expireAt, unitMs, absolute, 'msetex');
+}
+
+function handleMsetex(context: CommandContext): void {
+  const { args, reply, db, keyspace } = context;
+  const end = parseMsetex(args);
+  if (typeof end === 'string') return reply.error(end);
+  const { nx, xx, keepTtl, expireAt, unitMs, absolute } = stringOptions;
+  const askedMs = expireAt === 0 ? -1 : positiveDeadline(args, expireAt, unitMs, absolute ? 0 : context.nowMs);
+  const fault = deadlineFault(askedMs, 'msetex');
+  if (fault !== undefined) return reply.error(fault);
+  for (let i = 2; (nx || xx) && i < end; i += 2) if ((context.lookupWrite(i) !== 0) === nx) return reply.integer(0);
+  const { bytes, starts, ends } = args;
+  for (let i = 2; i < end; i += 2) {
+    const old = keepTtl ? context.lookupWrite(i) : 0;
+    const expiryMs = old === 0 ? askedMs : keyspace.expiryMs(old);
+    db.setString(bytes, starts[i]!, ends[i]!, bytes, starts[i + 1]!, ends[i + 1]!, expiryMs);
+    context.listener?.repeat?.(['SET', args.view(i), args.view(i + 1), ...(expiryMs === -1 ? [] : ['PXAT', expiryMs])]);
+    context.dirty++;
+  }
+  reply.integer(1);
+}
+
 function setKeyFlags(args: Args): readonly string[] {
   for (let i = 3; i < args.count; i++) if (args.is(i, 'GET')) return ['RW', 'access', 'update'];
-  return ['OW', 'update'];
+  return [setComparison(args) === undefined ? 'OW' : 'RW', 'update'];
 }
 
 const command = family({ group: 'string', categories: ['string'], keys: ONE_KEY });
@@ -233,6 +284,23 @@ export const stringCommands: readonly CommandSpec[] = [
     handler: handleMset,
   }),
 
+  command('msetex', {
+    usage:
+      'numkeys (key value)... [NX|XX] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]',
+    arity: -4,
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keys: NO_KEYS,
+    keysCountedAt: 1,
+    countedStep: 2,
+    keyFlags: ['OW', 'update'],
+    since: '8.4.0',
+    machineVersion: NEWER_COMMANDS_SINCE,
+    summary: 'Sets several keys with one deadline, all or none',
+    complexity: 'O(N) where N is the number of keys',
+    validate: validateMsetex,
+    handler: handleMsetex,
+  }),
+
   command('msetnx', {
     usage: '(key value)...',
     arity: -3,
@@ -266,6 +334,7 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlagsFrom: setKeyFlags,
     since: '1.0.0',
     summary: 'Sets a key, whatever it held',
+    laterOptions: newerOptions((args) => setComparison(args)?.word),
     validate: validateSet,
     handler: handleSet,
   }),

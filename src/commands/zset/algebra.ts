@@ -2,8 +2,9 @@
 // (draft.ts); a destination may be one of the sources.
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import type { LaterOptions } from '../declaration.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
@@ -19,7 +20,7 @@ const UNION_MEMBERS_MAX_1 = 2 ** 24;
 const unionTooLarge = `ERR a union of more than ${UNION_MEMBERS_MAX_1} members is stored once every node runs a release with machine version 2`;
 
 type Operation = 'union' | 'inter' | 'diff';
-type Aggregate = 'sum' | 'min' | 'max';
+type Aggregate = 'sum' | 'min' | 'max' | 'count';
 type Result = 'reply' | 'store' | 'count';
 
 interface Form {
@@ -47,14 +48,15 @@ function parseKeyCount(args: Args, form: Form): number | string {
   return keys > args.count - form.countAt - 1 ? Errors.syntax : keys;
 }
 
-function parseAggregate(args: Args, i: number): Aggregate | undefined {
+function parseAggregate(args: Args, i: number, machineVersion: number): Aggregate | undefined {
+  if (args.is(i, 'COUNT') && machineVersion >= NEWER_COMMANDS_SINCE) return 'count';
   if (args.is(i, 'SUM')) return 'sum';
   if (args.is(i, 'MIN')) return 'min';
   return args.is(i, 'MAX') ? 'max' : undefined;
 }
 
 /** Parses the options after the keys. Returns errors as text. */
-function parseOptions(args: Args, form: Form, keys: number): Query | string {
+function parseOptions(args: Args, form: Form, keys: number, machineVersion: number): Query | string {
   let weights: Float64Array | undefined;
   let aggregate: Aggregate | undefined = 'sum';
   let withScores = false;
@@ -71,7 +73,7 @@ function parseOptions(args: Args, form: Form, keys: number): Query | string {
         if (Number.isNaN(weights[key])) return weightNotFloat;
       }
     } else if (combines && left >= 2 && args.is(i, 'AGGREGATE')) {
-      aggregate = parseAggregate(args, i + 1);
+      aggregate = parseAggregate(args, i + 1, machineVersion);
       if (aggregate === undefined) return Errors.syntax;
       i += 2;
     } else if (form.result === 'reply' && args.is(i, 'WITHSCORES')) {
@@ -88,8 +90,12 @@ function parseOptions(args: Args, form: Form, keys: number): Query | string {
 
 const numberOr0 = (value: number): number => (Number.isNaN(value) ? 0 : value);
 
+/** Returns what a source adds for a member. COUNT takes every score as 1. */
+const weighted = (score: number, weight: number, aggregate: Aggregate): number =>
+  aggregate === 'count' ? weight : score * weight;
+
 function combine(a: number, b: number, aggregate: Aggregate): number {
-  if (aggregate === 'sum') return numberOr0(a + b);
+  if (aggregate === 'sum' || aggregate === 'count') return numberOr0(a + b);
   if (aggregate === 'min') return b < a ? b : a;
   return b > a ? b : a;
 }
@@ -99,7 +105,7 @@ function unite(draft: ZsetDraft, sources: Sources, aggregate: Aggregate, members
   for (let i = 0; i < sources.count; i++) {
     const view = sources.view(i);
     for (view.seek(0); view.valid; view.next()) {
-      const value = numberOr0(view.score * sources.weight(i));
+      const value = numberOr0(weighted(view.score, sources.weight(i), aggregate));
       view.load();
       const { memberBytes, memberStart, memberEnd } = view;
       const found = draft.find(memberBytes, memberStart, memberEnd);
@@ -121,12 +127,12 @@ function unite(draft: ZsetDraft, sources: Sources, aggregate: Aggregate, members
  */
 function scoreOfAll(score: number, first: MemberSource, sources: Sources, aggregate: Aggregate): number {
   const { memberBytes, memberStart, memberEnd } = first;
-  let value = numberOr0(score * sources.weight(0));
+  let value = numberOr0(weighted(score, sources.weight(0), aggregate));
   for (let i = 1; i < sources.count; i++) {
     const other =
       sources.handle(i) === sources.handle(0) ? score : sources.view(i).scoreOf(memberBytes, memberStart, memberEnd);
     if (Number.isNaN(other)) return NaN;
-    value = combine(value, other * sources.weight(i), aggregate);
+    value = combine(value, weighted(other, sources.weight(i), aggregate), aggregate);
   }
   return value;
 }
@@ -196,7 +202,7 @@ function handle(context: CommandContext, form: Form): void {
   if (typeof keys === 'string') return reply.error(keys);
   const sources = Sources.find(context, form.countAt + 1, keys);
   if (sources === undefined) return;
-  const query = parseOptions(args, form, keys);
+  const query = parseOptions(args, form, keys, context.machineVersion);
   if (typeof query === 'string') return reply.error(query);
   // Redis starts from the smallest set, which shows in infinities and rounding.
   sources.weigh(query.weights, form.operation !== 'diff');
@@ -227,6 +233,13 @@ const validate = (args: Args, form: Form): string | undefined => {
   return typeof keys === 'string' ? keys : undefined;
 };
 
+const countOption = (form: Form): LaterOptions =>
+  newerOptions((args) => {
+    const keys = parseKeyCount(args, form);
+    const query = typeof keys === 'string' ? keys : parseOptions(args, form, keys, NEWER_COMMANDS_SINCE);
+    return typeof query !== 'string' && query.aggregate === 'count' ? 'AGGREGATE COUNT' : undefined;
+  });
+
 const UNION_COST = 'O(N)+O(M*log(M)) with N members in all sets and M in the result';
 const INTER_COST = 'O(N*K)+O(M*log(M)) with N members in the smallest of K sets and M in the result';
 const DIFF_COST = 'O(N*K)+O(M*log(M)) with N members in the first of K sets and M in the result';
@@ -251,6 +264,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     summary: 'Returns the union of sorted sets',
     complexity: UNION_COST,
+    laterOptions: countOption(ZUNION),
     handler: (context) => handle(context, ZUNION),
   }),
   command('zunionstore', {
@@ -264,6 +278,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the union of sorted sets',
     complexity: UNION_COST,
     validate: (args) => validate(args, ZUNIONSTORE),
+    laterOptions: countOption(ZUNIONSTORE),
     handler: (context) => handle(context, ZUNIONSTORE),
   }),
   command('zinter', {
@@ -275,6 +290,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     summary: 'Returns the intersection of sorted sets',
     complexity: INTER_COST,
+    laterOptions: countOption(ZINTER),
     handler: (context) => handle(context, ZINTER),
   }),
   command('zinterstore', {
@@ -288,6 +304,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the intersection of sorted sets',
     complexity: INTER_COST,
     validate: (args) => validate(args, ZINTERSTORE),
+    laterOptions: countOption(ZINTERSTORE),
     handler: (context) => handle(context, ZINTERSTORE),
   }),
   command('zintercard', {

@@ -3,10 +3,10 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
-import { Errors } from '../errors.ts';
+import { Errors, wrongArity } from '../errors.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
 import {
@@ -163,12 +163,23 @@ function handleZmscore(context: CommandContext): void {
 
 function rank(context: CommandContext, reverse: boolean): void {
   const { args, reply } = context;
+  if (args.count > (context.machineVersion < NEWER_COMMANDS_SINCE ? 3 : 4))
+    return reply.error(wrongArity(reverse ? 'zrevrank' : 'zrank'));
+  const withScore = args.count === 4;
+  if (withScore && !args.is(3, 'WITHSCORE')) return reply.error(Errors.syntax);
   const view = readZset(context, 1);
   if (view === undefined) return;
   const at = view.rankOf(args.bytes, args.start(2), args.end(2));
-  if (at < 0) reply.null();
-  else reply.integer(reverse ? view.size - 1 - at : at);
+  if (at < 0) return withScore ? reply.nullArray() : reply.null();
+  if (withScore) reply.array(2);
+  reply.integer(reverse ? view.size - 1 - at : at);
+  if (withScore) reply.double(view.scoreOf(args.bytes, args.start(2), args.end(2)));
 }
+
+const WITHSCORE = {
+  ...newerOptions((args) => (args.count === 4 && args.is(3, 'WITHSCORE') ? 'WITHSCORE' : undefined)),
+  arityBefore: 3,
+};
 
 /** Removes and replies members from an end. The caller has written the array's head. */
 export function popMembers(
@@ -338,7 +349,8 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
   }),
   command('zrank', {
     usage: 'key member [WITHSCORE]',
-    arity: 3,
+    arity: -3,
+    laterOptions: WITHSCORE,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
     since: '2.0.0',
@@ -348,7 +360,8 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
   }),
   command('zrevrank', {
     usage: 'key member [WITHSCORE]',
-    arity: 3,
+    arity: -3,
+    laterOptions: WITHSCORE,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
     since: '2.0.0',

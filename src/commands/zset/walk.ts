@@ -1,11 +1,11 @@
 // Commands ZSCAN and ZRANDMEMBER. A tree is scanned in the order of its hash table (store/memory/linear-hash-table.ts);
 // a packed set comes whole.
 import { formatDouble17 } from '../../base/double.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
-import { invalidCursor, parseCursor, parseScanOptions } from '../keys-scan.ts';
+import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions } from '../keys-scan.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../random-sample.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ScoreText } from './score.ts';
@@ -41,9 +41,9 @@ function handleZscan(context: CommandContext): void {
     reply.bulkInteger(0);
     return reply.array(0);
   }
-  const options = parseScanOptions(args, 3, false);
+  const options = parseScanOptions(args, 'ZSCAN', context.machineVersion);
   if (typeof options === 'string') return reply.error(options);
-  const { pattern } = options;
+  const { pattern, namesOnly } = options;
   reply.array(2);
   // The cursor precedes the members, so a first scan computes it.
   reply.bulkInteger(view.scan(cursor, options.count));
@@ -57,10 +57,10 @@ function handleZscan(context: CommandContext): void {
     )
       return;
     reply.bulk(memberBytes, memberStart, memberEnd);
-    replyScoreText(context, view, score);
+    if (!namesOnly) replyScoreText(context, view, score);
     found++;
   });
-  reply.endArray(mark, found * 2);
+  reply.endArray(mark, namesOnly ? found : found * 2);
 }
 
 function replyPick(context: CommandContext, view: ZsetView, withScores: boolean): void {
@@ -141,11 +141,12 @@ export const zsetWalkCommands: readonly CommandSpec[] = [
     handler: handleZrandmember,
   }),
   command('zscan', {
-    usage: 'key cursor [MATCH pattern] [COUNT count]',
+    usage: 'key cursor [MATCH pattern] [COUNT count] [NOSCORES]',
     arity: -3,
     since: '2.8.0',
     summary: 'Returns members and scores, some at a time',
     complexity: 'O(1) for a call, O(N) for the whole walk',
+    laterOptions: newerOptions((args) => namesOnlyWord(args, 'ZSCAN')),
     handler: handleZscan,
   }),
 ];

@@ -1,6 +1,7 @@
 // Keyspace events of each command, as in Redis 7.0. Most commands have one event for each key that they change.
 // test/commands/differential-notifications.test.ts compares all write commands with redis-server.
 import type { NotificationClass } from '../../base/notification-classes.ts';
+import { parseStringOptions, stringOptions } from '../../commands/arguments.ts';
 import type { Args } from '../../resp/args.ts';
 
 export interface ChangedKey {
@@ -60,15 +61,18 @@ const setFields: Rule = (tell, _args, keys) => {
   }
 };
 
-/** Publishes an event for each value, even of the same key. */
+/** Publishes an event for each value, even of the same key. MSETEX counts its pairs, and may set a deadline. */
 const setMany: Rule = (tell, args, keys) => {
   const byName = new Map(keys.map((key) => [key.key, key]));
   const known = new Set<ChangedKey>();
-  for (let i = 1; i < args.count; i += 2) {
+  const [from, to] = args.is(0, 'MSETEX') ? [2, 2 + 2 * args.integer(1)] : [1, args.count];
+  const expires = hasWord(args, to, 'EX', 'PX', 'EXAT', 'PXAT');
+  for (let i = from; i < to; i += 2) {
     const key = byName.get(args.latin1(i));
     if (key === undefined) continue;
     if (key.isNew && !known.has(key)) tell('n', 'new', key);
     known.add(key);
+    if (expires) tell('g', 'expire', key);
     tell('$', 'set', key);
   }
 };
@@ -141,15 +145,18 @@ const del = either('g', 'del');
 
 /** Rules by command name; for a subcommand its own word. */
 export const EVENT_RULES: Readonly<Record<string, Rule>> = {
-  set: set((args) => hasWord(args, 3, 'EX', 'PX', 'EXAT', 'PXAT')),
+  set: set((args) => parseStringOptions(args, 3, 'set') && stringOptions.expireAt !== 0),
   setex: set(() => true),
   psetex: set(() => true),
   setnx: set(() => false),
   getset: set(() => false),
   mset: setMany,
   msetnx: setMany,
+  msetex: setMany,
   getex: either('g', (args) => (hasWord(args, 2, 'PERSIST') ? 'persist' : 'expire')),
   getdel: del,
+  delex: del,
+  delifeq: del,
   append: each('$', 'append'),
   setrange: each('$', 'setrange'),
   incr: each('$', 'incrby'),
@@ -157,6 +164,8 @@ export const EVENT_RULES: Readonly<Record<string, Rule>> = {
   incrby: each('$', 'incrby'),
   decrby: each('$', 'incrby'),
   incrbyfloat: each('$', 'incrbyfloat'),
+  // INCREX reports a change of the deadline itself.
+  increx: either('$', (args) => (hasWord(args, 2, 'BYFLOAT') ? 'incrbyfloat' : 'incrby')),
   setbit: each('$', 'setbit'),
   bitfield: each('$', 'setbit'),
   bitop: either('$', 'set'),

@@ -6,6 +6,7 @@ import type { ApplyListener, CommandContext, Repeated } from '../../commands/con
 import { stringsOf } from '../../commands/string/values.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { type ChangedKey, CommandChanges } from './changes.ts';
 import { find, commandForReplica, wordsOf } from './replica-commands.ts';
 
@@ -23,7 +24,7 @@ export interface KeyChange {
 }
 
 /** Commands that change any number of keys independently. */
-const OF_MANY_KEYS = new Set(['DEL', 'UNLINK', 'MSET', 'MSETNX']);
+const OF_MANY_KEYS = new Set(['DEL', 'UNLINK', 'MSET', 'MSETEX', 'MSETNX']);
 
 export class KeyChangeListener implements ApplyListener {
   readonly #tell: (change: KeyChange) => void;
@@ -106,7 +107,8 @@ export class KeyChangeListener implements ApplyListener {
 
   #setTo({ name }: ChangedKey, h: Handle): readonly Repeated[] {
     const { bytes, start, end } = stringsOf(this.#keyspace!).span(h);
-    return ['SET', name, bytes.subarray(start, end)];
+    const deadlineMs = this.#keyspace!.expiryMs(h);
+    return ['SET', name, bytes.subarray(start, end), ...(deadlineMs === NO_EXPIRY ? [] : ['PXAT', deadlineMs])];
   }
 
   /** Commands in `#repeated` have their key as first or second argument. */

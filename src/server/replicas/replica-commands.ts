@@ -2,6 +2,7 @@
 // nothing else, or one that states the outcome. Without a rule, the new values of the changed keys are sent.
 //
 // What must hold: no command sent depends on a clock, on chance, or on an expired key.
+import { parseStringOptions, stringOptions } from '../../commands/arguments.ts';
 import type { CommandContext, Repeated } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { hashesOf } from '../../commands/hash/values.ts';
@@ -124,10 +125,11 @@ function outcome(context: CommandContext, name: string, h: Handle): Words | unde
   const { args } = context;
   switch (name) {
     case 'set':
-      return setString(context, h, hasWord(args, 'KEEPTTL', 3));
+      return setString(context, h, parseStringOptions(args, 3, 'set') && stringOptions.keepTtl);
     case 'incrbyfloat':
       return setString(context, h, true);
     case 'getset':
+    case 'increx':
     case 'psetex':
     case 'setex':
     case 'setnx':

@@ -1,11 +1,11 @@
-// Random writes that a stock redis-server also supports.
-import { isNotInRedis } from '../../commands/newer-than-redis.ts';
+// Random writes whose results redis-server 7.0 can hold. It refuses the newer commands among them, but follows a node
+// that runs them.
 import { RARE, WRITES, type Make, type Situation } from '../../snapshots/any-command.ts';
 
-/** Matches the commands on hash field TTLs, which redis-server 7.0 lacks. Scripts call them too. */
-const OF_LATER_REDIS = /\b(H(GET|SET)EX|HGETDEL|HP?(EXPIRE|EXPIREAT|PERSIST))\b/i;
+/** Matches the commands on hash field TTLs and Bloom filters, which redis-server 7.0 lacks. Scripts call them too. */
+const OF_LATER_REDIS = /\b(BF|H(GET|SET)EX|HGETDEL|HP?(EXPIRE|EXPIREAT|PERSIST))\b/i;
 const makes: readonly Make[] = Object.entries(WRITES)
-  .filter(([name]) => !isNotInRedis(name) && !/^(holdfast|acl)/.test(name))
+  .filter(([name]) => !/^(holdfast|acl)/.test(name))
   .map(([, make]) => make);
 const rare = new Set([...RARE].map((name) => WRITES[name]));
 

@@ -1,0 +1,191 @@
+// Newer commands on strings, hashes, sorted sets and places: beside the server that has them, and in older logs.
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { REDIS_8 } from '../../../scripts/newer-servers.mjs';
+import { Prng } from '../../../src/base/prng.ts';
+import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
+import { ManualNode } from '../../server/manual-node.ts';
+import { besideNewer, eachSeed, expectSame } from '../beside-redis.ts';
+import { Harness } from '../harness.ts';
+import { OneNode } from '../one-node.ts';
+import { type Command, compareFamily, type Wire } from './compare.ts';
+import { DATA_FAMILIES, STRING_FAMILIES } from './data-families.ts';
+
+for (const family of DATA_FAMILIES) compareFamily(family);
+
+const EVENTS = ['--notify-keyspace-events', 'KAn'];
+
+/** Returns the events of each command, as one text. A publication marks where each command's events end. */
+async function eventsOf(
+  writer: Wire,
+  hearer: { wire(commands: readonly Command[], more?: number): Promise<string[]> },
+  commands: readonly Command[],
+): Promise<string[]> {
+  const last = '$4\r\nlast\r\n';
+  await writer.wire([['FLUSHALL']]);
+  await hearer.wire([['PSUBSCRIBE', '__keyspace*']]);
+  const mark = (word: string): Command => ['PUBLISH', '__keyspace', word];
+  await writer.wire([...commands.flatMap((command) => [command, mark('next')]), mark('last')]);
+  let heard = '';
+  while (!heard.endsWith(last)) heard += (await hearer.wire([], 1))[0]!;
+  return heard.split('$4\r\nnext\r\n');
+}
+
+for (const family of STRING_FAMILIES) {
+  besideNewer(family.server, `events of ${family.name}`, EVENTS, (oracle) => {
+    eachSeed([], 1, async (seed) => {
+      // Holdfast keeps Redis 7.0's events for a SET whose deadline has passed: set, expire, and later expired.
+      const commands = Array.from({ length: 600 }, family.commands(new Prng(seed))).filter(
+        (command) => command[0] === 'INCREX' || !command.some((word, i) => word === 'PXAT' && command[i + 1] === 5),
+      );
+      const node = await OneNode.start(...EVENTS);
+      onTestFinished(() => node.stop());
+      const ours = await eventsOf(node.connect(), node.connect(), commands);
+      const theirs = await eventsOf(oracle(), await oracle().connect(), commands);
+      expect(ours.join('')).toContain('set');
+      commands.forEach((_, i) => expectSame(ours[i]!, theirs[i]!, seed, commands, i));
+    });
+  });
+}
+
+besideNewer(REDIS_8, 'keys and their flags', [], (oracle) => {
+  test.each([
+    'SET k v IFEQ old',
+    'SET k v IFDNE digest EX 5',
+    'SET k v IFNE old GET',
+    'DELEX k',
+    'DELEX k IFDEQ digest',
+    'MSETEX 2 a 1 b 2 EX 5',
+    'MSETEX 0 a 1',
+    'MSETEX 3 a 1',
+    'INCREX k',
+  ])('%s', async (line) => {
+    const node = await OneNode.start();
+    onTestFinished(() => node.stop());
+    const question = [['COMMAND', 'GETKEYSANDFLAGS', ...line.split(' ')]];
+    expect(await node.connect().wire(question)).toEqual(await oracle().wire(question));
+  });
+});
+
+test('SET with GET and a digest of the wrong length gets one reply, and changes nothing', () => {
+  const harness = new Harness();
+  harness.run('SET', 'k', 'old');
+  expect(harness.wire('SET', 'k', 'new', 'IFDNE', 'abc', 'GET')).toBe(
+    '-ERR must be exactly 16 hexadecimal characters\r\n',
+  );
+  expect(harness.run('GET', 'k')).toBe('old');
+});
+
+test('a script gets the members of a large sorted set in order from ZSCAN with NOSCORES', () => {
+  const harness = new Harness();
+  const members = Array.from({ length: 201 }, (_, i) => `m${i}`);
+  members.forEach((member, i) => harness.run('ZADD', 'z', -i, member));
+  expect(harness.run('EVAL', "return redis.call('ZSCAN', 'z', 0, 'NOSCORES')", 0)).toEqual(['0', members.toSorted()]);
+});
+
+test('a polygon around a pole, whose centre is beyond all cells, finds its members once', () => {
+  const harness = new Harness();
+  harness.run('GEOADD', 'places', 10, 82, 'inside', 10, 70, 'outside');
+  const vertices = [-100, 80, 100, 80, 100, 85, -100, 85];
+  expect(harness.run('GEOSEARCH', 'places', 'BYPOLYGON', 4, ...vertices)).toEqual(['inside']);
+});
+
+describe('a script pays for what a command reads', () => {
+  const edges = Array.from({ length: 300 }, (_, i) => [i % 2, i % 3]).flat();
+  test.each<[Command, Command]>([
+    [
+      ['DIGEST', 'long'],
+      ['STRLEN', 'long'],
+    ],
+    [
+      ['SET', 'long', 'v', 'IFDEQ', '0'.repeat(16)],
+      ['SET', 'long', 'v', 'IFEQ', 'old'],
+    ],
+    [
+      ['DELEX', 'long', 'IFDEQ', '0'.repeat(16)],
+      ['DELEX', 'long', 'IFEQ', 'old'],
+    ],
+    [
+      ['GEOSEARCH', 'places', 'BYPOLYGON', 300, ...edges],
+      ['GEOSEARCH', 'places', 'BYPOLYGON', 3, ...edges.slice(0, 6)],
+    ],
+  ])('%#', (dear, cheap) => {
+    const harness = new Harness();
+    harness.settings['script-steps-max'] = 100_000;
+    harness.run('SETRANGE', 'long', 2_000_000, 'x');
+    for (let i = 0; i < 500; i++) harness.run('GEOADD', 'places', 50, 50, i);
+    const run = (command: Command): string => harness.wire('EVAL', 'redis.call(unpack(ARGV))', 0, ...command);
+    expect(run(dear)).toContain('budget of steps');
+    expect(run(cheap)).toBe('$-1\r\n');
+  });
+});
+
+describe('in a log of the version before', () => {
+  const BEFORE = NEWER_COMMANDS_SINCE - 1;
+  const SYNTAX = 'ERR syntax error';
+  const UNKNOWN = 'ERR Unknown Redis command called from script';
+  const TRIANGLE = 'BYPOLYGON 3 0 0 0 1 1 0';
+  const CASES: ReadonlyArray<readonly [line: string, refusedAs: string, inScript: string]> = [
+    ...['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'].map((word) => [`SET k v ${word} x`, `set ${word}`, SYNTAX] as const),
+    ...['DIFF', 'DIFF1', 'ANDOR', 'ONE'].map((word) => [`BITOP ${word} k a b`, `bitop ${word}`, SYNTAX] as const),
+    ['DIGEST k', 'digest', UNKNOWN],
+    ['DELEX k', 'delex', UNKNOWN],
+    ['DELIFEQ k v', 'delifeq', UNKNOWN],
+    ['MSETEX 1 k v', 'msetex', UNKNOWN],
+    ['INCREX k', 'increx', UNKNOWN],
+    ['ZRANK z m WITHSCORE', 'zrank WITHSCORE', 'ERR Wrong number of args calling Redis command from script'],
+    ['ZREVRANK z m WITHSCORE', 'zrevrank WITHSCORE', 'ERR Wrong number of args calling Redis command from script'],
+    ['HSCAN h 0 NOVALUES', 'hscan NOVALUES', SYNTAX],
+    ['ZSCAN z 0 NOSCORES', 'zscan NOSCORES', SYNTAX],
+    ['ZUNION 1 z AGGREGATE COUNT', 'zunion AGGREGATE COUNT', SYNTAX],
+    ['ZINTER 1 z AGGREGATE COUNT', 'zinter AGGREGATE COUNT', SYNTAX],
+    ['ZUNIONSTORE k 1 z AGGREGATE COUNT', 'zunionstore AGGREGATE COUNT', SYNTAX],
+    ['ZINTERSTORE k 1 z AGGREGATE COUNT', 'zinterstore AGGREGATE COUNT', SYNTAX],
+    [`GEOSEARCH z ${TRIANGLE}`, 'geosearch BYPOLYGON', SYNTAX],
+    [`GEOSEARCHSTORE k z ${TRIANGLE}`, 'geosearchstore BYPOLYGON', SYNTAX],
+  ];
+
+  function older(): Harness {
+    const harness = new Harness();
+    harness.context.machineVersion = BEFORE;
+    harness.run('HSET', 'h', 'f', 'v');
+    harness.run('ZADD', 'z', 1, 'm');
+    return harness;
+  }
+
+  function replyAtGate(line: string): string {
+    const node = new ManualNode();
+    node.tell({ type: 'versions', others: [{ id: 2, name: 'n2', machineVersion: BEFORE }] });
+    node.state('leader', 1, 1);
+    node.noop();
+    node.commitAll();
+    const client = node.connect();
+    client.send('MULTI');
+    client.take();
+    client.send(line);
+    return client.take();
+  }
+
+  test.each(CASES)('%s is refused, and fails in a script as it did', (line, refusedAs, inScript) => {
+    expect(replyAtGate(line)).toMatch(new RegExp(`^-ERR '${refusedAs}' needs machine version 5 .* node n2 runs`));
+    expect(older().wire('EVAL', 'return redis.pcall(unpack(ARGV))', 0, ...line.split(' '))).toBe(`-${inScript}\r\n`);
+  });
+
+  test.each([
+    'SET IFEQ IFEQ',
+    'HSCAN h 0 MATCH NOVALUES',
+    'ZUNION 2 AGGREGATE COUNT',
+    'GEOSEARCH BYPOLYGON FROMMEMBER BYPOLYGON BYRADIUS 1 m',
+  ])('%s has no newer option', (line) => {
+    expect(replyAtGate(line)).toBe('+QUEUED\r\n');
+  });
+
+  test('other scans do not know the newer options either', () => {
+    expect(older().run('SCAN', 0, 'NOVALUES', 'x')).toEqual({ error: SYNTAX });
+  });
+
+  test('redis.acl_check_cmd does not find a newer command', () => {
+    const check = "return redis.acl_check_cmd('DELEX', 'k')";
+    expect(older().wire('EVAL', check, 0)).toContain('Invalid command passed to redis.acl_check_cmd()');
+    expect(new Harness().run('EVAL', check, 0)).toBe(1);
+  });
+});
