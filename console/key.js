@@ -1,5 +1,6 @@
 // The view of one key: its value and, in edit mode, the actions on it.
 import { errorOf, Refused, run, runAll } from './api.js';
+import { BLOOM_FILTER, showFilter } from './filter.js';
 import { confirmed, copyButton, h, put, toast } from './dom.js';
 import { bytes, shown, some, span } from './format.js';
 import { showGroups } from './groups.js';
@@ -44,7 +45,9 @@ export async function showKey(app, place, at, changed, isEditing = false) {
     return;
   }
   const kind = KINDS[type];
-  const length = await run([kind?.length ?? 'STRLEN', key], { db });
+  const isFilter = type === BLOOM_FILTER;
+  const length = await run([kind?.length ?? (isFilter ? 'BF.CARD' : 'STRLEN'), key], { db });
+  const unit = isFilter ? 'items' : kind?.unit;
   /** @type {Write} */
   const write = (commands, said, seen) =>
     app.attempt(async () => {
@@ -54,7 +57,7 @@ export async function showKey(app, place, at, changed, isEditing = false) {
     });
   const facts = [
     type,
-    kind === undefined ? bytes(length) : some(length, kind.unit),
+    unit === undefined ? bytes(length) : some(length, unit),
     typeof memory === 'number' ? `${bytes(memory)} in memory` : '',
     errorOf(encoding) === undefined ? String(encoding) : '',
     ttl >= 0 ? `TTL ${span(ttl / 1000)}` : 'no TTL',
@@ -89,6 +92,7 @@ export async function showKey(app, place, at, changed, isEditing = false) {
       Math.max(1, Math.min(STRETCH_MAX, Math.floor(STRETCH_BYTES / size))),
       isEditing ? write : undefined,
     );
+  else if (isFilter) await showFilter(app, content, at, isEditing ? write : undefined);
   else await showText(app, content, at, length, isEditing ? write : undefined);
   if (type === 'stream') await showGroups(groups, at);
 }

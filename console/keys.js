@@ -6,6 +6,7 @@ import { showKey } from './key.js';
 import { linkedKey, linkOf } from './links.js';
 import { newKey } from './new-key.js';
 import { searchOf } from './search.js';
+import { BLOOM_FILTER } from './filter.js';
 import { KINDS } from './values.js';
 
 /** @typedef {import('./format.js').Bytes} Bytes */
@@ -49,7 +50,7 @@ export function keys(app) {
     'select',
     { 'aria-label': 'Type', onchange: () => void app.attempt(() => search(true)) },
     h('option', { value: '' }, 'all types'),
-    ['string', ...Object.keys(KINDS)].map((one) => h('option', { value: one }, one)),
+    ['string', ...Object.keys(KINDS), BLOOM_FILTER].map((one) => h('option', { value: one }, one)),
   );
 
   const loadDatabases = async () => {

@@ -11,11 +11,11 @@ export class Murmur64 {
   low = 0;
   high = 0;
 
-  hash(bytes: Uint8Array, start: number, end: number, seed: number): void {
+  hash(bytes: Uint8Array, start: number, end: number, seedLow: number, seedHigh = 0): void {
     this.#set(end - start, 0);
     this.#multiply();
-    let low = this.low ^ seed;
-    let high = this.high;
+    let low = this.low ^ seedLow;
+    let high = this.high ^ seedHigh;
     let at = start;
     for (; at + 8 <= end; at += 8) {
       this.#set(readUint32(bytes, at) | 0, readUint32(bytes, at + 4) | 0);

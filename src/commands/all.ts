@@ -1,6 +1,8 @@
 // Lists all value types and commands. New ones are added only here.
 import type { ValueTypeDefinition } from '../store/keyspace/value-type.ts';
 import { aclCommand } from './acl/commands.ts';
+import { bloomCommands } from './bloom/commands.ts';
+import { bloomType } from './bloom/type.ts';
 import { clientCommands } from './client.ts';
 import { clusterCommands } from './cluster.ts';
 import { commandInfoCommands } from './command-info.ts';
@@ -71,6 +73,7 @@ export const valueTypes: readonly ValueTypeDefinition[] = [
   setType,
   streamType,
   zsetType,
+  bloomType,
 ];
 
 export const allCommands: readonly CommandSpec[] = [
@@ -109,6 +112,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...bitfieldCommands,
   ...hyperLogLogCommands,
   ...geoCommands,
+  ...bloomCommands,
   ...hashReadCommands,
   ...hashWriteCommands,
   ...hashWalkCommands,

@@ -122,6 +122,8 @@ export class CommandContext {
   isShortOfReplicas = false;
   /** apply: number of changes, as Redis's server.dirty. */
   dirty = 0;
+  /** Work that a handler reports because neither arguments nor reply show it. A script pays it from its budget. */
+  steps = 0;
   /** The command comes from a client and not from a transaction. */
   mayWait = false;
   /** apply: set by a command that waits. */

@@ -10,6 +10,9 @@ import type { ValueDigest } from '../store/keyspace/value-type.ts';
 const EXPIRE = Buffer.from('!!expire!!', 'latin1');
 const FIELD_EXPIRE = Buffer.from('!!hexpire!!', 'latin1');
 
+/** Redis's numbers of the types where they are not Holdfast's. A Bloom filter is a value of a module there. */
+const REDIS_TYPES: Partial<Record<ValueType, number>> = { [ValueType.bloom]: 5, [ValueType.stream]: 6 };
+
 export class DatasetDigest {
   readonly #keyspace: Keyspace;
   readonly #sha1 = new Sha1();
@@ -48,24 +51,24 @@ export class DatasetDigest {
     return hexadecimal(value);
   }
 
-  /** Leaves the deadline out. */
+  /** Leaves the deadline out, and covers the contents of every type. */
   valueAlone(h: Handle): string {
     const value = this.#value.fill(0);
-    this.#xorElements(value, h);
+    this.#xorElements(value, h, true);
     return hexadecimal(value);
   }
 
   #xorValue(digest: Uint8Array, h: Handle): void {
-    this.#xorElements(digest, h);
+    // Redis digests only the type of a Bloom filter.
+    this.#xorElements(digest, h, this.#keyspace.type(h) !== ValueType.bloom);
     if (this.#keyspace.expiryMs(h) !== -1) this.#xor(digest, EXPIRE, 0, EXPIRE.length);
   }
 
-  #xorElements(digest: Uint8Array, h: Handle): void {
+  #xorElements(digest: Uint8Array, h: Handle, withContents: boolean): void {
     const keyspace = this.#keyspace;
     const type = keyspace.type(h);
-    // ValueType has Redis's numbers except for streams: in Redis modules come before them.
-    this.#mixWord(digest, type === ValueType.stream ? type + 1 : type);
-    keyspace.values(type).digest(h, this.#into(digest));
+    this.#mixWord(digest, REDIS_TYPES[type] ?? type);
+    if (withContents) keyspace.values(type).digest(h, this.#into(digest));
   }
 
   #into(digest: Uint8Array): ValueDigest {

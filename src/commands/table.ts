@@ -198,7 +198,7 @@ export function keySpecCount(spec: CommandDeclaration): number {
   return 1 + (spec.keyFlags ?? []).filter((flag) => flag === NEXT_KEY).length;
 }
 
-/** ACL categories of Redis 7.0, in its order. */
+/** ACL categories of Redis 7.0, in its order, and that of Redis 8's Bloom filters. */
 export const ACL_CATEGORIES = [
   'keyspace',
   'read',
@@ -221,6 +221,7 @@ export const ACL_CATEGORIES = [
   'connection',
   'transaction',
   'scripting',
+  'bloom',
 ] as const;
 
 /** Machine version from which HOLDFAST PUBLISH and IMPORTED are for operators only and not in @write. */

@@ -15,6 +15,9 @@ export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
   ...['delex', 'digest', 'msetex'].map((name) => [name, 'of Redis 8.4'] as const),
   ['increx', 'of Redis 8.8'],
   ['delifeq', 'of Valkey 9.0'],
+  ...'add card debug exists info insert loadchunk madd mexists reserve scandump'
+    .split(' ')
+    .map((name) => [`bf.${name}`, 'of the module RedisBloom, which comes with Redis 8'] as const),
   ['holdfast', 'ours'],
   ['sentinel', 'of redis-sentinel'],
 ]);

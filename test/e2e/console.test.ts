@@ -68,7 +68,14 @@ async function browseKeys(browser: Browser, node: TestNode, page: string): Promi
   await node.ask('XGROUP', 'CREATE', 'events', 'billing', '$', 'MKSTREAM');
   await browser.go(`${page}?groups#keys/0/events`);
   await browser.sees('billing', '#key');
-  await node.ask('DEL', 'renamed', 'document', 'events');
+  await node.ask('BF.ADD', 'seen', 'ann');
+  await browser.go(`${page}?filter#keys/0/seen`);
+  await browser.sees('1 item', '#key');
+  await browser.sees('Sub-filters', '#content');
+  await browser.type('#item', 'ann');
+  await browser.click('#check-item');
+  await browser.sees('probably added', '#content');
+  await node.ask('DEL', 'renamed', 'document', 'events', 'seen');
 }
 
 /** Commands as one types them, who is connected, and who may do what. */

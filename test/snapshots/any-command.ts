@@ -46,6 +46,7 @@ const set = (at: Situation): string => key('set', at);
 const l = (at: Situation): string => key('l', at);
 const x = (at: Situation): string => key('x', at);
 const hll = (at: Situation): string => key('hll', at);
+const filter = (at: Situation): string => key('bf', at);
 const any = (at: Situation): string => at.random.pick([s, h, z, set, l, x])(at);
 const text = ({ random }: Situation): string => random.pick(TEXTS);
 const whole = ({ random }: Situation): string => random.pick(['1', '-1', '100', '-70000', String(random.below(1e9))]);
@@ -394,6 +395,11 @@ export const WRITES: Readonly<Record<string, Make>> = {
     'STORE',
     any(at),
   ],
+  'bf.reserve': (at) => ['BF.RESERVE', filter(at), '0.05', at.random.between(1, 9), ...maybe(at, 'NONSCALING')],
+  'bf.add': (at) => ['BF.ADD', filter(at), text(at)],
+  'bf.madd': (at) => ['BF.MADD', filter(at), ...elements(at)],
+  'bf.insert': (at) => ['BF.INSERT', filter(at), 'CAPACITY', 2, ...maybe(at, 'EXPANSION', 1), 'ITEMS', ...elements(at)],
+  'bf.loadchunk': (at) => ['BF.LOADCHUNK', filter(at), at.random.between(4, 9), member(at)],
   sadd: (at) => ['SADD', set(at), ...elements(at)],
   srem: (at) => ['SREM', set(at), ...elements(at)],
   smove: (at) => ['SMOVE', set(at), set(at), element(at)],
@@ -526,6 +532,12 @@ export const READS: Readonly<Record<string, Make>> = {
   bitpos: (at) => ['BITPOS', s(at), 1],
   bitfield_ro: (at) => ['BITFIELD_RO', s(at), 'GET', 'i13', at.random.below(90)],
   pfcount: (at) => ['PFCOUNT', hll(at), ...maybe(at, hll(at))],
+  'bf.exists': (at) => ['BF.EXISTS', filter(at), element(at)],
+  'bf.mexists': (at) => ['BF.MEXISTS', filter(at), ...elements(at)],
+  'bf.card': (at) => ['BF.CARD', filter(at)],
+  'bf.info': (at) => ['BF.INFO', filter(at), ...maybe(at, 'SIZE')],
+  'bf.debug': (at) => ['BF.DEBUG', filter(at)],
+  'bf.scandump': (at) => ['BF.SCANDUMP', filter(at), at.random.pick([0, 1, 9])],
   llen: (at) => ['LLEN', l(at)],
   lindex: (at) => ['LINDEX', l(at), at.random.pick([0, -1, 3])],
   lrange: (at) => ['LRANGE', l(at), 0, -1],

@@ -27,6 +27,7 @@ function fileOf(random: Prng, longest: number): Uint8Array {
     harness.wire('ZADD', 'zset', random.below(100), noise(random, length));
     harness.wire('HSET', `hash ${length}`, 'f', noise(random, length));
   }
+  harness.wire('BF.INSERT', 'long filter', 'CAPACITY', 100_000, 'ITEMS', 'a', 'b');
   return write(harness.keyspace);
 }
 
@@ -64,6 +65,6 @@ describe('strings added up beside a load', () => {
       return strings.sums();
     };
     expect(sumsOf(file.subarray(0, file.length - 9))).toBe('the file ends too early');
-    expect(sumsOf(Buffer.from('REDIS0010\x07\x01a\x01b'))).toBe('type or opcode 7, which no snapshot has, at byte 9');
+    expect(sumsOf(Buffer.from('REDIS0010\x06\x01a\x01b'))).toBe('type or opcode 6, which no snapshot has, at byte 9');
   });
 });

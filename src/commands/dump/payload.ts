@@ -3,7 +3,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { typeIn } from '../../store/keyspace/value-type.ts';
 import { RdbError } from '../../store/rdb/error.ts';
-import { Opcode, PIECE_BYTES, VALKEY_VERSION_KNOWN } from '../../store/rdb/format.ts';
+import { Opcode, PIECE_BYTES, RdbType, VALKEY_VERSION_KNOWN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { endPayload, FOOTER_BYTES, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
@@ -47,7 +47,11 @@ export class PayloadReader {
   ): string | undefined {
     const version = payloadVersion(bytes, end);
     const type = typeIn(version === VALKEY_VERSION_KNOWN, bytes[start]!);
-    const missing = MISSING_TYPES[type];
+    const known = types.filter((each) => (each.machineVersion ?? 0) <= machineVersion);
+    const isKnownModule =
+      type === RdbType.module &&
+      known.some(({ moduleId }) => moduleId?.every((byte, i) => bytes[start + 1 + i] === byte));
+    const missing = isKnownModule ? undefined : MISSING_TYPES[type];
     if (missing !== undefined) return `${badData}: it holds ${missing.one}, which Holdfast does not have yet`;
     if (machineVersion < 3 && types.some(({ rdbTypesOfVersion3 }) => rdbTypesOfVersion3?.includes(type)))
       return badData;
@@ -71,6 +75,8 @@ export class PayloadReader {
     }
     const db = keyspace.database(0);
     const h = db.at(0);
+    // A crafted payload may have its value behind another first byte.
+    if (!known.some((each) => each.type === keyspace.type(h))) return badData;
     take(keyspace, h);
     if (keyspace.usedBytes <= KEPT_BYTES_MAX) {
       db.remove(h);

@@ -81,6 +81,7 @@ const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
     'sort_ro',
     'sort',
   ],
+  ...['bf.exists', 'bf.mexists', 'bf.card', 'bf.info', 'bf.debug', 'bf.scandump'],
   ...['object|encoding', 'object|refcount'],
 ]);
 

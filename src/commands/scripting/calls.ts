@@ -206,12 +206,13 @@ export class ScriptCalls {
     context.command = spec;
     if (isThroughWhole) run.budget.spend(stepsThroughWhole(context, spec));
     const isWholeScan = fault === undefined && spec.name === 'zscan' && askForAll(context);
+    context.steps = 0;
     if (fault !== undefined) reply.error(fault);
     else handler(context);
     context.listener?.ran(context);
     // Stop a script with a spent budget here, never inside a command.
     run.budget.allocate(0);
-    run.budget.spend(0);
+    run.budget.spend(context.steps);
     const value = reply.take();
     return isWholeScan ? sortedScan(value, args) : value;
   }

@@ -56,9 +56,11 @@ function stringBytes({ keyspace }: CommandContext, key: Handle): number {
 function stepsThrough(context: CommandContext, key: Handle): number {
   const { keyspace } = context;
   const type = keyspace.type(key);
-  return type === ValueType.string
-    ? stringBytes(context, key) / BYTES_PER_STEP
-    : keyspace.values(type).count(key) * ELEMENT_STEPS;
+  const values = keyspace.values(type);
+  if (type !== ValueType.string && type !== ValueType.bloom) return values.count(key) * ELEMENT_STEPS;
+  let bytes = 0;
+  for (const { start, end } of values.elements(key)) bytes += end - start;
+  return bytes / BYTES_PER_STEP;
 }
 
 export function stepsThroughWhole(context: CommandContext, spec: CommandSpec): number {

@@ -140,6 +140,11 @@ const popped =
   (args: Args): string =>
     args.is(from + 1 + args.integer(from), word) ? one : other;
 const nothing: Rule = () => undefined;
+
+/** Bloom filters have no events of their own, as in Redis 8. */
+const onlyNew: Rule = (tell, _args, keys) => {
+  for (const key of keys) if (key.isNew) tell('n', 'new', key);
+};
 const expire = either('g', 'expire');
 const del = either('g', 'del');
 
@@ -251,6 +256,12 @@ export const EVENT_RULES: Readonly<Record<string, Rule>> = {
   delconsumer: each('t', 'xgroup-delconsumer'),
   destroy: each('t', 'xgroup-destroy'),
   setid: each('t', 'xgroup-setid'),
+
+  'bf.reserve': onlyNew,
+  'bf.add': onlyNew,
+  'bf.madd': onlyNew,
+  'bf.insert': onlyNew,
+  'bf.loadchunk': onlyNew,
 
   del,
   unlink: del,

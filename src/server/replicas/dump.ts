@@ -9,6 +9,7 @@ import { hashesOf } from '../../commands/hash/values.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
 import { CHUNK_BYTES, Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
@@ -41,6 +42,8 @@ export class Dump implements KeyChanges {
   #isEnded = false;
   /** Hashes with field deadlines in Redis's form, which no redis-server before 7.4 and no Valkey reads. */
   datedHashes = 0;
+  /** Bloom filters, which only a redis-server with the module RedisBloom reads. */
+  bloomFilters = 0;
 
   constructor(keyspace: Keyspace, options: DumpOptions) {
     this.#isForValkey = options.isForValkey === true;
@@ -91,6 +94,7 @@ export class Dump implements KeyChanges {
         continue;
       }
       if (isDated) this.datedHashes++;
+      if (this.#keyspace.type(h) === ValueType.bloom) this.bloomFilters++;
       putKey(this.#keyspace, this.#output, this.#values, h);
       while (!this.#values.isDone) this.#values.more();
     }

@@ -11,6 +11,7 @@ import type { Args } from '../../resp/args.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
 import { RDB_VERSION } from '../../store/rdb/format.ts';
 import { payloadVersion } from '../../store/rdb/payload-footer.ts';
 import type { ChangedKey } from './changes.ts';
@@ -20,9 +21,8 @@ type Words = readonly Repeated[];
 /** Commands whose outcome depends only on their arguments and the one key that they change. */
 const OF_ONE_KEY = new Set(
   `append bitfield decr decrby geoadd hdel hmset hset incr incrby linsert lpop lpush lpushx lrem lset ltrim pfadd rpop rpush
-  rpushx sadd setbit setrange srem xack xdel xgroup xsetid zadd zincrby zpopmax zpopmin zrem zremrangebyrank zremrangebyscore`.split(
-    /\s+/,
-  ),
+  rpushx sadd setbit setrange srem xack xdel xgroup xsetid zadd zincrby zpopmax zpopmin zrem zremrangebyrank zremrangebyscore
+  bf.add bf.insert bf.loadchunk bf.madd bf.reserve`.split(/\s+/),
 );
 /** Commands whose outcome depends on several keys. They change none that has expired. */
 const OF_SEVERAL_KEYS = new Set([
@@ -79,6 +79,8 @@ function datedHash(keyspace: Keyspace, name: string, h: Handle): readonly Words[
 }
 
 const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(start, end);
+
+const isBloomFilter = (keyspace: Keyspace, h: Handle): boolean => h !== 0 && keyspace.type(h) === ValueType.bloom;
 
 /** Returns SET for the current value. */
 function setString({ args, keyspace }: CommandContext, h: Handle, keepsDeadline: boolean): Words {
@@ -163,6 +165,8 @@ export interface ReplicaCommand {
 export function commandForReplica(context: CommandContext, keys: readonly ChangedKey[]): ReplicaCommand | undefined {
   const { args, keyspace } = context;
   const name = args.latin1(0).toLowerCase();
+  // Redis can't copy a Bloom filter.
+  if (name === 'copy' && keys.some((key) => isBloomFilter(keyspace, find(keyspace, key)))) return undefined;
   if (OF_SEVERAL_KEYS.has(name)) return { words: wordsOf(args), isOfOneKey: false };
   if (name === 'blmove') return { words: ['LMOVE', ...wordsOf(args, 1, 5)], isOfOneKey: false };
   if (name === 'brpoplpush') return { words: ['RPOPLPUSH', ...wordsOf(args, 1, 3)], isOfOneKey: false };

@@ -60,7 +60,8 @@ interface Replica extends Follower {
   heldBytes: number;
   /** Stream offset after the last command, sent or held back. */
   toldOffset: number;
-  readonly datedHashes: () => number;
+  /** Values in its dump that not every server reads. */
+  readonly newerValues: Pick<Dump, 'datedHashes' | 'bloomFilters'>;
   /** Offset that the replica has acknowledged. */
   acknowledgedOffset: number;
   /** Time of the last acknowledgement; 0: none. */
@@ -151,7 +152,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       heldBytes: 0,
       toldOffset: offset,
       acknowledgedOffset: offset,
-      datedHashes: () => dump.datedHashes,
+      newerValues: dump,
       heardMs: 0,
       hear: (frame) => this.#hear(replica, frame),
       takes: (bytes) => !server.clientMemory.closesForOutput(session, bytes),
@@ -171,13 +172,19 @@ export class Replicas implements ReplicaApi<SessionView> {
     session.modes &= ~SessionMode.replica;
     if (this.#all.size === 0) this.#beyondIndex = this.#offset - this.#server.group.status().lastIndex;
     this.stream.remove(replica);
-    const hashes = replica.datedHashes();
-    if (hashes === 0 || replica.heardMs !== 0 || replica.traits.isFileOnly === true) return;
-    this.#server.log.warn(
-      { client: session.socket.remoteAddr, id: session.id, hashes },
-      'a replica disconnected during a full sync that has hashes with expiring fields: these need Redis 7.4 or ' +
-        'Valkey 9',
-    );
+    if (replica.heardMs !== 0 || replica.traits.isFileOnly === true) return;
+    const { datedHashes: hashes, bloomFilters: filters } = replica.newerValues;
+    if (filters > 0)
+      this.#server.log.warn(
+        { client: session.socket.remoteAddr, id: session.id, filters },
+        'a replica disconnected during a full sync that has Bloom filters: these need Redis 8 with RedisBloom',
+      );
+    if (hashes > 0)
+      this.#server.log.warn(
+        { client: session.socket.remoteAddr, id: session.id, hashes },
+        'a replica disconnected during a full sync that has hashes with expiring fields: these need Redis 7.4 or ' +
+          'Valkey 9',
+      );
   }
 
   get followers(): readonly StockReplica[] {

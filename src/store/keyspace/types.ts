@@ -4,7 +4,7 @@
 /** Handle of a key's record, 32 bits unsigned; 0 is none. Changes when the record is rewritten. */
 export type Handle = number;
 
-export const ValueType = { string: 0, list: 1, set: 2, zset: 3, hash: 4, stream: 5 } as const;
+export const ValueType = { string: 0, list: 1, set: 2, zset: 3, hash: 4, stream: 5, bloom: 6 } as const;
 export type ValueType = (typeof ValueType)[keyof typeof ValueType];
 
 /** Encodings; at most 16, since a record has four bits for them. */

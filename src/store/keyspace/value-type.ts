@@ -14,6 +14,10 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
   readonly rdbTypes: readonly number[];
   /** RDB types that RESTORE accepts only from machine version 3 on. */
   readonly rdbTypesOfVersion3?: readonly number[];
+  /** Id with which Redis's values of this type begin, if a module provides it there. Readers start behind it. */
+  readonly moduleId?: Uint8Array;
+  /** Machine version from which RESTORE accepts such a module's values. */
+  readonly machineVersion?: number;
   /** Creates the values of this type for one keyspace, and registers their kinds (value-kinds.ts). */
   open(internals: KeyspaceContext): Values;
   reader(values: Values, options: ReadOptions): ValueReader | ValueLoader;

@@ -56,8 +56,8 @@ export const Opcode = {
   end: 255,
 } as const;
 
-/** Type of strings. Each other type lists its own in src/commands. */
-export const RdbType = { string: 0 } as const;
+/** Types of strings and of all values of modules. Each other type lists its own in src/commands. */
+export const RdbType = { string: 0, module: 7 } as const;
 
 /** Forms of strings that have no length in front. */
 export const StringForm = { int8: 0, int16: 1, int32: 2, lzf: 3 } as const;

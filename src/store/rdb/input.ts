@@ -121,6 +121,14 @@ export class RdbInput {
     this.#at += length;
   }
 
+  /** Skips the next bytes if they are these, and returns whether they were. */
+  skipIf(expected: Uint8Array): boolean {
+    this.#need(expected.length);
+    const isNext = expected.every((byte, i) => this.#bytes[this.#at + i] === byte);
+    if (isNext) this.#at += expected.length;
+    return isNext;
+  }
+
   length(): number {
     const offset = this.offset;
     const first = this.byte();

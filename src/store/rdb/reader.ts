@@ -24,6 +24,7 @@ import {
   RDB_MAGIC,
   RDB_VERSION_KNOWN,
   RDB_VERSION_MIN,
+  RdbType,
   VALKEY_VERSION_KNOWN,
 } from './format.ts';
 import { EndOfInput, RdbInput } from './input.ts';
@@ -47,6 +48,7 @@ export class RdbReader {
   readonly #nowMs: number | undefined;
   /** Readers by RDB type, made when their first value comes. */
   readonly #readers = new Map<number, () => ValueReader | ValueLoader>();
+  readonly #moduleReaders: Array<readonly [id: Uint8Array, reader: () => ValueReader | ValueLoader]> = [];
   #reader: ValueReader | undefined;
   readonly #input: RdbInput;
   readonly #key = new StringSpan();
@@ -99,6 +101,7 @@ export class RdbReader {
           templates: this.#templates,
         }));
       for (const rdbType of definition.rdbTypes) this.#readers.set(rdbType, reader);
+      if (definition.moduleId !== undefined) this.#moduleReaders.push([definition.moduleId, reader]);
     }
     this.#leavesOut = options.leavesOut === true;
     this.#mayBeFollowed = options.mayBeFollowed === true;
@@ -331,10 +334,11 @@ export class RdbReader {
     const input = this.#input;
     const key = this.#key;
     const type = typeIn(this.#isValkey, opcode);
-    const reader = this.#readers.get(type)?.();
-    const missing = reader === undefined ? MISSING_TYPES[type] : undefined;
-    if (reader === undefined && missing === undefined) throw this.#unknown(opcode);
+    let reader = this.#readers.get(type)?.();
+    if (reader === undefined && MISSING_TYPES[type] === undefined) throw this.#unknown(opcode);
     input.string(key);
+    if (type === RdbType.module) reader = this.#moduleReader();
+    const missing = reader === undefined ? MISSING_TYPES[type] : undefined;
     if (missing !== undefined && (!this.#leavesOut || missing.parts.length === 0)) {
       throw new RdbError(
         `key ${nameOf(key)} of database ${this.#db.number} holds ${missing.one}, which Holdfast does not have yet`,
@@ -346,6 +350,11 @@ export class RdbReader {
       throw new RdbError(`a key of ${key.length} bytes; ${KEY_BYTES_MAX} are the most`, input.unitOffset);
     if ('load' in reader) this.#loadValue(reader);
     else this.#beginValue(reader, type);
+  }
+
+  /** Reads the id of a module's value if Holdfast has that type; otherwise reads nothing and returns undefined. */
+  #moduleReader(): ValueReader | ValueLoader | undefined {
+    return this.#moduleReaders.find(([id]) => this.#input.skipIf(id))?.[1]();
   }
 
   #unknown(type: number): RdbError {

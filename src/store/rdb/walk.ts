@@ -35,6 +35,7 @@ export const SNAPSHOT_PARTS: Readonly<Record<number, readonly Part[]>> = {
   2: [['string']],
   4: [['string', 'string']],
   5: [['string', 8]],
+  7: ['module id', 'module'],
   11: ['string'],
   16: ['string'],
   17: ['string'],
@@ -156,7 +157,7 @@ export class ValueWalk {
         input.skip(8);
         return false;
       case ModuleItem.string:
-        input.string(this.string);
+        this.#takeString(input);
         return false;
       default:
         throw new RdbError('data of a module that is damaged', input.unitOffset);

@@ -30,7 +30,18 @@ test('every command answers a script, or is refused', async () => {
 
 test('every read of a value may be called', async () => {
   const connection = node.connect();
-  const values = new Set(['string', 'hash', 'list', 'set', 'sorted-set', 'stream', 'bitmap', 'hyperloglog', 'geo']);
+  const values = new Set([
+    'string',
+    'hash',
+    'list',
+    'set',
+    'sorted-set',
+    'stream',
+    'bitmap',
+    'hyperloglog',
+    'geo',
+    'bf',
+  ]);
   const reads = allCommands
     .filter((spec) => spec.class === 'read' && values.has(spec.group))
     .flatMap((spec) => calls(spec));

@@ -96,6 +96,7 @@ const KEY_PREFIXES: Readonly<Record<string, string>> = {
   geo: 'z',
   stream: 'x',
   hyperloglog: 'hll',
+  bf: 'bf',
 };
 
 const isWhole = (word: string | number | undefined): boolean => /^-?\d{1,9}$/.test(String(word));
