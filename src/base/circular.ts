@@ -1,6 +1,6 @@
 // C's sin, cos, tan and their inverses for all doubles, with the same results on every machine: the nearest double,
-// except in about one of a thousand cases. (trigonometry.ts has the functions for geographic positions; their results
-// are in stored data and must stay as they are.)
+// except in about one of a thousand cases. Scripts use them. The geo commands use trigonometry.ts, whose last bit
+// differs for about 2 of 1,000 angles. Both kinds of results are in stored data, so neither can replace the other.
 //
 // Tables hold sine, cosine and arc tangent of multiples of 1/64. The rest of an argument is so small that a few terms
 // of the series are enough.

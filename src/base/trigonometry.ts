@@ -2,6 +2,10 @@
 // between releases of V8. This file uses only additions, multiplications, divisions and square roots, which IEEE 754
 // defines exactly.
 //
+// The geo commands use these functions. Scripts use those of circular.ts, which take all doubles and are 20 times
+// slower. The last bit differs for about 2 of 1,000 angles, and both kinds of results are in stored data, so neither
+// file can replace the other.
+//
 // A table holds sine and cosine of multiples of 1/64, each as a sum of two doubles. The rest of an angle is so small
 // that a few terms of the series are enough. The result is the nearest double, except in about one of a thousand cases,
 // where it is the next one.
