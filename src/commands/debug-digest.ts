@@ -1,7 +1,7 @@
 // DEBUG DIGEST and DIGEST-VALUE, equal to those of redis-server 7.0: SHA-1 of keys and values, mixed if their order
 // counts, otherwise xored. Includes expired keys that are not deleted yet. Reads everything in one go, so only for
 // tests and comparisons with Redis.
-import { Sha1, SHA1_BYTES } from '../base/sha1.ts';
+import { SHA1_BYTES, sha1Latin1 } from '../base/sha.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { ValueType } from '../store/keyspace/types.ts';
@@ -15,8 +15,6 @@ const REDIS_TYPES: Partial<Record<ValueType, number>> = { [ValueType.bloom]: 5, 
 
 export class DatasetDigest {
   readonly #keyspace: Keyspace;
-  readonly #sha1 = new Sha1();
-  readonly #hash = new Uint8Array(SHA1_BYTES);
   readonly #value = new Uint8Array(SHA1_BYTES);
   readonly #element = new Uint8Array(SHA1_BYTES);
   readonly #word = new Uint8Array(4);
@@ -88,7 +86,8 @@ export class DatasetDigest {
   /** Adds bytes whose order counts. */
   #mix(digest: Uint8Array, bytes: Uint8Array, start: number, end: number): void {
     this.#xor(digest, bytes, start, end);
-    this.#sha1.hash(digest, 0, SHA1_BYTES, digest);
+    const hash = sha1Latin1(digest);
+    for (let i = 0; i < SHA1_BYTES; i++) digest[i] = hash.charCodeAt(i);
   }
 
   #mixWord(digest: Uint8Array, value: number): void {
@@ -99,9 +98,8 @@ export class DatasetDigest {
 
   /** Adds bytes whose order does not count. */
   #xor(digest: Uint8Array, bytes: Uint8Array, start: number, end: number): void {
-    const hash = this.#hash;
-    this.#sha1.hash(bytes, start, end, hash);
-    for (let i = 0; i < SHA1_BYTES; i++) digest[i]! ^= hash[i]!;
+    const hash = sha1Latin1(bytes.subarray(start, end));
+    for (let i = 0; i < SHA1_BYTES; i++) digest[i]! ^= hash.charCodeAt(i);
   }
 }
 

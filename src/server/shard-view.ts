@@ -8,7 +8,7 @@
 import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
-import { Sha1, SHA1_BYTES } from '../base/sha1.ts';
+import { sha1Hex } from '../base/sha.ts';
 import type { GroupMember, SessionApi } from '../commands/api.ts';
 import type { Shard, ShardNode, ShardApi } from '../commands/shard.ts';
 import { tlsPortOf } from './config/directives.ts';
@@ -53,9 +53,7 @@ export class ShardView implements ShardApi {
     let id = this.#ids.get(member);
     if (id === undefined) {
       const text = Buffer.from(`${this.#server.options.clusterId}/${member}`);
-      const hash = Buffer.alloc(SHA1_BYTES);
-      new Sha1().hash(text, 0, text.length, hash);
-      this.#ids.set(member, (id = hash.toString('hex')));
+      this.#ids.set(member, (id = sha1Hex(text.toString('latin1'))));
     }
     return id;
   }

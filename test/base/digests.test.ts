@@ -1,8 +1,7 @@
-import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { Crc64 } from '../../src/base/crc64.ts';
 import { Prng } from '../../src/base/prng.ts';
-import { Sha1, SHA1_BYTES } from '../../src/base/sha1.ts';
+import { sha1Hex, sha256Hex } from '../../src/base/sha.ts';
 
 /** Bit by bit, on one number: the definition. */
 function slowCrc64(bytes: Uint8Array): string {
@@ -47,20 +46,7 @@ describe('CRC-64', () => {
   });
 });
 
-test('SHA-1 is that of the platform, at every length around a block', () => {
-  const sha1 = new Sha1();
-  const random = new Prng(1);
-  const out = new Uint8Array(SHA1_BYTES);
-  for (let length = 0; length < 200; length++) {
-    const bytes = randomBytes(random, length + 7);
-    sha1.hash(bytes, 3, 3 + length, out);
-    expect(Buffer.from(out).toString('hex')).toBe(
-      createHash('sha1')
-        .update(bytes.subarray(3, 3 + length))
-        .digest('hex'),
-    );
-  }
-  const own = Uint8Array.from(out);
-  sha1.hash(own, 0, SHA1_BYTES, own);
-  expect(Buffer.from(own).toString('hex')).toBe(createHash('sha1').update(out).digest('hex'));
+test('SHA-1 and SHA-256 take a character as one byte, not as UTF-8', () => {
+  expect(sha1Hex('a\xff')).toBe('1de18dd18a63a86bc893b3f46166aeae1a855b45');
+  expect(sha256Hex('a\xff')).toBe('8dd06b5ab6b594257e41b7d8dd440a4062eddc67fdab5c13b4dc300176896f6e');
 });

@@ -1,6 +1,5 @@
 // Users and rules: the same words go to this node and to a live redis-server.
 import { expect, test } from 'vitest';
-import { sha256Hex } from '../../src/base/sha256.ts';
 import { Users } from '../../src/commands/acl/users.ts';
 import { ManualNode } from '../server/manual-node.ts';
 import { besideRedis } from './beside-redis.ts';
@@ -116,16 +115,6 @@ besideRedis('ACL', [], (oracle) => {
     expect(ours).toEqual(theirs);
     expect(node.threw).toEqual([]);
   });
-});
-
-test('a hash is that of redis-server, at every length around a block', () => {
-  expect(sha256Hex(new Uint8Array(0))).toBe('e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855');
-  expect(sha256Hex(Buffer.from('a'.repeat(55)))).toBe(
-    '9f4390f8d30c2dd92ec9f095b65e2b9ae9b0a925a5258e241c9f1e910f734318',
-  );
-  expect(sha256Hex(Buffer.from('a'.repeat(64)))).toBe(
-    'ffe054fe7ae0cb6dc65c3af9b61d5209f439851db43d0ba5997337df154668eb',
-  );
 });
 
 test.each([['%R~*', '%W~*'], ['(%RW~* ~b)'], ['(~a) +get)'], ['(~a))'], ['~a)', '(~b', '+get', ')']])(

@@ -58,7 +58,7 @@ const OUTSIDE = new Set([
   'cli',
 ]);
 /** What others import of node:*: functions of their arguments alone. */
-const PURE: Readonly<Record<string, string>> = { 'base/crc32.ts': 'node:zlib' };
+const PURE: Readonly<Record<string, string>> = { 'base/crc32.ts': 'node:zlib', 'base/sha.ts': 'node:crypto' };
 /** Replicated code has no promises and no timers (style: consensus is a function of its inputs). */
 const SYNCHRONOUS = new Set([
   'base',

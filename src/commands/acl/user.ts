@@ -1,6 +1,6 @@
 // User: its passwords and selectors. Machine state that rules change (ACL SETUSER). All text is latin1.
 import { KiB } from '../../base/limits.ts';
-import { sha256Hex } from '../../base/sha256.ts';
+import { sha256Hex } from '../../base/sha.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import type { CommandTable } from '../table.ts';
@@ -22,7 +22,7 @@ export interface Scope extends DatabaseScope {
   readonly machineVersion: number;
 }
 
-export const hashOf = (password: string): string => sha256Hex(Buffer.from(password, 'latin1'));
+export const hashOf = (password: string): string => sha256Hex(password);
 
 export class UserState {
   isOn = false;

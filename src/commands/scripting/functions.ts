@@ -1,6 +1,7 @@
 // Loads libraries and calls their functions. A library's top level runs anew for each call, so that no data survives;
 // the functions registered when it was loaded are state of the machine. Owns compiled code.
 import { must } from '../../base/assert.ts';
+import { sha1Hex } from '../../base/sha.ts';
 import type { CommandContext } from '../context.ts';
 import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.ts';
 import { SOURCE_BYTES_MAX, sourceTooLong } from '../known-scripts.ts';
@@ -10,7 +11,6 @@ import { functionLibrary, loadingMetatable, runningMetatable } from './globals.t
 import { NAME, type Registration, wrongName } from './registrations.ts';
 import type { ScriptRun } from './run.ts';
 import { hasExactBudgets, keyCount, messageOf, type Runnable, type ScriptRunner } from './runner.ts';
-import { sha1Hex } from './sha.ts';
 import { type ScriptFlag, libraryHead } from './shebang.ts';
 
 const CHUNK_NAME = '@user_function';

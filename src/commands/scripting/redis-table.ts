@@ -1,4 +1,5 @@
 // Table `redis`. Its errors are tables, as in Redis 7.0.
+import { sha1Hex } from '../../base/sha.ts';
 import { withoutEnd } from '../../base/trim-end.ts';
 import { REDIS_VERSION } from '../connection.ts';
 import { stringArgument } from '../lua/arguments.ts';
@@ -16,7 +17,6 @@ import {
 import { raised } from './raised.ts';
 import { registerFunction } from './registrations.ts';
 import { ScriptRun } from './run.ts';
-import { sha1Hex } from './sha.ts';
 import { errorTable } from './value-reply.ts';
 
 const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 } as const;

@@ -1,6 +1,7 @@
 // Commands EVAL, EVALSHA and SCRIPT LOAD. Owns compiled code, which derives from the sources and is no state of the
 // machine.
 import { must } from '../../base/assert.ts';
+import { sha1Hex } from '../../base/sha.ts';
 import { MiB } from '../../base/limits.ts';
 import type { CommandContext } from '../context.ts';
 import {
@@ -16,7 +17,6 @@ import type { Scripting } from '../scripting.ts';
 import { Functions } from './functions.ts';
 import { scriptLibrary } from './globals.ts';
 import { hasExactBudgets, keyCount, type Runnable, ScriptRunner } from './runner.ts';
-import { sha1Hex } from './sha.ts';
 import { scriptHead } from './shebang.ts';
 
 const CHUNK_NAME = '@user_script';

@@ -1,0 +1,13 @@
+// SHA-1 and SHA-256. Both are functions of their argument alone, so replicated code may use them.
+import { hash } from 'node:crypto';
+
+export const SHA1_BYTES = 20;
+
+/** Returns the hash as one character per byte: a string costs half as much as a new Buffer. */
+export const sha1Latin1 = (bytes: Uint8Array): string => hash('sha1', bytes, 'binary');
+
+/** Hashes a text with one character per byte. */
+export const sha1Hex = (text: string): string => hash('sha1', Buffer.from(text, 'latin1'));
+
+/** Hashes a text with one character per byte. */
+export const sha256Hex = (text: string): string => hash('sha256', Buffer.from(text, 'latin1'));
