@@ -7,10 +7,9 @@ import type { Reply } from '../resp/reply.ts';
 import { DEFAULT_USER } from './acl/user.ts';
 import type { CommandContext } from './context.ts';
 import { Errors, unknownSubcommand, wrongArity } from './errors.ts';
+import { REDIS_VERSION } from './redis-version.ts';
 import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 
-/** Version of Redis that Holdfast behaves like, for HELLO and INFO. */
-export const REDIS_VERSION = '7.0.15';
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Returns undefined for invalid UTF-8. */

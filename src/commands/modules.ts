@@ -1,6 +1,7 @@
 // MODULE and LOLWUT, which tools use to identify the server.
-import { integerOrReply, replyHelp, replyUnknownSubcommand, REDIS_VERSION } from './connection.ts';
+import { integerOrReply, replyHelp, replyUnknownSubcommand } from './connection.ts';
 import type { CommandContext } from './context.ts';
+import { REDIS_VERSION } from './redis-version.ts';
 import { family, type CommandSpec } from './spec.ts';
 
 const HELP = [

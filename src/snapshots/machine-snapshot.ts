@@ -9,7 +9,7 @@
 import { assert } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Sums } from '../base/interfaces/byte-sums.ts';
-import { REDIS_VERSION } from '../commands/connection.ts';
+import { BASE_REDIS_VERSION } from '../commands/redis-version.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
@@ -44,7 +44,7 @@ export class SnapshotWriter {
   constructor(machine: Machine, createdMs: number) {
     this.#machine = machine;
     const aux = [
-      ['redis-ver', REDIS_VERSION],
+      ['redis-ver', BASE_REDIS_VERSION],
       ['redis-bits', '64'],
       ['ctime', String(Math.floor(createdMs / 1000))],
       ['used-mem', String(machine.keyspace.usedBytes)],

@@ -19,7 +19,7 @@ describe('connection commands', () => {
       'server',
       'redis',
       'version',
-      '7.0.15',
+      '8.8.0',
       'proto',
       3,
       'id',
@@ -204,7 +204,8 @@ describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
   test('HELLO has the same fields and kinds of values, in RESP2 and RESP3', async () => {
     for (const version of ['2', '3'] as const) {
       const node = new SessionHarness({ protocol: version === '2' ? 2 : 3 });
-      const shape = (wire: string): string => wire.replace(/(id\r\n):\d+/, '$1:N');
+      const shape = (wire: string): string =>
+        wire.replace(/\$\d\r\n\d+\.\d+\.\d+/, 'VERSION').replace(/(id\r\n):\d+/, '$1:N');
       expect(shape(node.wire('hello', version))).toBe(shape(await redis.one('hello', version)));
     }
     await redis.one('hello', '2');

@@ -1870,8 +1870,9 @@ const MEANT: Readonly<Record<string, string>> = {
   'config set proto-max-bulk-len 1': 'record-size',
 };
 
-/** Numbers of connections are each server's own. */
-const normal = (reply: string): string => reply.replace(/(\$2\r\nid\r\n):\d+/, '$1:1');
+/** Hides what is each server's own: the number of the connection, and the version in HELLO and LOLWUT. */
+const normal = (reply: string): string =>
+  reply.replace(/(\$2\r\nid\r\n):\d+/, '$1:1').replace(/[$=]\d+\r\n((txt:)?Redis ver\. )?(7\.0\.\d+|8\.8\.0)/, '$1');
 
 const command = (line: string): string[] =>
   Array.from(line.matchAll(/'([^']*)'|(\S+)/g), ([, quoted, plain]) => quoted ?? plain ?? '');

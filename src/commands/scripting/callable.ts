@@ -1,10 +1,11 @@
 // Commands that scripts may call. Scripts run on every node, so replies must follow from the machine's state and the
 // record alone. All writes qualify; reads are listed here. Commands about the node itself reply a constant or are
 // refused.
-import { pong, REDIS_VERSION } from '../connection.ts';
+import { pong } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import { debugProtocol } from '../debug.ts';
-import type { CommandSpec } from '../spec.ts';
+import { redisVersionInScripts } from '../redis-version.ts';
+import type { CommandSpec, Handler } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { goesThroughWhole } from './whole-values.ts';
 
@@ -85,8 +86,6 @@ const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
   ...['object|encoding', 'object|refcount'],
 ]);
 
-type Handler = CommandSpec['handler'];
-
 /** Replies the log's time: all calls in a script see the same moment, as in Redis. */
 function time({ reply, nowMs }: CommandContext): void {
   reply.array(2);
@@ -120,7 +119,8 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   debug,
   ping: pong,
   lastsave: ({ reply, publishing }) => reply.integer(Math.floor((publishing.newest?.timeMs ?? 0) / 1000)),
-  info: ({ reply }) => reply.verbatim(`# Server\r\nredis_version:${REDIS_VERSION}\r\n`, 'txt'),
+  info: ({ reply, machineVersion }) =>
+    reply.verbatim(`# Server\r\nredis_version:${redisVersionInScripts(machineVersion)}\r\n`, 'txt'),
   'object|idletime': (context) => {
     if (context.lookupPeek(2) === 0) context.reply.null();
     else context.reply.integer(0);

@@ -7,7 +7,7 @@ import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.t
 import { SOURCE_BYTES_MAX, sourceTooLong } from '../known-scripts.ts';
 import { Budget, BudgetError } from '../lua/budget.ts';
 import { compile, type LuaChunk, LuaSyntaxError } from '../lua/compile.ts';
-import { functionLibrary, loadingMetatable, runningMetatable } from './globals.ts';
+import { environmentOf, loadingMetatable } from './globals.ts';
 import { NAME, type Registration, wrongName } from './registrations.ts';
 import type { ScriptRun } from './run.ts';
 import { hasExactBudgets, keyCount, messageOf, type Runnable, type ScriptRunner } from './runner.ts';
@@ -32,13 +32,17 @@ function compileLibrary(code: string, isExact: boolean, budget?: Budget): LuaChu
 }
 
 /** Runs a library's top level. */
-function register(run: ScriptRun, chunk: LuaChunk): ReadonlyMap<string, Registration> {
+function register(
+  { machineVersion }: CommandContext,
+  run: ScriptRun,
+  chunk: LuaChunk,
+): ReadonlyMap<string, Registration> {
   const registrations = (run.registrations = new Map<string, Registration>());
   run.globals.metatable = loadingMetatable;
   run.globals.freeze();
   chunk.run(run);
   run.registrations = undefined;
-  run.globals.metatable = runningMetatable;
+  run.globals.metatable = environmentOf(machineVersion).runningMetatable;
   return registrations;
 }
 
@@ -65,10 +69,11 @@ export class Functions {
     if (others?.find(name) !== undefined) throw new LibraryFault(`ERR Library '${name}' already exists`);
     const isExact = hasExactBudgets(context);
     const chunk = compileLibrary(code, isExact, this.#runner.budgetOf(context));
+    const { functionLibrary } = environmentOf(context.machineVersion);
     const run = this.#runner.prepare(context, functionLibrary, new Budget(LOADING_STEPS, LOADING_BYTES, isExact));
     let registered: ReadonlyMap<string, Registration>;
     try {
-      registered = register(run, chunk);
+      registered = register(context, run, chunk);
     } catch (thrown) {
       const message = thrown instanceof BudgetError ? 'ERR FUNCTION LOAD timeout' : messageOf(run, thrown);
       throw new LibraryFault(`ERR Error registering functions: ${message}`);
@@ -104,9 +109,9 @@ export class Functions {
     const runnable: Runnable = {
       name,
       flags: flags as readonly ScriptFlag[],
-      library: functionLibrary,
+      library: 'functionLibrary',
       start: (run, keyTable, argumentTable) => {
-        const registration = register(run, this.#chunkOf(context, library)).get(name);
+        const registration = register(context, run, this.#chunkOf(context, library)).get(name);
         return run.call(must(registration, 'a library registers what it did before').callback, keyTable, argumentTable);
       },
     };

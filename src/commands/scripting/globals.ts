@@ -7,6 +7,7 @@ import { baseFunctions } from '../lua/libraries/base.ts';
 import { numberToString } from '../lua/numbers.ts';
 import type { Library } from '../lua/state.ts';
 import { type LuaFunction, LuaTable } from '../lua/values.ts';
+import { redisVersionInScripts } from '../redis-version.ts';
 import { scriptLibraries } from './libraries/all.ts';
 import { functionTable, loadingTable, scriptTable } from './redis-table.ts';
 
@@ -47,17 +48,6 @@ function strictly(library: Library): Library {
 /** Handler that Redis leaves among the globals. */
 const errorHandler: LuaFunction = (_, error) => error;
 
-/** For EVAL. KEYS and ARGV have their places; each run sets them. */
-export const scriptLibrary = strictly(
-  makeLibrary({
-    ...own,
-    redis: scriptTable,
-    KEYS: new LuaTable(),
-    ARGV: new LuaTable(),
-    __redis__err__handler: errorHandler,
-  }),
-);
-
 /**
  * Globals of a library's top level: only `redis`. Its functions later see all through the same table, with another
  * metatable (functions.ts).
@@ -66,9 +56,39 @@ const loadingGlobals = LuaTable.of({ redis: loadingTable });
 loadingGlobals.metatable = strict;
 loadingTable.metatable = strict;
 loadingTable.freeze();
-const running = strictly(makeLibrary({ ...own, redis: functionTable }));
-const runningGlobals = running.globals.clone();
-runningGlobals.set('_G', runningGlobals);
 export const loadingMetatable = LuaTable.of({ __index: loadingGlobals.freeze() }).freeze();
-export const runningMetatable = LuaTable.of({ __index: runningGlobals.freeze() }).freeze();
-export const functionLibrary: Library = { globals: new LuaTable().freeze(), stringMetatable: running.stringMetatable };
+
+export interface Environment {
+  /** Globals for EVAL. KEYS and ARGV have their places; each run sets them. */
+  readonly scriptLibrary: Library;
+  /** Empty globals for a function library, which gets its names from a metatable. */
+  readonly functionLibrary: Library;
+  /** Metatable of a function library's globals once its top level has run. */
+  readonly runningMetatable: LuaTable;
+}
+
+function makeEnvironment(redisVersion: string): Environment {
+  const scriptLibrary = strictly(
+    makeLibrary({
+      ...own,
+      redis: scriptTable(redisVersion),
+      KEYS: new LuaTable(),
+      ARGV: new LuaTable(),
+      __redis__err__handler: errorHandler,
+    }),
+  );
+  const running = strictly(makeLibrary({ ...own, redis: functionTable(redisVersion) }));
+  const runningGlobals = running.globals.clone();
+  runningGlobals.set('_G', runningGlobals);
+  return {
+    scriptLibrary,
+    functionLibrary: { globals: new LuaTable().freeze(), stringMetatable: running.stringMetatable },
+    runningMetatable: LuaTable.of({ __index: runningGlobals.freeze() }).freeze(),
+  };
+}
+
+const environments: Environment[] = [];
+
+/** Returns the globals that scripts and functions see in a log of this machine version. */
+export const environmentOf = (machineVersion: number): Environment =>
+  (environments[machineVersion] ??= makeEnvironment(redisVersionInScripts(machineVersion)));

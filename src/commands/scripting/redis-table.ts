@@ -1,7 +1,6 @@
 // Table `redis`. Its errors are tables, as in Redis 7.0.
 import { sha1Hex } from '../../base/sha.ts';
 import { withoutEnd } from '../../base/trim-end.ts';
-import { REDIS_VERSION } from '../connection.ts';
 import { stringArgument } from '../lua/arguments.ts';
 import { stringToNumber } from '../lua/numbers.ts';
 import type { LuaState } from '../lua/state.ts';
@@ -14,6 +13,7 @@ import {
   NOTHING,
   TABLE_BYTES,
 } from '../lua/values.ts';
+import { BASE_REDIS_VERSION } from '../redis-version.ts';
 import { raised } from './raised.ts';
 import { registerFunction } from './registrations.ts';
 import { ScriptRun } from './run.ts';
@@ -112,16 +112,13 @@ const aclCheck: LuaFunction = (state, ...words) => {
   return run.calls.mayRun(found);
 };
 
-const version = REDIS_VERSION.split('.').map(Number);
-const shared = {
-  log,
-  ...LOG_LEVELS,
-  REDIS_VERSION,
-  REDIS_VERSION_NUM: (version[0]! << 16) | (version[1]! << 8) | version[2]!,
-} as const;
+/** Returns the fields that every kind of `redis` table begins with. */
+function shared(redisVersion: string): Record<string, LuaValue> {
+  const number = redisVersion.split('.').reduce((sum, part) => (sum << 8) | Number(part), 0);
+  return { log, ...LOG_LEVELS, REDIS_VERSION: redisVersion, REDIS_VERSION_NUM: number };
+}
 
 const inRuns = {
-  ...shared,
   ...REPLICATION,
   call,
   pcall,
@@ -134,15 +131,21 @@ const inRuns = {
 } as const;
 
 /** For scripts. There is no debugger. */
-export const scriptTable = LuaTable.of({
-  ...inRuns,
-  breakpoint: () => false,
-  debug: () => NOTHING,
-  replicate_commands: () => true,
-}).freeze();
+export const scriptTable = (redisVersion: string): LuaTable =>
+  LuaTable.of({
+    ...shared(redisVersion),
+    ...inRuns,
+    breakpoint: () => false,
+    debug: () => NOTHING,
+    replicate_commands: () => true,
+  }).freeze();
 
 /** For running functions. */
-export const functionTable = LuaTable.of(inRuns).freeze();
+export const functionTable = (redisVersion: string): LuaTable =>
+  LuaTable.of({ ...shared(redisVersion), ...inRuns }).freeze();
 
-/** For a library's top level. */
-export const loadingTable = LuaTable.of({ ...shared, register_function: registerFunction });
+/**
+ * For a library's top level. The top level runs again at each FCALL and must register the functions that it
+ * registered at FUNCTION LOAD, so the version that it sees never changes.
+ */
+export const loadingTable = LuaTable.of({ ...shared(BASE_REDIS_VERSION), register_function: registerFunction });

@@ -12,6 +12,7 @@ import type { Library, LuaState } from '../lua/state.ts';
 import { LuaError, LuaTable, type LuaValue } from '../lua/values.ts';
 import type { CommandTable } from '../table.ts';
 import { ScriptCalls } from './calls.ts';
+import { environmentOf } from './globals.ts';
 import { ValueReplier } from './reply-of-value.ts';
 import { ScriptRun } from './run.ts';
 import type { ScriptFlag } from './shebang.ts';
@@ -23,7 +24,7 @@ export interface Runnable {
   readonly name: string;
   /** Undefined for a script without a `#!` line. */
   readonly flags: readonly ScriptFlag[] | undefined;
-  readonly library: Library;
+  readonly library: 'scriptLibrary' | 'functionLibrary';
   /** Runs the code. Only the first result counts. */
   readonly start: (run: ScriptRun, keys: LuaTable, args: LuaTable) => readonly LuaValue[];
 }
@@ -62,7 +63,7 @@ export class ScriptRunner {
     const { flags, name } = runnable;
     const refusal = refusalOf(flags, isReadOnly, context);
     if (refusal !== undefined) return reply.error(refusal);
-    const run = this.prepare(context, runnable.library, this.budgetOf(context));
+    const run = this.prepare(context, environmentOf(context.machineVersion)[runnable.library], this.budgetOf(context));
     run.isReadOnly = isReadOnly || flags?.includes('no-writes') === true;
     run.isShortOfMemory = isShortOfMemory && flags?.includes('allow-oom') !== true;
     run.isShortOfReplicas = isShortOfReplicas;

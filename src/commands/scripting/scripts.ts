@@ -15,7 +15,6 @@ import { type Budget, BudgetError } from '../lua/budget.ts';
 import { compile, type LuaChunk, LuaSyntaxError } from '../lua/compile.ts';
 import type { Scripting } from '../scripting.ts';
 import { Functions } from './functions.ts';
-import { scriptLibrary } from './globals.ts';
 import { hasExactBudgets, keyCount, type Runnable, ScriptRunner } from './runner.ts';
 import { scriptHead } from './shebang.ts';
 
@@ -146,7 +145,7 @@ function compileScript(sha: string, source: string, isExact: boolean, budget?: B
   return {
     name: sha,
     flags: head.flags,
-    library: scriptLibrary,
+    library: 'scriptLibrary',
     start: (run, keys, args) => {
       run.globals.set('KEYS', keys);
       run.globals.set('ARGV', args);

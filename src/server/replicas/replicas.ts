@@ -10,7 +10,7 @@
 import { LocalFault } from '../../base/assert.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
 import { KiB, MiB } from '../../base/limits.ts';
-import { REDIS_VERSION } from '../../commands/connection.ts';
+import { BASE_REDIS_VERSION } from '../../commands/redis-version.ts';
 import type { ReplicaApi, ReplicaTraits, StockReplica } from '../../commands/replication.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
@@ -129,7 +129,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     const traits = this.#traits.get(session) ?? {};
     const mark = traits.takesMark === true ? Buffer.from(randomHex(entropy, 40)) : undefined;
     const aux = [
-      ['redis-ver', REDIS_VERSION],
+      ['redis-ver', BASE_REDIS_VERSION],
       ['redis-bits', '64'],
       ['ctime', String(Math.floor(clock.wallMs() / 1000))],
       ['used-mem', String(keyspace.usedBytes)],

@@ -52,7 +52,7 @@ const LIBRARIES: readonly string[] = [
   "#!lua name=a\nredis.register_function{function_name='f', callback=function() end, description={}}",
   '#!lua name=a\nredis.register_function{callback=function() end}',
   "#!lua name=a\nredis.register_function{function_name='f'}",
-  function_('return {redis.REDIS_VERSION, redis.register_function == nil, redis.breakpoint == nil}'),
+  function_('return {type(redis.REDIS_VERSION), redis.register_function == nil, redis.breakpoint == nil}'),
   function_('return KEYS'),
   function_('return _G'),
   function_('return redis.nosuch'),

@@ -5,7 +5,7 @@ import { Budget, BudgetError, STEPS_DEFAULT } from '../../../src/commands/lua/bu
 import { compile } from '../../../src/commands/lua/compile.ts';
 import { LuaState } from '../../../src/commands/lua/state.ts';
 import type { LuaFunction } from '../../../src/commands/lua/values.ts';
-import { scriptLibrary } from '../../../src/commands/scripting/globals.ts';
+import { environmentOf } from '../../../src/commands/scripting/globals.ts';
 
 const STEPS = 500_000;
 /**
@@ -69,7 +69,7 @@ test('a step takes about as long however long the arguments are', () => {
   const slow: string[] = [];
   for (const body of BODIES) {
     const budget = new Budget();
-    const state = new LuaState(scriptLibrary, budget, () => 0.5);
+    const state = new LuaState(environmentOf(4).scriptLibrary, budget, () => 0.5);
     const [loop] = compile(`${SETUP}t[1] = 'x' return function() while true do ${body} end end`, '=x').run(state);
     budget.steps = STEPS;
     const before = process.cpuUsage();

@@ -254,7 +254,6 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
     'return redis.replicate_commands()',
     'return {redis.REPL_ALL, redis.REPL_AOF, redis.REPL_SLAVE, redis.REPL_REPLICA, redis.REPL_NONE}',
     'return {redis.LOG_DEBUG, redis.LOG_VERBOSE, redis.LOG_NOTICE, redis.LOG_WARNING}',
-    'return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}',
     'local names = {} for name in pairs(redis) do names[#names + 1] = name end table.sort(names) return names',
     'local names = {} for name in pairs(_G) do names[#names + 1] = name end table.sort(names) return names',
   ],

@@ -280,7 +280,7 @@ describe('fields', () => {
 
   test('versions, memory, statistics', () => {
     const text = buildInfo(source, ['all']);
-    expect(field(text, 'redis_version')).toBe('7.0.15');
+    expect(field(text, 'redis_version')).toBe('8.8.0');
     expect(field(text, 'holdfast_version')).toBe('0.1.0');
     expect(field(text, 'uptime_in_days')).toBe('1');
     expect(field(text, 'server_time_usec')).toBe('1700000000123000');

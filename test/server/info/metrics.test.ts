@@ -49,7 +49,7 @@ test('the names of the exporter, from what INFO says', () => {
     'holdfast_ready 1',
   ])
     expect(text.split('\n'), line).toContain(line);
-  expect(text).toMatch(/^redis_instance_info\{role="master",redis_version="7\.0\.15",/m);
+  expect(text).toMatch(/^redis_instance_info\{role="master",redis_version="8\.8\.0",/m);
   expect(text).toContain('# TYPE redis_keyspace_hits_total counter\n');
   // Each family once, with its samples behind it.
   const heads = [...text.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name);

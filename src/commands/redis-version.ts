@@ -1,0 +1,16 @@
+// Versions of Redis that Holdfast reports. Clients choose their features by them.
+
+/** Version in INFO and HELLO: the highest whose commands are here, except those that docs/compatibility.md lists. */
+export const REDIS_VERSION = '8.8.0';
+
+/**
+ * Version that must stay where stored data depend on it: for scripts in old logs, and for the top level of function
+ * libraries. RDB files name it too, since they are written for the oldest server that can load their values.
+ */
+export const BASE_REDIS_VERSION = '7.0.15';
+
+/** First machine version whose scripts see REDIS_VERSION. */
+const REDIS_8_SINCE = 5;
+
+export const redisVersionInScripts = (machineVersion: number): string =>
+  machineVersion >= REDIS_8_SINCE ? REDIS_VERSION : BASE_REDIS_VERSION;
