@@ -14,6 +14,11 @@ export interface RefusedEntry {
   readonly ageSeconds: number;
   /** Client's line of CLIENT LIST. */
   readonly client: string;
+  /** Number of the entry on this node. Repetitions keep it, and ACL LOG RESET does not start it again. */
+  readonly id: number;
+  /** Wall clock at the first and the last refusal. */
+  readonly createdMs: number;
+  readonly updatedMs: number;
 }
 
 export interface UserFileApi {

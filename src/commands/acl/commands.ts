@@ -258,8 +258,8 @@ function log({ args, reply, server }: CommandContext): void {
     return reply.error('ERR value is not an integer or out of range');
   const entries = accounts.newestRefusals(args.count === 3 ? Math.max(0, args.integer(2)) : SHOWN_REFUSED);
   reply.array(entries.length);
-  for (const { count, reason, context, object, username, ageSeconds, client } of entries) {
-    reply.map(7);
+  for (const { count, reason, context, object, username, ageSeconds, client, id, createdMs, updatedMs } of entries) {
+    reply.map(10);
     reply.bulkText('count');
     reply.integer(count);
     for (const [name, text] of Object.entries({ reason, context, object, username })) {
@@ -270,6 +270,11 @@ function log({ args, reply, server }: CommandContext): void {
     reply.double(ageSeconds);
     reply.bulkText('client-info');
     bulk(reply, client);
+    const numbers = { 'entry-id': id, 'timestamp-created': createdMs, 'timestamp-last-updated': updatedMs };
+    for (const [name, number] of Object.entries(numbers)) {
+      reply.bulkText(name);
+      reply.integer(number);
+    }
   }
 }
 

@@ -233,8 +233,12 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     return this.#refused.newest(count, this.#server.monotonicMs());
   }
 
-  #note(session: SessionApi, told: Omit<RefusedEntry, 'count' | 'ageSeconds' | 'client'>): void {
-    this.#refused.add({ ...told, client: clientLine(session.info) }, this.#server.monotonicMs());
+  #note(session: SessionApi, told: Omit<Told, 'client'>): void {
+    this.#refused.add(
+      { ...told, client: clientLine(session.info) },
+      this.#server.monotonicMs(),
+      this.#server.options.clock.wallMs(),
+    );
   }
 
   forgetRefused(): void {
@@ -390,7 +394,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 }
 
-type Told = Omit<RefusedEntry, 'count' | 'ageSeconds'>;
+type Told = Pick<RefusedEntry, 'reason' | 'context' | 'object' | 'username' | 'client'>;
+type Counted = Pick<RefusedEntry, 'count' | 'id' | 'createdMs' | 'updatedMs'>;
 
 /** Limits for counting repetitions, as in Redis: within a minute, among the newest ten. */
 const MERGE_WINDOW_MS = 60_000;
@@ -405,14 +410,15 @@ const shortened = (text: string): string =>
 /** Keeps ACL LOG: the newest refusals of this node. */
 class RefusedLog {
   /** Newest first. */
-  #entries: { told: Told; count: number; atMs: number }[] = [];
+  #entries: { told: Told; counted: Counted; atMs: number }[] = [];
+  #nextId = 0;
   readonly #lengthMax: () => number;
 
   constructor(lengthMax: () => number) {
     this.#lengthMax = lengthMax;
   }
 
-  add(all: Told, nowMs: number): void {
+  add(all: Told, nowMs: number, wallMs: number): void {
     const told = { ...all, object: shortened(all.object), username: shortened(all.username) };
     const same = this.#entries
       .slice(0, COMPARED)
@@ -425,13 +431,15 @@ class RefusedLog {
           nowMs - atMs <= MERGE_WINDOW_MS,
       );
     const rest = this.#entries.filter((entry) => entry !== same);
-    this.#entries = [{ told, count: (same?.count ?? 0) + 1, atMs: nowMs }, ...rest].slice(0, this.#lengthMax());
+    const before = same?.counted ?? { count: 0, id: this.#nextId++, createdMs: wallMs };
+    const counted = { ...before, count: before.count + 1, updatedMs: wallMs };
+    this.#entries = [{ told, counted, atMs: nowMs }, ...rest].slice(0, this.#lengthMax());
   }
 
   newest(count: number, nowMs: number): readonly RefusedEntry[] {
     return this.#entries
       .slice(0, count)
-      .map(({ told, count: times, atMs }) => ({ ...told, count: times, ageSeconds: (nowMs - atMs) / 1000 }));
+      .map(({ told, counted, atMs }) => ({ ...told, ...counted, ageSeconds: (nowMs - atMs) / 1000 }));
   }
 
   reset(): void {

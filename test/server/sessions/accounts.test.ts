@@ -246,6 +246,23 @@ test('what ACL SETUSER has just allowed is not refused on a node that does not k
   expect(admin.take().match(/object\r\n\$\d+\r\n\w+/g)).toEqual(['object\r\n$8\r\nflushall']);
 });
 
+test('an entry of ACL LOG keeps its id and time of creation while it is repeated, as in Redis 7.2', () => {
+  const node = ManualNode.leader();
+  const client = node.connect();
+  const newest = (): number[] =>
+    Array.from(run(node, client, 'ACL LOG 1').matchAll(/(?:entry-id|timestamp-[a-z-]+)\r\n:(\d+)/g), ([, n]) =>
+      Number(n),
+    );
+  const createdMs = node.clock.wallMs();
+  run(node, client, 'AUTH alice x');
+  node.clock.nowMs += 5;
+  const updatedMs = node.clock.wallMs();
+  run(node, client, 'AUTH alice x');
+  expect(newest()).toEqual([0, createdMs, updatedMs]);
+  run(node, client, 'ACL LOG RESET', 'AUTH bob x');
+  expect(newest()[0]).toBe(1);
+});
+
 test('what changes the cluster is for operators: neither @connection nor @write brings it', () => {
   const node = ManualNode.leader();
   const client = node.connect();
