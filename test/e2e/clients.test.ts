@@ -207,47 +207,43 @@ describe.each(ROLES)('on the %s', (role) => {
     await client.closed;
   });
 
-  test(
-    'a value of 100 MB goes in and comes out; writes of others wait behind it and are answered',
-    { timeout: 120_000 },
-    async () => {
-      const node = nodeOf(role);
-      const redis = new Redis({ port: node.port, maxRetriesPerRequest: 0, autoResendUnfulfilledCommands: false });
-      onTestFinished(() => redis.disconnect());
-      const value = Buffer.alloc(100 * 1024 * 1024);
-      for (let i = 0; i < value.length; i += 4096) value.writeUInt32LE(i, i);
-      const started = performance.now();
-      let writing = true;
-      let slowestMs = 0;
-      let served = 0;
-      const others = (async () => {
-        const client = await node.connect();
-        while (writing) {
-          const from = performance.now();
-          outcomeOf(await client.send('SET', 'meanwhile', 'x'));
-          slowestMs = Math.max(slowestMs, performance.now() - from);
-          served++;
-        }
-        client.close();
-      })();
-      // On a machine that is busy with other things the leadership may move; the write is the same, sent again.
-      let attempts = 0;
-      for (let done = false; !done;) {
-        if (++attempts > 5) throw new Error('100 MB cannot be written in 5 attempts');
-        done = (await attempt(() => redis.set('big', value))).outcome === 'acked';
+  test('a value of 100 MB goes in and comes out; writes of others wait behind it and are answered', async () => {
+    const node = nodeOf(role);
+    const redis = new Redis({ port: node.port, maxRetriesPerRequest: 0, autoResendUnfulfilledCommands: false });
+    onTestFinished(() => redis.disconnect());
+    const value = Buffer.alloc(100 * 1024 * 1024);
+    for (let i = 0; i < value.length; i += 4096) value.writeUInt32LE(i, i);
+    const started = performance.now();
+    let writing = true;
+    let slowestMs = 0;
+    let served = 0;
+    const others = (async () => {
+      const client = await node.connect();
+      while (writing) {
+        const from = performance.now();
+        outcomeOf(await client.send('SET', 'meanwhile', 'x'));
+        slowestMs = Math.max(slowestMs, performance.now() - from);
+        served++;
       }
-      writing = false;
-      const wroteMs = performance.now() - started;
-      await others;
-      console.log(
-        `100 MB through the ${role}: SET ${Math.round(wroteMs)} ms in ${attempts} attempts; ${served} other SETs meanwhile, the slowest ${Math.round(slowestMs)} ms`,
-      );
-      const back = await redis.getBuffer('big');
-      expect(back?.length).toBe(value.length);
-      expect(back !== null && value.equals(back)).toBe(true);
-      expect(await redis.del('big')).toBe(1);
-    },
-  );
+      client.close();
+    })();
+    // On a machine that is busy with other things the leadership may move; the write is the same, sent again.
+    let attempts = 0;
+    for (let done = false; !done;) {
+      if (++attempts > 5) throw new Error('100 MB cannot be written in 5 attempts');
+      done = (await attempt(() => redis.set('big', value))).outcome === 'acked';
+    }
+    writing = false;
+    const wroteMs = performance.now() - started;
+    await others;
+    console.log(
+      `100 MB through the ${role}: SET ${Math.round(wroteMs)} ms in ${attempts} attempts; ${served} other SETs meanwhile, the slowest ${Math.round(slowestMs)} ms`,
+    );
+    const back = await redis.getBuffer('big');
+    expect(back?.length).toBe(value.length);
+    expect(back !== null && value.equals(back)).toBe(true);
+    expect(await redis.del('big')).toBe(1);
+  });
 
   test('redis-py', (context) => {
     const python = ['/usr/bin/python3', 'python3'].find(

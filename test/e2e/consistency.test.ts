@@ -1,16 +1,17 @@
 // The read levels over real nodes: each sees what it promises, and goes on or stops as it promises when the majority is
 // lost.
-import { expect, test } from 'vitest';
-import { startCluster } from './lib/cluster.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { sharedCluster, startCluster } from './lib/cluster.ts';
 import { ErrorReply } from './lib/resp.ts';
 import { until } from './lib/until.ts';
 
 const ROUNDS = 150;
+const shared = sharedCluster();
 
 test.each(['lease', 'quorum'])(
   'linearizable with read-consistency %s: a write through one node is read through any other',
   async (level) => {
-    const cluster = await startCluster({ directives: ['--read-consistency', level] });
+    const cluster = level === 'lease' ? shared() : await startCluster({ directives: ['--read-consistency', level] });
     const clients = await Promise.all(cluster.nodes.map((node) => node.connect()));
     for (let i = 0; i < ROUNDS; i++) {
       const writer = clients[i % 3];
@@ -23,7 +24,7 @@ test.each(['lease', 'quorum'])(
 );
 
 test('causal: with the index of a write, any node shows that write or a later one', async () => {
-  const cluster = await startCluster();
+  const cluster = shared();
   const clients = await Promise.all(cluster.nodes.map((node) => node.connect()));
   for (let i = 1; i <= ROUNDS; i++) {
     const writer = clients[i % 3];
@@ -39,7 +40,7 @@ test('causal: with the index of a write, any node shows that write or a later on
 });
 
 test('bounded and eventual: fresh within their bound, also on a node that was frozen', async () => {
-  const cluster = await startCluster();
+  const cluster = shared();
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();
   if (follower === undefined) throw new Error('three nodes');
@@ -65,7 +66,7 @@ test('bounded and eventual: fresh within their bound, also on a node that was fr
 });
 
 test('with the majority lost: linearizable and bounded reads and writes are refused, eventual ones go on; then all is well again', async () => {
-  const cluster = await startCluster();
+  const cluster = shared();
   const [leftOver, ...lost] = cluster.nodes;
   if (leftOver === undefined) throw new Error('three nodes');
   await leftOver.ask('SET', 'k', 'v');
@@ -97,7 +98,11 @@ test.each([
   { mode: 'moved', pattern: (port: number) => new RegExp(`^MOVED \\d+ 127\\.0\\.0\\.1:${port}$`) },
   { mode: 'error', pattern: () => /^READONLY You can't write against a read only replica\.$/ },
 ])('follower-writes $mode', async ({ mode, pattern }) => {
-  const cluster = await startCluster({ directives: ['--follower-writes', mode] });
+  const cluster = shared();
+  for (const node of cluster.nodes) await node.ask('CONFIG', 'SET', 'follower-writes', mode);
+  onTestFinished(async () => {
+    for (const node of cluster.nodes) await node.ask('CONFIG', 'SET', 'follower-writes', 'forward');
+  });
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();
   const reply = await follower?.withClient((client) => client.send('SET', 'k', 'v'));

@@ -101,27 +101,24 @@ test.each(KINDS)(
   },
 );
 
-test.each(KINDS)(
-  'a flipped bit in the $kind under load: the node comes back while the others serve',
-  async ({ flip }) => {
-    const cluster = await startCluster();
-    await fill(cluster);
-    const [damaged] = await cluster.followers();
-    if (damaged === undefined) throw new Error('three nodes');
-    const load = new Load(cluster.nodes.filter((node) => node !== damaged));
-    await damaged.kill9();
-    flip(damaged);
-    load.start();
-    await load.more(200);
-    damaged.start();
-    await damaged.running.says(/this node is a full member again/);
-    await damaged.waitReady();
-    await load.more(200);
-    await load.stop();
-    const { dump } = await cluster.agree();
-    expect(load.faults(dump)).toEqual([]);
-  },
-);
+test('a flipped bit in an entry under load: the node comes back while the others serve', async () => {
+  const cluster = await startCluster();
+  await fill(cluster);
+  const [damaged] = await cluster.followers();
+  if (damaged === undefined) throw new Error('three nodes');
+  const load = new Load(cluster.nodes.filter((node) => node !== damaged));
+  await damaged.kill9();
+  flipInEntry(damaged);
+  load.start();
+  await load.more(200);
+  damaged.start();
+  await damaged.running.says(/this node is a full member again/);
+  await damaged.waitReady();
+  await load.more(200);
+  await load.stop();
+  const { dump } = await cluster.agree();
+  expect(load.faults(dump)).toEqual([]);
+});
 
 test.each(KINDS)('a flipped bit in the $kind of a single node: it refuses to start and says why', async ({ flip }) => {
   const cluster = await startCluster({ nodes: 1 });

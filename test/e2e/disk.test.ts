@@ -23,7 +23,7 @@ async function expectToStepAside(
 ): Promise<TestNode[]> {
   const others = cluster.nodes.filter((node) => node !== failing);
   load.start();
-  await failing.running.says(says);
+  await load.pace.full(failing.running.says(says));
   const acked = load.ackedOn(failing);
   load.mark();
   const { firstMs } = await load.flowing(others);

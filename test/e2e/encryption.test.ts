@@ -37,109 +37,101 @@ async function restart(node: TestNode, ...directives: string[]): Promise<void> {
   await node.waitReady();
 }
 
-test(
-  'log, snapshots and what came from peers: no key and no value stands on the disk of any of three nodes',
-  { timeout: 180_000 },
-  async () => {
-    const keys = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-keys-'));
-    onTestFinished(() => removeWhole(keys));
-    const keyFile = path.join(keys, 'keys');
-    fs.writeFileSync(keyFile, newLine('k1'));
-    const cluster = await startCluster({
-      ownStores: true,
-      directives: [
-        '--log-keep-bytes',
-        '0',
-        '--log-keep-bytes-max',
-        '0',
-        '--object-store-key-file',
-        keyFile,
-        '--disk-encryption',
-        'yes',
-      ],
-    });
-    const leader = await cluster.leader();
-    await write(leader, 3000);
-    expect(await leader.ask('SAVE')).toBe('OK');
-    await until('every log to be cut', () => cluster.nodes.every((node) => /the log was compacted/.test(node.output)));
-    await write(leader, 100);
-    const { dump } = await cluster.agree();
-    await Promise.all(cluster.nodes.map((node) => node.kill9()));
-    expect(cluster.nodes.filter(({ dir }) => fs.existsSync(path.join(dir, 'fetched')))).toHaveLength(2);
-    for (const text of [KEY, VALUE]) expect(filesWith(cluster.dir, text)).toEqual([]);
-    for (const node of cluster.nodes) node.start();
-    await cluster.waitReady();
-    expect((await cluster.agree()).dump).toEqual(dump);
-  },
-);
+test('log, snapshots and what came from peers: no key and no value stands on the disk of any of three nodes', async () => {
+  const keys = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-keys-'));
+  onTestFinished(() => removeWhole(keys));
+  const keyFile = path.join(keys, 'keys');
+  fs.writeFileSync(keyFile, newLine('k1'));
+  const cluster = await startCluster({
+    ownStores: true,
+    directives: [
+      '--log-keep-bytes',
+      '0',
+      '--log-keep-bytes-max',
+      '0',
+      '--object-store-key-file',
+      keyFile,
+      '--disk-encryption',
+      'yes',
+    ],
+  });
+  const leader = await cluster.leader();
+  await write(leader, 3000);
+  expect(await leader.ask('SAVE')).toBe('OK');
+  await until('every log to be cut', () => cluster.nodes.every((node) => /the log was compacted/.test(node.output)));
+  await write(leader, 100);
+  const { dump } = await cluster.agree();
+  await Promise.all(cluster.nodes.map((node) => node.kill9()));
+  expect(cluster.nodes.filter(({ dir }) => fs.existsSync(path.join(dir, 'fetched')))).toHaveLength(2);
+  for (const text of [KEY, VALUE]) expect(filesWith(cluster.dir, text)).toEqual([]);
+  for (const node of cluster.nodes) node.start();
+  await cluster.waitReady();
+  expect((await cluster.agree()).dump).toEqual(dump);
+});
 
-test(
-  'on, with a newer key, and off again; without the right key a node says which it needs',
-  { timeout: 180_000 },
-  async () => {
-    const cluster = await startCluster({ nodes: 1 });
-    const node = cluster.node(0);
-    const keyFile = path.join(cluster.dir, 'keys');
-    const named = ['--object-store-key-file', keyFile];
-    const encrypted = [...named, '--disk-encryption', 'yes'];
-    const refusal = async (...directives: string[]): Promise<string> => {
-      await node.kill9();
-      node.start(...directives);
-      expect((await node.running.exited).code).toBe(1);
-      return node.output;
-    };
-    const doctor = async (...directives: string[]): Promise<string> => {
-      const { output } = await runHoldfast(['doctor', ...node.directives, ...directives], 60_000);
-      return output.split('\n').find((line) => / encryption /.test(line)) ?? '';
-    };
-    await write(node, 10);
-    expect(filesWith(node.dir, `${VALUE}:9:`)).not.toEqual([]);
-
-    const first = newLine('2026-01');
-    fs.writeFileSync(keyFile, first);
-    await restart(node, ...encrypted);
-    await node.ask('SET', KEY, VALUE);
-    expect(filesWith(node.dir, `${VALUE}\r\n`)).toEqual([]);
-    fs.appendFileSync(keyFile, newLine('2026-02'));
-    expect(await doctor(...encrypted)).toMatch(
-      /needs key 2026-01, and the node still writes its log with 2026-01; restart it to write the log with 2026-02/,
-    );
-    await restart(node, ...encrypted);
-    await node.ask('INCR', 'counter');
-    expect(await doctor(...encrypted)).toMatch(
-      /needs keys 2026-01, 2026-02, and an older part of the log is unencrypted/,
-    );
-
-    expect(await refusal()).toMatch(/is encrypted with key "2026-01", but no key file is set/);
-    const both = fs.readFileSync(keyFile, 'utf8');
-    fs.writeFileSync(keyFile, both.replace(first, ''));
-    expect(await refusal(...encrypted)).toMatch(
-      /is encrypted with key "2026-01", which is not in .*keys \(it has "2026-02"\)/,
-    );
-    fs.writeFileSync(keyFile, both.replace(first, newLine('2026-01')));
-    expect(await refusal(...encrypted)).toMatch(
-      /is encrypted with key "2026-01", but .*keys has a different key under that id/,
-    );
-    fs.writeFileSync(keyFile, both);
-
-    await restart(node, ...named);
-    expect([await node.ask('GET', KEY), await node.ask('INCR', 'counter'), await node.ask('DBSIZE')]).toEqual([
-      VALUE,
-      2,
-      12,
-    ]);
-    await node.ask('SET', 'clear', `${VALUE} again`);
-    expect(filesWith(node.dir, `${VALUE} again`)).not.toEqual([]);
-
+test('on, with a newer key, and off again; without the right key a node says which it needs', async () => {
+  const cluster = await startCluster({ nodes: 1 });
+  const node = cluster.node(0);
+  const keyFile = path.join(cluster.dir, 'keys');
+  const named = ['--object-store-key-file', keyFile];
+  const encrypted = [...named, '--disk-encryption', 'yes'];
+  const refusal = async (...directives: string[]): Promise<string> => {
     await node.kill9();
-    const restore = (...words: string[]): ReturnType<typeof runHoldfast> =>
-      runHoldfast(
-        ['restore', '--from-node', node.dir, '--nodes', '1', '--dir', path.join(cluster.dir, 'new'), ...words],
-        60_000,
-      );
-    expect((await restore()).output).toMatch(
-      /is encrypted with key "2026-01", but no key file is set; set object-store-key-file, or use --key-file/,
+    node.start(...directives);
+    expect((await node.running.exited).code).toBe(1);
+    return node.output;
+  };
+  const doctor = async (...directives: string[]): Promise<string> => {
+    const { output } = await runHoldfast(['doctor', ...node.directives, ...directives], 60_000);
+    return output.split('\n').find((line) => / encryption /.test(line)) ?? '';
+  };
+  await write(node, 10);
+  expect(filesWith(node.dir, `${VALUE}:9:`)).not.toEqual([]);
+
+  const first = newLine('2026-01');
+  fs.writeFileSync(keyFile, first);
+  await restart(node, ...encrypted);
+  await node.ask('SET', KEY, VALUE);
+  expect(filesWith(node.dir, `${VALUE}\r\n`)).toEqual([]);
+  fs.appendFileSync(keyFile, newLine('2026-02'));
+  expect(await doctor(...encrypted)).toMatch(
+    /needs key 2026-01, and the node still writes its log with 2026-01; restart it to write the log with 2026-02/,
+  );
+  await restart(node, ...encrypted);
+  await node.ask('INCR', 'counter');
+  expect(await doctor(...encrypted)).toMatch(
+    /needs keys 2026-01, 2026-02, and an older part of the log is unencrypted/,
+  );
+
+  expect(await refusal()).toMatch(/is encrypted with key "2026-01", but no key file is set/);
+  const both = fs.readFileSync(keyFile, 'utf8');
+  fs.writeFileSync(keyFile, both.replace(first, ''));
+  expect(await refusal(...encrypted)).toMatch(
+    /is encrypted with key "2026-01", which is not in .*keys \(it has "2026-02"\)/,
+  );
+  fs.writeFileSync(keyFile, both.replace(first, newLine('2026-01')));
+  expect(await refusal(...encrypted)).toMatch(
+    /is encrypted with key "2026-01", but .*keys has a different key under that id/,
+  );
+  fs.writeFileSync(keyFile, both);
+
+  await restart(node, ...named);
+  expect([await node.ask('GET', KEY), await node.ask('INCR', 'counter'), await node.ask('DBSIZE')]).toEqual([
+    VALUE,
+    2,
+    12,
+  ]);
+  await node.ask('SET', 'clear', `${VALUE} again`);
+  expect(filesWith(node.dir, `${VALUE} again`)).not.toEqual([]);
+
+  await node.kill9();
+  const restore = (...words: string[]): ReturnType<typeof runHoldfast> =>
+    runHoldfast(
+      ['restore', '--from-node', node.dir, '--nodes', '1', '--dir', path.join(cluster.dir, 'new'), ...words],
+      60_000,
     );
-    expect((await restore('--key-file', keyFile)).output).toMatch(/13 keys/);
-  },
-);
+  expect((await restore()).output).toMatch(
+    /is encrypted with key "2026-01", but no key file is set; set object-store-key-file, or use --key-file/,
+  );
+  expect((await restore('--key-file', keyFile)).output).toMatch(/13 keys/);
+});

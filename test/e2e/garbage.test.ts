@@ -3,13 +3,15 @@
 import net from 'node:net';
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { startCluster, type Cluster } from './lib/cluster.ts';
+import { sharedCluster, type Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
-import { until } from './lib/until.ts';
+import { pause, until } from './lib/until.ts';
 
 const CONNECTIONS = process.env['E2E_LONG'] === '1' ? 100_000 : 10_000;
 const AT_A_TIME = 400;
+const WATCH_GAP_MS = 10;
 const RSS_GROWTH_KB_MAX = 80 * 1024;
+const shared = sharedCluster({ directives: ['--cluster-secret', 'a secret of the whole cluster'] });
 
 /**
  * Sends these bytes and waits until the other side closes; what it said. Half-open when `keepOpen`: closed from here
@@ -118,6 +120,7 @@ function watch(cluster: Cluster): { stop: () => Promise<number> } {
       const seen = await client.ask('GET', `watch:${i}`);
       if (seen !== String(n)) throw new Error(`read ${JSON.stringify(seen)} after ${n} was acknowledged`);
       served++;
+      await pause(WATCH_GAP_MS);
     }
     client.close();
   });
@@ -153,7 +156,7 @@ test('garbage on the RESP port', async () => {
   const seed = Math.floor(Math.random() * 2 ** 32);
   console.log(`seed ${seed}`);
   const random = new Prng(seed, 1);
-  const cluster = await startCluster();
+  const cluster = shared();
   const victim = cluster.node(0);
   const watching = watch(cluster);
   await inParallel(300, 50, () => send(victim.port, respGarbage(random), random.below(2) === 0));
@@ -173,7 +176,7 @@ test('garbage on the RESP port', async () => {
 });
 
 test(`${CONNECTIONS} connections opened and dropped`, async () => {
-  const cluster = await startCluster();
+  const cluster = shared();
   const victim = cluster.node(1);
   const watching = watch(cluster);
   await inParallel(500, AT_A_TIME, () => send(victim.port, text('PING\r\n'), true));
@@ -190,7 +193,7 @@ test('garbage, half messages and a wrong secret on the peer port', async () => {
   const seed = Math.floor(Math.random() * 2 ** 32);
   console.log(`seed ${seed}`);
   const random = new Prng(seed, 2);
-  const cluster = await startCluster({ directives: ['--cluster-secret', 'a secret of the whole cluster'] });
+  const cluster = shared();
   const hello = await helloOf(cluster, cluster.node(2));
   console.log(`a dialing node says ${hello.length} bytes first`);
   const victim = cluster.node(0);

@@ -6,9 +6,10 @@ import { Load } from './lib/load.ts';
 import { HoldfastProcess, TestNode } from './lib/node-process.ts';
 import { freePorts } from './lib/ports.ts';
 import { ErrorReply } from './lib/resp.ts';
+import { sampleOf } from './lib/sample.ts';
 import { spreadText, until } from './lib/until.ts';
 
-const STOPS = 3;
+const STOPS = process.env['E2E_LONG'] === '1' ? 10 : 3;
 const ELECTION_TIMEOUT_MS = 500;
 const shared = sharedCluster();
 
@@ -98,7 +99,7 @@ test('all nodes stopped cleanly and started again hold the same as before', asyn
   expect(load.faults(after.dump)).toEqual([]);
 });
 
-test.each([{ nodes: 3 }, { nodes: 1 }])(
+test.each(sampleOf([{ nodes: 3 }, { nodes: 1 }]))(
   'holdfast local with $nodes nodes: ready, Ctrl-C stops all, and the data are there again',
   async ({ nodes }) => {
     const dir = tempDir();

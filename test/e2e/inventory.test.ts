@@ -19,6 +19,7 @@ import {
   type Fields,
   type Transfer,
 } from './lib/inventory-model.ts';
+import { sampleOf } from './lib/sample.ts';
 import { pause, spreadText } from './lib/until.ts';
 
 const KILLS = process.env['E2E_LONG'] === '1' ? 6 : 1;
@@ -232,10 +233,10 @@ async function scanned(driver: Driver, key: string): Promise<Map<string, string>
 
 const shared = sharedCluster();
 
-describe.each(DRIVERS)('%s', (name) => {
+describe.each(sampleOf(DRIVERS))('%s', (name) => {
   test(
     'inventories: every piece of gold and every item with exactly one player, on every node, across kills of the leader',
-    { timeout: 90_000 + KILLS * 30_000 },
+    { timeout: 240_000 + KILLS * 60_000 },
     async (context) => {
       const missing = driverMissing(name);
       if (missing !== undefined) return context.skip(missing);

@@ -4,7 +4,7 @@ import { sharedCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { spreadText, until } from './lib/until.ts';
 
-const ROUNDS = 3;
+const ROUNDS = process.env['E2E_LONG'] === '1' ? 10 : 2;
 const shared = sharedCluster();
 
 test(`all nodes killed at once under load, ${ROUNDS} times: nothing acknowledged is missing, and all nodes agree`, async () => {

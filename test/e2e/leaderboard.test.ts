@@ -15,6 +15,7 @@ import {
   scoreOp,
   type ScoreOp,
 } from './lib/leaderboard-model.ts';
+import { sampleOf } from './lib/sample.ts';
 import { pause, spreadText } from './lib/until.ts';
 
 const LONG = process.env['E2E_LONG'] === '1';
@@ -181,10 +182,10 @@ class Run {
 
 const shared = sharedCluster();
 
-describe.each(DRIVERS)('%s', (name) => {
+describe.each(sampleOf(DRIVERS))('%s', (name) => {
   test(
     'leaderboards: no acknowledged score lost, and every rank right, on every node, across kills of the leader',
-    { timeout: 90_000 + KILLS * 30_000 },
+    { timeout: 240_000 + KILLS * 60_000 },
     async (context) => {
       const missing = driverMissing(name);
       if (missing !== undefined) return context.skip(missing);

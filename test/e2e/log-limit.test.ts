@@ -32,85 +32,81 @@ async function fill(node: TestNode, acked: Map<string, string>, round: string): 
   });
 }
 
-test(
-  'a store that fails: writes are refused at the limit, and come back when it is mended',
-  { timeout: 240_000 },
-  async () => {
-    const dir = tempDir();
-    onTestFinished(() => removeWhole(dir));
-    const [store, away] = [path.join(dir, 'store'), path.join(dir, 'away')];
-    fs.mkdirSync(store);
-    const cluster = await startCluster({
-      directives: [
-        '--object-store',
-        store,
-        '--snapshot-log-bytes',
-        '1mb',
-        '--snapshot-interval',
-        '3600',
-        '--log-keep-bytes',
-        '0',
-        '--log-keep-bytes-max',
-        '0',
-        '--log-disk-bytes-max',
-        String(LIMIT),
-        '--archive-interval-seconds',
-        '1',
-      ],
-      nodeDirectives: (place) => ['--snapshotter', place === 0 ? 'yes' : 'no'],
-    });
-    await until('the archive to be made', () => fs.readdirSync(store).some((name) => name.startsWith('cluster-')));
-    fs.renameSync(store, away);
-    const leader = await cluster.leader();
-    const [follower] = await cluster.followers();
-    const acked = new Map<string, string>();
-    expect(await fill(leader, acked, 'a')).toMatch(FULL);
-    expect(leader.output).toMatch(/the log is close to log-disk-bytes-max/);
-    await leader.running.says(
-      /the log has reached log-disk-bytes-max: writes are refused until it can be compacted.*waitsFor=.*a snapshot after entry \d+/,
-    );
+test('a store that fails: writes are refused at the limit, and come back when it is mended', async () => {
+  const dir = tempDir();
+  onTestFinished(() => removeWhole(dir));
+  const [store, away] = [path.join(dir, 'store'), path.join(dir, 'away')];
+  fs.mkdirSync(store);
+  const cluster = await startCluster({
+    directives: [
+      '--object-store',
+      store,
+      '--snapshot-log-bytes',
+      '1mb',
+      '--snapshot-interval',
+      '3600',
+      '--log-keep-bytes',
+      '0',
+      '--log-keep-bytes-max',
+      '0',
+      '--log-disk-bytes-max',
+      String(LIMIT),
+      '--archive-interval-seconds',
+      '1',
+    ],
+    nodeDirectives: (place) => ['--snapshotter', place === 0 ? 'yes' : 'no'],
+  });
+  await until('the archive to be made', () => fs.readdirSync(store).some((name) => name.startsWith('cluster-')));
+  fs.renameSync(store, away);
+  const leader = await cluster.leader();
+  const [follower] = await cluster.followers();
+  const acked = new Map<string, string>();
+  expect(await fill(leader, acked, 'a')).toMatch(FULL);
+  expect(leader.output).toMatch(/the log is close to log-disk-bytes-max/);
+  await leader.running.says(
+    /the log has reached log-disk-bytes-max: writes are refused until it can be compacted.*waitsFor=.*a snapshot after entry \d+/,
+  );
 
-    // Through a follower too; reads and settings go on, and INFO says what it is.
-    expect(await fill(follower!, acked, 'b')).toMatch(FULL);
-    expect((await leader.ask('GET', 'key:0')) as string).toBe(acked.get('key:0'));
-    expect(await follower!.ask('CONFIG', 'SET', 'hash-max-listpack-entries', '100')).toBe('OK');
-    const info = await until('INFO to say it', async () => {
-      const fields = await leader.info('persistence');
-      return fields.get('log_full') === '1' ? fields : undefined;
-    });
-    expect([info.get('log_disk_bytes_max'), info.get('log_waits_for')]).toEqual([String(LIMIT), 'snapshot']);
-    expect(Number(info.get('log_disk_bytes'))).toBeGreaterThanOrEqual(LIMIT);
-    expect(Number(info.get('log_entries_behind'))).toBeGreaterThan(100);
-    expect(Number(info.get('archive_lag_seconds'))).toBeGreaterThan(0);
+  // Through a follower too; reads and settings go on, and INFO says what it is.
+  expect(await fill(follower!, acked, 'b')).toMatch(FULL);
+  expect((await leader.ask('GET', 'key:0')) as string).toBe(acked.get('key:0'));
+  expect(await follower!.ask('CONFIG', 'SET', 'hash-max-listpack-entries', '100')).toBe('OK');
+  const info = await until('INFO to say it', async () => {
+    const fields = await leader.info('persistence');
+    return fields.get('log_full') === '1' ? fields : undefined;
+  });
+  expect([info.get('log_disk_bytes_max'), info.get('log_waits_for')]).toEqual([String(LIMIT), 'snapshot']);
+  expect(Number(info.get('log_disk_bytes'))).toBeGreaterThanOrEqual(LIMIT);
+  expect(Number(info.get('log_entries_behind'))).toBeGreaterThan(100);
+  expect(Number(info.get('archive_lag_seconds'))).toBeGreaterThan(0);
 
-    // Raised, it takes writes at once; a leader that comes anew is under the limit too.
-    await leader.ask('CONFIG', 'SET', 'log-disk-bytes-max', '1gb');
-    await until('the leader to take writes', async () => (await leader.ask('SET', 'raised', '1')) === 'OK');
-    await leader.ask('CONFIG', 'SET', 'log-disk-bytes-max', String(LIMIT));
-    await until('the leader to refuse them', async () => FULL.test(await fill(leader, acked, 'c')));
-    await leader.ask('HOLDFAST', 'TRANSFER', follower!.name);
-    await until('the other to lead', async () => (await cluster.leader()) === follower);
-    expect(await fill(leader, acked, 'd')).toMatch(FULL);
+  // Raised, it takes writes at once; a leader that comes anew is under the limit too.
+  await leader.ask('CONFIG', 'SET', 'log-disk-bytes-max', '1gb');
+  await until('the leader to take writes', async () => (await leader.ask('SET', 'raised', '1')) === 'OK');
+  await leader.ask('CONFIG', 'SET', 'log-disk-bytes-max', String(LIMIT));
+  await until('the leader to refuse them', async () => FULL.test(await fill(leader, acked, 'c')));
+  await leader.ask('HOLDFAST', 'TRANSFER', follower!.name);
+  await until('the other to lead', async () => (await cluster.leader()) === follower);
+  expect(await fill(leader, acked, 'd')).toMatch(FULL);
 
-    fs.renameSync(away, store);
-    await until('writes to come back', async () => (await leader.ask('SET', 'again', '1')) === 'OK', {
-      timeoutMs: 120_000,
-      everyMs: 200,
-    });
-    await leader.withClient(async (client) => {
-      for (let i = 0; i < 400; i++) {
-        const [key, value] = [`key:${i % KEYS}`, `e:${i}:${'x'.repeat(100_000)}`];
-        // The log may fill up faster than it is cut.
-        await until('writes to come back', async () => (await client.send('SET', key, value)) === 'OK', {
-          timeoutMs: 120_000,
-          everyMs: 200,
-        });
-        acked.set(key, value);
-      }
-    });
-    expect(follower!.output).toMatch(/the log was compacted/);
-    expect(acked.size).toBe(KEYS);
-    const { dump } = await cluster.agree();
-    for (const [key, value] of acked) expect(JSON.stringify(dump.get(`0/${key}`))).toContain(value);
-  },
-);
+  fs.renameSync(away, store);
+  await until('writes to come back', async () => (await leader.ask('SET', 'again', '1')) === 'OK', {
+    timeoutMs: 120_000,
+    everyMs: 200,
+  });
+  await leader.withClient(async (client) => {
+    for (let i = 0; i < 400; i++) {
+      const [key, value] = [`key:${i % KEYS}`, `e:${i}:${'x'.repeat(100_000)}`];
+      // The log may fill up faster than it is cut.
+      await until('writes to come back', async () => (await client.send('SET', key, value)) === 'OK', {
+        timeoutMs: 120_000,
+        everyMs: 200,
+      });
+      acked.set(key, value);
+    }
+  });
+  expect(follower!.output).toMatch(/the log was compacted/);
+  expect(acked.size).toBe(KEYS);
+  const { dump } = await cluster.agree();
+  for (const [key, value] of acked) expect(JSON.stringify(dump.get(`0/${key}`))).toContain(value);
+});

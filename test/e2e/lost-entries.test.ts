@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { startCluster } from './lib/cluster.ts';
 import { flipBit, framesOf } from './lib/log-files.ts';
 import type { TestNode } from './lib/node-process.ts';
-import { until, within } from './lib/until.ts';
+import { PATIENCE_MS, until, within } from './lib/until.ts';
 
 const WRITES = 40;
 
@@ -64,7 +64,7 @@ test.each(KINDS)(
     // With the third gone, every write needs the one that had forgotten.
     await third.kill9();
     for (const node of [leader, forgetful]) {
-      await within(`a write through ${node.name}`, 5000, node.ask('SET', `alone:${node.name}`, 'yes'));
+      await within(`a write through ${node.name}`, PATIENCE_MS, node.ask('SET', `alone:${node.name}`, 'yes'));
     }
     const { dump } = await cluster.agree();
     expect([...dump.keys()].filter((key) => key.startsWith('0/key:')).length).toBe(2 * WRITES);

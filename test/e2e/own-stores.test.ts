@@ -17,37 +17,33 @@ async function write(node: TestNode, keys: number): Promise<void> {
   );
 }
 
-test(
-  'logs are cut without an object-store; a damaged snapshot and a lost one are fetched again',
-  { timeout: 180_000 },
-  async () => {
-    const cluster = await startCluster({ ownStores: true, directives: DIRECTIVES });
-    const leader = await cluster.leader();
-    await write(leader, 4000);
-    expect(await leader.ask('SAVE')).toBe('OK');
-    await until('every log to be cut', () => cluster.nodes.every((node) => CUT.test(node.output)));
-    expect(cluster.nodes.filter((node) => /snapshotter started/.test(node.output))).toEqual([leader]);
-    expect(leader.output).not.toMatch(/this node's object store/);
-    await write(leader, 10);
-    const { dump } = await cluster.agree();
+test('logs are cut without an object-store; a damaged snapshot and a lost one are fetched again', async () => {
+  const cluster = await startCluster({ ownStores: true, directives: DIRECTIVES });
+  const leader = await cluster.leader();
+  await write(leader, 4000);
+  expect(await leader.ask('SAVE')).toBe('OK');
+  await until('every log to be cut', () => cluster.nodes.every((node) => CUT.test(node.output)));
+  expect(cluster.nodes.filter((node) => /snapshotter started/.test(node.output))).toEqual([leader]);
+  expect(leader.output).not.toMatch(/this node's object store/);
+  await write(leader, 10);
+  const { dump } = await cluster.agree();
 
-    await Promise.all(cluster.nodes.map((node) => node.kill9()));
-    const [spoiled, lost] = cluster.nodes.filter((node) => node !== leader) as [TestNode, TestNode];
-    const root = path.join(spoiled.dir, 'fetched');
-    const data = path.join(root, fs.readdirSync(root)[0]!, 'data');
-    const bytes = fs.readFileSync(data);
-    bytes[bytes.length >> 1]! ^= 1;
-    fs.writeFileSync(data, bytes);
-    removeWhole(path.join(lost.dir, 'fetched'));
-    for (const node of cluster.nodes) node.start();
-    await cluster.waitReady(90_000);
-    for (const node of [spoiled, lost])
-      expect(node.output).toMatch(/the snapshot that this node starts from is damaged or missing/);
-    expect((await cluster.agree()).dump).toEqual(dump);
-  },
-);
+  await Promise.all(cluster.nodes.map((node) => node.kill9()));
+  const [spoiled, lost] = cluster.nodes.filter((node) => node !== leader) as [TestNode, TestNode];
+  const root = path.join(spoiled.dir, 'fetched');
+  const data = path.join(root, fs.readdirSync(root)[0]!, 'data');
+  const bytes = fs.readFileSync(data);
+  bytes[bytes.length >> 1]! ^= 1;
+  fs.writeFileSync(data, bytes);
+  removeWhole(path.join(lost.dir, 'fetched'));
+  for (const node of cluster.nodes) node.start();
+  await cluster.waitReady(90_000);
+  for (const node of [spoiled, lost])
+    expect(node.output).toMatch(/the snapshot that this node starts from is damaged or missing/);
+  expect((await cluster.agree()).dump).toEqual(dump);
+});
 
-test('a node alone cuts its log too, and restarts from its own folder', { timeout: 120_000 }, async () => {
+test('a node alone cuts its log too, and restarts from its own folder', async () => {
   const {
     nodes: [node],
   } = (await startCluster({ nodes: 1, ownStores: true, directives: DIRECTIVES })) as unknown as { nodes: [TestNode] };
@@ -61,7 +57,7 @@ test('a node alone cuts its log too, and restarts from its own folder', { timeou
   expect(await node.ask('DBSIZE')).toBe(2000);
 });
 
-test('a new password, and then a user of its own, reach the snapshotter that runs', { timeout: 120_000 }, async () => {
+test('a new password, and then a user of its own, reach the snapshotter that runs', async () => {
   const {
     nodes: [node],
   } = (await startCluster({ nodes: 1, ownStores: true })) as unknown as { nodes: [TestNode] };

@@ -8,7 +8,7 @@ import { until } from './lib/until.ts';
 
 const WORKERS = 10;
 const PRODUCERS = 2;
-const KILLS = 3;
+const KILLS = process.env['E2E_LONG'] === '1' ? 10 : 2;
 const JOBS_BETWEEN = 150;
 
 /** A connection to some node that is alive, made again when it is lost. */

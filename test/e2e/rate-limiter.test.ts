@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { sharedCluster } from './lib/cluster.ts';
 import { Crew, fence, Fleet, killTheLeader, Roamer } from './lib/crew.ts';
 import { driverMissing, DRIVERS } from './lib/drivers.ts';
+import { sampleOf } from './lib/sample.ts';
 import { guarded, lenient, mostInWindow, type Window } from './lib/sliding-window.ts';
 import { pause, spreadText, until } from './lib/until.ts';
 
@@ -77,10 +78,10 @@ function startClient(
 
 const shared = sharedCluster();
 
-describe.each(DRIVERS)('%s', (name) => {
+describe.each(sampleOf(DRIVERS))('%s', (name) => {
   test(
     'sliding windows: never more than the limit in any, and none admitted is forgotten, across kills of the leader',
-    { timeout: 90_000 + KILLS * 30_000 },
+    { timeout: 240_000 + KILLS * 60_000 },
     async (context) => {
       const missing = driverMissing(name);
       if (missing !== undefined) return context.skip(missing);

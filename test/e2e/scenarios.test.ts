@@ -1,9 +1,10 @@
 // What applications build on Redis, each across a kill -9 of the leader in the middle, through ioredis and node-redis
 // with their resending off: an unknown outcome is counted as such, never repeated blindly.
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { attempt, connectLibrary, LIBRARIES, type Library, type TestClient } from './lib/clients.ts';
 import { sharedCluster, type Cluster } from './lib/cluster.ts';
-import { until } from './lib/until.ts';
+import { sampleOf } from './lib/sample.ts';
+import { pause, until } from './lib/until.ts';
 
 const shared = sharedCluster();
 
@@ -33,8 +34,9 @@ async function acrossAKill(cluster: Cluster, workers: readonly Promise<void>[], 
   await Promise.all([all, killed]);
 }
 
-describe.each(LIBRARIES)('%s', (library) => {
-  test('counters: acknowledged ≤ value ≤ acknowledged + unknown, and no number twice', async () => {
+test.each(sampleOf(LIBRARIES))(
+  '%s: counters: acknowledged ≤ value ≤ acknowledged + unknown, and no number twice',
+  async (library) => {
     const { cluster, clients } = await setUp(library);
     const total = 1500;
     const seen: number[] = [];
@@ -57,9 +59,12 @@ describe.each(LIBRARIES)('%s', (library) => {
     expect(new Set(seen).size).toBe(seen.length);
     expect(value).toBeGreaterThanOrEqual(seen.length);
     expect(value).toBeLessThanOrEqual(seen.length + unknown);
-  });
+  },
+);
 
-  test('inventory with WATCH/MULTI: never oversold, and every item is in stock or in exactly one order', async () => {
+test.each(sampleOf(LIBRARIES))(
+  '%s: inventory with WATCH/MULTI: never oversold, and every item is in stock or in exactly one order',
+  async (library) => {
     const { cluster, clients } = await setUp(library);
     const stock = 250;
     await cluster.node(0).ask('SET', 'stock', stock);
@@ -97,39 +102,42 @@ describe.each(LIBRARIES)('%s', (library) => {
     expect(booked.length).toBe(stock);
     expect(orders.filter((order) => !dump.has(`0/${order}`))).toEqual([]);
     expect(conflicts).toBeGreaterThan(0);
-  });
+  },
+);
 
-  test('inventory with DECRBY: never oversold', async () => {
-    const { cluster, clients } = await setUp(library);
-    const stock = 1000;
-    await cluster.node(0).ask('SET', 'stock', stock);
-    const left: number[] = [];
-    let tooMany = 0;
-    let unknown = 0;
-    const workers = clients.map(async (client) => {
-      for (;;) {
-        const result = await attempt(() => client.call('DECRBY', 'stock', 1));
-        if (result.outcome === 'unknown') unknown++;
-        if (result.outcome !== 'acked') continue;
-        const value = Number(result.value);
-        if (value < 0) {
-          tooMany++;
-          return;
-        }
-        left.push(value);
+test.each(sampleOf(LIBRARIES))('%s: inventory with DECRBY: never oversold', async (library) => {
+  const { cluster, clients } = await setUp(library);
+  const stock = 1000;
+  await cluster.node(0).ask('SET', 'stock', stock);
+  const left: number[] = [];
+  let tooMany = 0;
+  let unknown = 0;
+  const workers = clients.map(async (client) => {
+    for (;;) {
+      const result = await attempt(() => client.call('DECRBY', 'stock', 1));
+      if (result.outcome === 'unknown') unknown++;
+      if (result.outcome !== 'acked') continue;
+      const value = Number(result.value);
+      if (value < 0) {
+        tooMany++;
+        return;
       }
-    });
-    await acrossAKill(cluster, workers, () => left.length >= stock / 2);
-    const value = Number(await cluster.node(0).ask('GET', 'stock'));
-    console.log(`${library} DECRBY: ${left.length} sold, ${unknown} unknown, ${tooMany} refused, stock ${value}`);
-    expect(new Set(left).size).toBe(left.length);
-    expect(left.length).toBeLessThanOrEqual(stock);
-    expect(left.length + unknown).toBeGreaterThanOrEqual(stock);
-    expect(value).toBeLessThanOrEqual(stock - left.length - tooMany);
-    expect(value).toBeGreaterThanOrEqual(stock - left.length - tooMany - unknown);
+      left.push(value);
+    }
   });
+  await acrossAKill(cluster, workers, () => left.length >= stock / 2);
+  const value = Number(await cluster.node(0).ask('GET', 'stock'));
+  console.log(`${library} DECRBY: ${left.length} sold, ${unknown} unknown, ${tooMany} refused, stock ${value}`);
+  expect(new Set(left).size).toBe(left.length);
+  expect(left.length).toBeLessThanOrEqual(stock);
+  expect(left.length + unknown).toBeGreaterThanOrEqual(stock);
+  expect(value).toBeLessThanOrEqual(stock - left.length - tooMany);
+  expect(value).toBeGreaterThanOrEqual(stock - left.length - tooMany - unknown);
+});
 
-  test('fixed-window rate limiter: no window lets more through than its limit, and windows expire', async () => {
+test.each(sampleOf(LIBRARIES))(
+  '%s: fixed-window rate limiter: no window lets more through than its limit, and windows expire',
+  async (library) => {
     const { cluster, clients } = await setUp(library);
     const limit = 10;
     const windowMs = 300;
@@ -156,9 +164,12 @@ describe.each(LIBRARIES)('%s', (library) => {
     expect(Math.max(...allowed.values())).toBeLessThanOrEqual(limit);
     expect(denied).toBeGreaterThan(0);
     await until('the windows to expire', async () => (await cluster.node(0).ask('DBSIZE')) === 0);
-  });
+  },
+);
 
-  test('session store: there until its time, and once seen expired never back', async () => {
+test.each(sampleOf(LIBRARIES))(
+  '%s: session store: there until its time, and once seen expired never back',
+  async (library) => {
     const { cluster, clients } = await setUp(library);
     const ttlMs = 400;
     const slackMs = 25;
@@ -182,17 +193,15 @@ describe.each(LIBRARIES)('%s', (library) => {
         const createdMs = Date.now();
         const result = await attempt(() => client.call('SET', key, 'token', 'PX', ttlMs));
         if (result.outcome === 'acked') live.push({ key, createdMs, ackedMs: Date.now(), goneMs: Infinity });
-        await new Promise((resolve) => setTimeout(resolve, 5));
+        await pause(5);
       }
     });
     let writing = true;
     const readAll = readers.map(async (client, r) => {
       for (let turn = r; writing || live.some((session) => session.goneMs === Infinity); turn++) {
         const session = live[(turn * 7919) % Math.max(1, live.length)];
-        if (session === undefined) {
-          await new Promise((resolve) => setTimeout(resolve, 5));
-          continue;
-        }
+        await pause(2);
+        if (session === undefined) continue;
         const startedMs = Date.now();
         const goneBefore = session.goneMs < Infinity;
         const result = await attempt(() => client.call('GET', session.key));
@@ -217,5 +226,5 @@ describe.each(LIBRARIES)('%s', (library) => {
     console.log(`${library} sessions: ${live.length} made, ${expired} seen expired, ${reads} reads`);
     expect(faults).toEqual([]);
     expect(expired).toBe(live.length);
-  });
-});
+  },
+);

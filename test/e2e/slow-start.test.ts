@@ -13,7 +13,7 @@ const SLOWLY = ['--no-opt', '--no-maglev', '--no-sparkplug'];
 const LOOP = 'local n = 0 for i = 1, 500000 do n = n + i % 7 end return redis.call("INCR", KEYS[1])';
 const LOOPS = 30;
 
-test('while a node applies its log its port is closed, and another leads', { timeout: 240_000 }, async () => {
+test('while a node applies its log its port is closed, and another leads', async () => {
   const httpPort = (port: number): string => String(port + HTTP_PORT_OFFSET);
   const cluster = await startCluster({ nodeDirectives: (_, port) => ['--http-port', httpPort(port)] });
   const leader = await cluster.leader();

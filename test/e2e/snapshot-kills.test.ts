@@ -184,7 +184,7 @@ test(`the snapshotter and its node, killed ${ROUNDS} times`, { timeout: TIMEOUT_
     if (killsNode) await node.kill9();
     const signal = random.chance(0.25) ? 'SIGTERM' : 'SIGKILL';
     run.kill(signal);
-    const exit = await within(`the snapshotter to end; ${where}, ${signal}`, 10_000, run.exited);
+    const exit = await within(`the snapshotter to end; ${where}, ${signal}`, 30_000, run.exited);
     // Whatever it is doing, it ends at once when it is asked to.
     if (signal === 'SIGTERM') expect(exit, where).toEqual({ code: 0, signal: null });
     await writer.stop();

@@ -61,7 +61,7 @@ async function startsFromSnapshot(node: TestNode): Promise<void> {
   await node.waitReady();
 }
 
-test('nodes that restart, were away, or lost their disk', { timeout: 240_000 }, async () => {
+test('nodes that restart, were away, or lost their disk', async () => {
   const cluster = await start();
   const [first, , third] = cluster.nodes;
   await writeUntilCut(cluster, 'a');

@@ -26,12 +26,12 @@ interface Local {
   readonly client: RespClient;
 }
 
-async function local(dir: string, ...more: readonly string[]): Promise<Local> {
-  const port = await freePorts(3);
+async function local(dir: string, nodes: number, ...more: readonly string[]): Promise<Local> {
+  const port = await freePorts(nodes);
   const run = new HoldfastProcess([
     'local',
     '--nodes',
-    '3',
+    String(nodes),
     '--port',
     String(port),
     '--dir',
@@ -98,7 +98,7 @@ test.skipIf(!hasRedis)(
   'a snapshot of a local cluster loads into stock Redis with the same digest, and goes back into an empty cluster',
   async () => {
     const dir = scratch();
-    const { port, client } = await local(path.join(dir, 'a'));
+    const { port, client } = await local(path.join(dir, 'a'), 3);
     for (let i = 0; i < 300; i++) await client.send('SET', `key:${i}`, 'v'.repeat(i));
     for (let i = 0; i < 200; i++) await client.send('HSET', `hash:${i % 7}`, `field${i}`, i);
     for (let i = 0; i < 400; i++) await client.send('ZADD', `zset:${i % 3}`, i / 3, `member${i}`);
@@ -123,7 +123,7 @@ test.skipIf(!hasRedis)(
     expect(await redisDigest(file)).toBe(digest);
 
     expect((await runHoldfast(['import', file, '--to', `127.0.0.1:${port}`])).output).toContain('is not empty');
-    const other = await local(path.join(dir, 'b'), '--object-store', '');
+    const other = await local(path.join(dir, 'b'), 1, '--object-store', '');
     await other.client.send('FLUSHALL');
     expect(await tool('import', file, '--to', `127.0.0.1:${other.port}`)).toContain('imported 311 keys');
     expect(await other.client.send('DEBUG', 'DIGEST')).toBe(digest);
@@ -131,7 +131,7 @@ test.skipIf(!hasRedis)(
 );
 
 test('SAVE waits for neither the interval of the archive nor that of checkpoints, and what it publishes was confirmed by one', async () => {
-  const { process: run, client } = await local(path.join(scratch(), 'a'), '--archive-interval-seconds', '60');
+  const { process: run, client } = await local(path.join(scratch(), 'a'), 3, '--archive-interval-seconds', '60');
   for (let round = 1; round <= 3; round++) {
     await client.send('SET', 'round', round);
     // A minute each, where it waited for them.
@@ -149,7 +149,7 @@ test('SAVE waits for neither the interval of the archive nor that of checkpoints
 
 test('killed again and again, the snapshotter goes on; a restore gives what was there at that index', async () => {
   const dir = scratch();
-  const { process: run, client } = await local(path.join(dir, 'a'));
+  const { process: run, client } = await local(path.join(dir, 'a'), 3);
   const pids = (): number[] =>
     [...run.output.matchAll(/snapshotter started .*pid=(\d+)/g)].map((match) => Number(match[1]));
   const sums = new Map<number, unknown>();
@@ -183,7 +183,7 @@ test('killed again and again, the snapshotter goes on; a restore gives what was 
   // The new cluster goes on from there, with an archive of its own.
   const made = path.join(dir, 'restored');
   await tool('restore', '--from', store, '--to-index', String(index), '--dir', made, '--nodes', '3');
-  const again = await local(made);
+  const again = await local(made, 3);
   await again.client.send('DEL', 'first');
   await again.client.send('SET', 'first', '1');
   expect(await again.client.send('DEBUG', 'DIGEST')).toBe(digest);
@@ -194,7 +194,7 @@ test('killed again and again, the snapshotter goes on; a restore gives what was 
 });
 
 test('the snapshotter ends with its node, however that ends', async () => {
-  const { process: run } = await local(scratch());
+  const { process: run } = await local(scratch(), 1);
   const pidIn = (line: RegExp): Promise<number> =>
     until(String(line), () => Number(line.exec(run.output)?.[1]) || undefined);
   const snapshotter = await pidIn(/snapshotter started .*pid=(\d+)/);

@@ -5,6 +5,7 @@ import type { Attempt } from './clients.ts';
 import type { Cluster } from './cluster.ts';
 import { openDriver, outcomeOfDriverError, type Driver, type DriverName } from './drivers.ts';
 import type { TestNode } from './node-process.ts';
+import { Pace } from './pace.ts';
 import { PythonProcess } from './redis-py.ts';
 import { PATIENCE_MS, pause, until } from './until.ts';
 
@@ -111,6 +112,7 @@ export class Crew {
   readonly #runs: Promise<void>[] = [];
   /** Start time of each worker's latest acknowledged turn. */
   readonly #flowedMs: number[] = [];
+  readonly #pace = new Pace();
   #failure: Error | undefined;
   #stopping = false;
   #busy = 0;
@@ -128,6 +130,7 @@ export class Crew {
 
   async #work(worker: number, turn: Turn, weight: number): Promise<void> {
     while (!this.#stopping && this.#failure === undefined) {
+      await this.#pace.turn();
       await this.#gate;
       const beganMs = performance.now();
       this.#busy++;
@@ -146,9 +149,9 @@ export class Crew {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Lets the workers run until the condition holds. Rethrows a worker's error at once. */
+  /** Lets the workers run at full speed until the condition holds. Rethrows a worker's error at once. */
   async till(what: string, holds: () => boolean, timeoutMs = PATIENCE_MS): Promise<void> {
-    await until(what, () => this.#failure !== undefined || holds(), { timeoutMs, everyMs: 3 });
+    await this.#pace.full(until(what, () => this.#failure !== undefined || holds(), { timeoutMs }));
     this.check();
   }
 

@@ -8,6 +8,7 @@
 //   seen.
 // - counter: INCR of one key. Acknowledged ≤ value ≤ acknowledged + unknown.
 import type { TestNode } from './node-process.ts';
+import { Pace } from './pace.ts';
 import { ConnectionLost, ErrorReply, RespClient, type Reply } from './resp.ts';
 import { PATIENCE_MS, pause, until } from './until.ts';
 
@@ -105,6 +106,7 @@ class Writer {
 
   async run(lane: Lane): Promise<void> {
     for (let turn = 1; !this.#load.stopping; turn++) {
+      await this.#load.pace.turn();
       const client = await this.#connected();
       if (client === undefined) {
         await pause(RECONNECT_MS);
@@ -164,6 +166,7 @@ export class Load {
   readonly #ackedOn = new Map<TestNode, number>();
   readonly #unknownOn = new Map<TestNode, number>();
   #failure: Error | undefined;
+  readonly pace = new Pace();
   stopping = false;
   /** Padding after the number in every value that is SET. */
   readonly padding: string;
@@ -231,13 +234,10 @@ export class Load {
    */
   async flowing(nodes: readonly TestNode[], timeoutMs = PATIENCE_MS): Promise<{ firstMs: number; lastMs: number }> {
     const writers = this.#writers.filter((writer) => nodes.includes(writer.node));
-    await until(
+    await this.till(
       'writes to be acknowledged again',
-      () => {
-        this.check();
-        return writers.every((writer) => writer.firstAckMs !== undefined);
-      },
-      { timeoutMs, everyMs: 5 },
+      () => writers.every((writer) => writer.firstAckMs !== undefined),
+      timeoutMs,
     );
     const times = writers.map((writer) => (writer.firstAckMs ?? NaN) - this.markMs);
     return { firstMs: Math.min(...times), lastMs: Math.max(...times) };
@@ -246,14 +246,13 @@ export class Load {
   /** Waits for `count` more acknowledgements. */
   async more(count: number, timeoutMs = PATIENCE_MS): Promise<void> {
     const target = this.acked + count;
-    await until(
-      `${count} more acknowledged writes`,
-      () => {
-        this.check();
-        return this.acked >= target;
-      },
-      { timeoutMs },
-    );
+    await this.till(`${count} more acknowledged writes`, () => this.acked >= target, timeoutMs);
+  }
+
+  /** Writes at full speed until this holds; throws what a lane threw, as soon as it did. */
+  async till(what: string, holds: () => boolean, timeoutMs = PATIENCE_MS): Promise<void> {
+    await this.pace.full(until(what, () => this.#failure !== undefined || holds(), { timeoutMs }));
+    this.check();
   }
 
   /** Lets every lane finish its write; the nodes should be up by now. */

@@ -201,7 +201,7 @@ export class TestNode {
         return await RespClient.connect(this.port);
       } catch (thrown) {
         if (!this.alive || !isRefusal(thrown) || performance.now() > untilMs) throw thrown;
-        await pause(15);
+        await pause(40);
       }
     }
   }

@@ -9,32 +9,36 @@ const nowMs = (): number => performance.now();
  * and only a failing test waits to the end. Use a shorter limit only where the product promises a time.
  */
 export const PATIENCE_MS = 60_000;
+const GAP_MS_MAX = 100;
 
 /**
  * Polls until `condition` returns something other than undefined or false. A throw counts as "not yet", and is reported
- * on timeout.
+ * on timeout. A condition that is asynchronous asks another process, so it is polled less often as time passes.
  */
 export async function until<T>(
   what: string | (() => string),
   condition: () => T | undefined | false | Promise<T | undefined | false>,
   { timeoutMs = PATIENCE_MS, everyMs = 10 }: { timeoutMs?: number; everyMs?: number } = {},
 ): Promise<T> {
-  const deadline = nowMs() + timeoutMs;
+  const startMs = nowMs();
   let trouble: unknown;
   for (;;) {
+    let gapMs = everyMs;
     try {
-      const result = await condition();
+      const asked = condition();
+      if (asked instanceof Promise) gapMs = Math.max(everyMs, Math.min((nowMs() - startMs) / 10, GAP_MS_MAX));
+      const result = await asked;
       if (result !== undefined && result !== false) return result;
       trouble = undefined;
     } catch (thrown) {
       trouble = thrown;
     }
-    if (nowMs() > deadline) {
+    if (nowMs() > startMs + timeoutMs) {
       const why =
         trouble === undefined ? '' : ` (last: ${trouble instanceof Error ? trouble.message : JSON.stringify(trouble)})`;
       throw new Error(`not within ${timeoutMs} ms: ${typeof what === 'string' ? what : what()}${why}`);
     }
-    await pause(everyMs);
+    await pause(gapMs);
   }
 }
 
