@@ -6,7 +6,15 @@ import { nativeSources } from './test/lib/native-sources.ts';
 // leaves this machine.
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
-const common = { pool: 'forks', testTimeout: 180_000, hookTimeout: 120_000 };
+const common = {
+  pool: 'forks',
+  // Each keyspace takes 64 MiB outside the heap, which starts a major collection. Helper threads triple its cost.
+  execArgv: ['--single-threaded-gc'],
+  // These limits only end tests that hang: a busy machine must not reach them.
+  testTimeout: 300_000,
+  hookTimeout: 120_000,
+  expect: { poll: { timeout: 60_000, interval: 10 } },
+};
 
 // Two projects: `unit` runs src in the workers themselves, and `e2e` starts real holdfast processes from dist.
 export default defineConfig({

@@ -32,7 +32,7 @@ export function eachSeed(
   regressions: readonly number[],
   fresh: number,
   run: (seed: number) => Promise<void>,
-  timeoutMs = 60_000,
+  timeoutMs?: number,
 ): void {
   test.each([...regressions, ...Array.from({ length: fresh }, () => Math.floor(Math.random() * 2 ** 32))])(
     'seed %i',

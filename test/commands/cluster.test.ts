@@ -115,7 +115,7 @@ describe.skipIf(oracleMissing !== undefined)(
     ];
 
     test('the same replies', async () => {
-      await expect.poll(() => redis.one('cluster', 'info'), { timeout: 10_000 }).toContain('cluster_state:ok');
+      await expect.poll(() => redis.one('cluster', 'info')).toContain('cluster_state:ok');
       const [ours, theirs] = [await node.connect().wire(SAME), await redis.wire(SAME)];
       for (const [i, words] of SAME.entries()) expect(ours[i], words.join(' ')).toBe(theirs[i]);
     });

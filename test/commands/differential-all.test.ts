@@ -91,6 +91,6 @@ besideRedis('commands of all types', [], (oracle) => {
         parseReply(await oracle().one('DEBUG', 'DIGEST')),
       );
     },
-    60_000 + COMMANDS,
+    240_000 + COMMANDS,
   );
 });

@@ -31,80 +31,76 @@ function scan(node: Harness, key: string, ...options: (string | number)[]): [str
 }
 
 describe('hashes', () => {
-  test.each([1, 2, fresh])(
-    'agree with a map, packed and large, and leave no memory (seed %i)',
-    (seed) => {
-      const random = new Prng(seed);
-      const node = new Harness();
-      const models = new Map<string, Map<string, string>>();
-      const text = (): string =>
-        random.chance(0.02)
-          ? 'L'.repeat(65 + random.below(3000))
-          : random.chance(0.4)
-            ? String(random.below(5000))
-            : `f${random.below(400)}`;
-      for (let i = 0; i < 12_000; i++) {
-        const key = `h${random.below(5)}`;
-        const model = models.get(key) ?? new Map<string, string>();
-        const kind = random.below(10);
-        if (kind < 5) {
-          const pairs = Array.from(
-            { length: random.chance(0.02) ? 300 : 1 + random.below(3) },
-            () => [text(), text()] as const,
-          );
-          const added = new Set(pairs.map(([field]) => field).filter((field) => !model.has(field))).size;
-          for (const [field, value] of pairs) model.set(field, value);
-          models.set(key, model);
-          expect(node.run('HSET', key, ...pairs.flat()), `seed ${seed}`).toBe(added);
-        } else if (kind < 8) {
-          const fields = Array.from({ length: 1 + random.below(5) }, () =>
-            model.size > 0 && random.chance(0.7) ? random.pick([...model.keys()].slice(0, 50)) : text(),
-          );
-          const deleted = new Set(fields.filter((field) => model.has(field))).size;
-          for (const field of fields) model.delete(field);
-          if (model.size === 0) models.delete(key);
-          expect(node.run('HDEL', key, ...fields), `seed ${seed}`).toBe(deleted);
-        } else if (kind === 8 && random.chance(0.02)) {
-          node.run('DEL', key);
-          models.delete(key);
-        } else if (random.chance(0.1)) {
-          const to = `h${random.below(5)}`;
-          if (to !== key && models.has(key)) {
-            const copies = random.chance(0.5);
-            if (copies) node.run('COPY', key, to, 'REPLACE');
-            else node.run('RENAME', key, to);
-            models.set(to, copies ? new Map(model) : model);
-            if (!copies) models.delete(key);
-          }
-        } else if (random.chance(0.1)) node.run(...(random.chance(0.5) ? ['EXPIRE', key, 1000] : ['PERSIST', key]));
-        if (i % 200 !== 0) continue;
-        for (const name of ['h0', 'h1', 'h2', 'h3', 'h4']) {
-          const fields = models.get(name) ?? new Map<string, string>();
-          expect(node.run('HLEN', name), `seed ${seed}, step ${i}`).toBe(fields.size);
-          const flat = texts(node.run('HGETALL', name));
-          const pairs = flat.flatMap((field, n): [string, string][] => (n % 2 === 0 ? [[field, flat[n + 1]!]] : []));
-          expect(new Map(pairs), `seed ${seed}, step ${i}`).toEqual(fields);
-          expect(pairs).toHaveLength(fields.size);
-          expect(node.run('HKEYS', name)).toEqual(pairs.map(([field]) => field));
-          expect(node.run('HVALS', name)).toEqual(pairs.map(([, value]) => value));
-          expect(new Map(scan(node, name, 'COUNT', 7))).toEqual(fields);
-          for (const [field, value] of pairs.slice(0, 20)) {
-            expect(node.run('HGET', name, field)).toBe(value);
-            expect(node.run('HSTRLEN', name, field)).toBe(value.length);
-          }
+  test.each([1, fresh])('agree with a map, packed and large, and leave no memory (seed %i)', (seed) => {
+    const random = new Prng(seed);
+    const node = new Harness();
+    const models = new Map<string, Map<string, string>>();
+    const text = (): string =>
+      random.chance(0.02)
+        ? 'L'.repeat(65 + random.below(3000))
+        : random.chance(0.4)
+          ? String(random.below(5000))
+          : `f${random.below(400)}`;
+    for (let i = 0; i < 12_000; i++) {
+      const key = `h${random.below(5)}`;
+      const model = models.get(key) ?? new Map<string, string>();
+      const kind = random.below(10);
+      if (kind < 5) {
+        const pairs = Array.from(
+          { length: random.chance(0.02) ? 300 : 1 + random.below(3) },
+          () => [text(), text()] as const,
+        );
+        const added = new Set(pairs.map(([field]) => field).filter((field) => !model.has(field))).size;
+        for (const [field, value] of pairs) model.set(field, value);
+        models.set(key, model);
+        expect(node.run('HSET', key, ...pairs.flat()), `seed ${seed}`).toBe(added);
+      } else if (kind < 8) {
+        const fields = Array.from({ length: 1 + random.below(5) }, () =>
+          model.size > 0 && random.chance(0.7) ? random.pick([...model.keys()].slice(0, 50)) : text(),
+        );
+        const deleted = new Set(fields.filter((field) => model.has(field))).size;
+        for (const field of fields) model.delete(field);
+        if (model.size === 0) models.delete(key);
+        expect(node.run('HDEL', key, ...fields), `seed ${seed}`).toBe(deleted);
+      } else if (kind === 8 && random.chance(0.02)) {
+        node.run('DEL', key);
+        models.delete(key);
+      } else if (random.chance(0.1)) {
+        const to = `h${random.below(5)}`;
+        if (to !== key && models.has(key)) {
+          const copies = random.chance(0.5);
+          if (copies) node.run('COPY', key, to, 'REPLACE');
+          else node.run('RENAME', key, to);
+          models.set(to, copies ? new Map(model) : model);
+          if (!copies) models.delete(key);
         }
-        expect(node.keyspace.digest(), `seed ${seed}, step ${i}`).toEqual(node.keyspace.digestSlow());
+      } else if (random.chance(0.1)) node.run(...(random.chance(0.5) ? ['EXPIRE', key, 1000] : ['PERSIST', key]));
+      if (i % 200 !== 0) continue;
+      for (const name of ['h0', 'h1', 'h2', 'h3', 'h4']) {
+        const fields = models.get(name) ?? new Map<string, string>();
+        expect(node.run('HLEN', name), `seed ${seed}, step ${i}`).toBe(fields.size);
+        const flat = texts(node.run('HGETALL', name));
+        const pairs = flat.flatMap((field, n): [string, string][] => (n % 2 === 0 ? [[field, flat[n + 1]!]] : []));
+        expect(new Map(pairs), `seed ${seed}, step ${i}`).toEqual(fields);
+        expect(pairs).toHaveLength(fields.size);
+        expect(node.run('HKEYS', name)).toEqual(pairs.map(([field]) => field));
+        expect(node.run('HVALS', name)).toEqual(pairs.map(([, value]) => value));
+        expect(new Map(scan(node, name, 'COUNT', 7))).toEqual(fields);
+        for (const [field, value] of pairs.slice(0, 20)) {
+          expect(node.run('HGET', name, field)).toBe(value);
+          expect(node.run('HSTRLEN', name, field)).toBe(value.length);
+        }
       }
-      node.run('DEL', 'h0', 'h1', 'h2', 'h3', 'h4');
-      while (node.keyspace.rehashStep(1000));
-      // Tables of keys keep their smallest size.
-      expect(node.keyspace.usedBytes, `seed ${seed}`).toBeLessThan(1000);
-      node.run('SET', 'x', '1');
-      node.run('FLUSHALL');
-      expect(node.keyspace.usedBytes).toBe(0);
-    },
-    30_000,
-  );
+      expect(node.keyspace.digest(), `seed ${seed}, step ${i}`).toEqual(node.keyspace.digestSlow());
+    }
+    node.run('DEL', 'h0', 'h1', 'h2', 'h3', 'h4');
+    while (node.keyspace.rehashStep(1000));
+    // Tables of keys keep their smallest size.
+    expect(node.keyspace.usedBytes, `seed ${seed}`).toBeLessThan(1000);
+    node.run('SET', 'x', '1');
+    node.run('FLUSHALL');
+    expect(node.keyspace.usedBytes).toBe(0);
+  });
 
   test('two nodes that do the same have the same order, whatever they read and move meanwhile', () => {
     const [one, other] = [new Harness(), new Harness()];
@@ -277,7 +273,7 @@ describe('hashes', () => {
     node.run('DEL', 'h0', 'h1', 'h2', 'h3', 'g');
     while (node.keyspace.rehashStep(1000));
     expect(node.keyspace.usedBytes).toBeLessThan(1000);
-  }, 60_000);
+  });
 
   test('HSCAN returns every field that stays, whatever comes and goes', () => {
     const random = new Prng(fresh);

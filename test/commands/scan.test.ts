@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { Harness } from './harness.ts';
 import { OneNode } from './one-node.ts';
@@ -165,7 +165,7 @@ test('a walk over many keys past their deadline waits for a few to be deleted, w
       ['SCAN', '0', 'COUNT', '3000'],
     ]),
   ).toEqual(['*0\r\n', '*2\r\n$1\r\n0\r\n*0\r\n']);
-  await vi.waitFor(async () => expect(await client.wire([['DBSIZE']])).toEqual([':0\r\n']), { timeout: 10_000 });
+  await expect.poll(() => client.wire([['DBSIZE']])).toEqual([':0\r\n']);
 });
 
 describe('RANDOMKEY', () => {

@@ -59,7 +59,8 @@ export function setup(project: TestProject): void {
 export const nativeSources: Plugin = {
   name: 'native-sources',
   enforce: 'pre',
-  config: () => ({ test: { server: { deps: { external: [/\/dist-test\//] } } } }),
+  // The scripts are plain JavaScript, and Vite would transform the bundles of the simulation that one of them imports.
+  config: () => ({ test: { server: { deps: { external: [/\/dist-test\//, /\/scripts\/[\w-]+\.mjs$/] } } } }),
   resolveId(specifier, importer) {
     if (importer === undefined || !specifier.startsWith('.')) return undefined;
     const file = path.resolve(path.dirname(importer), specifier);

@@ -53,9 +53,15 @@ describe('the clock', () => {
 
   test('goes with the system clock and with the wall', () => {
     const clock = new NodeClock();
-    const [seconds, nanoseconds] = process.hrtime();
-    expect(Math.abs(clock.monotonicMs() - (seconds * 1000 + nanoseconds / 1e6))).toBeLessThan(50);
-    expect(Math.abs(clock.wallMs() - Date.now())).toBeLessThan(50);
+    const systemMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+    for (const [reference, reading] of [
+      [systemMs, () => clock.monotonicMs()],
+      [Date.now, () => clock.wallMs()],
+    ] as const) {
+      const [beforeMs, ms, afterMs] = [reference(), reading(), reference()];
+      expect(ms).toBeGreaterThan(beforeMs - 50);
+      expect(ms).toBeLessThan(afterMs + 50);
+    }
     expect(Number.isInteger(clock.wallMs())).toBe(true);
   });
 

@@ -13,20 +13,21 @@ function stall(ms: number): void {
   while (performance.now() < until);
 }
 
-/** Waits until the timer that fires late has fired. */
-async function until(condition: () => boolean): Promise<void> {
-  const deadlineMs = performance.now() + 5000;
-  while (!condition() && performance.now() < deadlineMs) await delay(5);
+/** Stalls until the watch has seen it: it misses a stall that begins before its timer has fired once. */
+async function stallUntilSeen(watch: StallWatch, begin: () => void): Promise<void> {
+  const seenMs = async (): Promise<number> => {
+    begin();
+    await delay(2 * STALL_MS);
+    return watch.stallMsMax;
+  };
+  await expect.poll(seenMs).toBeGreaterThanOrEqual(LEAST_MS);
 }
 
 describe('the stall watch', () => {
   test('shows the longest stall, and none after a reset', async () => {
     const watch = new StallWatch(watchStalls(5), 5);
     expect(watch.stallMsMax).toBe(0);
-    await delay(30);
-    stall(STALL_MS);
-    await until(() => watch.stallMsMax >= LEAST_MS);
-    expect(watch.stallMsMax).toBeGreaterThanOrEqual(LEAST_MS);
+    await stallUntilSeen(watch, () => stall(STALL_MS));
     stall(10);
     await delay(20);
     expect(watch.stallMsMax).toBeGreaterThanOrEqual(LEAST_MS);
@@ -52,17 +53,10 @@ describe('the stall watch', () => {
         await new Promise((resolve, reject) => worker.once('message', resolve).once('error', reject)),
         5,
       );
-      await delay(30);
-      worker.postMessage(STALL_MS);
-      await until(() => watch.stallMsMax >= LEAST_MS);
-      expect(watch.stallMsMax).toBeGreaterThanOrEqual(LEAST_MS);
+      await stallUntilSeen(watch, () => worker.postMessage(STALL_MS));
       watch.reset();
       expect(watch.stallMsMax).toBeLessThan(LEAST_MS);
-      // A stall that begins before the timer has fired once after a reset is not seen.
-      await delay(30);
-      worker.postMessage(STALL_MS);
-      await until(() => watch.stallMsMax >= LEAST_MS);
-      expect(watch.stallMsMax).toBeGreaterThanOrEqual(LEAST_MS);
+      await stallUntilSeen(watch, () => worker.postMessage(STALL_MS));
     } finally {
       await worker.terminate();
     }

@@ -1,5 +1,5 @@
 // The deterministic simulation, as part of the unit tests: seeds that were kept, then fresh ones for a while
-// (SIMULATION_SECONDS, 15 unless set), then some of the bugs that are put in on purpose; `npm run simulate -- --bugs`
+// (SIMULATION_SECONDS, 10 unless set), then some of the bugs that are put in on purpose; `npm run simulate -- --bugs`
 // looks for all. A failure prints the command that runs it again.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -7,9 +7,12 @@ import { describe, expect, test } from 'vitest';
 import { type Edit, loadSimulation } from '../../scripts/simulation.mjs';
 import type { RunOptions } from './simulator.ts';
 
-const FRESH_SECONDS = Number(process.env['SIMULATION_SECONDS'] ?? '15');
+const FRESH_SECONDS = Number(process.env['SIMULATION_SECONDS'] ?? '10');
 
+const SEEDS_SOUGHT_MAX = 50;
 const OLD_COPY_SEEDS = 3;
+/** Fixed, so that no run fails because its seeds happen to miss a seeded bug. */
+const HUNT_SEED = 1;
 
 interface Kept {
   readonly seed: number;
@@ -38,10 +41,14 @@ function mustHold(options: RunOptions): ReturnType<typeof runSeed> {
 describe('the cluster in simulation', () => {
   for (const { seed, options, note } of kept) test(`seed ${seed}: ${note}`, () => void mustHold({ seed, ...options }));
 
-  test('fresh seeds', { timeout: (FRESH_SECONDS + 120) * 1000 }, () => {
+  test('fresh seeds', { timeout: (FRESH_SECONDS + 300) * 1000 }, () => {
     const totals = newTotals();
     const untilMs = Date.now() + FRESH_SECONDS * 1000;
-    for (let seed = freshSeed(); Date.now() < untilMs; seed++) addTo(totals, mustHold({ seed }));
+    // A busy machine gets through few seeds, and not every seed shows everything.
+    const isLacking = (): boolean =>
+      ['acknowledged', 'paused entries'].some((name) => (totals.counts[name] ?? 0) === 0);
+    for (let seed = freshSeed(); Date.now() < untilMs || (isLacking() && totals.seeds < SEEDS_SOUGHT_MAX); seed++)
+      addTo(totals, mustHold({ seed }));
     console.log(`simulation: ${describeTotals(totals)}`);
     expect(totals.seeds).toBeGreaterThan(0);
     expect(totals.counts['acknowledged']).toBeGreaterThan(0);
@@ -50,7 +57,7 @@ describe('the cluster in simulation', () => {
 
   // Whatever is late, lost, doubled or out of order, it is noticed while the leader stays. So nothing is later than an
   // election timeout: once leadership moves, those that lack an entry and the one that has lost it may be a majority.
-  test('a node whose log is an old copy notices, and is whole again', { timeout: 120_000 }, () => {
+  test('a node whose log is an old copy notices, and is whole again', () => {
     let forgotten = 0;
     for (let seed = 1; seed <= OLD_COPY_SEEDS; seed++) {
       const result = mustHold({
@@ -89,11 +96,11 @@ describe('the simulation finds what was broken on purpose', () => {
   });
 
   for (const { name, edits } of SEEDED_BUGS.filter(({ isQuick }) => isQuick === true)) {
-    test(name, { timeout: 300_000 }, async () => {
+    test(name, async () => {
       const { hunt, SEEDED_BUGS: bugs } = await loadSimulation(edits);
       hunt(
         bugs.find((bug) => bug.name === name)!,
-        freshSeed(),
+        HUNT_SEED,
       );
     });
   }

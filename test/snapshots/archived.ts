@@ -5,6 +5,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { Snapshotter } from '../../src/snapshots/snapshotter.ts';
 import { FastClock } from './fast-clock.ts';
 import { LogModel, silentLogger, table } from './log-model.ts';
+import { MemoryStore } from './memory-store.ts';
 
 export interface Archived<Store extends ObjectStore = ObjectStore> {
   readonly log: LogModel;
@@ -24,9 +25,11 @@ export async function archived<Store extends ObjectStore>(
   const random = new Prng(seed);
   const log = new LogModel(random);
   const clock = new FastClock();
+  // The fast clock spins while a store waits for its disk, so the objects are made in memory and copied.
+  const made = new MemoryStore();
   const snapshotter = new Snapshotter({
     clusterId: 'c',
-    store,
+    store: made,
     publisher: log.publisher,
     clock,
     logger: silentLogger,
@@ -67,5 +70,6 @@ export async function archived<Store extends ObjectStore>(
   snapshotter.stop();
   await ended;
   clock.close();
+  for (const [key, { content }] of made.objects) await store.put(key, [content]);
   return { log, store, random };
 }

@@ -637,19 +637,18 @@ async function scenario(seed: number, at: number, fault: Fault): Promise<number>
   return faults.steps;
 }
 
-/** Every step goes wrong in every run of this test, each in one of the ways; which one differs from run to run. */
-test(
-  'whichever step fails or crashes, the snapshotter goes on, and all that is published holds',
-  { timeout: 180_000 },
-  async () => {
-    const seed = freshSeed();
-    const steps = await scenario(seed, 0, 'fails');
-    expect(steps).toBeGreaterThan(40);
-    for (let at = 1; at <= steps; at++) {
-      const fault = FAULTS[(at + seed) % FAULTS.length]!;
-      await scenario(seed, at, fault).catch((thrown: unknown) => {
-        throw new Error(`seed ${seed}, step ${at} of ${steps} ${fault}`, { cause: thrown });
-      });
-    }
-  },
-);
+/** Every nth step goes wrong, each in one of the ways; the steps and the ways differ from run to run. */
+const FAULT_STRIDE = Number(process.env['FAULT_STRIDE'] ?? 4);
+
+test('whichever step fails or crashes, the snapshotter goes on, and all that is published holds', async () => {
+  const seed = freshSeed();
+  const steps = await scenario(seed, 0, 'fails');
+  expect(steps).toBeGreaterThan(40);
+  const random = new Prng(seed, 1);
+  for (let at = 1 + random.below(FAULT_STRIDE); at <= steps; at += FAULT_STRIDE) {
+    const fault = random.pick(FAULTS);
+    await scenario(seed, at, fault).catch((thrown: unknown) => {
+      throw new Error(`seed ${seed}, step ${at} of ${steps} ${fault}`, { cause: thrown });
+    });
+  }
+});

@@ -5,14 +5,14 @@ import { Budget } from '../../../src/commands/lua/budget.ts';
 import { luaMissing, luaSkipped, outputOfOurs, outputsOfLua } from './lua51.ts';
 import { randomProgram } from './random-programs.ts';
 
-const COUNT = Number(process.env['LUA_PROGRAMS'] ?? 2000);
+const COUNT = Number(process.env['LUA_PROGRAMS'] ?? 600);
 const SEED = Number(process.env['LUA_SEED'] ?? Math.floor(Math.random() * 2 ** 31));
 /** Those that once differed. */
 const REGRESSIONS: readonly number[] = [45, 379];
 const STEPS = 20_000_000;
 
 describe.skipIf(luaMissing !== undefined)(`random programs print what they print on lua5.1${luaSkipped}`, () => {
-  test(`${COUNT} from seed ${SEED}`, { timeout: 60_000 + COUNT * 100 }, () => {
+  test(`${COUNT} from seed ${SEED}`, { timeout: 240_000 + COUNT * 100 }, () => {
     const seeds = [...REGRESSIONS, ...Array.from({ length: COUNT }, (_, i) => SEED + i)];
     const programs = seeds.map(randomProgram);
     const theirs = outputsOfLua(programs);

@@ -1,7 +1,7 @@
 // Cutting the log and starting it behind a snapshot: what is readable, what a crash leaves, that the space comes back.
 import * as fs from 'node:fs';
 import { basename, join } from 'node:path';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 import { entryIndex } from '../../../src/base/entry.ts';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import type { LogBase } from '../../../src/base/log-base.ts';
@@ -76,7 +76,7 @@ const bytesOf = (path: string): number => segmentsOf(path).reduce((sum, file) =>
 
 /** The next segment may be about to be ready. */
 const sizesAgree = (log: WalLog, path: string): Promise<void> =>
-  vi.waitFor(() => expect(Math.abs(log.sizeBytes() - bytesOf(path))).toBeLessThan(8 * KiB));
+  expect.poll(() => Math.abs(log.sizeBytes() - bytesOf(path))).toBeLessThan(8 * KiB);
 
 describe('a cut', () => {
   test('is so at once for readers, on disk after a while, and after the next open', async () => {
@@ -212,10 +212,9 @@ describe('a cut', () => {
       await fill(log, index, index, 20_000);
       await turn();
     }
-    await vi.waitFor(
-      () => expect(fs.readdirSync(path).filter((name) => name.endsWith('.blank')).length).toBeGreaterThanOrEqual(2),
-      10_000,
-    );
+    await expect
+      .poll(() => fs.readdirSync(path).filter((name) => name.endsWith('.blank')).length)
+      .toBeGreaterThanOrEqual(2);
     const before = fs.readdirSync(path).length;
     await fill(log, 101, 130, 20_000);
     log.close();
@@ -253,11 +252,13 @@ describe('a cut', () => {
         log.cut(last);
         await trimmed(log);
         // What was cut off is the next segment or a spare for it, or has left room for one.
-        await vi.waitFor(() => {
-          const { bavail, bsize } = fs.statfsSync(dir);
-          const hasSpare = fs.readdirSync(path).some((name) => name.endsWith('.blank'));
-          expect(hasSpare || framesIn(segmentsOf(path).at(-1)!).length === 0 || bavail * bsize >= 256 * KiB).toBe(true);
-        });
+        await expect
+          .poll(() => {
+            const { bavail, bsize } = fs.statfsSync(dir);
+            const hasSpare = fs.readdirSync(path).some((name) => name.endsWith('.blank'));
+            return hasSpare || framesIn(segmentsOf(path).at(-1)!).length === 0 || bavail * bsize >= 256 * KiB;
+          })
+          .toBe(true);
         await goOn(last + 1, last + 10);
       }
       log.close();

@@ -3,7 +3,7 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { KiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { readUint32 } from '../../../src/base/uint.ts';
@@ -44,7 +44,7 @@ async function fill(log: WalLog, count: number, bytes = 3000): Promise<void> {
   }
 }
 
-const trimmed = (log: WalLog): Promise<void> => vi.waitFor(() => expect(log.isTrimmed).toBe(true));
+const trimmed = (log: WalLog): Promise<void> => expect.poll(() => log.isTrimmed).toBe(true);
 const allOf = (log: WalLog): Uint8Array[] => log.read(log.firstIndex, log.lastIndex, Infinity);
 
 /** The key that a segment's header names, read here anew; undefined where it is not encrypted. */

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ENTRY_HEADER_BYTES, entryIndex } from '../../../src/base/entry.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { KiB, MiB } from '../../../src/base/limits.ts';
@@ -314,7 +314,7 @@ describe('failure', () => {
       );
     }
     expect(failed).toMatchObject({ code: 'LOG_WRITE' });
-    await vi.waitFor(() => expect(fs.readdirSync(path).filter((name) => name.endsWith('.new'))).toEqual([]));
+    await expect.poll(() => fs.readdirSync(path).filter((name) => name.endsWith('.new'))).toEqual([]);
     expect(open(copyLog(path, tempDir())).lastIndex).toBe(reported);
   });
 

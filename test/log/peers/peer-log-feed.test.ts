@@ -18,6 +18,7 @@ import { TcpPeers, type TcpPeersOptions } from '../../../src/log/peers/tcp-peers
 import { NodeClock } from '../../../src/platform/node-clock.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
 import { MemoryFeedLog } from '../consensus/feed-log.ts';
+import { until } from './peer-node.ts';
 
 const SECRET = 'a long enough secret of the cluster';
 const TIMINGS = { handshakeTimeoutMs: 500, idleTimeoutMs: 600, leaderlessMs: 100, backoffMinMs: 5, backoffMaxMs: 20 };
@@ -26,14 +27,6 @@ const closers: (() => void)[] = [];
 afterEach(() => {
   for (const close of closers.splice(0).reverse()) close();
 });
-
-async function until(condition: () => boolean, what: string, timeoutMs = 10_000): Promise<void> {
-  const endMs = performance.now() + timeoutMs;
-  while (!condition()) {
-    if (performance.now() > endMs) expect.fail(`${what}: not within ${timeoutMs} ms`);
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
-}
 
 async function freePort(): Promise<number> {
   const server = createServer();

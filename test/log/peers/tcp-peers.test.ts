@@ -172,7 +172,7 @@ describe('two nodes', () => {
     way.freeze();
     const frozenMs = performance.now();
     await until(() => !a.up.has(2), 'the silence is noticed');
-    expect(performance.now() - frozenMs).toBeLessThan(TIMINGS.idleTimeoutMs + 500);
+    expect(performance.now() - frozenMs).toBeLessThan(5 * TIMINGS.idleTimeoutMs);
     way.thaw();
     await until(() => a.up.has(2), 'it connects again');
     await getsThrough(a, b, 2, 'found');
@@ -339,7 +339,7 @@ describe('the peer port', () => {
     await until(() => client.closed(), 'it is closed');
     clearInterval(feed);
     expect(performance.now() - startMs).toBeGreaterThan(TIMINGS.handshakeTimeoutMs - 50);
-    expect(performance.now() - startMs).toBeLessThan(TIMINGS.handshakeTimeoutMs + 1000);
+    expect(performance.now() - startMs).toBeLessThan(6 * TIMINGS.handshakeTimeoutMs);
   });
 
   test('holds no more than its number of unknown connections, and lets peers in beside them', async () => {

@@ -13,7 +13,7 @@ import type { Entry, Message, RaftConfig, Ready, SnapshotOffer } from '../../../
 import { MEMBERSHIP_BUGS } from './membership-bugs.ts';
 import { addressOf, SimNode, startOf, textEntry } from './sim-node.ts';
 
-const BUDGET_MS = 10_000;
+const RUNS = Number(process.env['RAFT_RUNS'] ?? 400);
 const STEPS = 3_000;
 const TICK_MS = 100;
 /** Nodes that there ever are in a group. */
@@ -478,14 +478,13 @@ describe('random groups', () => {
     runSeed(seed);
   });
 
-  test('hold every promise of figure 3.2 and go on when healed', () => {
-    const end = performance.now() + BUDGET_MS;
+  test('hold every promise of figure 3.2 and go on when healed', { timeout: 300_000 + 100 * RUNS }, () => {
     let runs = 0;
     let committed = 0;
     let reads = 0;
     let resets = 0;
     let changes = 0;
-    while (performance.now() < end) {
+    while (runs < RUNS) {
       const world = runSeed(Math.floor(Math.random() * 2 ** 32));
       runs++;
       committed += world.committed.length;
@@ -501,30 +500,26 @@ describe('random groups', () => {
     console.info(
       `raft random: ${runs} runs, ${committed} entries committed, ${reads} reads served, ${resets} starts from snapshots, ${changes} changes of members`,
     );
-  }, 60_000);
+  });
 });
 
 describe('what is broken on purpose is found', () => {
-  test.each(MEMBERSHIP_BUGS.map(({ name, breaks }) => [name, breaks] as const))(
-    '%s',
-    (_name, breaks) => {
-      const mend = breaks();
-      try {
-        const found = (): boolean => {
-          for (let seed = 1; seed <= BUG_SEEDS_MAX; seed++) {
-            try {
-              runSeed(seed);
-            } catch {
-              return true;
-            }
+  test.each(MEMBERSHIP_BUGS.map(({ name, breaks }) => [name, breaks] as const))('%s', (_name, breaks) => {
+    const mend = breaks();
+    try {
+      const found = (): boolean => {
+        for (let seed = 1; seed <= BUG_SEEDS_MAX; seed++) {
+          try {
+            runSeed(seed);
+          } catch {
+            return true;
           }
-          return false;
-        };
-        expect(found()).toBe(true);
-      } finally {
-        mend();
-      }
-    },
-    60_000,
-  );
+        }
+        return false;
+      };
+      expect(found()).toBe(true);
+    } finally {
+      mend();
+    }
+  });
 });

@@ -65,7 +65,7 @@ class Recorder implements ClientEvents {
   }
 }
 
-async function until(condition: () => boolean, what: string, deadlineMs = 20_000): Promise<void> {
+async function until(condition: () => boolean, what: string, deadlineMs = 60_000): Promise<void> {
   const started = performance.now();
   while (!condition()) {
     if (performance.now() - started > deadlineMs) throw new Error(`not within ${deadlineMs} ms: ${what}`);

@@ -26,7 +26,7 @@ beforeAll(async () => {
   swift = await startSwift();
   proxy = new FaultProxy(swift.port);
   await proxy.start();
-}, 60_000);
+});
 afterAll(async () => {
   await proxy?.stop();
   await swift?.stop();

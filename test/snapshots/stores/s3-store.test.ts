@@ -15,6 +15,8 @@ import type { SwiftServer } from './swift-server.ts';
 const LARGE = content(PART_BYTES_MIN + 1000, 7);
 const LARGER = content(2 * PART_BYTES_MIN + 1000, 7);
 const SMALL = content(300_000, 8);
+/** Only for tests of stalls: on a busy machine the server itself may be silent for so long. */
+const IMPATIENT = { stallMs: 1500, attempts: 8 };
 
 let swift: SwiftServer;
 let proxy: FaultProxy;
@@ -25,7 +27,7 @@ beforeAll(async () => {
   proxy = new FaultProxy(swift.port);
   await proxy.start();
   bucket = await makeBucket(swift.endpoint);
-}, 60_000);
+});
 afterAll(async () => {
   if (swiftMissing !== undefined) return;
   await proxy.stop();
@@ -51,7 +53,6 @@ async function open(options: Partial<S3StoreOptions> = {}): Promise<S3Store> {
     partBytes: PART_BYTES_MIN,
     credentials: CREDENTIALS,
     attempts: 4,
-    stallMs: 1000,
     ...options,
   });
   opened.push(store);
@@ -145,20 +146,20 @@ describe.skipIf(swiftMissing !== undefined)(
       Object.keys(headers).some((name) => /^x-amz-(sdk-)?checksum/.test(name));
 
     test('a server that refuses the headers of checksums with 400, as Backblaze B2, is sent none', async () => {
-      const store = await open({ stallMs: 10_000 });
+      const store = await open();
       const refused = once(hasChecksum, { do: 'answer', status: 400, code: 'InvalidArgument' }, 1000);
       await store.put('large', inChunks(LARGE, 200_000));
       await store.put('small', [SMALL]);
       expect(sha256(await readObject(store, 'large'))).toBe(sha256(LARGE));
       expect(refused()).toBe(1);
       // Who restores a backup reads first.
-      const reader = await open({ prefix: `p${prefixes}`, stallMs: 10_000 });
+      const reader = await open({ prefix: `p${prefixes}` });
       expect(sha256(await readObject(reader, 'small'))).toBe(sha256(SMALL));
       expect(refused()).toBe(2);
     });
 
     test('a server that answers 412 at the end of an upload with checksums, as Google, fails once and says why', async () => {
-      const store = await open({ stallMs: 10_000 });
+      const store = await open();
       let hasSums = false;
       proxy.fault = (request) => {
         if (isBegin(request)) hasSums = hasChecksum(request);
@@ -173,7 +174,7 @@ describe.skipIf(swiftMissing !== undefined)(
     });
 
     test('a request that is wrong for another reason costs nobody the checksums', async () => {
-      const store = await open({ stallMs: 10_000 });
+      const store = await open();
       once(isPut, { do: 'answer', status: 400, code: 'Unheard' }, 2);
       await refusal(store.put('k', [SMALL]), 'OBJECT_STORE_UNREACHABLE');
       proxy.seen.length = 0;
@@ -199,7 +200,7 @@ describe.skipIf(swiftMissing !== undefined)(
       ];
       const { sdk, client } = await rawClient(swift.endpoint);
       for (const [what, fault] of servers) {
-        const store = await open({ stallMs: 10_000 });
+        const store = await open();
         const begin = async (Key: string): Promise<void> => {
           const { UploadId = '' } = await client.send(new sdk.CreateMultipartUploadCommand({ Bucket: bucket, Key }));
           await client.send(new sdk.UploadPartCommand({ Bucket: bucket, Key, UploadId, PartNumber: 1, Body: SMALL }));
@@ -310,7 +311,7 @@ describe.skipIf(swiftMissing !== undefined)(
         ['damage on the way up', isPart(2), { do: 'damage-request' }, 1],
       ];
       for (const [what, matches, fault, times] of cases) {
-        const store = await open();
+        const store = await open(fault.do === 'stall' ? IMPATIENT : {});
         const done = once(matches, fault, times);
         const { sha256: stored } = await store.put('k', inChunks(LARGE, 300_000));
         expect(done(), what).toBe(times);
@@ -321,10 +322,10 @@ describe.skipIf(swiftMissing !== undefined)(
         // cleared up.
         expect(await store.removeLeftovers(-60_000), what).toBe(matches === isBegin ? 1 : 0);
       }
-    }, 120_000);
+    });
 
     test('downloads go on where they broke off or stalled', async () => {
-      const store = await open();
+      const store = await open(IMPATIENT);
       await store.put('k', [LARGE]);
       for (const [fault, times] of [
         [{ do: 'cut-answer', afterBytes: 700_000 }, 2],
@@ -449,7 +450,7 @@ describe.skipIf(swiftMissing !== undefined)(
         expect(await uploads(), what).toEqual([]);
         expect(await keysOf(store), what).toEqual(['old']);
       }
-    }, 120_000);
+    });
 
     test('every operation reports trouble of its own', async () => {
       const store = await open({ attempts: 1 });

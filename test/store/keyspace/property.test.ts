@@ -13,22 +13,18 @@ describe('keyspace against a model of maps', () => {
     [3, 20_000, 130_000],
     [fresh, 500, 80_000],
     [fresh + 1, 3000, 100_000],
-  ])(
-    'seed %i, %i keys',
-    (seed, keyCount, steps) => {
-      const driver = new Driver(seed, seed, keyCount);
-      for (let i = 0; i < steps; i++) {
-        driver.step();
-        if (i % 50 === 0) driver.checkKey(i % DATABASES, `k${driver.local.below(keyCount)}`);
-        if (i % Math.max(5000, keyCount * 4) === 0) driver.checkAll();
-      }
-      driver.checkAll();
-      driver.keyspace.flushAll();
-      expect(driver.keyspace.usedBytes).toBe(0);
-      expect(driver.keyspace.reservedBytes).toBe(0);
-    },
-    60_000,
-  );
+  ])('seed %i, %i keys', (seed, keyCount, steps) => {
+    const driver = new Driver(seed, seed, keyCount);
+    for (let i = 0; i < steps; i++) {
+      driver.step();
+      if (i % 50 === 0) driver.checkKey(i % DATABASES, `k${driver.local.below(keyCount)}`);
+      if (i % Math.max(5000, keyCount * 4) === 0) driver.checkAll();
+    }
+    driver.checkAll();
+    driver.keyspace.flushAll();
+    expect(driver.keyspace.usedBytes).toBe(0);
+    expect(driver.keyspace.reservedBytes).toBe(0);
+  });
 
   test('used bytes are the sum of the keys and the tables', () => {
     const driver = new Driver(fresh, 7, 1000);
@@ -65,7 +61,7 @@ describe('keyspace against a model of maps', () => {
         expect(version).toBe(other.keyspace.version(number, key, 0, key.length, 2 ** 40));
       }
     }
-  }, 60_000);
+  });
 
   test('defragmentation gives memory back and changes nothing else', () => {
     const memory = new Memory();

@@ -46,48 +46,44 @@ function randomSize(random: Prng): number {
 const seeds = [1, Math.floor(Math.random() * 2 ** 32)];
 
 describe('allocator', () => {
-  test.each(seeds)(
-    'blocks never overlap, accounting is exact, all comes back (seed %i)',
-    (seed) => {
-      const random = new Prng(seed);
-      const memory = new Memory();
-      const blocks: Block[] = [];
-      let used = 0;
-      for (let round = 0; round < 4; round++) {
-        const target = random.between(500, 20_000);
-        for (let i = 0; i < 40_000; i++) {
-          if (blocks.length < 2 * random.below(target)) {
-            const bytes = randomSize(random);
-            const block = { handle: memory.allocate(bytes), bytes, mark: random.uint32() };
-            if (block.handle === 0) expect.fail(`seed ${seed}: no handle`);
-            const usable = memory.usableBytes(block.handle);
-            if (usable !== memory.roundUp(bytes) || usable < bytes) expect.fail(`seed ${seed}: ${bytes} got ${usable}`);
-            if (usable - bytes > Math.max(7, Math.min(4095, bytes / 8)))
-              expect.fail(`seed ${seed}: ${bytes} wastes ${usable - bytes}`);
-            used += usable;
-            mark(memory, block);
-            blocks.push(block);
-          } else if (blocks.length > 0) {
-            used -= freeAny(memory, blocks, random, seed);
-          }
+  test.each(seeds)('blocks never overlap, accounting is exact, all comes back (seed %i)', (seed) => {
+    const random = new Prng(seed);
+    const memory = new Memory();
+    const blocks: Block[] = [];
+    let used = 0;
+    for (let round = 0; round < 4; round++) {
+      const target = random.between(500, 20_000);
+      for (let i = 0; i < 40_000; i++) {
+        if (blocks.length < 2 * random.below(target)) {
+          const bytes = randomSize(random);
+          const block = { handle: memory.allocate(bytes), bytes, mark: random.uint32() };
+          if (block.handle === 0) expect.fail(`seed ${seed}: no handle`);
+          const usable = memory.usableBytes(block.handle);
+          if (usable !== memory.roundUp(bytes) || usable < bytes) expect.fail(`seed ${seed}: ${bytes} got ${usable}`);
+          if (usable - bytes > Math.max(7, Math.min(4095, bytes / 8)))
+            expect.fail(`seed ${seed}: ${bytes} wastes ${usable - bytes}`);
+          used += usable;
+          mark(memory, block);
+          blocks.push(block);
+        } else if (blocks.length > 0) {
+          used -= freeAny(memory, blocks, random, seed);
         }
-        expect(memory.usedBytes, `seed ${seed}`).toBe(used);
-        expect(memory.reservedBytes).toBeGreaterThanOrEqual(used);
-        for (const block of blocks.splice(0)) {
-          if (!intact(memory, block)) expect.fail(`seed ${seed}: a block of ${block.bytes} was overwritten`);
-          memory.free(block.handle);
-        }
-        used = 0;
-        expect(memory.usedBytes).toBe(0);
-        expect(memory.segments.count).toBe(1);
-        // Only if every page came back and joined is there room for two of half a segment in the segment that was kept.
-        const halves = [memory.allocate(BLOCK_BYTES_MAX), memory.allocate(BLOCK_BYTES_MAX)];
-        expect(memory.segments.count).toBe(1);
-        for (const half of halves) memory.free(half);
       }
-    },
-    60_000,
-  );
+      expect(memory.usedBytes, `seed ${seed}`).toBe(used);
+      expect(memory.reservedBytes).toBeGreaterThanOrEqual(used);
+      for (const block of blocks.splice(0)) {
+        if (!intact(memory, block)) expect.fail(`seed ${seed}: a block of ${block.bytes} was overwritten`);
+        memory.free(block.handle);
+      }
+      used = 0;
+      expect(memory.usedBytes).toBe(0);
+      expect(memory.segments.count).toBe(1);
+      // Only if every page came back and joined is there room for two of half a segment in the segment that was kept.
+      const halves = [memory.allocate(BLOCK_BYTES_MAX), memory.allocate(BLOCK_BYTES_MAX)];
+      expect(memory.segments.count).toBe(1);
+      for (const half of halves) memory.free(half);
+    }
+  });
 
   test('a big value counts as far as it is used', () => {
     const memory = new Memory();
