@@ -255,7 +255,7 @@ describe('the members of a restored cluster', () => {
     );
     expect(initIn(path.join(dir, 'named/east'), 'east', '--peers', 'west=a:1,east=b:1').nodeId).toBe(1);
     expect(await restoreTo('more', '5')).toContain('its members are the 5 named by peers');
-    expect(() => initIn(path.join(dir, 'more/n1'), 'n1')).toThrow(/names n1, and .* was restored for 5 members/);
+    expect(() => initIn(path.join(dir, 'more/n1'), 'n1')).toThrow(/names n1, but .* was restored for 5 members/);
     await restoreTo('one', '1');
     expect(initIn(path.join(dir, 'one/n1'), 'other').members).toHaveLength(1);
     for (const nodes of ['0', '8', '1.5', 'a,a', 'a,', 'a b'])
