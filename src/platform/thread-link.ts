@@ -2,6 +2,10 @@
 //
 // postMessage clones the whole buffer behind a view. So every Uint8Array is brought into a buffer of its own, which is
 // moved. Entries for the engine stay in consensus's cache: they are copied together, into one buffer per message.
+//
+// The two messages that every entry needs travel as flat arrays, since cloning an object costs a lookup for each name:
+//   propose     [id, term, buffer]
+//   committed   [buffer or undefined, then COMMITTED_FIELDS numbers for each entry]
 import { receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
 import { arbitraryBytes, copyBytes } from '../base/bytes.ts';
 import type {
@@ -11,6 +15,12 @@ import type {
   EngineLink,
   EngineMessage,
 } from '../base/interfaces/link.ts';
+
+type FlatProposal = [id: number, term: number, entry: ArrayBuffer];
+type FlatCommitted = [entries: ArrayBuffer | undefined, ...fields: number[]];
+
+const COMMITTED_FIELDS = 8;
+const NO_BYTES = new Uint8Array(0);
 
 export class PortEngineLink implements EngineLink {
   readonly #port: MessagePort;
@@ -23,8 +33,8 @@ export class PortEngineLink implements EngineLink {
   send(message: EngineMessage): void {
     switch (message.type) {
       case 'propose': {
-        const entry = whole(message.entry);
-        this.#port.postMessage({ ...message, entry }, [entry.buffer]);
+        const { buffer } = whole(message.entry);
+        this.#port.postMessage([message.id, message.term, buffer] satisfies FlatProposal, [buffer]);
         return;
       }
       case 'forward': {
@@ -51,14 +61,17 @@ export class PortEngineLink implements EngineLink {
 
   onMessage(handler: (message: ConsensusMessage) => void): void {
     this.#handler = handler;
-    this.#port.on('message', handler);
+    this.#port.on('message', this.#receive);
   }
+
+  readonly #receive = (message: ConsensusMessage | FlatCommitted): void =>
+    this.#handler?.(Array.isArray(message) ? { type: 'committed', entries: unflattened(message) } : message);
 
   poll(): void {
     for (;;) {
-      const received = receiveMessageOnPort(this.#port) as { message: ConsensusMessage } | undefined;
+      const received = receiveMessageOnPort(this.#port) as { message: ConsensusMessage | FlatCommitted } | undefined;
       if (received === undefined) return;
-      this.#handler?.(received.message);
+      this.#receive(received.message);
     }
   }
 
@@ -77,9 +90,8 @@ export class PortConsensusLink implements ConsensusLink {
   send(message: ConsensusMessage): void {
     switch (message.type) {
       case 'committed': {
-        const { entries, buffer } = packed(message.entries);
-        if (buffer === undefined) this.#port.postMessage(message);
-        else this.#port.postMessage({ type: 'committed', entries }, [buffer]);
+        const flat = flattened(message.entries);
+        this.#port.postMessage(flat, flat[0] && [flat[0]]);
         return;
       }
       case 'forwarded': {
@@ -98,7 +110,13 @@ export class PortConsensusLink implements ConsensusLink {
   }
 
   onMessage(handler: (message: EngineMessage) => void): void {
-    this.#port.on('message', handler);
+    this.#port.on('message', (message: EngineMessage | FlatProposal) =>
+      handler(
+        Array.isArray(message)
+          ? { type: 'propose', id: message[0], term: message[1], entry: new Uint8Array(message[2]) }
+          : message,
+      ),
+    );
   }
 }
 
@@ -109,21 +127,37 @@ function whole(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
     : copyBytes(bytes);
 }
 
-function packed(entries: readonly CommittedEntry[]): {
-  entries: readonly CommittedEntry[];
-  buffer: ArrayBuffer | undefined;
-} {
+function flattened(entries: readonly CommittedEntry[]): FlatCommitted {
   let total = 0;
   for (const entry of entries) total += entry.bytes.length;
-  if (total === 0) return { entries, buffer: undefined };
-  const all = arbitraryBytes(total);
+  const all = total === 0 ? undefined : arbitraryBytes(total);
+  const flat: FlatCommitted = [all?.buffer];
   let at = 0;
-  const moved = entries.map((entry) => {
-    if (entry.bytes.length === 0) return entry;
-    all.set(entry.bytes, at);
-    const bytes = all.subarray(at, at + entry.bytes.length);
-    at += entry.bytes.length;
-    return { ...entry, bytes };
-  });
-  return { entries: moved, buffer: all.buffer };
+  for (const { index, term, timeMs, proposal, takenMs, persistedMs, committedMs, bytes } of entries) {
+    flat.push(index, term, timeMs, proposal, takenMs, persistedMs, committedMs, bytes.length);
+    all?.set(bytes, at);
+    at += bytes.length;
+  }
+  return flat;
+}
+
+function unflattened(flat: FlatCommitted): CommittedEntry[] {
+  const buffer = flat[0];
+  const fields = flat as number[];
+  const entries: CommittedEntry[] = [];
+  for (let i = 1, at = 0; i < flat.length; i += COMMITTED_FIELDS) {
+    const length = fields[i + 7]!;
+    entries.push({
+      index: fields[i]!,
+      term: fields[i + 1]!,
+      timeMs: fields[i + 2]!,
+      proposal: fields[i + 3]!,
+      takenMs: fields[i + 4]!,
+      persistedMs: fields[i + 5]!,
+      committedMs: fields[i + 6]!,
+      bytes: length === 0 ? NO_BYTES : new Uint8Array(buffer!, at, length),
+    });
+    at += length;
+  }
+  return entries;
 }

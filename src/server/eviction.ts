@@ -105,11 +105,11 @@ export class Eviction {
 
   /** Returns whether to refuse a write of this size: there is no room and no key to evict. */
   isFull(commandBytes: number): boolean {
-    const { maxmemory: bytes, maxmemoryPolicy: policy } = this.#limit;
+    const { maxmemory: bytes } = this.#limit;
     if (bytes === 0) return false;
     const needed = commandBytes >= LARGE_COMMAND_BYTES ? commandBytes : 0;
     if (bytes >= LIMIT_BYTES_MIN && this.#heldBytes + needed <= bytes) return false;
-    if (policy === 'noeviction' || needed > bytes) return true;
+    if (this.#limit.maxmemoryPolicy === 'noeviction' || needed > bytes) return true;
     // Only the leader chooses keys, and it refuses the write if it finds none.
     return this.#engine.isLeader && !this.#makeRoom(needed);
   }

@@ -21,14 +21,14 @@ export interface HardState {
 
 export interface LogAppend {
   /** Hard state, written together with the entries; absent if unchanged. */
-  readonly hardState?: HardState;
+  readonly hardState?: HardState | undefined;
   /**
    * Sealed entries (src/base/entry.ts), consecutive. If the first index is not last + 1, they replace all entries from
    * it on.
    */
   readonly entries: readonly Uint8Array[];
   /** Small named values (cluster membership, peers' incarnations), written together with the entries. */
-  readonly meta?: ReadonlyMap<string, Uint8Array>;
+  readonly meta?: ReadonlyMap<string, Uint8Array> | undefined;
 }
 
 export interface LogStore {

@@ -3,8 +3,14 @@
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
-/** Time that followers may wait for entries to carry a commit; no longer than an entry takes. */
+/** Time that followers wait for an entry to carry a commit, before they get a message of its own. */
 const COMMIT_NEWS_MS = 1;
+/**
+ * Time that they wait after an entry of BUSY_RECORDS or more. So many clients write again at once, but need longer to
+ * fill the next entry, and a message between two entries would cost every node a fifth more processor time.
+ */
+const BUSY_COMMIT_NEWS_MS = 8;
+const BUSY_RECORDS = 8;
 /** Time after a forwarded write in which a peer hears of commits at once: it answers clients by its own apply. */
 const FORWARDING_MS = 100;
 
@@ -15,7 +21,11 @@ export class CommitNotifier {
   readonly #guard: (input: () => void) => void;
   /** Time at which each peer last forwarded writes to this node. */
   readonly #forwardedAtMs = new Map<number, number>();
-  #due = false;
+  /** Newest commit index that was held back, and the time at which followers must be told of it. */
+  #commit = 0;
+  #dueMs = 0;
+  #timerRuns = false;
+  #isBusy = false;
 
   constructor(raft: RaftNode, clock: Clock, guard: (input: () => void) => void) {
     this.#raft = raft;
@@ -27,22 +37,36 @@ export class CommitNotifier {
     this.#forwardedAtMs.set(peer, this.#clock.monotonicMs());
   }
 
+  /** Notes the newest committed entry's number of records. */
+  committed(records: number): void {
+    this.#isBusy = records >= BUSY_RECORDS;
+  }
+
   /** Tells followers of a commit that the core holds back; returns true if there are messages to send. */
   held(): boolean {
-    const since = this.#clock.monotonicMs() - FORWARDING_MS;
+    const nowMs = this.#clock.monotonicMs();
     let toldAny = false;
     for (const [peer, atMs] of this.#forwardedAtMs) {
-      if (atMs < since) continue;
+      if (atMs < nowMs - FORWARDING_MS) continue;
       this.#raft.tellCommit(peer);
       toldAny = true;
     }
-    if (!this.#due) {
-      this.#due = true;
-      this.#clock.after(COMMIT_NEWS_MS, () => {
-        this.#due = false;
-        this.#guard(() => this.#raft.tellCommit());
-      });
+    if (this.#raft.commit !== this.#commit) {
+      this.#commit = this.#raft.commit;
+      this.#dueMs = nowMs + (this.#isBusy ? BUSY_COMMIT_NEWS_MS : COMMIT_NEWS_MS);
     }
+    if (!this.#timerRuns) this.#wake(nowMs);
     return toldAny;
+  }
+
+  #wake(nowMs: number): void {
+    this.#timerRuns = true;
+    this.#clock.after(Math.max(COMMIT_NEWS_MS, this.#dueMs - nowMs), () => {
+      const firedMs = this.#clock.monotonicMs();
+      // A later commit came meanwhile, so an entry has carried the earlier one.
+      if (firedMs < this.#dueMs) return this.#wake(firedMs);
+      this.#timerRuns = false;
+      this.#guard(() => this.#raft.tellCommit());
+    });
   }
 }

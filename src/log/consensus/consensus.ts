@@ -8,7 +8,7 @@
 // - While its disk is full, this node behaves like a paused one.
 import { must } from '../../base/assert.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
-import { EntryKind, entryTimeMs } from '../../base/entry.ts';
+import { EntryKind, entryRecordCount, entryTimeMs } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
 import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
 import type { CommittedEntry, EngineMessage, HeldState, ConsensusLink } from '../../base/interfaces/link.ts';
@@ -468,8 +468,8 @@ export class Consensus {
     this.#log.append(
       {
         entries: entries.map((entry) => entry.bytes),
-        ...(hardState === undefined ? {} : { hardState }),
-        ...(all.size === 0 ? {} : { meta: all }),
+        hardState,
+        meta: all.size === 0 ? undefined : all,
       },
       entries,
       (error) => {
@@ -532,19 +532,19 @@ export class Consensus {
 
   /** Returns the leader's time for judging expiry: never behind the log. */
   #logTimeMs(): number {
-    return Math.max(this.#peers.clocks.logClock.nowMs(), this.#raft.status().lastTimeMs);
+    return Math.max(this.#peers.clocks.logClock.nowMs(), this.#raft.lastTimeMs);
   }
 
   #publish(): void {
-    const status = this.#raft.status();
-    const leading = status.role === 'leader';
+    const { role, term, leader } = this.#raft;
+    const leading = role === 'leader';
     const isServing = !this.#halted && !this.#isAway;
     const lease = leading && isServing && !this.#stopping ? this.#raft.leaseUntilMs() : 0;
     this.#options.cell.publish(
       Number.isFinite(lease) && lease > 0 ? lease : 0,
-      status.term,
+      term,
       this.#commit,
-      this.#isAway ? 0 : status.leader,
+      this.#isAway ? 0 : leader,
       leading && isServing,
     );
   }
@@ -588,6 +588,7 @@ export class Consensus {
         const own = this.#proposals.committed(entry);
         const proposal = own?.id ?? 0;
         if (entry.kind === EntryKind.membership) this.#peers.committed(entry);
+        this.#commitNotifier.committed(entryRecordCount(entry.bytes));
         out.push({
           index: entry.index,
           term: entry.term,
@@ -630,13 +631,13 @@ export class Consensus {
 
   #logFailed(reason: string): void {
     this.#failed = reason;
-    this.#options.cell.publish(0, this.#raft.status().term, this.#commit, 0, false);
+    this.#options.cell.publish(0, this.#raft.term, this.#commit, 0, false);
     this.#options.logger.error(
       { reason },
       'the log cannot be written: this node stops acknowledging writes and gives up leadership; repair the ' +
         'disk or free some space, then restart the node',
     );
-    this.#options.link.send({ type: 'state', role: 'follower', leader: 0, term: this.#raft.status().term });
+    this.#options.link.send({ type: 'state', role: 'follower', leader: 0, term: this.#raft.term });
     this.#options.link.send({ type: 'log-failed', reason, isLasting: true });
     this.#changes.giveUp();
     this.#options.transport.close();

@@ -27,8 +27,8 @@ export class LeaderNotifier {
   /** Tells the engine of a change. Called after every change of role, term, leader or connections. */
   tell(): void {
     const { id, raft, link, isConnected, isAway } = this.#options;
-    const { term, leader, ...status } = raft.status();
-    const role = isAway() ? 'follower' : status.role;
+    const { term, leader } = raft;
+    const role = isAway() ? 'follower' : raft.role;
     const reachable = !isAway() && (leader === id || isConnected(leader)) ? leader : 0;
     const told = this.#told;
     if (told.role === role && told.term === term && told.leader === reachable) return;

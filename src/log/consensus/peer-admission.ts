@@ -399,7 +399,7 @@ export class PeerAdmission {
 
   /** Mutes a rejoining peer, and has the log name every peer's data directory, if this node leads. */
   #reconcile(peer: PeerIdentity): void {
-    if (this.#host.raft.status().role !== 'leader') return;
+    if (this.#host.raft.role !== 'leader') return;
     const logged = this.#incarnations.logged(peer.nodeId);
     if (peer.rejoining) {
       if (!this.#changesProposed.has(peer.nodeId) || logged !== peer.incarnation) {

@@ -10,13 +10,13 @@ import type { ProposalIndex } from './proposal-index.ts';
 type Proposal = Extract<EngineMessage, { type: 'propose' }>;
 
 export class ProposalQueue {
-  readonly #raft: Pick<RaftNode, 'propose' | 'status'>;
+  readonly #raft: Pick<RaftNode, 'propose' | 'term'>;
   readonly #link: Pick<ConsensusLink, 'send'>;
   readonly #taken: Pick<ProposalIndex, 'add'>;
   readonly #waiting: Proposal[] = [];
 
   constructor(
-    raft: Pick<RaftNode, 'propose' | 'status'>,
+    raft: Pick<RaftNode, 'propose' | 'term'>,
     link: Pick<ConsensusLink, 'send'>,
     taken: Pick<ProposalIndex, 'add'>,
   ) {
@@ -39,7 +39,7 @@ export class ProposalQueue {
     while (this.#waiting.length > 0) {
       const [{ id, term, entry }] = this.#waiting as [Proposal];
       // A proposal for another term may hold records forwarded to that term's leader, which now count as lost.
-      const result = this.#raft.status().term === term ? this.#raft.propose(entry, nowMs) : 'the term is over';
+      const result = this.#raft.term === term ? this.#raft.propose(entry, nowMs) : 'the term is over';
       if (typeof result === 'string') this.#link.send({ type: 'refused', id, reason: result });
       else if (result.ok) this.#taken.add(result.index, result.term, id, nowMs);
       else if (result.reason === 'not-leader') this.#link.send({ type: 'refused', id, reason: result.reason });

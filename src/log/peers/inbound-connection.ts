@@ -95,10 +95,12 @@ export class InboundConnection implements ObserverConnection {
     const next = (error?: Error | null): void => {
       if ((error !== undefined && error !== null) || this.#phase !== 'open') return;
       if (bulk === undefined || bulk.done) sent();
-      else this.#wire?.write(bulk.next(), next);
+      else write(bulk.next());
     };
-    if (bulk === undefined) this.#wire?.write([encodeMessage(head)], next);
-    else next();
+    const write = (frames: readonly Uint8Array[]): void => {
+      if (this.#wire?.write(frames, next) === true) process.nextTick(next);
+    };
+    write(bulk === undefined ? [encodeMessage(head)] : bulk.next());
   }
 
   #fields(): object {

@@ -290,7 +290,7 @@ export class PeerLink {
     if (this.#queueAt < this.#queue.length) this.#pump();
   };
 
-  /** Writes chunks while the kernel takes them whole; the callback of the last write continues. */
+  /** Writes chunks while the kernel takes them whole; the callback of a write that it did not take continues. */
   #pump(): void {
     const socket = this.#socket;
     while (socket !== undefined && this.#socket === socket && socket.writableLength === 0) {

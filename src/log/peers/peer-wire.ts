@@ -16,6 +16,7 @@ import { createCipheriv, createSecretKey, timingSafeEqual, type KeyObject } from
 import type { Socket } from 'node:net';
 import { KiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import { readUint32, writeUint32 } from '../../base/uint.ts';
+import { descriptorOf, isEncrypted, writeAllDirectly } from '../../platform/direct-write.ts';
 import { PEER_FRAME_HEADER_BYTES, type FrameDecoder } from './peer-frame.ts';
 
 const MAC_BYTES = 16;
@@ -55,6 +56,8 @@ class RecordMac {
 
 export class PeerWire {
   readonly #socket: Socket;
+  /** Descriptor for writes past the stream; −1 if there must be none. */
+  readonly #fd: number;
   readonly #decoder: FrameDecoder;
   readonly #sending: RecordMac | undefined;
   readonly #receiving: RecordMac | undefined;
@@ -67,24 +70,27 @@ export class PeerWire {
 
   constructor(socket: Socket, decoder: FrameDecoder, keys: WireKeys | undefined) {
     this.#socket = socket;
+    this.#fd = isEncrypted(socket) ? -1 : descriptorOf(socket);
     this.#decoder = decoder;
     if (keys === undefined) return;
     this.#sending = new RecordMac(keys.sending);
     this.#receiving = new RecordMac(keys.receiving);
   }
 
-  /** Writes whole frames, together no larger than the largest single one; in one system call if the kernel has room. */
-  write(frames: readonly Uint8Array[], done?: (error?: Error | null) => void): void {
+  /**
+   * Writes whole frames, together no larger than the largest single one. Returns true if the kernel has taken them all;
+   * otherwise `done` is called once it has, or with an error.
+   */
+  write(frames: readonly Uint8Array[], done?: (error?: Error | null) => void): boolean {
+    const socket = this.#socket;
     const buffers = this.#sending === undefined ? frames : sealed(this.#sending, frames);
-    const last = buffers.length - 1;
-    if (last === 0) {
-      this.#socket.write(buffers[0] as Uint8Array, done);
-      return;
-    }
-    this.#socket.cork();
-    for (let i = 0; i < last; i++) this.#socket.write(buffers[i] as Uint8Array);
-    this.#socket.write(buffers[last] as Uint8Array, done);
-    this.#socket.uncork();
+    const isEmpty = this.#fd >= 0 && socket.writable && socket.writableLength === 0;
+    const rest = isEmpty ? after(buffers, writeAllDirectly(this.#fd, buffers)) : buffers;
+    if (rest.length === 0) return true;
+    socket.cork();
+    rest.forEach((buffer, i) => socket.write(buffer, i === rest.length - 1 ? done : undefined));
+    socket.uncork();
+    return false;
   }
 
   /** Takes received bytes; returns a fault or undefined, like FrameDecoder.push. */
@@ -126,6 +132,17 @@ export class PeerWire {
     this.#decoder.stop();
     return fault;
   }
+}
+
+/** Returns the buffers without their first `bytes`. */
+function after(buffers: readonly Uint8Array[], bytes: number): readonly Uint8Array[] {
+  let left = bytes;
+  for (let i = 0; i < buffers.length; i++) {
+    const buffer = buffers[i]!;
+    if (left < buffer.length) return [buffer.subarray(left), ...buffers.slice(i + 1)];
+    left -= buffer.length;
+  }
+  return [];
 }
 
 function sealed(mac: RecordMac, frames: readonly Uint8Array[]): readonly Uint8Array[] {

@@ -21,8 +21,16 @@ export function quorumValue(quorum: Quorum, valueOf: (id: NodeId) => number): nu
   let lowest = Infinity;
   for (const voters of quorum) {
     if (voters.length === 0) continue;
-    const values = voters.map(valueOf).sort((a, b) => b - a);
-    lowest = Math.min(lowest, values[majoritySize(voters.length) - 1] ?? -Infinity);
+    // Counts instead of sorting: there are few voters, and this runs several times for each entry.
+    let highest = -Infinity;
+    for (const id of voters) {
+      const value = valueOf(id);
+      if (value <= highest) continue;
+      let reached = 0;
+      for (const other of voters) if (valueOf(other) >= value) reached++;
+      if (reached >= majoritySize(voters.length)) highest = value;
+    }
+    lowest = Math.min(lowest, highest);
   }
   return lowest === Infinity ? -Infinity : lowest;
 }

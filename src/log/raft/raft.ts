@@ -395,23 +395,23 @@ export class RaftNode {
       reset !== undefined ||
       this.#voteChanged() ||
       (entries.length > 0 && hardState.commit !== this.#readyHardState.commit);
-    const softState = this.#softState();
+    const softState = this.#softStateChanged() ? this.#softState() : undefined;
     const ready: Ready = {
-      ...(this.#softStateChanged() ? { softState } : {}),
-      ...(writesHardState ? { hardState } : {}),
-      ...(reset === undefined ? {} : { reset }),
-      ...(restore === undefined ? {} : { restore }),
-      ...(core.configurationsToHand ? { configurations: core.configurations.list } : {}),
+      softState,
+      hardState: writesHardState ? hardState : undefined,
+      reset,
+      restore,
+      configurations: core.configurationsToHand ? core.configurations.list : undefined,
       entries,
       messages: core.messages,
       messagesAfterPersist: core.messagesAfterPersist,
       commit: core.log.commit,
       readStates: core.readStates,
       readFailures: core.readFailures,
-      ...(core.forgetful.length === 0 ? {} : { forgetful: core.forgetful }),
+      forgetful: core.forgetful.length === 0 ? undefined : core.forgetful,
     };
     if (writesHardState) this.#readyHardState = hardState;
-    this.#readySoftState = softState;
+    if (softState !== undefined) this.#readySoftState = softState;
     this.#readyCommit = core.log.commit;
     core.resetToHand = undefined;
     core.configurationsToHand = false;

@@ -91,21 +91,21 @@ export interface SnapshotOffer {
  */
 export interface Ready {
   /** Present when leader, role or term changed since the last Ready. */
-  readonly softState?: { readonly role: Role; readonly leader: NodeId; readonly term: number };
+  readonly softState?: { readonly role: Role; readonly leader: NodeId; readonly term: number } | undefined;
   /**
    * Persist before `messagesAfterPersist` are sent. Present when term or vote changed; a new commit alone waits for
    * these or for entries.
    */
-  readonly hardState?: HardState;
+  readonly hardState?: HardState | undefined;
   /**
    * Position at which a restored snapshot ends: the log is now empty and begins after it. Persist before `entries`, in
    * one write with `hardState`.
    */
-  readonly reset?: LogBase;
+  readonly reset?: LogBase | undefined;
   /** Configurations in the log after this Ready, if they changed. Persist in one write with `entries` or `reset`. */
-  readonly configurations?: readonly ConfigurationAt[];
+  readonly configurations?: readonly ConfigurationAt[] | undefined;
   /** Snapshot to restore, one at a time. The driver reports the result with RaftNode.restored or restoreFailed. */
-  readonly restore?: SnapshotOffer;
+  readonly restore?: SnapshotOffer | undefined;
   /** Entries to persist, replacing everything from entries[0].index on. */
   readonly entries: readonly Entry[];
   /** Messages that may leave before `hardState` and `entries` are persisted (the leader's appends, heartbeats). */
@@ -125,7 +125,7 @@ export interface Ready {
    * Members found to have lost acknowledged entries. This node itself: it is now `rejoining`, and asks to be readmitted
    * before it sends anything else. Others, on a leader: they count in no quorum until readmitted.
    */
-  readonly forgetful?: readonly NodeId[];
+  readonly forgetful?: readonly NodeId[] | undefined;
 }
 
 export interface ReadState {

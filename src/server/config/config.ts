@@ -58,6 +58,8 @@ const NAMES_FILE = /^(tls|token)-.*-(file|dir)$/;
 const settingOf = (value: SettingValue): number =>
   typeof value === 'number' ? value : MAXMEMORY_POLICIES.indexOf(value);
 
+const MAXMEMORY_SHARED_SINCE = settingMachineVersion('maxmemory');
+
 const isReplicated = (name: DirectiveName): name is ReplicatedSettingName & DirectiveName => directive(name).replicated;
 
 /** Returns how many clients fit into a process with this many descriptors. */
@@ -119,7 +121,9 @@ export class Config {
   }
 
   get maxmemory(): number {
-    return this.#current('maxmemory') as number;
+    // Every write asks, so this goes without the lookups by name of `#current`.
+    const { settings, version } = this.#cluster();
+    return version >= MAXMEMORY_SHARED_SINCE ? settings.maxmemory : this.#values.maxmemory;
   }
 
   get maxmemoryPolicy(): MaxmemoryPolicy {

@@ -5,10 +5,10 @@
 //
 // `writeShort` writes directly to the descriptor if the stream is empty. Nearly always the kernel takes everything; the
 // rest goes through the stream. Measured against the stream alone, at one GET per write: a quarter less user CPU.
-import { writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
 import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
+import { descriptorOf, isEncrypted, writeDirectly } from '../../platform/direct-write.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
 /** Buffered bytes above which `drained` follows. */
@@ -47,9 +47,8 @@ class Connection implements ClientSocket {
     this.remoteAddr = this.isUnix ? `${unixPath}:0` : formatAddress(socket.remoteAddress, socket.remotePort);
     this.localAddr = this.isUnix ? `${unixPath}:0` : formatAddress(socket.localAddress, socket.localPort);
     this.isLoopback = this.isUnix || isLoopbackAddress(socket.remoteAddress ?? '');
-    this.isTls = (socket as { encrypted?: boolean }).encrypted === true;
-    const handle = (socket as unknown as { _handle?: { fd?: number } | null })._handle;
-    this.fd = handle?.fd ?? -1;
+    this.isTls = isEncrypted(socket);
+    this.fd = descriptorOf(socket);
     this.#endsAtOnce = this.fd >= scarceFrom;
   }
 
@@ -67,15 +66,8 @@ class Connection implements ClientSocket {
 
   writeShort(bytes: Uint8Array, end: number): void {
     if (this.closing || end === 0) return;
-    let taken = 0;
-    if (this.#mayBypass(end)) {
-      try {
-        taken = writeSync(this.fd, bytes, 0, end);
-      } catch {
-        // The kernel's buffer is full, or the connection is broken: the stream handles both.
-      }
-      if (taken === end) return;
-    }
+    const taken = this.#mayBypass(end) ? writeDirectly(this.fd, bytes, end) : 0;
+    if (taken === end) return;
     this.#streaming = true;
     this.#socket.write(Uint8Array.prototype.slice.call(bytes, taken, end));
   }

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import type { Socket } from 'node:net';
-import { describe, expect, test } from 'vitest';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
 import { BulkEncoder, encodeMessage, FrameDecoder, PING_FRAME } from '../../../src/log/peers/peer-frame.ts';
 import {
@@ -112,4 +113,37 @@ test('without keys the frames stand there as they are', () => {
   const to = new End(undefined);
   expect(to.wire.push(from.written[0]!)).toBeUndefined();
   expect(to.items).toEqual(['ping']);
+});
+
+test('frames stay whole and in order when the kernel takes only a part of them', async () => {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
+  const [[accepted]] = (await Promise.all([once(server, 'connection'), once(socket, 'connect')])) as [[Socket], []];
+  onTestFinished(() => {
+    socket.destroy();
+    accepted.destroy();
+    server.close();
+  });
+  const ignored = new FrameDecoder({ message: () => undefined, ping: () => undefined, pong: () => undefined });
+  const wire = new PeerWire(socket, ignored, { sending: one, receiving: other });
+  const sent: string[] = [];
+  const send = (done?: () => void): boolean => {
+    const part = Buffer.alloc(100_003, `${sent.length},`);
+    sent.push(`head|${part.toString('latin1')}`);
+    return wire.write(new BulkEncoder(Buffer.from('head'), [part]).next(), done);
+  };
+  // Nobody reads yet, so the kernel's buffers fill.
+  while (send());
+  expect(sent.length).toBeGreaterThan(1);
+  const written = new Promise<void>((resolve) => expect(send(resolve)).toBe(false));
+  const to = receiver();
+  const faults: unknown[] = [];
+  accepted.on('data', (chunk) => faults.push(to.wire.push(chunk)));
+  await written;
+  send();
+  socket.end();
+  await once(accepted, 'end');
+  expect(faults.filter(Boolean)).toEqual([]);
+  expect(to.items.map((item, i) => item === sent[i])).toEqual(sent.map(() => true));
 });
