@@ -2,7 +2,8 @@
 // larger one could serve.
 import { redisBenchmark } from './lib/redis-benchmark.mjs';
 import { alternate, fixed, medians, printTable, record } from './lib/results.mjs';
-import { IO_THREAD_PEERS } from './lib/peers.mjs';
+import { peersOf } from './lib/options.mjs';
+import { IO_THREAD_PEERS, NEWER_PEERS } from './lib/peers.mjs';
 import { childrenOf, cpuSeconds, threadSeconds } from './lib/processes.mjs';
 
 export const COMMON = ['-c', '50', '-d', '64', '-r', '100000'];
@@ -43,9 +44,9 @@ async function settled(peer) {
 /** µs of processor time for each of the requests of `load`. */
 export async function costOf(peer, load, scale) {
   const requests = Math.max(1000, Math.round(load.requests * scale));
-  const before = await settled(peer);
+  const before = usedBy(peer);
   await peer.checked(() => redisBenchmark(peer.port, [...COMMON, ...load.args, '-n', String(requests)]));
-  const after = await settled(peer);
+  const after = peer.isHoldfast && load.args.includes('set') ? await settled(peer) : usedBy(peer);
   const us = Object.fromEntries(
     Object.keys(before).map((name) => [name, ((after[name] - before[name]) * 1e6) / requests]),
   );
@@ -55,10 +56,8 @@ export async function costOf(peer, load, scale) {
 export async function benchCost(options, peers) {
   const running = [];
   try {
-    // Of three nodes on one machine the leader's cost is told; theirs is that of one node with fewer clients.
-    const names = options.peers
-      .filter((name) => name !== 'holdfast-3')
-      .concat(options.peers.includes('holdfast-1') ? IO_THREAD_PEERS : []);
+    const usual = [...NEWER_PEERS.filter((name) => name !== 'redis-8-replicated'), 'holdfast-1', ...IO_THREAD_PEERS];
+    const names = peersOf(options, usual);
     for (const name of names) running.push(await peers.start(name, { snapshotter: true }));
     for (const peer of running) for (const load of LOADS) await costOf(peer, load, options.scale / 4);
     const samples = await alternate({

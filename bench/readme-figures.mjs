@@ -5,7 +5,7 @@ import path from 'node:path';
 import { root } from '../scripts/prepare.mjs';
 import { MEMORY_CASES } from './lib/datasets.mjs';
 import { LEADERBOARD_FLOORS } from './lib/floors.mjs';
-import { IO_THREAD_PEERS, PEER_NAMES, titleOf } from './lib/peers.mjs';
+import { CHOOSABLE_PEERS, titleOf } from './lib/peers.mjs';
 import { newest, parseResults } from './lib/points.mjs';
 
 const MiB = 2 ** 20;
@@ -18,25 +18,30 @@ const markdownTable = (head, rows) =>
   ].join('\n');
 const thousands = (rps) => `${(rps / 1000).toFixed(rps < 10_000 ? 1 : 0)} k`;
 const share = (value) => (value === undefined ? '–' : value.toFixed(2));
-const both = (row) => `${thousands(row.rps)} (${share(row.ofRedis)} / ${share(row.ofAof)})`;
+const withRatio = (row) => `${thousands(row.rps)} (${share(row.ofReplicated)})`;
+const withP99 = (row) => `${thousands(row.rps)}, ${row.p99.toFixed(1)} ms`;
 const when = (run) => `${run.at.slice(0, 10)}, commit ${run.commit}${run.changed === true ? ' with changes' : ''}`;
-const peersIn = (rows) => PEER_NAMES.filter((name) => rows[name] !== undefined);
+const peersIn = (rows) => CHOOSABLE_PEERS.filter((name) => rows[name] !== undefined);
 
 function throughput(run) {
-  const names = Object.keys(run.loads);
-  return [
-    `**Throughput**, in requests a second; P is the pipeline depth. The brackets hold the ratios to redis-server with nothing on disk and with \`appendfsync always\`. The load is \`redis-benchmark -c 50 -d 64 -r 100000\`, and shares ${run.cpus} cores with all nodes. Figures are medians of ${run.rounds} alternating runs (${when(run)}).`,
+  const table = (head, loads, cell) =>
     markdownTable(
-      ['', ...names],
-      peersIn(run.loads[names[0]]).map((peer) => [titleOf(peer), ...names.map((name) => both(run.loads[name][peer]))]),
-    ),
+      ['', ...head],
+      peersIn(run.loads[loads[0]]).map((peer) => [titleOf(peer), ...loads.map((name) => cell(run.loads[name][peer]))]),
+    );
+  const pipelines = ['SET P1', 'GET P1', 'SET P16', 'GET P16'];
+  return [
+    `**Throughput**, in requests a second; P is the pipeline depth. The brackets hold the ratio to redis-server with two replicas, which promises less: it answers before a replica has the write. The load is \`redis-benchmark -c 50 -d 64 -r 100000\`, and shares ${run.cpus} cores with all nodes. Figures are medians of ${run.rounds} alternating runs (${when(run)}).`,
+    table(pipelines, pipelines, withRatio),
+    '**Writes by number of clients**, without pipelining: SETs a second, and the 99th percentile of their latency.',
+    table(['1 client', '50 clients', '1,000 clients'], ['SET, 1 client', 'SET P1', 'SET, 1,000 clients'], withP99),
   ];
 }
 
 function cost(run) {
   const names = Object.keys(run.loads);
   const cell = ({ main, all }) => `${main.toFixed(1)} (${all.toFixed(1)})`;
-  const peers = [...PEER_NAMES, ...IO_THREAD_PEERS].filter((peer) => run.loads[names[0]][peer] !== undefined);
+  const peers = peersIn(run.loads[names[0]]);
   return [
     `**Processor time** for each command under the same load, in µs. The first figure is that of the thread that runs the commands, which bounds a node with more cores. The brackets include log and snapshotter (${when(run)}).`,
     markdownTable(

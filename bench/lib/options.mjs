@@ -1,7 +1,7 @@
 // Parses the command line of `npm run bench`.
 import path from 'node:path';
 import { root } from '../../scripts/prepare.mjs';
-import { PEER_NAMES } from './peers.mjs';
+import { CHOOSABLE_PEERS, installedOf, PEER_NAMES, withBase } from './peers.mjs';
 
 export const BENCHES = [
   'throughput',
@@ -52,8 +52,10 @@ const NUMBERS = {
 
 export const USAGE = `usage: npm run bench [-- [${BENCHES.join('|')}|all] ...] [--rounds 5] [--scale 1] [--members N] [--hold 10] [--case NAME]
        [--keys N] [--repeats 3] [--share 0.5] [--from ${SOURCES.join('|')}] [--minutes 60]
-       [--peers ${PEER_NAMES.join(',')}] [--port 7600] [--out bench/results.ndjson] [--dist DIR]
-Without a name: ${DEFAULT_BENCHES.join(', ')}. --dist measures that build and compiles nothing. See bench/README.md.`;
+       [--peers NAME,...] [--port 7600] [--out bench/results.ndjson] [--dist DIR] [--base DIR]
+Peers: ${CHOOSABLE_PEERS.join(', ')}.
+Without a name: ${DEFAULT_BENCHES.join(', ')}. --dist measures that build and compiles nothing;
+--base measures another one beside it. See bench/README.md.`;
 
 export class UsageError extends Error {}
 
@@ -69,9 +71,10 @@ function numberOption(name, text) {
 export function parseOptions(words) {
   const options = {
     benches: [],
-    peers: PEER_NAMES,
+    givenPeers: undefined,
     out: path.join(root, 'bench/results.ndjson'),
     dist: undefined,
+    base: undefined,
     from: SOURCES[0],
     /** Filter for the benches memory, free, long and types: only cases whose names contain this run. */
     case: '',
@@ -81,11 +84,11 @@ export function parseOptions(words) {
     const word = words[i];
     if (word === 'all') options.benches.push(...BENCHES.filter((name) => !ALONE.includes(name)));
     else if (BENCHES.includes(word)) options.benches.push(word);
-    else if (word === '--out' || word === '--dist') {
+    else if (word === '--out' || word === '--dist' || word === '--base') {
       if (words[i + 1] === undefined) throw new UsageError(`${word} needs a path`);
       options[word.slice(2)] = path.resolve(words[++i]);
     } else if (word === '--case') options.case = words[++i] ?? '';
-    else if (word === '--peers') options.peers = peerList(words[++i]);
+    else if (word === '--peers') options.givenPeers = peerList(words[++i]);
     else if (word === '--from') options.from = sourceOf(words[++i]);
     else if (word.startsWith('--') && NUMBERS[word.slice(2)] !== undefined)
       options[word.slice(2)] = numberOption(word.slice(2), words[++i]);
@@ -95,7 +98,14 @@ export function parseOptions(words) {
   options.benches = [...new Set(options.benches)];
   options.members ??= Math.max(1000, Math.round(5_000_000 * options.scale));
   options.keys ??= Math.max(1000, Math.round(5_000_000 * options.scale));
+  options.peers = peersOf(options, PEER_NAMES);
   return options;
+}
+
+/** Returns the peers that `--peers` names, or else those of `usual` that are installed. */
+export function peersOf({ givenPeers, base }, usual) {
+  const names = givenPeers ?? installedOf(CHOOSABLE_PEERS.filter((name) => usual.includes(name)));
+  return base === undefined ? names : withBase(names);
 }
 
 function sourceOf(text = '') {
@@ -105,7 +115,8 @@ function sourceOf(text = '') {
 
 function peerList(text = '') {
   const chosen = text.split(',');
-  const unknown = chosen.filter((name) => !PEER_NAMES.includes(name));
-  if (unknown.length > 0) throw new UsageError(`--peers: '${unknown.join(',')}' is none of ${PEER_NAMES.join(', ')}`);
-  return PEER_NAMES.filter((name) => chosen.includes(name));
+  const unknown = chosen.filter((name) => !CHOOSABLE_PEERS.includes(name));
+  if (unknown.length > 0)
+    throw new UsageError(`--peers: '${unknown.join(',')}' is none of ${CHOOSABLE_PEERS.join(', ')}`);
+  return CHOOSABLE_PEERS.filter((name) => chosen.includes(name));
 }

@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { showCertificate } from '../../scripts/certificate.mjs';
+import { REDIS_8, VALKEY_9, whyMissing } from '../../scripts/newer-servers.mjs';
 import { root } from '../../scripts/prepare.mjs';
 import { Client } from './resp.mjs';
 import { StallProbe } from './stalls.mjs';
@@ -16,8 +17,12 @@ const GOODBYE_MS_MAX = 10_000;
 /** Where peers with TLS answer over it; without it they do too, for what the benches ask. */
 export const TLS_PORT_OFFSET = 1;
 
-const redis = (port, dir, extra) => [
-  'redis-server',
+const SYNC_ALWAYS = ['--appendonly', 'yes', '--appendfsync', 'always'];
+/** Settings of a primary and its replicas. They are frozen while other peers are measured, and must not time out. */
+const REPLICATED = [...SYNC_ALWAYS, '--repl-diskless-sync-delay', '0', '--repl-timeout', '3600'];
+
+const redis = (port, dir, extra, program = 'redis-server') => [
+  program,
   ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--dir', dir, ...extra],
 ];
 const holdfast =
@@ -59,13 +64,43 @@ const KINDS = {
     title: 'redis-server, `appendfsync always`',
     offset: 1,
     nodes: 0,
-    command: (port, dir) => redis(port, dir, ['--appendonly', 'yes', '--appendfsync', 'always']),
+    command: (port, dir) => redis(port, dir, SYNC_ALWAYS),
   },
   'redis-tls': {
     title: 'redis-server with TLS, nothing on disk',
     offset: 2,
     nodes: 0,
     command: (port, dir) => redis(port, dir, showCertificate(dir, port + TLS_PORT_OFFSET)),
+  },
+  'redis-8': {
+    title: `redis-server ${REDIS_8.version}, nothing on disk`,
+    offset: 4,
+    nodes: 0,
+    server: REDIS_8,
+    command: (port, dir) => redis(port, dir, [], REDIS_8.program),
+  },
+  'redis-8-io-2': {
+    title: `redis-server ${REDIS_8.version}, two I/O threads`,
+    offset: 5,
+    nodes: 0,
+    server: REDIS_8,
+    // Redis counts its main thread among the I/O threads.
+    command: (port, dir) => redis(port, dir, ['--io-threads', '3'], REDIS_8.program),
+  },
+  'valkey-9': {
+    title: `valkey-server ${VALKEY_9.version}, nothing on disk`,
+    offset: 6,
+    nodes: 0,
+    server: VALKEY_9,
+    command: (port, dir) => redis(port, dir, [], VALKEY_9.program),
+  },
+  'redis-8-replicated': {
+    title: `redis-server ${REDIS_8.version}, two replicas, \`appendfsync always\``,
+    offset: 7,
+    nodes: 0,
+    replicas: 2,
+    server: REDIS_8,
+    command: (port, dir) => redis(port, dir, REPLICATED, REDIS_8.program),
   },
   'holdfast-1': { title: 'Holdfast, one node', offset: 10, nodes: 1, command: holdfast(1) },
   'holdfast-1-io-2': {
@@ -100,6 +135,8 @@ const KINDS = {
       holdfast(1, ...showCertificate(dir, port + TLS_PORT_OFFSET))(port, path.join(dir, 'data'), dist, extra),
   },
   'holdfast-3': { title: 'Holdfast, three nodes (leader)', offset: 20, nodes: 3, command: holdfast(3) },
+  'holdfast-1-base': { title: 'The base build, one node', offset: 25, nodes: 1, isBase: true, command: holdfast(1) },
+  'holdfast-3-base': { title: 'The base build, three nodes', offset: 30, nodes: 3, isBase: true, command: holdfast(3) },
 };
 
 /** For the bench of processor time: throughput gains by them where there are more than two cores. */
@@ -112,6 +149,27 @@ export const UNWATCHED_PEER = 'holdfast-1-unwatched';
 export const TLS_PEERS = ['redis-tls', 'holdfast-1-tls'];
 /** For all others. */
 export const PEER_NAMES = ['redis', 'redis-aof-always', 'holdfast-1', 'holdfast-3'];
+/** Today's releases, for the benches throughput and cost. */
+export const NEWER_PEERS = ['redis-8', 'valkey-9', 'redis-8-replicated', 'redis-8-io-2'];
+/** Peers that `--peers` may name, in the order of the tables. */
+export const CHOOSABLE_PEERS = [
+  'redis',
+  'redis-aof-always',
+  ...NEWER_PEERS,
+  'holdfast-1',
+  ...IO_THREAD_PEERS,
+  'holdfast-3',
+];
+/** Returns the peers, each of Holdfast followed by its twin of the base build. */
+export const withBase = (names) => names.flatMap((name) => (`${name}-base` in KINDS ? [name, `${name}-base`] : [name]));
+/** Returns the peers that a bench measures unless `--peers` is given, and says which of them are not installed. */
+export function installedOf(names) {
+  return names.filter((name) => {
+    const missing = KINDS[name].server && whyMissing(KINDS[name].server);
+    if (missing !== undefined) console.error(`bench: ${name} is left out: ${missing}`);
+    return missing === undefined;
+  });
+}
 export const titleOf = (name) => KINDS[name].title;
 export const isHoldfast = (name) => KINDS[name].nodes > 0;
 
@@ -128,6 +186,7 @@ class Peer {
     this.pid = 0;
     /** Of nodes that the child has started in groups of their own. */
     this.nodePids = [];
+    this.replicas = [];
     this.control = undefined;
     /** Tells whose a stall was, where that was asked for. */
     this.probe = undefined;
@@ -138,7 +197,7 @@ class Peer {
   }
 
   get #serverPids() {
-    return this.isHoldfast ? this.nodePids : [this.pid];
+    return this.isHoldfast ? this.nodePids : [this.pid, ...this.replicas.map(({ pid }) => pid)];
   }
 
   /** Stops its processes, all at once: to a cluster no time passes. */
@@ -218,13 +277,15 @@ class Peer {
 
 export class Peers {
   #scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-bench-'));
-  #base;
+  #firstPort;
   #dist;
+  #baseDist;
   #running = new Set();
   #started = 0;
 
-  constructor({ port, dist }) {
-    this.#base = port;
+  constructor({ port, dist, base }) {
+    this.#firstPort = port;
+    this.#baseDist = base;
     this.#dist = dist ?? path.join(root, 'dist');
   }
 
@@ -234,12 +295,12 @@ export class Peers {
    */
   async start(name, { watchStalls = false, tellWhose = false, snapshotter = false } = {}) {
     const kind = KINDS[name];
-    const port = this.#base + kind.offset;
+    const port = this.#firstPort + kind.offset;
     if (await answers(port)) throw new Error(`something answers on port ${port} already; choose another with --port`);
     const dir = path.join(this.#scratch, `${name}-${++this.#started}`);
     fs.mkdirSync(dir);
     const log = fs.openSync(`${dir}.log`, 'w');
-    const [command, args] = kind.command(port, dir, this.#dist, [
+    const [command, args] = kind.command(port, dir, kind.isBase ? this.#baseDist : this.#dist, [
       '--snapshotter',
       snapshotter ? 'yes' : 'no',
       ...(watchStalls ? ['--stall-resolution-ms', '5'] : []),
@@ -260,7 +321,21 @@ export class Peers {
     peer.port = ports[0];
     for (const each of ports) await adopt(peer, each);
     peer.control = await Client.open(peer.port);
+    for (let i = 1; i <= (kind.replicas ?? 0); i++) await this.#addReplica(peer, port + i);
     return peer;
+  }
+
+  /** Starts a replica of a redis-server, and waits until it has the data. */
+  async #addReplica(peer, port) {
+    const dir = path.join(peer.dir, `replica-${port}`);
+    fs.mkdirSync(dir);
+    const [command, args] = KINDS[peer.name].command(port, dir);
+    peer.replicas.push(spawn(command, [...args, '--replicaof', '127.0.0.1', String(peer.port)], { stdio: 'ignore' }));
+    const deadline = Date.now() + READY_MS_MAX;
+    while ((await peer.control.call('WAIT', String(peer.replicas.length), '100')) < peer.replicas.length) {
+      if (Date.now() > deadline) throw new Error(`the replica of ${peer.name} on port ${port} does not follow`);
+      await pause(50);
+    }
   }
 
   async #waitFor(port, peer) {
@@ -285,7 +360,7 @@ export class Peers {
       kill(peer.child.pid, 'SIGTERM');
       await Promise.race([peer.exited, pause(GOODBYE_MS_MAX)]);
     }
-    for (const pid of [...peer.nodePids, peer.child.pid]) kill(pid, 'SIGKILL');
+    for (const pid of [...peer.nodePids, ...peer.replicas.map(({ pid }) => pid), peer.child.pid]) kill(pid, 'SIGKILL');
     await peer.exited;
     fs.rmSync(peer.dir, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
   }

@@ -54,9 +54,11 @@ export function ratioTable(loads, peers, samplesOf) {
     const rows = (table[name] = {});
     for (const peer of peers) rows[peer.name] = medians(samplesOf(name, peer.name));
     const redis = rows.redis ?? rows['redis-tls'];
-    for (const row of Object.values(rows)) {
+    for (const [peer, row] of Object.entries(rows)) {
       if (redis !== undefined) row.ofRedis = row.rps / redis.rps;
       if (rows['redis-aof-always'] !== undefined) row.ofAof = row.rps / rows['redis-aof-always'].rps;
+      if (rows['redis-8-replicated'] !== undefined) row.ofReplicated = row.rps / rows['redis-8-replicated'].rps;
+      if (rows[`${peer}-base`] !== undefined) row.ofBase = row.rps / rows[`${peer}-base`].rps;
     }
   }
   return table;
@@ -80,7 +82,7 @@ export const fixed = (value, digits = 2) => (value === undefined ? undefined : v
 
 export function printRatioTable(table) {
   printTable(
-    ['load', 'peer', 'a second', 'p50 ms', 'p99 ms', 'of redis', 'of redis-aof-always'],
+    ['load', 'peer', 'a second', 'p50 ms', 'p99 ms', 'of redis', 'of redis-aof-always', 'of replicated', 'of base'],
     Object.entries(table).flatMap(([load, rows]) =>
       Object.entries(rows).map(([peer, row]) => [
         load,
@@ -90,6 +92,8 @@ export function printRatioTable(table) {
         fixed(row.p99),
         fixed(row.ofRedis),
         fixed(row.ofAof),
+        fixed(row.ofReplicated),
+        fixed(row.ofBase),
       ]),
     ),
   );

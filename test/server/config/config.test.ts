@@ -398,6 +398,7 @@ describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
   const OTHER_DEFAULTS = [
     'aof-use-rdb-preamble',
     'port',
+    'bind',
     'dir',
     'tcp-backlog',
     'appendonly',
