@@ -6,6 +6,7 @@ import { bloomType } from './bloom/type.ts';
 import { clientCommands } from './client.ts';
 import { clusterCommands } from './cluster.ts';
 import { commandInfoCommands } from './command-info.ts';
+import { commandLogCommand, slowLogCommand } from './command-log.ts';
 import { configCommands } from './config-command.ts';
 import { connectionCommands } from './connection.ts';
 import { databaseCommands } from './databases.ts';
@@ -19,6 +20,7 @@ import { hashReadCommands } from './hash/reads.ts';
 import { hashType } from './hash/type.ts';
 import { hashWalkCommands } from './hash/walk.ts';
 import { holdfastCommands } from './holdfast.ts';
+import { hotKeysCommand } from './hot-keys.ts';
 import { expiryCommands } from './keys-expiry.ts';
 import { objectCommands } from './keys-object.ts';
 import { scanCommands } from './keys-scan.ts';
@@ -42,7 +44,6 @@ import { setAlgebraCommands } from './set/algebra.ts';
 import { setCommands } from './set/commands.ts';
 import { randomSetCommands } from './set/random.ts';
 import { setType } from './set/type.ts';
-import { slowLogCommand } from './slowlog.ts';
 import { saveCommands } from './snapshots.ts';
 import { sortCommands } from './sort/commands.ts';
 import type { CommandSpec } from './spec.ts';
@@ -102,6 +103,8 @@ export const allCommands: readonly CommandSpec[] = [
   ...clusterCommands,
   migrateCommand,
   slowLogCommand,
+  commandLogCommand,
+  hotKeysCommand,
   latencyCommand,
   monitorCommand,
   ...replicationCommands,

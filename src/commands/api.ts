@@ -11,7 +11,14 @@ import type { PublishedRecord } from './publishing.ts';
 import type { ReplicaApi } from './replication.ts';
 import type { RoleApi, ShardApi } from './shard.ts';
 import type { CommandTable } from './table.ts';
-import type { CommandHistogram, LatencyApi, SlowLogApi } from './watching.ts';
+import type {
+  CommandHistogram,
+  CommandLogApi,
+  CommandLogType,
+  HotKeysApi,
+  LatencyApi,
+  SlotUsageApi,
+} from './watching.ts';
 
 export type ReadConsistency =
   | { readonly kind: 'linearizable' }
@@ -51,6 +58,7 @@ export interface ClientInfo {
   readonly lastCommand: string;
   readonly user: string;
   readonly library: Readonly<ClientLibrary>;
+  readonly capabilities: string;
   readonly protocol: 2 | 3;
   readonly type: 'normal' | 'master' | 'replica' | 'pubsub';
   readonly channels: number;
@@ -71,6 +79,8 @@ export interface SessionApi {
   noEvict: boolean;
   noTouch: boolean;
   readonly library: ClientLibrary;
+  /** Letters of what CLIENT CAPA has announced. */
+  capabilities: string;
   readConsistency: ReadConsistency;
   /** Set by READONLY, which also makes readConsistency eventual. */
   readonly: boolean;
@@ -134,7 +144,9 @@ export interface TrackingApi<S = SessionApi> {
 export type SubscriptionKind = 'channel' | 'pattern' | 'shard';
 
 export interface WatchApi {
-  readonly slowLog: SlowLogApi;
+  readonly logs: Readonly<Record<CommandLogType, CommandLogApi>>;
+  readonly hotKeys: HotKeysApi;
+  readonly slotUsage: SlotUsageApi;
   readonly latency: LatencyApi;
   /** Returns those of these commands and their subcommands, or of all called. */
   histograms(names?: readonly string[]): readonly CommandHistogram[];
@@ -175,15 +187,7 @@ export interface SubscriptionQuery {
   readonly glob?: string;
 }
 
-export interface ClientFilter {
-  readonly id?: number;
-  readonly addr?: string;
-  readonly laddr?: string;
-  readonly type?: 'normal' | 'master' | 'replica' | 'pubsub';
-  readonly user?: string;
-  readonly skipId?: number;
-  readonly maxAgeSeconds?: number;
-}
+export type ClientFilter = (client: ClientInfo) => boolean;
 
 export interface RaftStatus {
   readonly nodeName: string;
@@ -196,6 +200,8 @@ export interface RaftStatus {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly lastIndex: number;
+  /** Newest committed index that is known to be on this node's own disk. */
+  readonly syncedIndex: number;
   /** Replication offset of `lastIndex`. The two differ once stock replicas have followed this node. */
   readonly offset: number;
   readonly changing: boolean;
@@ -284,9 +290,15 @@ export interface GroupApi {
   members(done: (members: readonly GroupMember[]) => void): void;
   /**
    * Waits until `replicas` other members have this session's writes on disk, or until the timeout (0: none). Calls back
-   * with their number.
+   * with their number. With `needsOwnDisk` it also waits for this node's disk.
    */
-  wait(session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void;
+  wait(
+    session: SessionApi,
+    replicas: number,
+    timeoutMs: number,
+    done: (count: number) => void,
+    needsOwnDisk?: boolean,
+  ): void;
   /** Hands leadership to `target`, by default to the member with the longest log. Calls back once another one leads. */
   transfer(target: string | undefined, done: (error: string | undefined) => void): void;
   /** Calls back once the change is committed. */

@@ -1,5 +1,7 @@
 // CLIENT, for the connections of this node only. CLIENT TRACKING is in tracking.ts.
+import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
+import { CAPA_REDIRECT, isFilterName, parseClientFilters } from './client-filters.ts';
 import {
   CLIENT_NAME_BYTES_MAX,
   integerOrReply,
@@ -14,11 +16,11 @@ import type { ClientFilter, ClientInfo, SessionApi } from './api.ts';
 import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 import { trackingCommands } from './tracking.ts';
 
-type ClientType = ClientInfo['type'];
-
 const HELP = [
   'CACHING (YES|NO)',
   '    Whether the reads of the next command are tracked.',
+  'CAPA <capability> [<capability> ...]',
+  '    Note what this client can do, for the filter CAPA. No node redirects a client because of it.',
   'GETNAME',
   "    This connection's name.",
   'GETREDIR',
@@ -31,10 +33,12 @@ const HELP = [
   '    Close the connection from that address.',
   'KILL <option> <value> [<option> <value> [...]]',
   '    Close the connections of this node that match all options:',
-  '    ID <id>, ADDR <ip:port>, LADDR <ip:port>, USER <name>,',
-  '    TYPE (NORMAL|MASTER|REPLICA|PUBSUB), SKIPME (YES|NO), default YES.',
-  'LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <id> [<id> ...]]',
-  '    The connections of this node, a line each.',
+  '    ID <id> [<id> ...], ADDR <ip:port>, LADDR <ip:port>, IP <ip>, USER <name>, NAME <name>,',
+  '    TYPE (NORMAL|MASTER|REPLICA|PUBSUB), DB <number>, FLAGS <letters>, CAPA <letters>,',
+  '    LIB-NAME <name>, LIB-VER <version>, and each of these with NOT- before it;',
+  '    MAXAGE <seconds>, IDLE <seconds>: at least so old or idle; SKIPME (YES|NO), default YES.',
+  'LIST [<option> <value> [...]]',
+  '    The connections of this node, a line each. Takes the options of KILL; SKIPME is NO by default.',
   'NO-EVICT (ON|OFF)',
   '    Keep this connection when client memory is short.',
   'NO-TOUCH (ON|OFF)',
@@ -72,31 +76,9 @@ export function clientLine(client: ClientInfo): string {
     ` argv-mem=${client.argvBytes} multi-mem=${client.multiBytes} rbs=0 rbp=0 obl=${client.outputBufferBytes}` +
     ` oll=${client.outputListLength} omem=${client.outputListBytes} tot-mem=${client.totalBytes} events=r` +
     ` cmd=${client.lastCommand === '' ? 'NULL' : client.lastCommand} user=${client.user} redir=${client.redirect} resp=${client.protocol}` +
-    libraryFields(client)
+    libraryFields(client) +
+    (client.capabilities === '' ? '' : ` capa=${client.capabilities}`)
   );
-}
-
-function typeByName(name: string): ClientType | undefined {
-  switch (name.toLowerCase()) {
-    case 'normal':
-      return 'normal';
-    case 'slave':
-    case 'replica':
-      return 'replica';
-    case 'pubsub':
-      return 'pubsub';
-    case 'master':
-      return 'master';
-    default:
-      return undefined;
-  }
-}
-
-function typeOrReply(context: CommandContext, i: number): ClientType | undefined {
-  const name = context.args.latin1(i);
-  const type = typeByName(name);
-  if (type === undefined) context.reply.error(`ERR Unknown client type '${name}'`);
-  return type;
 }
 
 /** Replies an error if it returns undefined. */
@@ -107,16 +89,17 @@ function switchOrReply(context: CommandContext, i: number): boolean | undefined 
   return undefined;
 }
 
+/** Returns whether CLIENT LIST has Redis's form with ids alone, which lists them in the given order. */
+function hasOnlyIds(args: Args): boolean {
+  if (args.count < 4 || !args.is(2, 'ID')) return false;
+  for (let i = 4; i < args.count; i++) if (isFilterName(args.latin1(i))) return false;
+  return true;
+}
+
 function list(context: CommandContext): void {
   const { args, reply, server } = context;
   const lines: string[] = [];
-  if (args.count === 2) {
-    for (const client of server.clients.all()) lines.push(clientLine(client));
-  } else if (args.count === 4 && args.is(2, 'TYPE')) {
-    const type = typeOrReply(context, 3);
-    if (type === undefined) return;
-    for (const client of server.clients.all()) if (client.type === type) lines.push(clientLine(client));
-  } else if (args.count > 3 && args.is(2, 'ID')) {
+  if (hasOnlyIds(args)) {
     for (let i = 3; i < args.count; i++) {
       const id = integerOrReply(context, i, 'ERR Invalid client ID');
       if (id === undefined) return;
@@ -124,80 +107,32 @@ function list(context: CommandContext): void {
       if (client !== undefined) lines.push(clientLine(client.info));
     }
   } else {
-    return reply.error(Errors.syntax);
+    const matches = parseClientFilters(context, 'list');
+    if (typeof matches === 'string') return reply.error(matches);
+    for (const client of server.clients.all()) if (matches(client)) lines.push(clientLine(client));
   }
   reply.verbatim(lines.map((line) => `${line}\n`).join(''), 'txt');
 }
 
-interface KillOptions {
-  filter: ClientFilter;
-  skipMe: boolean;
-}
-
-function killOptions(context: CommandContext): KillOptions | undefined {
-  const { args, reply } = context;
-  let filter: ClientFilter = {};
-  let skipMe = true;
-  for (let i = 2; i < args.count; i += 2) {
-    const option = args.latin1(i).toUpperCase();
-    if (i + 1 >= args.count) return void reply.error(Errors.syntax);
-    const value = args.latin1(i + 1);
-    switch (option) {
-      case 'ID': {
-        const id = args.integer64(i + 1);
-        if (id === undefined || id < 1n) return void reply.error('ERR client-id should be greater than 0');
-        filter = { ...filter, id: Number(id) };
-        break;
-      }
-      case 'TYPE': {
-        const type = typeOrReply(context, i + 1);
-        if (type === undefined) return undefined;
-        filter = { ...filter, type };
-        break;
-      }
-      case 'ADDR':
-        filter = { ...filter, addr: value };
-        break;
-      case 'LADDR':
-        filter = { ...filter, laddr: value };
-        break;
-      case 'USER':
-        if (context.users?.find(value) === undefined) return void reply.error(`ERR No such user '${value}'`);
-        filter = { ...filter, user: value };
-        break;
-      case 'SKIPME':
-        if (!args.is(i + 1, 'YES') && !args.is(i + 1, 'NO')) return void reply.error(Errors.syntax);
-        skipMe = args.is(i + 1, 'YES');
-        break;
-      default:
-        return void reply.error(Errors.syntax);
-    }
-  }
-  return { filter, skipMe };
-}
-
-function matches(client: ClientInfo, filter: ClientFilter): boolean {
-  return (
-    (filter.id === undefined || client.id === filter.id) &&
-    (filter.addr === undefined || client.addr === filter.addr) &&
-    (filter.laddr === undefined || client.laddr === filter.laddr) &&
-    (filter.type === undefined || client.type === filter.type) &&
-    (filter.user === undefined || client.user === filter.user)
-  );
-}
-
 function kill(context: CommandContext): void {
   const { args, reply, server, session } = context;
-  const addressOnly = args.count === 3;
-  const options = addressOnly ? { filter: { addr: args.latin1(2) }, skipMe: false } : killOptions(context);
-  if (options === undefined) return;
+  const address = args.count === 3 ? args.latin1(2) : undefined;
+  const matches: ClientFilter | string =
+    address === undefined ? parseClientFilters(context, 'kill') : ({ addr }) => addr === address;
+  if (typeof matches === 'string') return reply.error(matches);
   // The client's own connection closes only after the reply, so killClients leaves it out.
-  const self = !options.skipMe && matches(session.info, options.filter);
-  const killed = server.clients.kill({ ...options.filter, skipId: session.id }) + (self ? 1 : 0);
-  if (!addressOnly) reply.integer(killed);
+  const self = matches(session.info);
+  const killed = server.clients.kill((client) => client.id !== session.id && matches(client)) + (self ? 1 : 0);
+  if (address === undefined) reply.integer(killed);
   else if (killed === 0) reply.error('ERR No such client');
   else reply.ok();
   if (self) session.closeAfterReply();
+}
+
+/** Ignores unknown capabilities, as Valkey does. */
+function capa({ args, reply, session }: CommandContext): void {
+  for (let i = 2; i < args.count; i++) if (args.is(i, 'REDIRECT')) session.capabilities = CAPA_REDIRECT;
+  reply.ok();
 }
 
 function pause(context: CommandContext): void {
@@ -285,6 +220,16 @@ function setSwitch(set: (session: SessionApi, on: boolean) => void): (context: C
 
 const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
 const adminFlags: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
+const TYPE = 'TYPE (NORMAL|MASTER|REPLICA|PUBSUB)';
+const ANY_TYPE = 'TYPE (NORMAL|MASTER|PRIMARY|SLAVE|REPLICA|PUBSUB)';
+const ID = 'ID client-id:int...';
+const ORIGIN = ['USER username', 'ADDR address', 'LADDR address'];
+const TRAITS = ['FLAGS flags', 'LIB-NAME name', 'LIB-VER version', 'DB db:int', 'CAPA capa', 'IP ip'];
+const SHARED = [...ORIGIN, 'SKIPME (YES|NO)', 'MAXAGE maxage:int', 'NAME name', 'IDLE idle:int', ...TRAITS];
+const negatedFilters = (type: string): string[] =>
+  [type, ID, ...ORIGIN, 'NAME name', ...TRAITS].map((filter) => `NOT-${filter}`);
+const KILL_FILTERS = [ID, ANY_TYPE, ...SHARED, ...negatedFilters(ANY_TYPE)];
+const LIST_FILTERS = [TYPE, ID, ...SHARED, ...negatedFilters(TYPE)];
 const perClient = 'O(N) where N is the number of client connections';
 
 const command = family({ group: 'connection', categories: ['connection'] });
@@ -299,6 +244,16 @@ export const clientCommands: readonly CommandSpec[] = [
     handler: replyUnknownSubcommand,
     subcommands: [
       ...trackingCommands,
+      command('capa', {
+        usage: 'capability...',
+        arity: -3,
+        flags: [...flags, 'allow_busy'],
+        since: '8.0.0',
+        machineVersion: 5,
+        summary: 'Notes what the client can do',
+        ahead: true,
+        handler: capa,
+      }),
       command('getname', {
         arity: 2,
         flags,
@@ -332,8 +287,7 @@ export const clientCommands: readonly CommandSpec[] = [
         handler: ({ reply, session }) => reply.verbatim(`${clientLine(session.info)}\n`, 'txt'),
       }),
       command('kill', {
-        usage:
-          '(address|(ID client-id:int|TYPE (NORMAL|MASTER|SLAVE|REPLICA|PUBSUB)|USER username|ADDR address|LADDR address|SKIPME (YES|NO)|MAXAGE maxage:int)...)',
+        usage: `(address|(${KILL_FILTERS.join('|')})...)`,
         arity: -3,
         flags: adminFlags,
         since: '2.4.0',
@@ -343,7 +297,7 @@ export const clientCommands: readonly CommandSpec[] = [
         handler: kill,
       }),
       command('list', {
-        usage: '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [ID client-id:int...]',
+        usage: LIST_FILTERS.map((filter) => `[${filter}]`).join(' '),
         arity: -2,
         flags: adminFlags,
         since: '2.4.0',

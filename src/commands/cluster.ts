@@ -9,6 +9,7 @@ import { replyHelp, replyUnknownSubcommand, integerOrReply } from './connection.
 import type { CommandContext } from './context.ts';
 import { replyFields } from './reply-forms.ts';
 import type { Shard, ShardNode } from './shard.ts';
+import { slotStats } from './slot-stats.ts';
 import { keySlot, SLOTS } from './slots.ts';
 import { family, type CommandFlag, type CommandSpec, type Handler } from './spec.ts';
 
@@ -27,6 +28,8 @@ const HELP = [
   "    This node's connections to the others.",
   'MYID',
   "    This node's id.",
+  'MYSHARDID',
+  "    The shard's id, the same on all nodes.",
   'NODES',
   '    The nodes, a line each:',
   '    <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...',
@@ -34,6 +37,8 @@ const HELP = [
   '    The replicas of the master.',
   'SHARDS',
   '    The shard: its slots and its nodes.',
+  'SLOT-STATS (SLOTSRANGE <first> <last> | ORDERBY <metric> [LIMIT <count>] [ASC|DESC])',
+  "    The keys of slots, and what this node's clients spend on them.",
   'SLOTS',
   '    The slots, and who has them.',
 ];
@@ -318,6 +323,15 @@ export const clusterCommands: readonly CommandSpec[] = [
         summary: "This node's id",
         handler: inCluster(({ reply, server }) => reply.bulkText(server.shards.ownId)),
       }),
+      command('myshardid', {
+        arity: 2,
+        insideExec: 'queue',
+        flags: ['loading', 'stale'],
+        since: '7.2.0',
+        machineVersion: 5,
+        summary: "Returns the shard's id",
+        handler: inCluster(({ reply, server }) => reply.bulkText(server.shards.shardId)),
+      }),
       command('nodes', {
         arity: 2,
         flags: ['stale'],
@@ -354,6 +368,17 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['admin', 'stale'],
         summary: 'The replicas of the master',
         handler: ofShard(replicas),
+      }),
+      command('slot-stats', {
+        usage: '(SLOTSRANGE start-slot:int end-slot:int|ORDERBY metric [LIMIT limit:int] [ASC|DESC])',
+        arity: -4,
+        insideExec: 'queue',
+        flags: ['loading', 'stale'],
+        since: '8.2.0',
+        machineVersion: 5,
+        summary: 'Returns statistics of slots',
+        complexity: 'O(N) where N is the number of keys in the database',
+        handler: inCluster(slotStats),
       }),
       command('slots', {
         arity: 2,

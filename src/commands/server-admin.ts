@@ -1,5 +1,7 @@
 // Commands about the node itself. To Redis's clients the leader is the master, other members are replicas, and log
 // indexes are offsets. But every node accepts writes, and REPLICAOF changes nothing.
+import type { Args } from '../resp/args.ts';
+import type { Reply } from '../resp/reply.ts';
 import { integerOrReply } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
@@ -125,6 +127,62 @@ function waitReplicas(context: CommandContext): void {
   });
 }
 
+/** Returns whether this node has synced the log up to `index`, which is applied here. */
+export function isOnOwnDisk({ members, syncedIndex }: RaftStatus, index: number): boolean {
+  // One or two voters commit nothing without this node, so no status from consensus is needed.
+  return syncedIndex >= index || (members.length <= 2 && members.every(({ role }) => role === 'voter'));
+}
+
+interface SyncWanted {
+  readonly needsOwnDisk: boolean;
+  readonly replicas: number;
+  readonly timeoutMs: number;
+}
+
+const INT64_MAX = 2n ** 63n - 1n;
+
+function parseWaitAof(args: Args, nowMs: number): SyncWanted | string {
+  const [local, replicas, timeoutMs] = [1, 2, 3].map((i) => args.integer64(i));
+  if (local === undefined) return Errors.notInteger;
+  if (local !== 0n && local !== 1n) return 'ERR value is out of range, value must between 0 and 1';
+  if (replicas === undefined || replicas < 0n) return 'ERR value is out of range, must be positive';
+  if (timeoutMs === undefined) return 'ERR timeout is not an integer or out of range';
+  if (timeoutMs < 0n) return 'ERR timeout is negative';
+  if (timeoutMs > INT64_MAX - BigInt(Math.floor(nowMs))) return 'ERR timeout is out of range';
+  return { needsOwnDisk: local === 1n, replicas: Number(replicas), timeoutMs: Number(timeoutMs) };
+}
+
+function replySynced(reply: Reply, isLocal: boolean, replicas: number): void {
+  reply.array(2);
+  reply.integer(Number(isLocal));
+  reply.integer(replicas);
+}
+
+/** Counts other members as WAIT does, since a member acknowledges only what it has synced. */
+function waitAof({ args, reply, server, session }: CommandContext): void {
+  const wanted = parseWaitAof(args, server.wallMs());
+  if (typeof wanted === 'string') return reply.error(wanted);
+  const index = session.lastIndex;
+  const status = server.group.status();
+  const { count } = acknowledged(status, index);
+  const isLocal = isOnOwnDisk(status, index);
+  if (session.inExec || (isLocal && count >= wanted.replicas)) return replySynced(reply, isLocal, count);
+  session.defer((finish) => {
+    const done = (replicas: number): void => {
+      replySynced(session.deferredReply, isOnOwnDisk(server.group.status(), index), replicas);
+      finish();
+    };
+    server.group.wait(session, wanted.replicas, wanted.timeoutMs, done, wanted.needsOwnDisk);
+  });
+}
+
+/** Claims no disk, as Redis does after a script's write: every node runs the script and must get the same reply. */
+export function waitAofInScript({ args, nowMs, reply }: CommandContext): void {
+  const wanted = parseWaitAof(args, nowMs);
+  if (typeof wanted === 'string') reply.error(wanted);
+  else replySynced(reply, false, 0);
+}
+
 function replicaOf({ args, reply }: CommandContext): void {
   // Every member accepts writes already.
   if (args.is(1, 'NO') && args.is(2, 'ONE')) return reply.ok();
@@ -178,6 +236,17 @@ export const serverAdminCommands: readonly CommandSpec[] = [
     since: '3.0.0',
     summary: "How many other voting members have this connection's writes on disk",
     handler: waitReplicas,
+  }),
+  command('waitaof', {
+    usage: 'numlocal:int numreplicas:int timeout:int',
+    arity: 4,
+    flags: ['blocking'],
+    categories: ['connection'],
+    group: 'generic',
+    since: '7.2.0',
+    machineVersion: 5,
+    summary: "Returns whether this node, and how many other voting members, have synced this connection's writes",
+    handler: waitAof,
   }),
   command('replicaof', {
     usage: '(host port:int|NO ONE)',

@@ -45,6 +45,8 @@ export interface ShardApi {
   readonly clusterEnabled: boolean;
   readonly masterName: string;
   readonly ownId: string;
+  /** 40 hex digits, the same on every node. */
+  readonly shardId: string;
   /**
    * next: calls back once there is a leader. After a long wait it names this node as the master, which makes commands
    * wait for a leader. last: calls back at once, if need be with the last leader.

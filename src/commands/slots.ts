@@ -34,6 +34,14 @@ export function keySlot(bytes: Uint8Array, start: number, end: number): number {
   return crc % SLOTS;
 }
 
+export const INVALID_SLOT = 'ERR Invalid or out of range slot';
+
+/** Returns the slot that argument `i` names, or undefined if it names none. */
+export function slotAt(args: Args, i: number): number | undefined {
+  const slot = args.integer(i);
+  return slot >= 0 && slot < SLOTS ? slot : undefined;
+}
+
 /** Returns the slot of the first key; 0 without keys. */
 export function slotOf(spec: CommandDeclaration, args: Args): number {
   let first: number | undefined;

@@ -37,6 +37,10 @@ export class GuardedReply implements Reply {
     return this.#reply.errors;
   }
 
+  get pendingBytes(): number {
+    return this.#reply.pendingBytes ?? 0;
+  }
+
   get isDropped(): boolean {
     return this.#reply.isDropped;
   }

@@ -57,6 +57,8 @@ export interface Reply {
   endSet(mark: number, count: number): void;
   /** True if the reply is discarded, so that a costly one need not be made. No outcome may depend on this. */
   readonly isDropped: boolean;
+  /** Bytes that wait for the client, if there is one; callers compare it before and after to measure a reply. */
+  readonly pendingBytes?: number;
   /** Number of error replies written so far; callers compare it before and after to count failed commands. */
   readonly errors: number;
 }

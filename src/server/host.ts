@@ -29,6 +29,7 @@ import type { Config } from './config/config.ts';
 import type { Expiry } from './expiry.ts';
 import type { ProcessFacts, TlsFacts } from './info/process-facts.ts';
 import type { CommandStat, Stats } from './info/stats.ts';
+import type { Usage } from './info/usage.ts';
 import type { PeerQuestions } from './peer-questions.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
@@ -125,6 +126,9 @@ export interface LocalRunner {
 export interface CommandWatcher extends WatchApi {
   /** Shortest duration worth reporting; Infinity: none is. */
   readonly leastMs: number;
+  /** Shortest reply worth reporting; Infinity: none is. */
+  readonly leastReplyBytes: number;
+  readonly usage: Usage;
   readonly monitors: {
     readonly size: number;
     has(session: SessionView): boolean;
@@ -137,7 +141,8 @@ export interface CommandWatcher extends WatchApi {
   };
   /** Returns whether to time the next command. */
   times(stat: CommandStat, args: Args): boolean;
-  took(context: CommandContext, elapsedMs: number): void;
+  /** Reports a command that was to be timed, was slow or has a long reply. `elapsedMs` is negative if not timed. */
+  took(context: CommandContext, elapsedMs: number, replyBytes: number): void;
   /** Called before and after a command is applied. */
   starts(context: CommandContext): void;
   ran(context: CommandContext): void;

@@ -48,6 +48,11 @@ export class ShardView implements ShardApi {
     return this.idOf(this.#server.options.nodeId);
   }
 
+  /** Takes the id of member 0, which no member has. */
+  get shardId(): string {
+    return this.idOf(0);
+  }
+
   /** Hashes the cluster's id and the member's, which is never reused. */
   idOf(member: number): string {
     let id = this.#ids.get(member);

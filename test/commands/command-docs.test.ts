@@ -59,7 +59,13 @@ async function describedByServer({ program }: NewerServer): Promise<Map<string, 
 }
 
 /** Commands of both servers for which Holdfast takes Valkey's further options. */
-const AS_IN_VALKEY: ReadonlySet<string> = new Set(['geosearch', 'geosearchstore', 'zscan']);
+const AS_IN_VALKEY: ReadonlySet<string> = new Set([
+  'client|kill',
+  'client|list',
+  'geosearch',
+  'geosearchstore',
+  'zscan',
+]);
 
 /** Parts of the other server's grammar that Holdfast's has otherwise. */
 const DIFFERENCES: ReadonlyArray<readonly [commands: string, theirs: string | RegExp, ours: string, reason: string]> = [

@@ -68,6 +68,7 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
         firstIndex: 1,
         lastIndex: this.commit,
         commitIndex: this.commit,
+        syncedIndex: this.commit,
         log: { bytes: 0, bytesMax: 0, isFull: false, heldBy: 0, heldAt: 0, heldEntries: 0, heldBytes: 0 },
         members: [self],
         changing: false,

@@ -37,8 +37,8 @@ import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { transactionCommands } from '../../src/commands/transactions.ts';
 import { Args } from '../../src/resp/args.ts';
+import { CommandLog } from '../../src/server/info/command-log.ts';
 import { LatencyEvents } from '../../src/server/info/latency-events.ts';
-import { SlowLog } from '../../src/server/info/slow-log.ts';
 import { PubSub } from '../../src/server/pubsub/pubsub.ts';
 import { Tracking } from '../../src/server/pubsub/tracking.ts';
 import type { Keyspace } from '../../src/store/keyspace/keyspace.ts';
@@ -66,6 +66,7 @@ export class FakeSession implements SessionApi {
   noEvict = false;
   noTouch = false;
   readonly library = { name: '', version: '' };
+  capabilities = '';
   readConsistency: ReadConsistency = { kind: 'linearizable' };
   readonly = false;
   replyMode: ReplyMode = 'on';
@@ -109,6 +110,7 @@ export class FakeSession implements SessionApi {
       lastCommand: this.lastCommand,
       user: 'default',
       library: this.library,
+      capabilities: this.capabilities,
       protocol: this.protocol,
       type: this.type,
       channels: 0,
@@ -156,6 +158,7 @@ const THREE: RaftStatus = {
   commitIndex: 41,
   appliedIndex: 40,
   lastIndex: 42,
+  syncedIndex: 41,
   offset: 42,
   changing: false,
   members: [
@@ -224,7 +227,19 @@ export class FakeServer implements ServerApi {
     begin: ({ id }) => void this.calls.push(`sync ${id}`),
   };
   readonly watching: WatchApi = {
-    slowLog: new SlowLog(() => 128),
+    logs: {
+      slow: new CommandLog(() => 128),
+      'large-request': new CommandLog(() => 128),
+      'large-reply': new CommandLog(() => 128),
+    },
+    hotKeys: {
+      isActive: false,
+      start: () => undefined,
+      stop: () => undefined,
+      reset: () => undefined,
+      report: () => undefined,
+    },
+    slotUsage: { metrics: new Map(), reset: () => undefined },
     latency: new LatencyEvents(
       () => 100,
       () => this.wallMs(),
@@ -286,6 +301,7 @@ export class FakeServer implements ServerApi {
     masterName: 'mymaster',
     clusterEnabled: false,
     ownId: '1'.repeat(40),
+    shardId: '0'.repeat(40),
     look: (_session: SessionApi, _leader: 'next' | 'last', done: (shard: Shard) => void): void => {
       const nodes = this.status.members.map((member, i): ShardNode => ({
         id: String(i + 1).repeat(40),
@@ -352,12 +368,7 @@ export class FakeServer implements ServerApi {
       return this.sessions.find((session) => session.id === id);
     },
     kill: (filter: ClientFilter): number => {
-      const { skipId, ...rest } = filter;
-      const killed = this.sessions.filter(
-        (session) =>
-          session.id !== skipId &&
-          Object.entries(rest).every(([field, value]) => session.info[field as keyof ClientInfo] === value),
-      );
+      const killed = this.sessions.filter((session) => filter(session.info));
       this.sessions = this.sessions.filter((session) => !killed.includes(session));
       return killed.length;
     },

@@ -70,7 +70,7 @@ describe('files made for Redis', () => {
   });
 
   test.each([
-    ['Valkey 9', VALKEY, 14],
+    ['Valkey 9', VALKEY, 8],
     ['Redis 8.8 and Valkey 9.1', LATER, 15],
   ])('and what %s add', (_, text, passedOver) => {
     expect(load(text).passedOver.length).toBe(passedOver);

@@ -220,6 +220,8 @@ export class ManualNode {
   /** What the engine has sent and nobody has dealt with. */
   readonly outbox: EngineMessage[] = [];
   readonly threw: string[] = [];
+  /** The other members commit while this node's own appends are not synced. */
+  isDiskBehind = false;
   /** What the audit log would have. */
   readonly audited: object[] = [];
   /** Snapshots that the engine wants a machine of. */
@@ -467,6 +469,7 @@ export class ManualNode {
         firstIndex: 1,
         lastIndex: this.#index,
         commitIndex: this.#index,
+        syncedIndex: this.isDiskBehind ? 0 : this.#index,
         log,
         members,
         changing: false,

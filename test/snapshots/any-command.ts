@@ -469,6 +469,7 @@ export const READS: Readonly<Record<string, Make>> = {
   eval_ro: (at) => ['EVAL_RO', reader(at), 0],
   evalsha_ro: (at) => ['EVALSHA_RO', known(at), 0],
   fcall_ro: (at) => ['FCALL_RO', at.random.pick(['one_ro', 'two_ro', 'one']), 0, 'a'],
+  'script|show': (at) => ['SCRIPT', 'SHOW', known(at)],
   'script|exists': () => ['SCRIPT', 'EXISTS', ...KNOWN],
   'function|list': () => ['FUNCTION', 'LIST', 'WITHCODE'],
   'function|dump': () => ['FUNCTION', 'DUMP'],

@@ -211,6 +211,8 @@ export type ConsensusMessage =
       readonly firstIndex: number;
       readonly lastIndex: number;
       readonly commitIndex: number;
+      /** Newest committed entry on this node's disk. A majority of others may commit an entry before it is there. */
+      readonly syncedIndex: number;
       readonly log: LogState;
       readonly members: readonly MemberState[];
       /** True while a change of members is under way, as far as this node knows. */

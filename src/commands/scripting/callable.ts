@@ -1,10 +1,12 @@
 // Commands that scripts may call. Scripts run on every node, so replies must follow from the machine's state and the
 // record alone. All writes qualify; reads are listed here. Commands about the node itself reply a constant or are
 // refused.
+import { withoutEntries } from '../command-log.ts';
 import { pong } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import { debugProtocol } from '../debug.ts';
 import { redisVersionInScripts } from '../redis-version.ts';
+import { waitAofInScript } from '../server-admin.ts';
 import type { CommandSpec, Handler } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { goesThroughWhole } from './whole-values.ts';
@@ -118,6 +120,7 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   select,
   debug,
   ping: pong,
+  waitaof: waitAofInScript,
   lastsave: ({ reply, publishing }) => reply.integer(Math.floor((publishing.newest?.timeMs ?? 0) / 1000)),
   info: ({ reply, machineVersion }) =>
     reply.verbatim(`# Server\r\nredis_version:${redisVersionInScripts(machineVersion)}\r\n`, 'txt'),
@@ -127,6 +130,8 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   },
   'slowlog|get': ({ reply }) => reply.array(0),
   'slowlog|len': ({ reply }) => reply.integer(0),
+  'commandlog|get': withoutEntries.get,
+  'commandlog|len': withoutEntries.len,
   'pubsub|channels': ({ reply }) => reply.array(0),
 };
 

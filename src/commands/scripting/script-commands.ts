@@ -2,6 +2,7 @@
 // ones run only on the client's node, without the log.
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { replyLatin1 } from '../reply-forms.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { scriptsOf } from './scripts.ts';
 import { scriptHead } from './shebang.ts';
@@ -17,6 +18,8 @@ const SCRIPT_HELP = [
   '    No script is ever under way when this is asked: a script that takes too long ends by itself.',
   'LOAD <script>',
   '    Make a script known without running it.',
+  'SHOW <sha1>',
+  '    The source of a known script.',
 ];
 
 /** Accepts ASYNC and SYNC, which do the same here. */
@@ -28,6 +31,12 @@ function exists({ args, reply, scripting }: CommandContext): void {
   reply.array(args.count - 2);
   for (let i = 2; i < args.count; i++)
     reply.integer(scripting?.scripts.find(args.latin1(i).toLowerCase()) === undefined ? 0 : 1);
+}
+
+function show({ args, reply, scripting }: CommandContext): void {
+  const script = scripting?.scripts.find(args.latin1(2).toLowerCase());
+  if (script === undefined) reply.error('NOSCRIPT No matching script.');
+  else replyLatin1(reply, script.source);
 }
 
 function flush(context: CommandContext): void {
@@ -162,6 +171,16 @@ export const scriptCommands: readonly CommandSpec[] = [
         summary: 'Makes a script known without running it',
         complexity: 'O(N) with N bytes of the script',
         handler: (context) => scriptsOf(context).load(context),
+      }),
+      command('show', {
+        usage: 'sha1',
+        arity: 3,
+        class: 'read',
+        flags: ['noscript', 'stale'],
+        since: '8.0.0',
+        machineVersion: 5,
+        summary: 'Returns the source of a known script',
+        handler: show,
       }),
     ],
   }),

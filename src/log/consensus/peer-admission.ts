@@ -177,6 +177,7 @@ export class PeerAdmission {
       firstIndex: store.firstIndex,
       lastIndex,
       commitIndex,
+      syncedIndex: Math.min(commitIndex, raft.persistedIndex),
       log,
       members,
       changing: !raft.configurationSettled,

@@ -21,7 +21,7 @@ import {
   type ConfigValues,
   type DirectiveName,
 } from './directives.ts';
-import { fateOf, isAlsoTaken } from './redis-directives.ts';
+import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
 import { firstRulesOf, type GivenUser, readUserFile, readUsers } from './user-lines.ts';
 
 /** File access for the server. `read` and `replace` throw the system's errors. */
@@ -274,6 +274,7 @@ class Loader {
     // The command line replaces values from files instead of adding to them.
     const before = earlier?.kind === source.kind ? this.values[name] : undefined;
     const parsed = declaration.parse(words, before);
+    if (!parsed.ok && wasOnceIgnored(given)) return void this.passedOver.add(given);
     if (!parsed.ok && isAlsoTaken(name, words)) {
       this.passedOver.add(
         `${given} (${declaration.fixed ? 'always ' : ''}${declaration.format(declaration.defaultValue) || '""'})`,

@@ -207,6 +207,26 @@ export function oneOf<E extends string>(
   });
 }
 
+/** One or more of `values`, kept in their order there. */
+export function someOf(
+  defaultValue: readonly string[],
+  values: readonly string[],
+  options: Options,
+): Directive<readonly string[]> {
+  return declare(defaultValue, options, {
+    expected: `one or more of ${values.join(', ')}`,
+    multiple: true,
+    parse: (given) => {
+      const lower = given.map((word) => word.toLowerCase());
+      return lower.length > 0 && lower.every((word) => values.includes(word))
+        ? done(values.filter((value) => lower.includes(value)))
+        : fail(`argument(s) must be one of the following: ${values.join(', ')}`);
+    },
+    format: (value) => value.join(' '),
+    lines: (value) => [value],
+  });
+}
+
 export function text(
   defaultValue: string,
   options: Options & { readonly form?: RegExp; readonly expected?: string },

@@ -27,7 +27,7 @@ import {
   type ConfigValues,
   type DirectiveName,
 } from './directives.ts';
-import { fateOf, isAlsoTaken } from './redis-directives.ts';
+import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
 
 /** CONFIG SET that passed all checks. */
 export interface ConfigChange {
@@ -191,12 +191,19 @@ export class Config {
   check(pairs: ReadonlyArray<readonly [string, string]>): ConfigChange | string {
     const own: Array<readonly [DirectiveName, string]> = [];
     const passedOver = new Map<string, string>();
+    const named = new Set<string>();
     let refused: string | undefined;
     for (const [given, text] of pairs) {
       const name = directiveNamed(given);
       const lower = given.toLowerCase();
-      if (passedOver.has(lower) || own.some(([other]) => other === name))
-        refused ??= failed(given, 'duplicate parameter');
+      // An alias that was once ignored may stand beside its directive, as it could then.
+      const identity = wasOnceIgnored(given) ? lower : (name ?? lower);
+      if (named.has(identity)) refused ??= failed(given, 'duplicate parameter');
+      named.add(identity);
+      if (name !== undefined && wasOnceIgnored(given) && !this.#parse(name, text).ok) {
+        passedOver.set(lower, text);
+        continue;
+      }
       if (name !== undefined) {
         if (!directive(name).runtime && !this.#isInForce(name, text)) refused ??= failed(given, IMMUTABLE);
         own.push([name, text]);
@@ -258,7 +265,8 @@ export class Config {
 
   /** Puts the local part of a checked change in force. */
   apply(change: ConfigChange): void {
-    for (const name of Object.keys(change.local)) this.#passedOver.delete(name);
+    for (const given of this.#passedOver.keys())
+      if (Object.hasOwn(change.local, directiveNamed(given) ?? given)) this.#passedOver.delete(given);
     for (const [name, value] of change.passedOver) this.#passedOver.set(name, value);
     const changed = new Set<DirectiveName>();
     for (const name of DIRECTIVE_NAMES) {

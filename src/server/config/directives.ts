@@ -26,6 +26,7 @@ const {
   memory,
   memoryOrPercent,
   oneOf,
+  someOf,
   text,
   words,
   fixed,
@@ -429,6 +430,7 @@ const operation = {
     docs: 'Maximum keys that this node tracks for CLIENT TRACKING; above it, the oldest are invalidated. 0: no limit.',
   }),
   'slowlog-log-slower-than': int(10_000, -1, SAFE_MAX, {
+    aliases: ['commandlog-execution-slower-than'],
     group: 'operation',
     runtime: true,
     docs:
@@ -436,9 +438,35 @@ const operation = {
       '1000, every command is timed, which costs some CPU.',
   }),
   'slowlog-max-len': int(128, 0, SAFE_MAX, {
+    aliases: ['commandlog-slow-execution-max-len'],
     group: 'operation',
     runtime: true,
     docs: 'Maximum number of entries in SLOWLOG.',
+  }),
+  'commandlog-request-larger-than': int(1024 * 1024, -1, SAFE_MAX, {
+    group: 'operation',
+    runtime: true,
+    docs: "A request of at least this many bytes goes into its node's COMMANDLOG large-request; -1: disabled.",
+  }),
+  'commandlog-large-request-max-len': int(128, 0, SAFE_MAX, {
+    group: 'operation',
+    runtime: true,
+    docs: 'Maximum number of entries in COMMANDLOG large-request.',
+  }),
+  'commandlog-reply-larger-than': int(1024 * 1024, -1, SAFE_MAX, {
+    group: 'operation',
+    runtime: true,
+    docs: "A command whose reply has at least this many bytes goes into its node's COMMANDLOG large-reply; -1: disabled.",
+  }),
+  'commandlog-large-reply-max-len': int(128, 0, SAFE_MAX, {
+    group: 'operation',
+    runtime: true,
+    docs: 'Maximum number of entries in COMMANDLOG large-reply.',
+  }),
+  'cluster-slot-stats-enabled': someOf(['no'], ['no', 'yes', 'cpu', 'net', 'mem'], {
+    group: 'operation',
+    runtime: true,
+    docs: 'Metrics that CLUSTER SLOT-STATS keeps in cluster mode: cpu, net, or yes for both; mem has no effect. Every command is then timed, which costs some CPU.',
   }),
   'latency-monitor-threshold': int(0, 0, SAFE_MAX, {
     group: 'operation',

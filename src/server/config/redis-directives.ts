@@ -18,8 +18,7 @@ const MEANINGLESS = new Set(
   cluster-databases cluster-link-sendbuf-limit cluster-manual-failover-timeout cluster-message-gossip-perc cluster-migration-barrier
   cluster-node-timeout cluster-ping-interval cluster-port cluster-preferred-endpoint-type cluster-replica-no-failover cluster-replica-validity-factor
   cluster-slave-no-failover cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes cluster-slot-migration-log-max-len
-  cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled commandlog-execution-slower-than commandlog-large-reply-max-len
-  commandlog-large-request-max-len commandlog-reply-larger-than commandlog-request-larger-than commandlog-slow-execution-max-len crash-log-enabled
+  cluster-slot-migration-write-pause-timeout crash-log-enabled
   crash-memcheck-enabled dbfilename disable-thp dual-channel-replication-enabled dynamic-hz enable-module-command enable-protected-configs
   events-per-io-thread extended-redis-compatibility hash-seed hide-user-data-from-log ignore-warnings io-threads-do-reads jemalloc-bg-thread
   key-memory-histograms latency-tracking latency-tracking-info-percentiles locale-collate log-timestamp-format lookahead lua-enable-insecure-api
@@ -72,6 +71,19 @@ const ALSO_TAKEN: Readonly<Partial<Record<DirectiveName, RegExp>>> = {
   save: /^\d+( \d+)+$/,
   supervised: /^auto$/,
 };
+
+/** Names that earlier releases ignored whatever their value. A value that does not parse is still ignored. */
+const ONCE_IGNORED: ReadonlySet<string> = new Set([
+  'cluster-slot-stats-enabled',
+  'commandlog-execution-slower-than',
+  'commandlog-large-reply-max-len',
+  'commandlog-large-request-max-len',
+  'commandlog-reply-larger-than',
+  'commandlog-request-larger-than',
+  'commandlog-slow-execution-max-len',
+]);
+
+export const wasOnceIgnored = (given: string): boolean => ONCE_IGNORED.has(given.toLowerCase());
 
 export type Fate = { readonly kind: 'passed over' | 'unknown' } | { readonly kind: 'refused'; readonly why: string };
 

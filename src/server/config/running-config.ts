@@ -71,6 +71,7 @@ export class RunningConfig implements ConfigApi {
   resetStats(): void {
     const { engine, stalls, stats } = this.#server;
     stats.reset();
+    this.#server.watching.slotUsage.reset();
     stalls?.engine.reset();
     stalls?.consensus.reset();
     engine.timings.reset();

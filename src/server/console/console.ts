@@ -9,26 +9,27 @@ import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.t
 import type { ServerHost } from '../host.ts';
 import { requestFault, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
-import { watchHotKeys } from './hot-keys.ts';
+import { type HotKeysHost, watchHotKeys } from './hot-keys.ts';
 import { argsOf, jsonOf, wordsOf } from './json-replies.ts';
 import type { Words } from './local-client.ts';
 import { type Login, Logins, type Seen } from './logins.ts';
 import { SAMPLE_FIELDS } from './samples.ts';
 
-type Host = Pick<
-  ServerHost,
-  | 'accounts'
-  | 'engine'
-  | 'group'
-  | 'info'
-  | 'log'
-  | 'monotonicMs'
-  | 'options'
-  | 'questions'
-  | 'sessions'
-  | 'stats'
-  | 'table'
->;
+type Host = HotKeysHost &
+  Pick<
+    ServerHost,
+    | 'accounts'
+    | 'engine'
+    | 'group'
+    | 'info'
+    | 'log'
+    | 'monotonicMs'
+    | 'options'
+    | 'questions'
+    | 'sessions'
+    | 'stats'
+    | 'table'
+  >;
 
 const ROOT = '/console/';
 /** Topic of questions between nodes, for the charts of all. The question is a page's query. */
@@ -183,7 +184,7 @@ export class Console implements HttpApp {
       case 'POST run':
         return this.#run(login, objectOf(request.body));
       case 'POST hot-keys': {
-        const found = await watchHotKeys(login, server.table, server.options.clock);
+        const found = await watchHotKeys(login.account, server);
         return typeof found === 'string' ? json(403, { error: found }) : json(200, found);
       }
       case 'GET directives':

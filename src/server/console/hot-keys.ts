@@ -1,15 +1,18 @@
-// Finds the most used keys: counts the next commands of this node's clients, as MONITOR shows them to the user who
-// asks. Stops after a while, to spare a busy node.
-import type { Clock } from '../../base/interfaces/clock.ts';
-import { pushKeyPositions, type CommandTable } from '../../commands/table.ts';
-import { Args } from '../../resp/args.ts';
-import type { RespValue } from '../../resp/reply-parser.ts';
-import { textOrBytes, type JsonReply } from './json-replies.ts';
-import type { Login } from './logins.ts';
+// Finds the most used keys for the console: counts the next commands of this node's clients, those of scripts too.
+// Stops after a while, to spare a busy node. A search by HOTKEYS may run at the same time.
+import { refusalOf } from '../../commands/acl/refusals.ts';
+import type { User } from '../../commands/acl/user.ts';
+import { pushKeyPositions } from '../../commands/table.ts';
+import type { ServerHost } from '../host.ts';
+import { KeyTally, talliedKey } from '../info/key-tally.ts';
+import type { CommandUse } from '../info/usage.ts';
+import { argsOf, textOrBytes, type JsonReply } from './json-replies.ts';
 
 const COMMANDS_MAX = 10_000;
 const WATCH_MS_MAX = 3000;
 const SHOWN_MAX = 50;
+
+export type HotKeysHost = Pick<ServerHost, 'engine' | 'options' | 'table' | 'watching'>;
 
 export interface HotKeys {
   readonly commands: number;
@@ -22,80 +25,60 @@ export interface HotKeys {
   }>;
 }
 
-const ESCAPED: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', a: '\x07', b: '\b' };
-const unescaped = (text: string): string =>
-  text.replace(/\\(x([0-9a-f]{2})|.)/g, (_, char: string, hex?: string) =>
-    hex === undefined ? (ESCAPED[char] ?? char) : String.fromCharCode(parseInt(hex, 16)),
-  );
-
-/** Reads a line of MONITOR. The words are latin1. */
-export function commandOf(line: string): { readonly db: number; readonly words: string[] } | undefined {
-  const head = /^[\d.]+ \[(\d+) [^"]*/.exec(line);
-  if (head === null) return undefined;
-  return {
-    db: Number(head[1]),
-    words: Array.from(line.slice(head[0].length).matchAll(/"((?:[^"\\]|\\.)*)"/g), ([, text = '']) => unescaped(text)),
-  };
-}
-
-function argsOf(words: readonly string[]): Args {
-  const args = new Args();
-  args.reset(Buffer.from(words.join(''), 'latin1'));
-  let at = 0;
-  for (const word of words) args.push(at, (at += word.length));
-  return args;
-}
-
+/** Counts keys by the name "DATABASE KEY". */
 class Counts {
-  readonly #table: CommandTable;
-  readonly #byKey = new Map<string, { readonly db: number; readonly key: string; count: number; writes: number }>();
+  readonly #uses = new KeyTally();
+  readonly #writes = new KeyTally();
   commands = 0;
 
-  constructor(table: CommandTable) {
-    this.#table = table;
-  }
-
-  add(line: string): void {
+  add({ args, command, db }: CommandUse): void {
     this.commands++;
-    const { db, words } = commandOf(line) ?? { db: 0, words: [] };
-    const args = argsOf(words);
-    const spec = this.#table.lookup(args);
-    if (spec === undefined || this.#table.argumentsFault(spec, args) !== undefined) return;
-    pushKeyPositions(spec, args, (position) => {
-      const key = words[position] ?? '';
-      const name = `${db} ${key}`;
-      let seen = this.#byKey.get(name);
-      if (seen === undefined) this.#byKey.set(name, (seen = { db, key, count: 0, writes: 0 }));
-      seen.count++;
-      if (spec.flags.includes('write')) seen.writes++;
+    pushKeyPositions(command, args, (position) => {
+      const name = `${db} ${talliedKey(args, position)}`;
+      this.#uses.add(name, 1);
+      if (command.flags.includes('write')) this.#writes.add(name, 1);
     });
   }
 
   get hottest(): HotKeys['keys'] {
-    const keys = [...this.#byKey.values()].sort((a, b) => b.count - a.count).slice(0, SHOWN_MAX);
-    return keys.map((one) => ({ ...one, key: textOrBytes(Buffer.from(one.key, 'latin1')) }));
+    return this.#uses.heaviest(SHOWN_MAX).map(({ key: name, weight: count }) => ({
+      db: Number.parseInt(name, 10),
+      key: textOrBytes(Buffer.from(name.slice(name.indexOf(' ') + 1), 'latin1')),
+      count,
+      writes: Math.min(count, this.#writes.weightOf(name)),
+    }));
   }
 }
 
-/** Returns the reason if the user may not see them. */
-export async function watchHotKeys(login: Login, table: CommandTable, clock: Clock): Promise<HotKeys | string> {
-  const counts = new Counts(table);
-  let finish = (): void => undefined;
-  const client = login.another((reply: RespValue) => {
-    if (reply.kind !== 'simple' || counts.commands >= COMMANDS_MAX) return;
-    counts.add(reply.text);
-    if (counts.commands >= COMMANDS_MAX) finish();
-  });
-  try {
-    const [begun] = await client.ask([['MONITOR']]);
-    if (begun?.kind === 'error') return begun.text;
-    const startedMs = clock.monotonicMs();
-    await new Promise<void>((resolve) => {
-      finish = resolve;
-      clock.after(WATCH_MS_MAX, resolve);
+/** The names of other clients' keys need the right to MONITOR, which shows them too. */
+function refusal(user: User, { engine, table }: HotKeysHost): string | undefined {
+  const args = argsOf(['MONITOR']);
+  const scope = { machineVersion: engine.machine.version, db: 0, databases: 0 };
+  return refusalOf(user, table, table.lookup(args)!, args, 'toplevel', scope)?.text;
+}
+
+const mayUse = ({ state }: User, db: number): boolean =>
+  state.selectors.some(({ databases }) => databases?.has(db) ?? true);
+
+/** Looks only at the user's databases. Returns the reason if the user may not see the keys. */
+export async function watchHotKeys(user: User, server: HotKeysHost): Promise<HotKeys | string> {
+  const refused = refusal(user, server);
+  if (refused !== undefined) return refused;
+  const { clock } = server.options;
+  const counts = new Counts();
+  const startedMs = clock.monotonicMs();
+  await new Promise<void>((resolve) => {
+    const finish = (): void => {
+      unobserve();
+      resolve();
+    };
+    const unobserve = server.watching.usage.observe((use) => {
+      if (use.hasWaited || use.command.flags.includes('admin') || !mayUse(user, use.db)) return;
+      counts.add(use);
+      if (counts.commands === COMMANDS_MAX) finish();
     });
-    return { commands: counts.commands, ms: Math.round(clock.monotonicMs() - startedMs), keys: counts.hottest };
-  } finally {
-    client.destroy();
-  }
+    clock.after(WATCH_MS_MAX, finish);
+  });
+  const ms = Math.round(clock.monotonicMs() - startedMs);
+  return refusal(user, server) ?? { commands: counts.commands, ms, keys: counts.hottest };
 }

@@ -29,8 +29,6 @@ export interface LocalClientOptions {
   readonly remoteAddr: string;
   readonly localAddr: string;
   readonly isLoopback: boolean;
-  /** Receives replies without a question, as after MONITOR. */
-  readonly pushed?: (reply: RespValue) => void;
 }
 
 export class LocalClient implements ClientSocket {
@@ -97,7 +95,6 @@ export class LocalClient implements ClientSocket {
     if (batch === undefined) {
       // Reason for a refusal, or a message without a question.
       if (reply.kind === 'error') this.#why = reply.text;
-      this.#options.pushed?.(reply);
       return;
     }
     batch.replies.push(reply);

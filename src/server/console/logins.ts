@@ -27,7 +27,7 @@ export class Login {
   /** Connection for questions, replaced after an answer that was too long. */
   #client: LocalClient;
   readonly #logins: Logins;
-  readonly #account: SessionView['account'];
+  readonly account: SessionView['account'];
   /** Database selected on `#client`. */
   #db = 0;
   /** Settles after the last question: each needs the connection alone, and two pages may ask at once. */
@@ -38,12 +38,12 @@ export class Login {
     this.token = token;
     this.#own = client;
     this.#client = client;
-    this.#account = account;
+    this.account = account;
     this.usedMs = nowMs;
   }
 
   get user(): string {
-    return Buffer.from(this.#account.name, 'latin1').toString('utf8');
+    return Buffer.from(this.account.name, 'latin1').toString('utf8');
   }
 
   /** The node has ended the login: the user was deleted, or the connection killed. */
@@ -105,8 +105,8 @@ export class Login {
     return answer;
   }
 
-  another(pushed?: (reply: RespValue) => void): LocalClient {
-    return this.#logins.open(this.#own, this.#account, pushed);
+  another(): LocalClient {
+    return this.#logins.open(this.#own, this.account);
   }
 
   close(): void {
@@ -134,18 +134,13 @@ export class Logins {
     this.#events = events;
   }
 
-  open(
-    { remoteAddr, localAddr, isLoopback }: Place,
-    account?: SessionView['account'],
-    pushed?: (reply: RespValue) => void,
-  ): LocalClient {
+  open({ remoteAddr, localAddr, isLoopback }: Place, account?: SessionView['account']): LocalClient {
     const client = new LocalClient({
       events: this.#events,
       clock: this.#server.options.clock,
       remoteAddr,
       localAddr,
       isLoopback,
-      ...(pushed === undefined ? {} : { pushed }),
     });
     const connection = this.#connectionOf(client);
     if (account !== undefined && connection !== undefined) {

@@ -4,7 +4,7 @@ import type { MemberAddress } from '../../base/configuration.ts';
 import type { HeldState, LogState, MemberChange, MemberState } from '../../base/interfaces/link.ts';
 import type { LogPlace } from '../../base/log-place.ts';
 import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts';
-import { acknowledged } from '../../commands/server-admin.ts';
+import { acknowledged, isOnOwnDisk } from '../../commands/server-admin.ts';
 import type { ServerHost } from '../host.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'flush' | 'monotonicMs' | 'options' | 'replicas' | 'sessions'>;
@@ -13,6 +13,7 @@ interface Waiter {
   readonly session: number;
   readonly index: number;
   readonly replicas: number;
+  readonly needsOwnDisk: boolean;
   readonly deadlineMs: number;
   readonly done: (count: number) => void;
 }
@@ -31,6 +32,7 @@ export class ClusterStatus {
   #states: readonly MemberState[] = [];
   #changing = false;
   #lastIndex = 0;
+  #syncedIndex = 0;
   #log: ClusterLog = {
     firstIndex: 1,
     bytes: 0,
@@ -86,6 +88,7 @@ export class ClusterStatus {
       commitIndex: engine.commitIndex,
       appliedIndex: engine.machine.appliedIndex,
       lastIndex,
+      syncedIndex: this.#syncedIndex,
       offset: this.#server.replicas.offsetAt(lastIndex),
       changing: this.#changing,
       members: this.#members.map((member) => {
@@ -167,11 +170,18 @@ export class ClusterStatus {
     this.#server.flush();
   }
 
-  wait(session: SessionApi, replicas: number, timeoutMs: number, done: (count: number) => void): void {
+  wait(
+    session: SessionApi,
+    replicas: number,
+    timeoutMs: number,
+    done: (count: number) => void,
+    needsOwnDisk = false,
+  ): void {
     this.#waiters.push({
       session: session.id,
       index: session.lastIndex,
       replicas,
+      needsOwnDisk,
       deadlineMs: timeoutMs === 0 ? Infinity : this.#server.monotonicMs() + timeoutMs,
       done,
     });
@@ -199,6 +209,7 @@ export class ClusterStatus {
       this.#changing = status.changing;
       this.held = status.held;
       this.#lastIndex = status.lastIndex;
+      this.#syncedIndex = status.syncedIndex;
       this.#log = { firstIndex: status.firstIndex, ...status.log };
       this.#settleWaiters();
       then();
@@ -213,7 +224,9 @@ export class ClusterStatus {
     this.#waiters = this.#waiters.filter((waiter) => {
       if (!this.#server.sessions.has(waiter.session)) return false;
       const { count, mayRise } = acknowledged(status, waiter.index);
-      if (mayRise && count < waiter.replicas && now < waiter.deadlineMs) return true;
+      const isShort =
+        (mayRise && count < waiter.replicas) || (waiter.needsOwnDisk && !isOnOwnDisk(status, waiter.index));
+      if (isShort && now < waiter.deadlineMs) return true;
       waiter.done(count);
       return false;
     });

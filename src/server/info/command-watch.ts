@@ -1,4 +1,4 @@
-// Measures the commands of this node's clients for SLOWLOG, LATENCY and MONITOR.
+// Measures the commands of this node's clients for COMMANDLOG, SLOWLOG, LATENCY, MONITOR and the observers of usage.
 //
 // Invariants:
 // - Nothing here affects what is applied.
@@ -7,15 +7,18 @@ import { assert } from '../../base/assert.ts';
 import type { SessionApi, WatchApi } from '../../commands/api.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
-import type { CommandHistogram } from '../../commands/watching.ts';
+import type { CommandHistogram, CommandLogType } from '../../commands/watching.ts';
 import type { Args } from '../../resp/args.ts';
 import { secretsOf } from '../config/secrets.ts';
 import type { CommandWatcher, ServerHost } from '../host.ts';
 import { push } from '../pubsub/client-feeds.ts';
 import { Monitors } from '../sessions/monitors.ts';
+import { CommandLog, keptWords, requestBytesOf } from './command-log.ts';
+import { HotKeys } from './hot-keys.ts';
 import { LatencyEvents } from './latency-events.ts';
-import { keptWords, SlowLog } from './slow-log.ts';
+import { SlotUsage } from './slot-usage.ts';
 import type { CommandStat } from './stats.ts';
+import { Usage } from './usage.ts';
 
 type Host = Pick<
   ServerHost,
@@ -26,15 +29,30 @@ type Host = Pick<
 const QUICK_ARGUMENTS_MAX = 64;
 const QUICK_BYTES_MAX = 64 * 1024;
 const EXACT_BELOW_US = 1000;
+/** Most bytes of a request before its first argument and after its last. */
+const FRAMING_BYTES_MAX = 32;
+
+/** Reads a directive for which -1 means never. */
+const orNever = (threshold: number): number => (threshold < 0 ? Infinity : threshold);
 
 export class CommandWatch implements CommandWatcher {
-  readonly slowLog: SlowLog;
+  readonly logs: Readonly<Record<CommandLogType, CommandLog>>;
+  readonly usage = new Usage(() => this.#chooseTiming());
+  readonly slotUsage = new SlotUsage(this.usage);
+  readonly hotKeys: HotKeys;
   readonly latency: LatencyEvents;
   readonly monitors: Monitors;
   leastMs = Infinity;
+  leastReplyBytes = Infinity;
+  #leastRequestBytes = Infinity;
+  /** Limits above which every command is timed, and so comes to `took`. */
+  #quickArgumentsMax = Infinity;
+  #quickBytesMax = Infinity;
   readonly #server: Host;
   /** Start of the command being applied; −1: it is not timed. */
   #startMs = -1;
+  /** Unsent bytes before the reply of the command being applied; −1: no command of a client here is. */
+  #bytesBefore = -1;
   #command: CommandDeclaration | undefined;
   #stat: CommandStat | undefined;
   /** Connections whose command continues after its handler has returned. */
@@ -44,7 +62,12 @@ export class CommandWatch implements CommandWatcher {
     const { clock, config } = server.options;
     const wallMs = (): number => clock.wallMs();
     this.#server = server;
-    this.slowLog = new SlowLog(() => config.values['slowlog-max-len']);
+    this.logs = {
+      slow: new CommandLog(() => config.values['slowlog-max-len']),
+      'large-request': new CommandLog(() => config.values['commandlog-large-request-max-len']),
+      'large-reply': new CommandLog(() => config.values['commandlog-large-reply-max-len']),
+    };
+    this.hotKeys = new HotKeys(this.usage, server.options);
     this.latency = new LatencyEvents(() => config.values['latency-monitor-threshold'], wallMs);
     this.monitors = new Monitors({
       sessions: server.sessions,
@@ -56,57 +79,111 @@ export class CommandWatch implements CommandWatcher {
   }
 
   configured(): void {
+    const { values } = this.#server.options.config;
+    this.leastMs = Math.min(
+      orNever(values['slowlog-log-slower-than']) / 1000,
+      values['latency-monitor-threshold'] || Infinity,
+    );
+    this.leastReplyBytes = orNever(values['commandlog-reply-larger-than']);
+    this.#leastRequestBytes = orNever(values['commandlog-request-larger-than']);
+    const isTiming = this.leastMs < Infinity;
+    this.#quickArgumentsMax = isTiming ? QUICK_ARGUMENTS_MAX : Infinity;
+    this.#quickBytesMax = Math.min(isTiming ? QUICK_BYTES_MAX : Infinity, this.#leastRequestBytes - FRAMING_BYTES_MAX);
+    this.slotUsage.enable(values['cluster-enabled'] ? values['cluster-slot-stats-enabled'] : []);
+    this.#chooseTiming();
+    for (const log of Object.values(this.logs)) log.trim();
+  }
+
+  #chooseTiming(): void {
     const { 'slowlog-log-slower-than': slowerThanUs, 'latency-monitor-threshold': thresholdMs } =
       this.#server.options.config.values;
     const isLogging = slowerThanUs >= 0;
-    this.leastMs = Math.min(isLogging ? slowerThanUs / 1000 : Infinity, thresholdMs > 0 ? thresholdMs : Infinity);
-    const isExact = thresholdMs > 0 || (isLogging && slowerThanUs < EXACT_BELOW_US);
+    const isExact = this.usage.isObserved || thresholdMs > 0 || (isLogging && slowerThanUs < EXACT_BELOW_US);
     this.#server.stats.timing = isExact ? 'all' : isLogging ? 'long' : 'none';
-    this.slowLog.trim();
   }
 
   times(stat: CommandStat, args: Args): boolean {
     if (stat.isTimed) return true;
     const { count, ends, starts } = args;
-    return (count > QUICK_ARGUMENTS_MAX || ends[count - 1]! - starts[0]! > QUICK_BYTES_MAX) && this.leastMs < Infinity;
+    return count > this.#quickArgumentsMax || ends[count - 1]! - starts[0]! > this.#quickBytesMax;
   }
 
-  starts({ args, client, command }: CommandContext): void {
+  starts({ args, client, command, reply }: CommandContext): void {
     if (client === 0 || command === undefined) return;
     if (command !== this.#command) {
       this.#command = command;
       this.#stat = this.#server.stats.ofCommand(command);
     }
     this.#startMs = this.times(this.#stat!, args) ? this.#server.monotonicMs() : -1;
+    this.#bytesBefore = reply.pendingBytes ?? 0;
   }
 
   /** Records a finished command. Those of transactions and scripts are recorded one by one. */
   ran(context: CommandContext): void {
     if (this.monitors.size > 0 && context.client !== 0) this.monitors.ran(context);
-    if (this.#startMs < 0 || context.isInScript) return;
-    const elapsedMs = this.#server.monotonicMs() - this.#startMs;
-    this.#startMs = -1;
-    if (elapsedMs >= this.leastMs) this.took(context, elapsedMs);
+    if (context.isInScript) {
+      if (this.usage.isObserved && context.client !== 0) this.#tellUse(context, 0, 0, 0);
+      return;
+    }
+    if (this.#bytesBefore < 0) return;
+    const replyBytes = (context.reply.pendingBytes ?? 0) - this.#bytesBefore;
+    this.#bytesBefore = -1;
+    if (this.#startMs >= 0) this.took(context, this.#server.monotonicMs() - this.#startMs, replyBytes);
+    else if (replyBytes >= this.leastReplyBytes) this.took(context, -1, replyBytes);
   }
 
-  took({ args, client, command, waits, waitsHere }: CommandContext, elapsedMs: number): void {
-    if (command === undefined || waits !== undefined || waitsHere !== undefined) return;
-    const session = this.#server.sessions.get(client);
-    if (session !== undefined && !this.#heldUp.has(session))
-      this.#note(session, command, () => keptWords(args, secretsOf(command, args)), elapsedMs);
+  took(context: CommandContext, elapsedMs: number, replyBytes: number): void {
+    const { args, client, comeKey, command, waits, waitsHere } = context;
+    if (command === undefined) return;
+    const { isObserved } = this.usage;
+    const mayBeLarge = args.end(args.count - 1) - args.start(0) + FRAMING_BYTES_MAX > this.#leastRequestBytes;
+    const requestBytes = isObserved || mayBeLarge ? requestBytesOf(args) : 0;
+    if (isObserved) this.#tellUse(context, Math.max(0, elapsedMs), comeKey === 0 ? requestBytes : 0, replyBytes);
+    const isLargeRequest = comeKey === 0 && requestBytes >= this.#leastRequestBytes;
+    const hasEnded = waits === undefined && waitsHere === undefined;
+    const isLargeReply = hasEnded && replyBytes >= this.leastReplyBytes;
+    const isSlow = hasEnded && elapsedMs >= this.leastMs;
+    const session = isLargeRequest || isLargeReply || isSlow ? this.#server.sessions.get(client) : undefined;
+    if (session === undefined) return;
+    const words = (): readonly string[] => keptWords(args, secretsOf(command, args));
+    if (isSlow && !this.#heldUp.has(session)) this.#noteTime(session, command, words, elapsedMs);
+    if (isLargeRequest) this.#log('large-request', session, command, words, requestBytes);
+    if (isLargeReply) this.#log('large-reply', session, command, words, replyBytes);
   }
 
-  #note(session: SessionApi, { flags }: CommandDeclaration, words: () => readonly string[], elapsedMs: number): void {
-    this.latency.took(flags.includes('fast') ? 'fast-command' : 'command', elapsedMs);
-    const { clock, config } = this.#server.options;
-    const slowerThanUs = config.values['slowlog-log-slower-than'];
+  #tellUse(context: CommandContext, elapsedMs: number, requestBytes: number, replyBytes: number): void {
+    const { args, comeKey, command, db, isInScript } = context;
+    if (command === undefined) return;
+    const hasWaited = comeKey !== 0;
+    this.usage.tell({
+      command,
+      args,
+      db: db.number,
+      isInScript,
+      hasWaited,
+      us: elapsedMs * 1000,
+      requestBytes,
+      replyBytes,
+    });
+  }
+
+  #noteTime(session: SessionApi, command: CommandDeclaration, words: () => readonly string[], elapsedMs: number): void {
+    this.latency.took(command.flags.includes('fast') ? 'fast-command' : 'command', elapsedMs);
     const tookUs = Math.floor(elapsedMs * 1000);
-    if (slowerThanUs < 0 || tookUs < slowerThanUs || flags.includes('skip_slowlog')) return;
-    const {
-      info: { addr },
-      name,
-    } = session;
-    this.slowLog.add({ atSeconds: Math.floor(clock.wallMs() / 1000), tookUs, words: words(), addr, name });
+    if (tookUs >= orNever(this.#server.options.config.values['slowlog-log-slower-than']))
+      this.#log('slow', session, command, words, tookUs);
+  }
+
+  #log(
+    type: CommandLogType,
+    session: SessionApi,
+    { flags }: CommandDeclaration,
+    words: () => readonly string[],
+    amount: number,
+  ): void {
+    if (flags.includes('skip_slowlog')) return;
+    const atSeconds = Math.floor(this.#server.options.clock.wallMs() / 1000);
+    this.logs[type].add({ atSeconds, amount, words: words(), addr: session.info.addr, name: session.name });
   }
 
   // --- WatchApi
@@ -118,7 +195,7 @@ export class CommandWatch implements CommandWatcher {
     this.#heldUp.add(session);
     return () => {
       this.#heldUp.delete(session);
-      this.#note(session, command, () => words, this.#server.monotonicMs() - startMs);
+      this.#noteTime(session, command, () => words, this.#server.monotonicMs() - startMs);
     };
   }
 

@@ -26,7 +26,8 @@ export interface MetricsSource {
 }
 
 export function metricsSource(server: ServerHost): MetricsSource {
-  const { slowLog, latency } = server.watching;
+  const { logs, latency } = server.watching;
+  const slowLog = logs.slow;
   const [newest] = slowLog.newest(1);
   return {
     info: infoSource(server),
@@ -37,7 +38,7 @@ export function metricsSource(server: ServerHost): MetricsSource {
       usec,
       steps: histogram?.steps(calls) ?? [],
     })).filter(({ steps }) => steps.length > 0),
-    slowLog: { length: slowLog.length, lastId: newest?.id ?? 0, lastUs: newest?.tookUs ?? 0 },
+    slowLog: { length: slowLog.length, lastId: newest?.id ?? 0, lastUs: newest?.amount ?? 0 },
     spikes: latency.events.flatMap(({ name, samples }) => samples.slice(-1).map((sample) => ({ name, ...sample }))),
     busySeconds: server.options.process().busySeconds,
     notReady: whyNotReady(server),

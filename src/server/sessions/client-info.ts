@@ -62,6 +62,7 @@ export function clientInfo(session: SessionView, server: Host): ClientInfo {
     lastCommand: session.lastSpec === undefined ? '' : server.table.fullName(session.lastSpec),
     user: session.account.name,
     library: session.library,
+    capabilities: session.capabilities,
     protocol: session.protocol,
     type: server.replicas.has(session) ? 'replica' : isSubscribed ? 'pubsub' : 'normal',
     channels: pubsub.local.of(session, 'channel').size,
@@ -80,7 +81,7 @@ function flagsOf(
 ): string {
   let flags: string = role;
   if (isSubscribed) flags += 'P';
-  if (session.transaction.active) flags += 'x';
+  if (session.transaction.active || session.inExec) flags += 'x';
   if (isBlocked) flags += 'b';
   if (tracked !== undefined) flags += `t${tracked.isBroken ? 'R' : ''}${tracked.isBroadcast ? 'B' : ''}`;
   if (session.closingWhenAnswered) flags += 'c';

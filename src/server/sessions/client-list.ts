@@ -22,16 +22,7 @@ export class ClientList implements ClientsApi {
   kill(filter: ClientFilter): number {
     let killed = 0;
     for (const session of [...this.#server.sessions.values()]) {
-      const { info } = session;
-      const matches =
-        (filter.id === undefined || filter.id === info.id) &&
-        (filter.addr === undefined || filter.addr === info.addr) &&
-        (filter.laddr === undefined || filter.laddr === info.laddr) &&
-        (filter.type === undefined || filter.type === info.type) &&
-        (filter.user === undefined || filter.user === info.user) &&
-        (filter.maxAgeSeconds === undefined || info.ageSeconds >= filter.maxAgeSeconds);
-      if (!matches) continue;
-      if (filter.skipId === info.id) continue;
+      if (!filter(session.info)) continue;
       killed++;
       // The caller must still get its reply.
       if (session === this.#server.local.runningSession) session.closeAfterReply();

@@ -185,6 +185,7 @@ export class LocalCommands {
     const isWatched = watching.times(stat, args);
     const startMs = isWatched || stat.timesNext ? this.#server.monotonicMs() : -1;
     const errors = reply.errors;
+    const bytesBefore = reply.pendingBytes ?? 0;
     context.args = args;
     context.command = spec;
     this.#guarded(spec, context);
@@ -192,7 +193,9 @@ export class LocalCommands {
     if (context.expiredSeen) return;
     const elapsedMs = startMs < 0 ? -1 : this.#server.monotonicMs() - startMs;
     stat.count(elapsedMs, reply.errors > errors, !isWatched);
-    if (elapsedMs >= watching.leastMs) watching.took(context, elapsedMs);
+    const replyBytes = (reply.pendingBytes ?? 0) - bytesBefore;
+    if (isWatched || elapsedMs >= watching.leastMs || replyBytes >= watching.leastReplyBytes)
+      watching.took(context, elapsedMs, replyBytes);
   }
 
   #guarded(spec: CommandSpec, context: CommandContext): void {

@@ -56,6 +56,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   noEvict = false;
   noTouch = false;
   readonly library = { name: '', version: '' };
+  capabilities = '';
   readConsistency: ReadConsistency = LINEARIZABLE;
   readonly = false;
   replyMode: ReplyMode = 'on';

@@ -4,7 +4,6 @@ import { beforeEach, expect, test } from 'vitest';
 import type { HttpAnswer, HttpRequest } from '../../../src/base/interfaces/http.ts';
 import { Console } from '../../../src/server/console/console.ts';
 import type { HistoryFile } from '../../../src/server/console/history.ts';
-import { commandOf } from '../../../src/server/console/hot-keys.ts';
 import { ANSWER_BYTES_MAX } from '../../../src/server/console/local-client.ts';
 import { LOGIN_IDLE_MS_MAX, LOGINS_MAX, TRIES_MAX, TRIES_MS } from '../../../src/server/console/logins.ts';
 import { SAMPLE_FIELDS, type Sample } from '../../../src/server/console/samples.ts';
@@ -425,10 +424,17 @@ test('the keys that are used most are those of the commands meanwhile', async ()
       { db: 0, key: 'b', count: 1, writes: 0 },
     ],
   });
-  expect(commandOf('1700000000.5 [3 [::1]:50000] "set" "a\\"b\\\\" "\\x00\\n"')).toEqual({
-    db: 3,
-    words: ['set', 'a"b\\', '\0\n'],
-  });
+});
+
+test('hot keys include those that scripts use, and only those of the databases of the user', async () => {
+  admin('ACL SETUSER ada on >secret ~* +@all db=1');
+  const answer = ask('hot-keys', {}, await logIn('ada', 'secret'));
+  await until(() => node.server.watching.usage.isObserved);
+  node.connect().send('SET hidden 1', 'SELECT 1', "EVAL return(redis.call('SET','a',1)) 0");
+  node.commitAll();
+  node.clock.pass(3000);
+  expect((await answer).json['keys']).toEqual([{ db: 1, key: 'a', count: 1, writes: 1 }]);
+  expect(node.server.watching.usage.isObserved).toBe(false);
 });
 
 test("the samples of the other nodes come with this one's, where they are asked for", async () => {

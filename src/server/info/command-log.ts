@@ -1,14 +1,14 @@
-// Keeps SLOWLOG: the newest slow commands of this node's clients, each limited in size.
-import type { SlowEntry, SlowLogApi } from '../../commands/watching.ts';
+// Keeps one log of COMMANDLOG: the newest slow or large commands of this node's clients, each limited in size.
+import type { CommandLogApi, CommandLogEntry } from '../../commands/watching.ts';
 import type { Args } from '../../resp/args.ts';
 
 /** Limits as in Redis. */
 const ARGUMENTS_MAX = 32;
 const ARGUMENT_BYTES_MAX = 128;
 
-export class SlowLog implements SlowLogApi {
+export class CommandLog implements CommandLogApi {
   /** Newest last. */
-  #entries: SlowEntry[] = [];
+  #entries: CommandLogEntry[] = [];
   #next = 0;
   readonly #lengthMax: () => number;
 
@@ -20,11 +20,11 @@ export class SlowLog implements SlowLogApi {
     return this.#entries.length;
   }
 
-  newest(count: number): readonly SlowEntry[] {
+  newest(count: number): readonly CommandLogEntry[] {
     return this.#entries.slice(Math.max(0, this.#entries.length - count)).reverse();
   }
 
-  add(entry: Omit<SlowEntry, 'id'>): void {
+  add(entry: Omit<CommandLogEntry, 'id'>): void {
     const { name } = entry;
     // Copy the name: a slice would keep the whole one in memory.
     const kept =
@@ -63,4 +63,12 @@ export function keptWords(args: Args, hidden: ReadonlySet<number>): string[] {
 function startOf(args: Args, i: number): string {
   const { buffer, byteOffset } = args.view(i);
   return Buffer.from(buffer, byteOffset, ARGUMENT_BYTES_MAX).toString('latin1');
+}
+
+/** Returns the size of the command as a RESP array, which is how clients send it. */
+export function requestBytesOf(args: Args): number {
+  // A header has a type byte, digits and CR LF; each argument ends with CR LF too.
+  let bytes = String(args.count).length + 3;
+  for (let i = 0; i < args.count; i++) bytes += String(args.length(i)).length + 3 + args.length(i) + 2;
+  return bytes;
 }
