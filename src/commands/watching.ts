@@ -55,7 +55,7 @@ export interface HotKeysOptions {
   readonly count: number;
   /** 0: until it is stopped. */
   readonly seconds: number;
-  /** One command in so many is looked at. */
+  /** Number of commands for each one that is looked at. */
   readonly sampleRatio: number;
   /** Undefined: all slots. */
   readonly slots: ReadonlySet<number> | undefined;

@@ -1942,7 +1942,9 @@ describe.skipIf(oracleMissing !== undefined)(title, () => {
       parseReply((await server.wire([['command', 'list']]))[0]!) as string[];
     const theirs = new Set(await names(oracle));
     const own = (await names(node.connect())).filter((name) => !theirs.has(name));
-    expect(own.filter((name) => !/^(commandlog|holdfast|hotkeys|sentinel)\|/.test(name)).sort()).toEqual([...NOT_IN_REDIS.keys()].sort());
+    expect(own.filter((name) => !/^(commandlog|holdfast|hotkeys|sentinel)\|/.test(name)).sort()).toEqual(
+      [...NOT_IN_REDIS.keys()].sort(),
+    );
   });
 
   test.each(Object.entries(SCRIPTS))('%s', async (_area, scripts) => {

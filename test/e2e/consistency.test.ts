@@ -23,6 +23,15 @@ test.each(['lease', 'quorum'])(
   },
 );
 
+test('WAITAOF finds a write synced on any node and on a majority', async () => {
+  for (const node of shared().nodes) {
+    const client = await node.connect();
+    await client.ask('SET', 'synced', 1);
+    expect(await client.ask('WAITAOF', 1, 1, 0)).toEqual([1, expect.toBeOneOf([1, 2])]);
+    client.close();
+  }
+});
+
 test('causal: with the index of a write, any node shows that write or a later one', async () => {
   const cluster = shared();
   const clients = await Promise.all(cluster.nodes.map((node) => node.connect()));

@@ -207,7 +207,7 @@ export function oneOf<E extends string>(
   });
 }
 
-/** One or more of `values`, kept in their order there. */
+/** Takes one or more of `values`, and keeps them in that order. */
 export function someOf(
   defaultValue: readonly string[],
   values: readonly string[],
