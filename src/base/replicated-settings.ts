@@ -9,6 +9,9 @@
 import { BULK_BYTES_DEFAULT, MiB, RECORD_BYTES_MAX } from './limits.ts';
 import { NOTIFICATION_CLASSES_MAX } from './notification-classes.ts';
 
+/** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
+export const IDMP_DEFAULT = 100;
+
 export class ReplicatedSettings {
   /** Longest string that APPEND and SETRANGE may make, in bytes. */
   'proto-max-bulk-len' = BULK_BYTES_DEFAULT;
@@ -41,6 +44,9 @@ export class ReplicatedSettings {
   'script-bytes-max' = 1024 * MiB;
   /** Bits of notification-classes.ts. */
   'notify-keyspace-events' = 0;
+  /** Seconds for which a new stream remembers idempotent adds, and how many of each producer. */
+  'stream-idmp-duration' = IDMP_DEFAULT;
+  'stream-idmp-maxsize' = IDMP_DEFAULT;
 }
 
 /** Eviction policies. Records and snapshots store an index: only add names, at the end. */
@@ -76,6 +82,8 @@ export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'script-steps-max',
   'script-bytes-max',
   'notify-keyspace-events',
+  'stream-idmp-duration',
+  'stream-idmp-maxsize',
 ];
 
 export interface ReplicatedSettingRange {
@@ -105,6 +113,8 @@ export const REPLICATED_SETTING_RANGES: Readonly<Record<ReplicatedSettingName, R
   'script-steps-max': { min: 1000, max: Number.MAX_SAFE_INTEGER },
   'script-bytes-max': { min: MiB, max: Number.MAX_SAFE_INTEGER },
   'notify-keyspace-events': { min: 0, max: NOTIFICATION_CLASSES_MAX },
+  'stream-idmp-duration': { min: 1, max: 86_400 },
+  'stream-idmp-maxsize': { min: 1, max: 10_000 },
 };
 
 /** Older names that Redis accepts. */
@@ -124,6 +134,8 @@ const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, n
   'script-steps-max': 3,
   'script-bytes-max': 3,
   'notify-keyspace-events': 3,
+  'stream-idmp-duration': 5,
+  'stream-idmp-maxsize': 5,
 };
 
 export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;

@@ -1,8 +1,10 @@
-// XXH3 with 64 bits, seed 0 and the default secret (Yann Collet's xxHash 0.8), by which Redis compares strings. Not for
-// hash tables with keys chosen by clients: the secret is public.
+// XXH3 with 64 and 128 bits, seed 0 and the default secret (Yann Collet's xxHash 0.8), by which Redis compares strings
+// and entries of streams. Not for hash tables with keys chosen by clients: the secret is public.
 //
 // Inputs of up to 240 bytes are hashed with BigInt. Longer ones go through eight accumulators that are kept as 32-bit
 // halves, which allocates nothing.
+import { assert } from './assert.ts';
+
 const SECRET = viewOf(
   Buffer.from(
     'b8fe6c3923a44bbe7c01812cf721ad1cded46de9839097db7240a4a4b7b3671fcb79e64eccc0e578825ad07dccff7221' +
@@ -52,6 +54,11 @@ const avalanche = (sum: bigint): bigint => shiftIn(wrap(shiftIn(wrap(sum), 37n) 
 const avalancheOfXxh64 = (value: bigint): bigint =>
   shiftIn(wrap(shiftIn(wrap(shiftIn(value, 33n) * PRIME_2), 29n) * PRIME_3), 32n);
 
+function reversed(value: bigint): bigint {
+  lanes.setBigUint64(0, value, true);
+  return lanes.getBigUint64(0, false);
+}
+
 function hashUpTo3(input: DataView, length: number): bigint {
   if (length === 0) return avalancheOfXxh64(secretPair(56));
   const word =
@@ -68,9 +75,7 @@ function hashUpTo8(input: DataView, length: number): bigint {
 function hashUpTo16(input: DataView, length: number): bigint {
   const low = read64(input, 0) ^ secretPair(24);
   const high = read64(input, length - 8) ^ secretPair(40);
-  lanes.setBigUint64(0, low, true);
-  const lowReversed = lanes.getBigUint64(0, false);
-  return avalanche(BigInt(length) + lowReversed + high + foldedProduct(low, high));
+  return avalanche(BigInt(length) + reversed(low) + high + foldedProduct(low, high));
 }
 
 function hashUpTo128(input: DataView, length: number): bigint {
@@ -136,8 +141,12 @@ function hashLong(input: DataView, length: number): bigint {
   }
   accumulate(input, at, Math.floor((length - 1 - at) / STRIPE_BYTES), 0);
   accumulate(input, length - STRIPE_BYTES, 1, 121);
-  let sum = BigInt(length) * PRIME_1;
-  for (let lane = 0; lane < STRIPE_BYTES; lane += 16) sum += mix16(lanes, lane, 11 + lane);
+  return mergeLanes(BigInt(length) * PRIME_1, 11);
+}
+
+function mergeLanes(start: bigint, secretAt: number): bigint {
+  let sum = start;
+  for (let lane = 0; lane < STRIPE_BYTES; lane += 16) sum += mix16(lanes, lane, secretAt + lane);
   return avalanche(sum);
 }
 
@@ -149,4 +158,52 @@ export function xxh3(bytes: Uint8Array, start: number, end: number): bigint {
   if (length <= 16) return hashUpTo16(input, length);
   if (length <= 128) return hashUpTo128(input, length);
   return length <= 240 ? hashUpTo240(input, length) : hashLong(input, length);
+}
+
+type Wide = [low: bigint, high: bigint];
+
+function wideUpTo8(input: DataView, length: number): Wide {
+  const keyed = (read32(input, 0) + (read32(input, length - 4) << 32n)) ^ secretPair(16);
+  const product = keyed * (PRIME_1 + BigInt(4 * length));
+  const high = wrap((product >> 64n) + (product << 1n));
+  const low = wrap(product) ^ (high >> 3n);
+  return [shiftIn(wrap(shiftIn(low, 35n) * MIX_2), 28n), avalanche(high)];
+}
+
+function wideUpTo16(input: DataView, length: number): Wide {
+  const last = read64(input, length - 8);
+  const product = (read64(input, 0) ^ last ^ secretPair(32)) * PRIME_1;
+  const keyed = last ^ secretPair(48);
+  const high = wrap((product >> 64n) + keyed + BigInt.asUintN(32, keyed) * (PRIME32_2 - 1n));
+  const mixed = (wrap(product + (BigInt(length - 1) << 54n)) ^ reversed(high)) * PRIME_2;
+  return [avalanche(mixed), avalanche((mixed >> 64n) + high * PRIME_2)];
+}
+
+function wideUpTo240(input: DataView, length: number): Wide {
+  let low = BigInt(length) * PRIME_1;
+  let high = 0n;
+  const mix32 = (a: number, b: number, secretAt: number): void => {
+    low = wrap((low + mix16(input, a, secretAt)) ^ (read64(input, b) + read64(input, b + 8)));
+    high = wrap((high + mix16(input, b, secretAt + 16)) ^ (read64(input, a) + read64(input, a + 8)));
+  };
+  if (length <= 128) for (let i = (length - 1) >>> 5; i >= 0; i--) mix32(16 * i, length - 16 * (i + 1), 32 * i);
+  else {
+    for (let at = 0; at < 128; at += 32) mix32(at, at + 16, at);
+    [low, high] = [avalanche(low), avalanche(high)];
+    for (let at = 128; at + 32 <= length; at += 32) mix32(at, at + 16, at - 128 + 3);
+    mix32(length - 16, length - 32, 103);
+  }
+  return [avalanche(low + high), wrap(-avalanche(low * PRIME_1 + high * PRIME_4 + BigInt(length) * PRIME_2))];
+}
+
+/** Hashes at least 4 bytes to 128 bits. */
+export function xxh128(bytes: Uint8Array, start: number, end: number): Wide {
+  const input = viewOf(bytes, start, end);
+  const length = end - start;
+  assert(length >= 4, 'the hash of 128 bits takes at least 4 bytes');
+  if (length <= 8) return wideUpTo8(input, length);
+  if (length <= 16) return wideUpTo16(input, length);
+  if (length <= 240) return wideUpTo240(input, length);
+  // The long hash leaves the lanes filled.
+  return [hashLong(input, length), mergeLanes(~(BigInt(length) * PRIME_2), 117)];
 }

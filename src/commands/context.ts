@@ -35,6 +35,9 @@ export interface Wait {
   readonly timeoutMs: number;
   /** Consumer group of a command that reads a stream for one, as latin1. */
   readonly group?: string;
+  /** Idle time from which that command claims the group's pending entries, and the log time at which it first can. */
+  readonly claimMs?: number;
+  readonly dueMs?: number;
 }
 
 /** Wait of a read, on its own node only. */

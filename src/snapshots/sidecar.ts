@@ -317,12 +317,25 @@ function usersFrom(record: UsersRecord | undefined): UsersRecord | undefined {
   return recoded(record, 'base64', 'latin1');
 }
 
-function isWaiter({ node, boot, session, sequence, protocol, db, type, command, keys, group }: Waiter): boolean {
+function isWaiter({
+  node,
+  boot,
+  session,
+  sequence,
+  protocol,
+  db,
+  type,
+  command,
+  keys,
+  group,
+  claimMs,
+}: Waiter): boolean {
   const hasKeys =
     Array.isArray(keys) &&
     keys.length > 0 &&
     keys.every(([place, key]) => Number.isSafeInteger(place) && typeof key === 'string');
   if (group !== undefined && typeof group !== 'string') return false;
+  if (claimMs !== undefined && !Number.isSafeInteger(claimMs)) return false;
   return (
     [node, boot, session, sequence, db, type].every(Number.isSafeInteger) &&
     (protocol === 2 || protocol === 3) &&

@@ -65,6 +65,8 @@ function normalise([name, sub]: readonly (string | number)[], wire: string): str
     return wire
       .replace(/\$\d\r\n(int|embstr|raw)/, 'a string')
       .replace(/\$8\r\n(listpack|skiplist)/, 'listpack or skiplist');
+  // From Redis 7.2 on a read that gets nothing creates its consumer too; differential-streams.test.ts compares this.
+  if (sub === 'CREATECONSUMER') return wire.replace(/^:[01]/, 'exists');
   // The clocks of the two differ.
   return TIMES.has(String(name)) && /^:\d{4}/.test(wire) ? 'a time' : wire;
 }

@@ -1,9 +1,12 @@
 // A seeded random stream of commands on streams and their groups, against this node and a live redis-server: the same
 // replies, byte for byte, and in the end the same DEBUG DIGEST and DUMP. Blocks are small, so that they fill and go all
-// the time. What tells the time is left out: redis-server has its own, and every entry's id is given.
+// the time. What tells the time is left out: redis-server has its own, and every entry's id is given. The first
+// half runs at the machine version before the streams of newer servers, the second half at the newest.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { NEWER_COMMANDS_SINCE } from '../../src/commands/arguments.ts';
 import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
@@ -253,8 +256,24 @@ class Stream {
 
 /** The bytes of a bulk reply. */
 const payload = (reply: string): Buffer => Buffer.from(reply.slice(reply.indexOf('\n') + 1, -2), 'latin1');
-/** What XINFO says but for the nodes of the tree, which is another one. */
-const all = (reply: string): string => reply.replace(/(radix-tree-nodes\r\n):\d+/, '$1');
+/** Returns XINFO's reply without the nodes of the tree, which is another one, and the active times of Redis 7.2. */
+const all = (reply: string): string =>
+  reply
+    .replace(/(radix-tree-nodes\r\n):\d+/, '$1')
+    .replace(/\$11\r\nactive-time\r\n:-?\d+\r\n/g, '')
+    .replace(/[*%]\d+(\r\n\$4\r\nname\r\n\$\d\r\n\w*\r\n\$9\r\nseen-time)/g, '$1');
+
+/**
+ * Returns commands that mean the same to Redis 7.0 and to later servers. These take `+` as an id in reads, and create a
+ * consumer even if it gets nothing.
+ */
+function alikeInAllVersions(command: Command): Command[] {
+  const name = String(command[0]).toUpperCase();
+  const words = name.startsWith('XREAD') ? command.map((word) => (word === '+' ? '-' : word)) : command;
+  const keys =
+    name === 'XREADGROUP' ? words.slice(words.indexOf('STREAMS') + 1, -1) : name.endsWith('CLAIM') ? [words[1]!] : [];
+  return [...keys.map((key) => ['XGROUP', 'CREATECONSUMER', key, words[2]!, words[3]!]), words];
+}
 
 besideRedis('streams', [], (redis) => {
   eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
@@ -277,9 +296,11 @@ besideRedis('streams', [], (redis) => {
     ]);
     ours.nowMs = Date.now();
     const changesBefore = await oracle.changes();
-    const commands = Array.from({ length: COMMANDS_PER_SEED }, () => stream.next());
+    const half = (): Command[] => Array.from({ length: COMMANDS_PER_SEED / 2 }, () => stream.next());
+    const commands = [...half(), ...half().flatMap(alikeInAllVersions)];
     const theirs = await oracle.wire(commands);
     commands.forEach((command, i) => {
+      ours.context.machineVersion = i < COMMANDS_PER_SEED / 2 ? NEWER_COMMANDS_SINCE - 1 : MACHINE_VERSION;
       expectSame(ours.wire(...command), theirs[i]!, seed, commands, i);
       if (i % 500 === 0)
         expect(ours.keyspace.digest(), `seed ${seed}, command ${i}: digest`).toEqual(ours.keyspace.digestSlow());

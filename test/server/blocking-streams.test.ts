@@ -1,6 +1,7 @@
 // XREADGROUP and XREAD with BLOCK: the first waits in the log, on every node alike, the second on its own node.
 import { describe, expect, test } from 'vitest';
 import { Errors } from '../../src/commands/errors.ts';
+import { restored, snapshotOf } from '../snapshots/twins.ts';
 import { ManualNode, type ManualSocket } from './manual-node.ts';
 
 const OK = '+OK\r\n';
@@ -112,7 +113,98 @@ describe('XREADGROUP', () => {
   });
 });
 
+describe('XREADGROUP with CLAIM', () => {
+  const claimed = (id: string): RegExp => new RegExp(`^\\*1\r\n\\*2\r\n\\$1\r\nx\r\n\\*1\r\n\\*4\r\n\\$3\r\n${id}\r\n`);
+
+  /** Returns a leader on which the entry 1-1 has just been delivered. */
+  function withPending(): ManualNode {
+    const node = ManualNode.leader();
+    send(node, node.connect(), 'XADD x 1-1 f v', 'XGROUP CREATE x g 0', group('first'));
+    return node;
+  }
+
+  function pass(node: ManualNode, ms: number): void {
+    for (let left = ms; left > 0; left -= 100) {
+      node.clock.pass(100);
+      commitAll(node);
+    }
+  }
+
+  test('is served by a record once an entry has become idle, and the next client once it is idle again', () => {
+    const node = withPending();
+    const [plain, patient, a, b] = waiting(
+      node,
+      group('p'),
+      group('q', 'CLAIM 9000'),
+      group('a', 'CLAIM 500'),
+      group('b', 'CLAIM 500'),
+    );
+    const applied = node.machine.commandsApplied;
+    pass(node, 400);
+    expect([a!.take(), node.machine.commandsApplied]).toEqual(['', applied]);
+    pass(node, 200);
+    expect(a!.take()).toBe(entries('x', `*4${entry('1-1', 'f', 'v').slice(2)}:500\r\n:1\r\n`));
+    expect(b!.take()).toBe('');
+    pass(node, 600);
+    expect(b!.take()).toMatch(claimed('1-1'));
+    expect([plain!.take(), patient!.take(), node.machine.waiters.size]).toEqual(['', '', 2]);
+  });
+
+  test('learns of entries that become pending while it waits, also behind a client like it that leaves', () => {
+    const node = withPending();
+    const other = node.connect();
+    send(node, other, 'XACK x g 1-1');
+    const [, leaving, late] = waiting(node, group('p'), group('a', 'CLAIM 500'), group('b', 'CLAIM 500'));
+    send(node, other, 'XADD x 2-1 f v');
+    expect(send(node, other, `CLIENT UNBLOCK ${leaving!.id}`)).toBe(':1\r\n');
+    pass(node, 700);
+    expect(late!.take()).toMatch(claimed('2-1'));
+  });
+
+  test.each(['XNACK x g FAIL IDS 1 1-1', 'XCLAIM x g other 0 1-1 IDLE 5000'])('is served at once by %s', (command) => {
+    const node = withPending();
+    const [plain, client] = waiting(node, group('p'), group('a', 'CLAIM 5000'));
+    send(node, node.connect(), command);
+    expect(client!.take()).toMatch(claimed('1-1'));
+    expect(plain!.take()).toBe('');
+  });
+
+  test.each(['XACK x g 1-1', 'XDEL x 1-1'])('waits on after %s, and is not run again and again', (command) => {
+    const node = withPending();
+    const [client] = waiting(node, group('a', 'CLAIM 200'));
+    send(node, node.connect(), command);
+    pass(node, 400);
+    const applied = node.machine.commandsApplied;
+    pass(node, 1000);
+    expect([client!.take(), node.machine.commandsApplied]).toEqual(['', applied]);
+  });
+
+  test('is served after a snapshot has taken over', () => {
+    const node = withPending();
+    const [client] = waiting(node, group('a', 'CLAIM 500'));
+    const { waiters } = node.machine;
+    const kept = [...restored(snapshotOf(node.machine)).waiters];
+    waiters.clear();
+    for (const waiter of kept) waiters.add(waiter);
+    pass(node, 300);
+    expect(client!.take()).toBe('');
+    pass(node, 400);
+    expect(client!.take()).toMatch(claimed('1-1'));
+  });
+});
+
 describe('XREAD', () => {
+  test('with + waits for an entry of an empty stream, and gets the last one', () => {
+    const node = ManualNode.leader();
+    const writer = node.connect();
+    send(node, writer, 'XADD x MAXLEN 0 1-1 f v');
+    const [client] = waiting(node, 'XREAD BLOCK 0 STREAMS x +');
+    send(node, writer, 'XGROUP CREATE x g 0');
+    expect(client!.take()).toBe('');
+    send(node, writer, 'MULTI', 'XADD x 2-1 f v', 'XADD x 3-1 f w', 'EXEC');
+    expect(client!.take()).toBe(entries('x', entry('3-1', 'f', 'w')));
+  });
+
   test('waits on its own node, without a word in the log, for what comes after it was asked', () => {
     const node = ManualNode.leader();
     const writer = node.connect();

@@ -66,6 +66,11 @@ const side = ({ random }: Situation): string => random.pick(['LEFT', 'RIGHT']);
 const entry = ({ random }: Situation): string => `${1 + random.below(40)}-${random.below(2)}`;
 const group = ({ random }: Situation): string => random.pick(['g1', 'g2']);
 const consumer = ({ random }: Situation): string => random.pick(['alice', 'bob']);
+const references = ({ random }: Situation): Word[] => random.pick([[], [], [], ['KEEPREF'], ['DELREF'], ['ACKED']]);
+function countedEntries(at: Situation): Word[] {
+  const ids = many(at, 20, () => [entry(at)]);
+  return ['IDS', ids.length, ...ids];
+}
 const many = <T>(at: Situation, max: number, make: (at: Situation) => T[]): T[] =>
   Array.from({ length: at.random.between(1, max) }, () => make(at)).flat();
 const maybe = ({ random }: Situation, ...words: Word[]): Word[] => (random.chance(0.4) ? words : []);
@@ -298,7 +303,15 @@ export const WRITES: Readonly<Record<string, Make>> = {
     'XADD',
     x(at),
     ...maybe(at, 'MAXLEN', at.random.pick(['~', '=']), at.random.pick([3, 20])),
-    at.random.pick([entry(at), '*', '7-*']),
+    ...references(at),
+    ...at.random.pick<Word[]>([
+      [entry(at)],
+      [entry(at)],
+      ['*'],
+      ['7-*'],
+      ['IDMP', consumer(at), at.random.below(4), '*'],
+      ['IDMPAUTO', 'bob', '*'],
+    ]),
     ...many(at, 3, () => [field(at), text(at)]),
   ],
   xdel: (at) => ['XDEL', x(at), ...many(at, 8, () => [entry(at)])],
@@ -309,6 +322,25 @@ export const WRITES: Readonly<Record<string, Make>> = {
       ['MAXLEN', 2],
       ['MINID', entry(at)],
     ]),
+    ...references(at),
+  ],
+  xdelex: (at) => ['XDELEX', x(at), ...references(at), ...countedEntries(at)],
+  xackdel: (at) => ['XACKDEL', x(at), group(at), ...references(at), ...countedEntries(at)],
+  xnack: (at) => [
+    'XNACK',
+    x(at),
+    group(at),
+    at.random.pick(['SILENT', 'FAIL', 'FATAL']),
+    ...countedEntries(at),
+    ...maybe(at, 'FORCE'),
+  ],
+  xcfgset: (at) => ['XCFGSET', x(at), at.random.pick(['IDMP-DURATION', 'IDMP-MAXSIZE']), at.random.pick([1, 2, 100])],
+  xidmprecord: (at) => [
+    'XIDMPRECORD',
+    x(at),
+    consumer(at),
+    at.random.below(4),
+    at.random.pick(['7-0', '7-0', entry(at)]),
   ],
   xsetid: (at) => ['XSETID', x(at), at.random.pick(['41-0', '18446744073709551615-1', `${at.timeMs}-0`])],
   xack: (at) => ['XACK', x(at), group(at), ...many(at, 8, () => [entry(at)])],
@@ -338,6 +370,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
     consumer(at),
     ...maybe(at, 'COUNT', 3),
     ...maybe(at, 'BLOCK', at.random.pick([0, 10])),
+    ...maybe(at, 'CLAIM', at.random.pick([0, 100])),
     'STREAMS',
     x(at),
     at.random.pick(['>', '>', '0']),
@@ -523,7 +556,7 @@ export const READS: Readonly<Record<string, Make>> = {
   xlen: (at) => ['XLEN', x(at)],
   xrange: (at) => ['XRANGE', x(at), '-', '+', ...maybe(at, 'COUNT', 5)],
   xrevrange: (at) => ['XREVRANGE', x(at), '+', '-', ...maybe(at, 'COUNT', 5)],
-  xread: (at) => ['XREAD', ...maybe(at, 'COUNT', 2), 'STREAMS', x(at), x(at), 0, '$'],
+  xread: (at) => ['XREAD', ...maybe(at, 'COUNT', 2), 'STREAMS', x(at), x(at), 0, at.random.pick(['$', '+'])],
   xpending: (at) => ['XPENDING', x(at), group(at), ...maybe(at, '-', '+', 10)],
   'xinfo|consumers': (at) => ['XINFO', 'CONSUMERS', x(at), group(at)],
   'xinfo|groups': (at) => ['XINFO', 'GROUPS', x(at)],

@@ -16,9 +16,10 @@ const KEPT_BYTES_MAX = 256 * 1024;
 
 const badData = 'ERR Bad data format';
 
-export function payloadOf(keyspace: Keyspace, h: Handle): Uint8Array {
+/** `isPlain`: see TypeValues.rdbType. */
+export function payloadOf(keyspace: Keyspace, h: Handle, isPlain = false): Uint8Array {
   const output = new RdbOutput(2 * PIECE_BYTES);
-  const writer = new ValueWriter(keyspace, output);
+  const writer = new ValueWriter(keyspace, output, isPlain);
   const parts: Uint8Array[] = [];
   output.byte(writer.rdbType(h));
   writer.begin(h);
@@ -62,7 +63,7 @@ export class PayloadReader {
       version === VALKEY_VERSION_KNOWN
         ? `VALKEY${String(version).padStart(3, '0')}`
         : `REDIS${String(version).padStart(4, '0')}`;
-    const reader = new RdbReader(keyspace, { settings });
+    const reader = new RdbReader(keyspace, { settings, machineVersion });
     try {
       reader.feed(Buffer.from(magic, 'latin1'));
       reader.feed(Uint8Array.of(bytes[start]!, 0));

@@ -77,3 +77,7 @@ export function dropRunOut(
 
 export const replyNull = ({ reply }: CommandContext): void => reply.null();
 export const replyEmpty = ({ reply }: CommandContext): void => reply.array(0);
+
+/** Returns whether the key holds a hash whose fields have deadlines. */
+export const isDatedHash = (keyspace: Keyspace, h: Handle): boolean =>
+  keyspace.type(h) === ValueType.hash && keyspace.hasRunOut(h, Infinity);

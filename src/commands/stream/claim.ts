@@ -6,10 +6,10 @@ import { integerClamped, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { findGroup, noKeyOrGroup, type OpenGroup, repeatPending, repeatPosition } from './groups.ts';
+import { groupToWrite, type OpenGroup, repeatPending, repeatPosition } from './groups.ts';
 import { compareIds, copyId, ID_MIN, type Id, newId } from './ids.ts';
-import { GROUP_LAST_ID, GROUP_PENDING } from './layout.ts';
-import { badId, boundAt, idAt, idText, isStream, replyEntry, replyId } from './values.ts';
+import { GROUP_LAST_ID, GROUP_PENDING, limitDeliveries } from './layout.ts';
+import { badId, boundAt, idAt, idText, replyEntry, replyId } from './values.ts';
 
 const CONSUMER_AT = 3;
 const PLACES = { key: 1, group: 2, consumer: CONSUMER_AT };
@@ -23,8 +23,8 @@ interface Claim {
   idleMsMin: number;
   /** −1: now. */
   deliveredMs: number;
-  /** Number of deliveries; −1: one more than before. */
-  count: number;
+  /** Number of deliveries; negative: one more than before. */
+  count: bigint;
   isForced: boolean;
   isIdOnly: boolean;
   lastId: Id;
@@ -36,7 +36,7 @@ function parseClaim(args: Args, nowMs: number): Claim | string {
     ids: [],
     idleMsMin: integerClamped(args, 4),
     deliveredMs: -1,
-    count: -1,
+    count: -1n,
     isForced: false,
     isIdOnly: false,
     lastId: ID_MIN,
@@ -58,8 +58,9 @@ function parseClaim(args: Args, nowMs: number): Claim | string {
       if (Number.isNaN(value)) return `ERR Invalid ${isIdle ? 'IDLE' : 'TIME'} option argument for XCLAIM`;
       claim.deliveredMs = isIdle ? nowMs - value : value;
     } else if (hasMore && args.is(i, 'RETRYCOUNT')) {
-      claim.count = integerClamped(args, ++i);
-      if (Number.isNaN(claim.count)) return 'ERR Invalid RETRYCOUNT option argument for XCLAIM';
+      const count = args.integer64(++i);
+      if (count === undefined) return 'ERR Invalid RETRYCOUNT option argument for XCLAIM';
+      claim.count = count;
     } else if (hasMore && args.is(i, 'LASTID')) {
       const id = idAt(args, ++i);
       if (id === undefined) return badId;
@@ -69,21 +70,13 @@ function parseClaim(args: Args, nowMs: number): Claim | string {
   return claim;
 }
 
-/** Returns the group at arguments 1 and 2. Replies an error if there is none. */
-function groupOf(context: CommandContext): OpenGroup | undefined {
-  const key = context.lookupWrite(1);
-  if (key !== 0 && !isStream(context, key)) return undefined;
-  const group = key === 0 ? undefined : findGroup(context, key, 2);
-  if (group === undefined) context.reply.error(noKeyOrGroup(context, 1, 2));
-  return group;
-}
-
 function handleClaim(context: CommandContext): void {
   const { args, db, nowMs, reply } = context;
-  const group = groupOf(context);
+  const group = groupToWrite(context);
   if (group === undefined) return;
   const claim = parseClaim(args, nowMs);
   if (typeof claim === 'string') return reply.error(claim);
+  group.noteAttempt(context, PLACES);
   const { lastId } = claim;
   const isAhead = compareIds(lastId, 0, group.own, group.at + GROUP_LAST_ID) > 0;
   if (isAhead) {
@@ -121,13 +114,13 @@ function claimOne(context: CommandContext, group: OpenGroup, claim: Claim, id: I
     return false;
   }
   if (entry === 0 && !claim.isForced) return false;
-  if (entry !== 0 && claim.idleMsMin > 0 && nowMs - form.timeOf(entry) < claim.idleMsMin) return false;
+  if (entry !== 0 && !isIdle(group, entry, claim, nowMs)) return false;
   group.begin(db);
-  const consumer = group.seenConsumer(context, CONSUMER_AT);
+  const consumer = group.seenConsumer(context, CONSUMER_AT, true);
   // An entry that becomes pending here counts as delivered once.
-  if (entry === 0) entry = form.addPending(words, root, handle, consumer, id, 0, nowMs, 1);
-  const count = claim.count >= 0 ? claim.count : form.countOf(entry) + (claim.isIdOnly ? 0 : 1);
-  form.deliver(words, root, handle, entry, consumer, claim.deliveredMs, count);
+  if (entry === 0) entry = form.addPending(words, root, handle, consumer, id, 0, nowMs, 1n);
+  const count = claim.count >= 0n ? claim.count : form.countOf(entry) + (claim.isIdOnly ? 0n : 1n);
+  form.deliver(words, root, handle, entry, consumer, claim.deliveredMs, limitDeliveries(count, context.machineVersion));
   context.dirty++;
   repeatPending(context, group, PLACES, entry);
   replyClaimed(context, group, id, claim.isIdOnly);
@@ -176,20 +169,22 @@ function handleAutoClaim(context: CommandContext): void {
   const { args, db, nowMs, reply } = context;
   const claim = parseAutoClaim(args);
   if (typeof claim === 'string') return reply.error(claim);
-  const group = groupOf(context);
+  const group = groupToWrite(context);
   if (group === undefined) return;
   const { form, handle, root, streams, words } = group;
+  group.noteAttempt(context, PLACES);
   const reach = reachOf(group, claim, nowMs);
   const id = newId();
   reply.array(3);
   replyId(reply, reach.next, 0);
   reply.array(reach.claimed);
   if (reach.claimed + reach.gone > 0) group.begin(db);
-  const consumer = reach.claimed > 0 ? group.seenConsumer(context, CONSUMER_AT) : 0;
+  const consumer = reach.claimed > 0 ? group.seenConsumer(context, CONSUMER_AT, true) : 0;
   eachPending(group, claim.start, reach, (entry) => {
     copyId(form.words(entry), form.at(entry), id, 0);
     if (!isIdle(group, entry, claim, nowMs) || !streams.has(group.key, id)) return;
-    form.deliver(words, root, handle, entry, consumer, nowMs, form.countOf(entry) + (claim.isIdOnly ? 0 : 1));
+    const count = limitDeliveries(form.countOf(entry) + (claim.isIdOnly ? 0n : 1n), context.machineVersion);
+    form.deliver(words, root, handle, entry, consumer, nowMs, count);
     repeatPending(context, group, PLACES, entry);
     replyClaimed(context, group, id, claim.isIdOnly);
   });
@@ -199,8 +194,9 @@ function handleAutoClaim(context: CommandContext): void {
   group.end(db);
 }
 
-const isIdle = ({ form }: OpenGroup, entry: Handle, { idleMsMin }: AutoClaim, nowMs: number): boolean =>
-  idleMsMin <= 0 || nowMs - form.timeOf(entry) >= idleMsMin;
+/** Returns whether an entry has been idle long enough. A released one always has. */
+const isIdle = ({ form }: OpenGroup, entry: Handle, { idleMsMin }: Claim | AutoClaim, nowMs: number): boolean =>
+  idleMsMin <= 0 || form.consumerOf(entry) === 0 || nowMs - form.timeOf(entry) >= idleMsMin;
 
 /** Visits pending entries of the range. `visit` must not remove them. */
 function eachPending(

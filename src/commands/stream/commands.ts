@@ -1,11 +1,12 @@
 // Commands that add, read and delete entries.
 import type { Args } from '../../resp/args.ts';
-import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { streamDeleteCommands } from './delete.ts';
 import { streamGroupCommands } from './group-commands.ts';
+import { idempotenceCommands, identityOf, refusesDuplicate, remember } from './idempotence.ts';
 import {
   compareIds,
   copyId,
@@ -19,20 +20,28 @@ import {
   setMilliseconds,
 } from './ids.ts';
 import { streamInfoCommands } from './info.ts';
-import { ADDED, DELETED_ID, STREAM_ENTRY_BYTES_MAX, FIRST_ID, LAST_ID, LENGTH, setBigint } from './layout.ts';
+import { ADDED, DELETED_ID, STREAM_ENTRY_BYTES_MAX, LAST_ID, setBigint } from './layout.ts';
 import { streamReadCommands } from './read.ts';
-import { entryBytes, type Streams } from './streams.ts';
-import { parseTrimOptions, trimOf, type TrimOptions } from './trim-options.ts';
-import { badId, boundAt, idAt, idsAt, idText, isStream, replyId, replyRange, streamsOf } from './values.ts';
+import { trimBy } from './references.ts';
+import { entryBytes } from './streams.ts';
+import {
+  type Dialect,
+  laterTrimOptions,
+  OF_CLIENT,
+  OF_IMPORT,
+  parseTrimOptions,
+  trimOf,
+  type TrimOptions,
+} from './trim-options.ts';
+import { badId, boundAt, idAt, idsAt, idText, isStream, replyId, replyRange, streamsOf, tooLarge } from './values.ts';
 
 const zeroId = 'ERR The ID specified in XADD must be greater than 0-0';
 const exhausted = 'ERR The stream has exhausted the last possible ID, unable to add more items';
 const smallId = 'ERR The ID specified in XADD is equal or smaller than the target stream top item';
-const tooLarge = 'ERR Elements are too large to be stored';
 
 /** Returns errors as text. */
-function parseAdd(args: Args): TrimOptions | string {
-  const options = parseTrimOptions(args, true);
+function parseAdd(args: Args, dialect: Dialect): TrimOptions | string {
+  const options = parseTrimOptions(args, true, dialect);
   if (typeof options === 'string') return options;
   const texts = args.count - options.at - 1;
   if (texts < 2 || texts % 2 === 1) return wrongArity('xadd');
@@ -58,54 +67,61 @@ const last = newId();
 
 function handleAdd(context: CommandContext): void {
   const { args, db, keyspace, reply, settings } = context;
-  const options = parseAdd(args);
+  const options = parseAdd(args, context);
   if (typeof options === 'string') return reply.error(options);
   const streams = streamsOf(keyspace);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isStream(context, key)) return;
   if (key === 0 && !options.createsStream) return reply.null();
+  const { id, identityAt, policy = 'KEEPREF' } = options;
+  const identity = identityAt === 0 ? undefined : identityOf(args, identityAt, options.at + 1);
+  if (identity !== undefined && key !== 0 && options.idForm === IdForm.none && refusesDuplicate(context, key, identity))
+    return;
   if (key === 0) last.fill(0);
   else copyId(streams.words(key), streams.root(key) + LAST_ID, last, 0);
   if (compareIds(last, 0, ID_MAX, 0) === 0) return reply.error(exhausted);
-  const { id } = options;
   if (!settleId(id, options.idForm, last, context.nowMs)) return reply.error(smallId);
   let h = key;
-  if (key === 0) h = streams.create(db, args.bytes, args.start(1), args.end(1));
+  if (key === 0) h = streams.createAs(db, args, 1, settings);
   else streams.begin(db, key);
   const entries = settings['stream-node-max-entries'];
   streams.append(id, args, options.at + 1, { bytes: settings['stream-node-max-bytes'], entries });
-  const trimmed = options.strategy === 'none' ? 0 : streams.trim(trimOf(options, entries));
+  if (identity !== undefined) remember(context, h, identity, id);
+  const trim = options.strategy === 'none' ? undefined : trimOf(options, entries);
+  let trimmed = trim !== undefined && policy === 'KEEPREF' ? streams.trim(trim) : 0;
+  // How much `~` trims depends on the server's blocks: tell replicas the length.
+  context.listener?.repeat?.([
+    'XADD',
+    args.view(1),
+    ...(trimmed > 0 ? ['MAXLEN', '=', streams.count(h)] : []),
+    idText(id, 0),
+    ...Array.from({ length: args.count - options.at - 1 }, (_, i) => args.view(options.at + 1 + i)),
+  ]);
+  if (trim !== undefined && policy !== 'KEEPREF') trimmed = trimBy(context, h, trim, policy);
   streams.end(db, h);
   if (trimmed > 0) context.listener?.also('t', 'xtrim', context, h);
   context.dirty++;
   replyId(reply, id, 0);
-  // How much `~` trims depends on the server's blocks: tell replicas the length.
-  const trimming = trimmed > 0 ? ['MAXLEN', '=', streams.count(h)] : [];
-  context.listener?.repeat?.([
-    'XADD',
-    args.view(1),
-    ...trimming,
-    idText(id, 0),
-    ...Array.from({ length: args.count - options.at - 1 }, (_, i) => args.view(options.at + 1 + i)),
-  ]);
 }
 
 function handleTrim(context: CommandContext): void {
   const { args, db, keyspace, reply, settings } = context;
-  const options = parseTrimOptions(args, false);
+  const options = parseTrimOptions(args, false, context);
   if (typeof options === 'string') return reply.error(options);
   const key = context.lookupWrite(1);
   if (key === 0) return reply.integer(0);
   if (!isStream(context, key)) return;
   const streams = streamsOf(keyspace);
   const trim = trimOf(options, settings['stream-node-max-entries']);
-  if (!streams.trims(key, trim)) return reply.integer(0);
+  const { policy = 'KEEPREF' } = options;
+  if (policy === 'KEEPREF' && !streams.trims(key, trim)) return reply.integer(0);
   streams.begin(db, key);
-  const deleted = streams.trim(trim);
-  streams.end(db, key);
+  const deleted = policy === 'KEEPREF' ? streams.trim(trim) : trimBy(context, key, trim, policy);
+  if (policy === 'KEEPREF') context.listener?.repeat?.(['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)]);
+  if (policy === 'KEEPREF' || deleted > 0) streams.end(db, key);
+  else streams.endQuietly(db, key);
   context.dirty += deleted;
   reply.integer(deleted);
-  context.listener?.repeat?.(['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)]);
 }
 
 function handleDelete(context: CommandContext): void {
@@ -119,26 +135,11 @@ function handleDelete(context: CommandContext): void {
   const found = ids.findIndex((id) => streams.has(key, id));
   if (found < 0) return reply.integer(0);
   streams.begin(db, key);
-  const deleted = deleteAll(streams, key, ids.slice(found));
+  let deleted = 0;
+  for (const id of ids.slice(found)) if (streams.remove(id)) deleted++;
   streams.end(db, key);
   context.dirty += deleted;
   reply.integer(deleted);
-}
-
-/** Requires a change under way. */
-function deleteAll(streams: Streams, key: Handle, ids: readonly Id[]): number {
-  const words = streams.words(key);
-  const root = streams.root(key);
-  let deleted = 0;
-  let isFirst = false;
-  for (const id of ids) {
-    if (!streams.remove(id)) continue;
-    deleted++;
-    if (compareIds(id, 0, words, root + FIRST_ID) === 0) isFirst = true;
-    if (compareIds(id, 0, words, root + DELETED_ID) > 0) copyId(id, 0, words, root + DELETED_ID);
-  }
-  if (isFirst || words[root + LENGTH] === 0) streams.noteFirst();
-  return deleted;
 }
 
 function handleLength(context: CommandContext): void {
@@ -235,7 +236,9 @@ export const streamCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Adds an entry at the end of a stream',
     complexity: 'O(1), and O(N) to trim N entries',
-    validate: (args) => faultOf(parseAdd(args)),
+    laterOptions: laterTrimOptions(true),
+    // The gate can't tell an import from a client, so it refuses only what both get an error for.
+    validate: (args) => faultOf(parseAdd(args, OF_IMPORT)) && faultOf(parseAdd(args, OF_CLIENT)),
     handler: handleAdd,
   }),
   command('xdel', {
@@ -256,7 +259,8 @@ export const streamCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Deletes the oldest entries of a stream',
     complexity: 'O(N) where N is the number of entries deleted, which go by whole blocks',
-    validate: (args) => faultOf(parseTrimOptions(args, false)),
+    laterOptions: laterTrimOptions(false),
+    validate: (args) => faultOf(parseTrimOptions(args, false, OF_CLIENT)),
     handler: handleTrim,
   }),
   command('xsetid', {
@@ -298,6 +302,8 @@ export const streamCommands: readonly CommandSpec[] = [
     complexity: 'O(log(N)+M) with N blocks in the stream and M entries returned',
     handler: (context) => handleRange(context, true),
   }),
+  ...streamDeleteCommands,
+  ...idempotenceCommands,
   ...streamReadCommands,
   ...streamGroupCommands,
   ...streamInfoCommands,

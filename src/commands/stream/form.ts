@@ -1,7 +1,7 @@
 // Storage of a stream, as laid out in layout.ts. entries.ts reads entries and streams.ts changes them.
 //
-// What must hold: the digest is the sum of a hash for the root's numbers and one for each entry, group, consumer and
-// pending entry. An entry's hash includes its block's id: nodes with the same digest have the same blocks, on which
+// What must hold: the digest is the sum of a hash for the root's numbers and one for each entry, group, consumer,
+// pending entry and receipt. An entry's hash includes its block's id: nodes with the same digest have the same blocks, on which
 // trimming depends. Pending entries point to consumers, so neither moves; blocks do. Hot: indexes typed arrays
 // directly.
 import { Lanes } from '../../store/keyspace/digest.ts';
@@ -24,30 +24,39 @@ import {
   BLOCK_SUM,
   BLOCKS,
   GROUPS,
+  IDMP_SECONDS,
   LAST_BLOCK,
   LENGTH,
+  PRODUCERS,
   SAME_FIELDS,
   STREAM_WORDS,
 } from './layout.ts';
+import { ProducerForm } from './producer-form.ts';
 import { IdTree } from './trees.ts';
 
 /** Fewest entries of a tree node: steps of this size reach every node. */
 const NODE_STEP = 14;
+/** Time that expired receipts gather before the leader has them dropped: a busy stream then costs one record a second. */
+const RECEIPTS_GATHER_MS = 1000;
 
 export class StreamForm implements ValueKind {
   readonly rootBytes = STREAM_WORDS * 4;
+  readonly digestedBytes = IDMP_SECONDS * 4;
   readonly memory: Memory;
   readonly blocks: IdTree;
   readonly groups: GroupForm;
+  readonly producers: ProducerForm;
   readonly #cursor = new BTreeCursor();
   readonly #list = new Listpack();
   readonly #lanes = new Lanes();
   readonly #free = (block: Handle): void => this.memory.free(block);
 
-  constructor(memory: Memory) {
+  /** `willExpire` is called when a stream gets receipts, which expire. */
+  constructor(memory: Memory, willExpire: () => void) {
     this.memory = memory;
     this.blocks = new IdTree(memory);
     this.groups = new GroupForm(memory);
+    this.producers = new ProducerForm(memory, willExpire);
   }
 
   // Blocks. `words`: view of the memory segment; `root`: index of the root in it.
@@ -145,6 +154,7 @@ export class StreamForm implements ValueKind {
     const lanes = this.#lanes;
     lanes.seed(0x452821e6, 0x38d01377);
     for (let i = LENGTH; i < BLOCKS; i++) lanes.word(words[root + i]!);
+    if (this.producers.isUsed(words, root)) for (let i = IDMP_SECONDS; i < PRODUCERS; i++) lanes.word(words[root + i]!);
     lanes.close(BLOCKS - LENGTH);
   }
 
@@ -203,6 +213,7 @@ export class StreamForm implements ValueKind {
       });
     }
     this.groups.digestAll(words, root, sum);
+    this.producers.digestAll(words, root, sum);
   }
 
   // Methods of ValueKind.
@@ -227,14 +238,20 @@ export class StreamForm implements ValueKind {
     }
     this.noteLast(words, root);
     this.groups.copyAll(from.groups, sourceWords, source + GROUPS, words, root + GROUPS);
+    this.producers.copyAll(from.producers, sourceWords, source, words, root);
+  }
+
+  hasRunOut(words: Uint32Array, root: number, nowMs: number): boolean {
+    return this.producers.firstExpired(words, root, nowMs - RECEIPTS_GATHER_MS) !== 0;
   }
 
   freeSome(words: Uint32Array, root: number, budget: number): number {
-    const left = this.groups.freeSome(words, root + GROUPS, budget);
+    let left = this.groups.freeSome(words, root + GROUPS, budget);
+    if (left > 0) left = this.producers.freeSome(words, root, left);
     return left === 0 ? 0 : this.blocks.freeSome(words, root + BLOCKS, left, this.#free);
   }
 
-  /** The cursor is a block's rank. Groups are not moved. */
+  /** The cursor is a block's rank. Groups and producers are not moved. */
   evacuate(words: Uint32Array, root: number, cursor: number, budget: number): number {
     const { blocks, memory } = this;
     const size = blocks.size(words, root + BLOCKS);

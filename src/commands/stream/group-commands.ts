@@ -20,6 +20,7 @@ import {
   setBigint,
 } from './layout.ts';
 import { isSign } from './read-options.ts';
+import { releaseCommands } from './release.ts';
 import { badId, boundAt, idAt, idsAt, isStream, replyId, streamsOf } from './values.ts';
 
 const noStream =
@@ -95,7 +96,7 @@ function handleCreate(context: CommandContext): void {
     return reply.error('BUSYGROUP Consumer Group name already exists');
   const streams = streamsOf(keyspace);
   let h = key;
-  if (key === 0) h = streams.create(db, args.bytes, args.start(2), args.end(2));
+  if (key === 0) h = streams.createAs(db, args, 2, context.settings);
   else streams.begin(db, key);
   streams.form.groups.addGroup(streams.words(h), streams.root(h), args.bytes, args.start(3), args.end(3));
   setGroup(findGroup(context, h, 3)!, id, options.read);
@@ -140,7 +141,7 @@ function handleCreateConsumer(context: CommandContext): void {
   if (group === undefined) return;
   if (group.findConsumer(context, 4) !== 0) return reply.integer(0);
   group.begin(db);
-  group.seenConsumer(context, 4);
+  group.seenConsumer(context, 4, false);
   group.end(db);
   reply.integer(1);
 }
@@ -272,12 +273,13 @@ function listPending(
     const entry = cursor.handle;
     if (compareIds(form.words(entry), form.at(entry), end, 0) > 0) break;
     const idle = nowMs - form.timeOf(entry);
-    if (idleMs !== 0 && idle < idleMs) continue;
+    const isReleased = form.consumerOf(entry) === 0;
+    if (idleMs !== 0 && idle < idleMs && !isReleased) continue;
     reply.array(4);
     replyId(reply, form.words(entry), form.at(entry));
     form.replyConsumer(reply, form.consumerOf(entry));
-    reply.integer(Math.max(0, idle));
-    reply.integer(form.countOf(entry));
+    reply.integer(isReleased ? -1 : Math.max(0, idle));
+    reply.bigInteger(form.countOf(entry));
     listed++;
   }
   reply.endArray(mark, listed);
@@ -396,4 +398,5 @@ export const streamGroupCommands: readonly CommandSpec[] = [
     handler: handlePending,
   }),
   ...claimCommands,
+  ...releaseCommands,
 ];

@@ -1,80 +1,67 @@
 // Storage of groups, consumers and pending entries, as laid out in layout.ts. groups.ts has their use by commands.
 //
-// What must hold: a pending entry is in the trees of its group and of the consumer that it points to. Each group has
-// the sum of its hashes, so it can go without being read. Hot: indexes typed arrays directly.
+// What must hold: a pending entry is in its group's tree by id. An owned one is also in the group's tree by time and in
+// that of the consumer that it points to; a released one is in the group's queue instead. Each group has the sum of its
+// hashes, so it can go without being read. State that Redis 7.0 lacks adds to a hash only where it is used, so older
+// data keep their digests. Hot: indexes typed arrays directly.
 import type { Reply } from '../../resp/reply.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { ROOT_COUNT, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW } from '../../store/keyspace/value-kinds.ts';
 import type { Memory } from '../../store/memory/allocator.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
-import { copyIn, copyWords } from '../../store/memory/bytes.ts';
-import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
-import { compareIds, copyId } from './ids.ts';
+import { copyWords } from '../../store/memory/bytes.ts';
+import { compareIds, copyId, ID_WORDS } from './ids.ts';
 import {
+  CONSUMER_ACTIVE,
   CONSUMER_PENDING,
   CONSUMER_SEED,
   CONSUMER_SEEN,
   CONSUMER_WORDS,
+  GROUP_BY_TIME,
   GROUP_CONSUMERS,
   GROUP_LAST_ID,
   GROUP_PENDING,
+  GROUP_RELEASED,
   GROUP_SEED,
   GROUP_SUM,
   GROUP_WORDS,
   GROUPS,
   NAME_LENGTH,
-  PENDING_BYTES,
+  NEVER,
+  numberAt,
   PENDING_CONSUMER,
+  PENDING_COUNT_TOP,
   PENDING_TIME,
+  PENDING_WORDS,
   setNumber,
 } from './layout.ts';
-import { IdTree, NameTree } from './trees.ts';
+import { RecordForm } from './record-form.ts';
+import { IdTree, NameTree, TimeTree } from './trees.ts';
 
 const TWO_16 = 0x1_0000;
 const TWO_32 = 0x1_0000_0000;
 const TWO_48 = TWO_16 * TWO_32;
+const PENDING_BYTES = PENDING_WORDS * 4;
+/** Consumer of a pending entry that RDB has listed, and has not yet said whose it is. */
+const LOOSE = 0xffff_ffff;
 
-export class GroupForm {
-  readonly memory: Memory;
+export class GroupForm extends RecordForm {
   /** Trees of groups, consumers and pending entries. */
   readonly names: NameTree;
   readonly consumers: NameTree;
   readonly pending: IdTree;
+  /** Trees of owned entries by delivery time, and of released ones by their place in the queue. */
+  readonly queues: TimeTree;
   readonly #cursor = new BTreeCursor();
   readonly #lanes = new Lanes();
-  readonly #free = (handle: Handle): void => this.memory.free(handle);
 
   constructor(memory: Memory) {
-    this.memory = memory;
+    super(memory);
     this.names = new NameTree(memory, GROUP_WORDS);
     this.consumers = new NameTree(memory, CONSUMER_WORDS);
     this.pending = new IdTree(memory);
-  }
-
-  // Place of any record: the view that holds it, and the index of its first word.
-
-  words(handle: Handle): Uint32Array {
-    return this.memory.words[handle >>> SEGMENT_SHIFT]!;
-  }
-
-  at(handle: Handle): number {
-    return (handle & UNIT_MASK) << 1;
-  }
-
-  bytes(handle: Handle): Uint8Array {
-    return this.memory.bytes[handle >>> SEGMENT_SHIFT]!;
-  }
-
-  /** Makes a record with a name and zeros. */
-  #newNamed(headWords: number, bytes: Uint8Array, start: number, end: number): Handle {
-    const handle = this.memory.allocate(headWords * 4 + end - start);
-    const words = this.words(handle);
-    const at = this.at(handle);
-    words.fill(0, at, at + headWords);
-    words[at + NAME_LENGTH] = end - start;
-    copyIn(bytes, start, end, this.bytes(handle), words, (at + headWords) << 2);
-    return handle;
+    this.queues = new TimeTree(memory);
   }
 
   #nameSeed(
@@ -108,7 +95,7 @@ export class GroupForm {
 
   /** Requires a new name. */
   addGroup(words: Uint32Array, root: number, bytes: Uint8Array, start: number, end: number): Handle {
-    const group = this.#newNamed(GROUP_WORDS, bytes, start, end);
+    const group = this.newNamed(GROUP_WORDS, bytes, start, end);
     this.#nameSeed(this.words(group), this.at(group) + GROUP_SEED, 0xc0ac29b7, 0xc97c50dd, bytes, start, end);
     this.names.insert(words, root + GROUPS, group, bytes, start, end);
     words[root + ROOT_COUNT]!++;
@@ -157,7 +144,9 @@ export class GroupForm {
     let bytes =
       memory.usableBytes(group) +
       this.consumers.bytes(own, at + GROUP_CONSUMERS) +
-      this.pending.bytes(own, at + GROUP_PENDING);
+      this.pending.bytes(own, at + GROUP_PENDING) +
+      this.queues.bytes(own, at + GROUP_BY_TIME) +
+      this.queues.bytes(own, at + GROUP_RELEASED);
     bytes += this.pending.size(own, at + GROUP_PENDING) * memory.roundUp(PENDING_BYTES);
     const cursor = this.#cursor;
     for (this.consumers.seekRank(own, at + GROUP_CONSUMERS, 0, cursor); cursor.valid; cursor.next()) {
@@ -172,7 +161,7 @@ export class GroupForm {
   addConsumer(words: Uint32Array, root: number, group: Handle, bytes: Uint8Array, start: number, end: number): Handle {
     const own = this.words(group);
     const at = this.at(group);
-    const consumer = this.#newNamed(CONSUMER_WORDS, bytes, start, end);
+    const consumer = this.newNamed(CONSUMER_WORDS, bytes, start, end);
     this.#nameSeed(
       this.words(consumer),
       this.at(consumer) + CONSUMER_SEED,
@@ -188,11 +177,21 @@ export class GroupForm {
     return consumer;
   }
 
-  /** Notes when the consumer was last seen. */
-  see(words: Uint32Array, root: number, group: Handle, consumer: Handle, timeMs: number): void {
+  /** Notes when the consumer was last seen, and when it was last given an entry. */
+  see(words: Uint32Array, root: number, group: Handle, consumer: Handle, seenMs: number, activeMs: number): void {
     this.digestConsumer(words, root, group, consumer, -1);
-    setNumber(this.words(consumer), this.at(consumer) + CONSUMER_SEEN, timeMs);
+    setNumber(this.words(consumer), this.at(consumer) + CONSUMER_SEEN, seenMs);
+    setNumber(this.words(consumer), this.at(consumer) + CONSUMER_ACTIVE, activeMs);
     this.digestConsumer(words, root, group, consumer, 1);
+  }
+
+  seenMsOf(consumer: Handle): number {
+    return numberAt(this.words(consumer), this.at(consumer) + CONSUMER_SEEN);
+  }
+
+  activeMsOf(consumer: Handle): number {
+    const [words, at] = [this.words(consumer), this.at(consumer) + CONSUMER_ACTIVE];
+    return words[at] === 0xffff_ffff ? NEVER : numberAt(words, at);
   }
 
   /** Also frees its pending entries. */
@@ -203,10 +202,10 @@ export class GroupForm {
     const cursor = new BTreeCursor();
     for (this.pending.seekRank(own, at + CONSUMER_PENDING, 0, cursor); cursor.valid; cursor.next()) {
       const entry = cursor.handle;
-      this.#digestPending(words, root, group, entry, -1);
+      this.#dequeue(words, root, group, entry);
       this.pending.remove(this.words(group), this.at(group) + GROUP_PENDING, this.words(entry), this.at(entry));
     }
-    while (this.pending.freeSome(own, at + CONSUMER_PENDING, TWO_16, this.#free) === 0);
+    while (this.pending.freeSome(own, at + CONSUMER_PENDING, TWO_16, this.free) === 0);
     this.digestConsumer(words, root, group, consumer, -1);
     const start = (at + CONSUMER_WORDS) << 2;
     this.consumers.remove(
@@ -220,7 +219,7 @@ export class GroupForm {
     words[root + ROOT_COUNT] = words[root + ROOT_COUNT]! - count - 1;
   }
 
-  /** Requires a new id. */
+  /** Requires a new id. Consumer 0 adds a released entry. */
   addPending(
     words: Uint32Array,
     root: number,
@@ -229,38 +228,42 @@ export class GroupForm {
     id: Uint32Array,
     from: number,
     timeMs: number,
-    count: number,
+    count: bigint,
   ): Handle {
+    const entry = this.#newPending(group, id, from, timeMs, count);
+    this.#assign(words, root, group, entry, consumer);
+    return entry;
+  }
+
+  #newPending(group: Handle, id: Uint32Array, from: number, timeMs: number, count: bigint): Handle {
     const entry = this.memory.allocate(PENDING_BYTES);
     copyId(id, from, this.words(entry), this.at(entry));
-    this.#write(entry, consumer, timeMs, count);
+    this.#write(entry, timeMs, count);
+    this.words(entry)[this.at(entry) + PENDING_CONSUMER] = LOOSE;
     this.pending.insert(this.words(group), this.at(group) + GROUP_PENDING, entry, id, from);
-    this.pending.insert(this.words(consumer), this.at(consumer) + CONSUMER_PENDING, entry, id, from);
-    this.#digestPending(words, root, group, entry, 1);
-    words[root + ROOT_COUNT]!++;
     return entry;
+  }
+
+  #assign(words: Uint32Array, root: number, group: Handle, entry: Handle, consumer: Handle): void {
+    this.#setConsumer(entry, 0, consumer);
+    this.#enqueue(words, root, group, entry);
+    words[root + ROOT_COUNT]!++;
   }
 
   // RDB has a group's pending entries before its consumers: they are added first and get their consumer later.
 
   /** Adds a pending entry without a consumer. Returns false if its id exists. */
-  addLoose(group: Handle, id: Uint32Array, from: number, timeMs: number, count: number): boolean {
+  addLoose(group: Handle, id: Uint32Array, from: number, timeMs: number, count: bigint): boolean {
     if (this.findPending(group, id, from) !== 0) return false;
-    const entry = this.memory.allocate(PENDING_BYTES);
-    copyId(id, from, this.words(entry), this.at(entry));
-    this.#write(entry, 0, timeMs, count);
-    this.pending.insert(this.words(group), this.at(group) + GROUP_PENDING, entry, id, from);
+    this.#newPending(group, id, from, timeMs, count);
     return true;
   }
 
-  /** Gives a pending entry its consumer. Returns false if it has one, or doesn't exist. */
+  /** Gives a loose entry its consumer, or releases it for 0. Returns false if there is no such loose entry. */
   own(words: Uint32Array, root: number, group: Handle, consumer: Handle, id: Uint32Array, from: number): boolean {
     const entry = this.findPending(group, id, from);
-    if (entry === 0 || this.consumerOf(entry) !== 0) return false;
-    this.words(entry)[this.at(entry) + PENDING_CONSUMER] = consumer;
-    this.pending.insert(this.words(consumer), this.at(consumer) + CONSUMER_PENDING, entry, id, from);
-    this.#digestPending(words, root, group, entry, 1);
-    words[root + ROOT_COUNT]!++;
+    if (entry === 0 || this.consumerOf(entry) !== LOOSE) return false;
+    this.#assign(words, root, group, entry, consumer);
     return true;
   }
 
@@ -274,17 +277,14 @@ export class GroupForm {
   }
 
   removePending(words: Uint32Array, root: number, group: Handle, entry: Handle): void {
-    this.#digestPending(words, root, group, entry, -1);
-    const own = this.words(entry);
-    const at = this.at(entry);
-    const consumer = own[at + PENDING_CONSUMER]!;
-    this.pending.remove(this.words(group), this.at(group) + GROUP_PENDING, own, at);
-    this.pending.remove(this.words(consumer), this.at(consumer) + CONSUMER_PENDING, own, at);
+    this.#dequeue(words, root, group, entry);
+    this.#setConsumer(entry, this.consumerOf(entry), 0);
+    this.pending.remove(this.words(group), this.at(group) + GROUP_PENDING, this.words(entry), this.at(entry));
     this.memory.free(entry);
     words[root + ROOT_COUNT]!--;
   }
 
-  /** Notes a delivery, perhaps to another consumer. */
+  /** Notes a delivery, perhaps to another consumer. Consumer 0 releases the entry, to the end of the queue. */
   deliver(
     words: Uint32Array,
     root: number,
@@ -292,42 +292,109 @@ export class GroupForm {
     entry: Handle,
     consumer: Handle,
     timeMs: number,
-    count: number,
+    count: bigint,
   ): void {
-    this.#digestPending(words, root, group, entry, -1);
+    this.#dequeue(words, root, group, entry);
+    this.#setConsumer(entry, this.consumerOf(entry), consumer);
+    this.#write(entry, timeMs, count);
+    this.#enqueue(words, root, group, entry);
+  }
+
+  /** Moves an entry from one consumer's tree to another's; 0: none. */
+  #setConsumer(entry: Handle, before: Handle, consumer: Handle): void {
     const own = this.words(entry);
     const at = this.at(entry);
-    const before = own[at + PENDING_CONSUMER]!;
-    if (before !== consumer) {
-      this.pending.remove(this.words(before), this.at(before) + CONSUMER_PENDING, own, at);
-      this.pending.insert(this.words(consumer), this.at(consumer) + CONSUMER_PENDING, entry, own, at);
-    }
-    this.#write(entry, consumer, timeMs, count);
-    this.#digestPending(words, root, group, entry, 1);
+    own[at + PENDING_CONSUMER] = consumer;
+    if (before === consumer) return;
+    if (before !== 0) this.pending.remove(this.words(before), this.at(before) + CONSUMER_PENDING, own, at);
+    if (consumer !== 0) this.pending.insert(this.words(consumer), this.at(consumer) + CONSUMER_PENDING, entry, own, at);
   }
 
-  #write(entry: Handle, consumer: Handle, timeMs: number, count: number): void {
+  /** Adds an entry to the tree by time or to the queue of released ones, and to the digest. */
+  #enqueue(words: Uint32Array, root: number, group: Handle, entry: Handle): void {
+    if (this.consumerOf(entry) !== 0) this.#digestOwned(entry);
+    else {
+      const last = this.#releasedAt(group, this.releasedCount(group) - 1);
+      this.#write(entry, last === 0 ? 0 : this.#placeOf(last) + 1, this.countOf(entry));
+      this.#digestReleased(group, entry, last);
+    }
+    this.#addToSum(words, root, group, 1);
+    this.queues.insert(this.words(group), this.#queueOf(group, entry), entry, this.#placeOf(entry));
+  }
+
+  #dequeue(words: Uint32Array, root: number, group: Handle, entry: Handle): void {
+    const own = this.words(group);
+    const queue = this.#queueOf(group, entry);
+    if (this.consumerOf(entry) !== 0) this.#digestOwned(entry);
+    else {
+      const rank = this.queues.rank(own, queue, entry, this.#placeOf(entry));
+      const [previous, next] = [this.#releasedAt(group, rank - 1), this.#releasedAt(group, rank + 1)];
+      if (next !== 0) {
+        this.#digestReleased(group, next, entry);
+        this.#addToSum(words, root, group, -1);
+        this.#digestReleased(group, next, previous);
+        this.#addToSum(words, root, group, 1);
+      }
+      this.#digestReleased(group, entry, previous);
+    }
+    this.#addToSum(words, root, group, -1);
+    this.queues.remove(own, queue, entry, this.#placeOf(entry));
+  }
+
+  #queueOf(group: Handle, entry: Handle): number {
+    return this.at(group) + (this.consumerOf(entry) === 0 ? GROUP_RELEASED : GROUP_BY_TIME);
+  }
+
+  releasedCount(group: Handle): number {
+    return this.queues.size(this.words(group), this.at(group) + GROUP_RELEASED);
+  }
+
+  /** Returns whether any group of the stream has released entries. */
+  hasReleased(words: Uint32Array, root: number): boolean {
+    const cursor = this.#cursor;
+    for (this.names.seekRank(words, root + GROUPS, 0, cursor); cursor.valid; cursor.next())
+      if (this.releasedCount(cursor.handle) > 0) return true;
+    return false;
+  }
+
+  /** Returns 0 if there is none. */
+  #releasedAt(group: Handle, rank: number): Handle {
+    this.queues.seekRank(this.words(group), this.at(group) + GROUP_RELEASED, rank, this.#cursor);
+    return this.#cursor.valid ? this.#cursor.handle : 0;
+  }
+
+  #write(entry: Handle, place: number, count: bigint): void {
     const words = this.words(entry);
     const at = this.at(entry);
-    const kept = Math.min(count, TWO_48 - 1);
-    words[at + PENDING_TIME] = timeMs;
-    words[at + PENDING_TIME + 1] = Math.floor(timeMs / TWO_32) + Math.floor(kept / TWO_32) * TWO_16;
-    words[at + PENDING_TIME + 2] = kept;
-    words[at + PENDING_CONSUMER] = consumer;
+    const isSmall = count < TWO_48;
+    const rest = Number(isSmall ? count : BigInt.asUintN(48, count));
+    words[at + PENDING_TIME] = place;
+    words[at + PENDING_TIME + 1] = Math.floor(place / TWO_32) + Math.floor(rest / TWO_32) * TWO_16;
+    words[at + PENDING_TIME + 2] = rest;
+    words[at + PENDING_COUNT_TOP] = isSmall ? 0 : Number(count >> 48n);
   }
 
-  timeOf(entry: Handle): number {
+  /** Returns the delivery time, or a released entry's place in the queue. */
+  #placeOf(entry: Handle): number {
     const words = this.words(entry);
     const at = this.at(entry) + PENDING_TIME;
     return (words[at + 1]! % TWO_16) * TWO_32 + words[at]!;
   }
 
-  countOf(entry: Handle): number {
-    const words = this.words(entry);
-    const at = this.at(entry) + PENDING_TIME;
-    return (words[at + 1]! >>> 16) * TWO_32 + words[at + 2]!;
+  /** Returns the time of the last delivery; 0 for a released entry, as in Redis. */
+  timeOf(entry: Handle): number {
+    return this.consumerOf(entry) === 0 ? 0 : this.#placeOf(entry);
   }
 
+  countOf(entry: Handle): bigint {
+    const words = this.words(entry);
+    const at = this.at(entry);
+    const rest = BigInt((words[at + PENDING_TIME + 1]! >>> 16) * TWO_32 + words[at + PENDING_TIME + 2]!);
+    const top = words[at + PENDING_COUNT_TOP]!;
+    return top === 0 ? rest : (BigInt(top) << 48n) | rest;
+  }
+
+  /** Returns 0 for a released entry. */
   consumerOf(entry: Handle): Handle {
     return this.words(entry)[this.at(entry) + PENDING_CONSUMER]!;
   }
@@ -337,8 +404,10 @@ export class GroupForm {
     reply.bulk(this.bytes(handle), start, start + this.words(handle)[this.at(handle) + NAME_LENGTH]!);
   }
 
+  /** Replies an empty name for 0. */
   replyConsumer(reply: Reply, consumer: Handle): void {
-    this.replyName(reply, consumer, CONSUMER_WORDS);
+    if (consumer === 0) reply.bulkText('');
+    else this.replyName(reply, consumer, CONSUMER_WORDS);
   }
 
   // Digest.
@@ -349,13 +418,13 @@ export class GroupForm {
   }
 
   digestConsumer(words: Uint32Array, root: number, group: Handle, consumer: Handle, sign: 1 | -1): void {
-    this.#digestWords(consumer, CONSUMER_SEED, CONSUMER_SEEN, CONSUMER_PENDING);
+    this.#digestTimes(consumer);
     this.#addToSum(words, root, group, sign);
   }
 
-  #digestPending(words: Uint32Array, root: number, group: Handle, entry: Handle, sign: 1 | -1): void {
-    this.#digestOfPending(entry);
-    this.#addToSum(words, root, group, sign);
+  #digestTimes(consumer: Handle): void {
+    const end = this.activeMsOf(consumer) === this.seenMsOf(consumer) ? CONSUMER_ACTIVE : CONSUMER_PENDING;
+    this.#digestWords(consumer, CONSUMER_SEED, CONSUMER_SEEN, end);
   }
 
   /** Hashes words [from, to) of a record with a seed. */
@@ -369,7 +438,7 @@ export class GroupForm {
   }
 
   /** Uses the consumer's seed. */
-  #digestOfPending(entry: Handle): void {
+  #digestOwned(entry: Handle): void {
     const own = this.words(entry);
     const at = this.at(entry);
     const consumer = own[at + PENDING_CONSUMER]!;
@@ -378,7 +447,23 @@ export class GroupForm {
     const lanes = this.#lanes;
     lanes.seed(seeds[seed]!, seeds[seed + 1]!);
     for (let i = 0; i < PENDING_CONSUMER; i++) lanes.word(own[at + i]!);
+    if (own[at + PENDING_COUNT_TOP] !== 0) lanes.word(own[at + PENDING_COUNT_TOP]!);
     lanes.close(PENDING_CONSUMER);
+  }
+
+  /** Covers the order of the queue by the previous entry's id, since places are numbered anew when RDB is read. */
+  #digestReleased(group: Handle, entry: Handle, previous: Handle): void {
+    const own = this.words(entry);
+    const at = this.at(entry);
+    const lanes = this.#lanes;
+    lanes.seed(this.words(group)[this.at(group) + GROUP_SEED]!, this.words(group)[this.at(group) + GROUP_SEED + 1]!);
+    for (let i = 0; i < ID_WORDS; i++) {
+      lanes.word(own[at + i]!);
+      if (previous !== 0) lanes.word(this.words(previous)[this.at(previous) + i]!);
+    }
+    lanes.word(own[at + PENDING_COUNT_TOP]! * TWO_16 + (own[at + PENDING_TIME + 1]! >>> 16));
+    lanes.word(own[at + PENDING_TIME + 2]!);
+    lanes.close(PENDING_WORDS);
   }
 
   #addToSum(words: Uint32Array, root: number, group: Handle, sign: 1 | -1): void {
@@ -399,20 +484,24 @@ export class GroupForm {
       const group = groups.handle;
       this.#digestWords(group, GROUP_SEED, GROUP_LAST_ID, GROUP_PENDING);
       add();
+      for (let rank = 0; rank < this.releasedCount(group); rank++) {
+        this.#digestReleased(group, this.#releasedAt(group, rank), this.#releasedAt(group, rank - 1));
+        add();
+      }
       for (
         this.consumers.seekRank(this.words(group), this.at(group) + GROUP_CONSUMERS, 0, consumers);
         consumers.valid;
         consumers.next()
       ) {
         const consumer = consumers.handle;
-        this.#digestWords(consumer, CONSUMER_SEED, CONSUMER_SEEN, CONSUMER_PENDING);
+        this.#digestTimes(consumer);
         add();
         for (
           this.pending.seekRank(this.words(consumer), this.at(consumer) + CONSUMER_PENDING, 0, entries);
           entries.valid;
           entries.next()
         ) {
-          this.#digestOfPending(entries.handle);
+          this.#digestOwned(entries.handle);
           add();
         }
       }
@@ -447,17 +536,18 @@ export class GroupForm {
           from.pending.seekRank(from.words(owner), from.at(owner) + CONSUMER_PENDING, 0, entries);
           entries.valid;
           entries.next()
-        ) {
-          const entry = this.memory.allocate(PENDING_BYTES);
-          const own = this.words(entry);
-          const at = this.at(entry);
-          copyWords(from.words(entries.handle), from.at(entries.handle), own, at, PENDING_CONSUMER);
-          own[at + PENDING_CONSUMER] = consumer;
-          this.pending.insert(this.words(group), this.at(group) + GROUP_PENDING, entry, own, at);
-          this.pending.insert(this.words(consumer), this.at(consumer) + CONSUMER_PENDING, entry, own, at);
-        }
+        )
+          this.#copyPending(from, entries.handle, group, consumer);
       }
+      from.queues.seekRank(from.words(old), from.at(old) + GROUP_RELEASED, 0, entries);
+      for (; entries.valid; entries.next()) this.#copyPending(from, entries.handle, group, 0);
     }
+  }
+
+  #copyPending(from: GroupForm, old: Handle, group: Handle, consumer: Handle): void {
+    const entry = this.#newPending(group, from.words(old), from.at(old), from.#placeOf(old), from.countOf(old));
+    this.#setConsumer(entry, 0, consumer);
+    this.queues.insert(this.words(group), this.#queueOf(group, entry), entry, this.#placeOf(entry));
   }
 
   #copyNamed(
@@ -492,7 +582,9 @@ export class GroupForm {
       const own = this.words(group);
       const head = this.at(group);
       left = this.#freeConsumers(own, head + GROUP_CONSUMERS, left);
-      if (left > 0) left = this.pending.freeSome(own, head + GROUP_PENDING, left, this.#free);
+      if (left > 0) left = this.queues.freeSome(own, head + GROUP_BY_TIME, left);
+      if (left > 0) left = this.queues.freeSome(own, head + GROUP_RELEASED, left);
+      if (left > 0) left = this.pending.freeSome(own, head + GROUP_PENDING, left, this.free);
       if (left === 0) return 0;
       this.#freeLast(this.names, words, at, group, GROUP_WORDS);
       left--;

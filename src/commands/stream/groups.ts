@@ -1,11 +1,11 @@
 // Groups as commands use them: found by name, changed within one change of the stream (streams.ts).
 import type { Database, Handle } from '../../store/keyspace/database.ts';
-import { printed } from '../arguments.ts';
+import { NEWER_COMMANDS_SINCE, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import type { GroupForm } from './group-form.ts';
-import { bigintAt, GROUP_LAST_ID, GROUP_READ } from './layout.ts';
+import { bigintAt, GROUP_LAST_ID, GROUP_READ, NEVER } from './layout.ts';
 import { type Streams } from './streams.ts';
-import { idText, streamsOf } from './values.ts';
+import { idText, streamsOf, streamToWrite } from './values.ts';
 
 /** Group that a command reads or changes. */
 export class OpenGroup {
@@ -62,17 +62,40 @@ export class OpenGroup {
     return this.form.findConsumer(this.handle, args.bytes, args.start(i), args.end(i));
   }
 
-  /** Returns the consumer at argument `i`, created if missing, and notes that it was seen. */
-  seenConsumer(context: CommandContext, i: number): Handle {
-    const { args } = context;
+  /**
+   * Returns the consumer at argument `i`, created if missing, and notes that it was seen. `isActive`: it gets an entry
+   * that stays pending. Below machine version 5 a consumer is active whenever it is seen.
+   */
+  seenConsumer(context: CommandContext, i: number, isActive: boolean): Handle {
+    const { args, machineVersion, nowMs } = context;
     let consumer = this.findConsumer(context, i);
+    const activeMs =
+      isActive || machineVersion < NEWER_COMMANDS_SINCE
+        ? nowMs
+        : consumer === 0
+          ? NEVER
+          : this.form.activeMsOf(consumer);
     if (consumer === 0) {
       consumer = this.form.addConsumer(this.words, this.root, this.handle, args.bytes, args.start(i), args.end(i));
       context.dirty++;
       context.listener?.also('t', 'xgroup-createconsumer', context, this.key);
     }
-    this.form.see(this.words, this.root, this.handle, consumer, context.nowMs);
+    this.form.see(this.words, this.root, this.handle, consumer, nowMs, activeMs);
     return consumer;
+  }
+
+  /**
+   * Notes a consumer's attempt to read or claim, outside a change. From machine version 5 on, as from Redis 7.2 on, an
+   * attempt creates the consumer and counts as seeing it even if it gets nothing.
+   */
+  noteAttempt(context: CommandContext, places: GroupPlaces): void {
+    if (context.machineVersion < NEWER_COMMANDS_SINCE) return;
+    const isKnown = this.findConsumer(context, places.consumer) !== 0;
+    this.streams.begin(context.db, this.key);
+    this.seenConsumer(context, places.consumer, false);
+    if (isKnown) return this.streams.endQuietly(context.db, this.key);
+    this.streams.end(context.db, this.key);
+    repeatConsumer(context, places);
   }
 }
 
@@ -88,6 +111,15 @@ export function findGroup({ args, keyspace }: CommandContext, key: Handle, i: nu
   return group === 0 ? undefined : new OpenGroup(streams, key, group);
 }
 
+/** Returns the group at arguments 1 and 2. Replies an error if there is none. */
+export function groupToWrite(context: CommandContext): OpenGroup | undefined {
+  const key = streamToWrite(context);
+  if (key === undefined) return undefined;
+  const group = key === 0 ? undefined : findGroup(context, key, 2);
+  if (group === undefined) context.reply.error(noKeyOrGroup(context, 1, 2));
+  return group;
+}
+
 /** Error texts. `key` and `group`: positions of the names. */
 export const noKeyOrGroup = ({ args }: CommandContext, key: number, group: number): string =>
   `NOGROUP No such key '${printed(args, key)}' or consumer group '${printed(args, group)}'`;
@@ -99,6 +131,11 @@ export interface GroupPlaces {
   readonly key: number;
   readonly group: number;
   readonly consumer: number;
+}
+
+/** Tells replicas that the consumer exists. */
+export function repeatConsumer({ args, listener }: CommandContext, { key, group, consumer }: GroupPlaces): void {
+  listener?.repeat?.(['XGROUP', 'CREATECONSUMER', args.view(key), args.view(group), args.view(consumer)]);
 }
 
 /** Tells replicas the state of a pending entry. */
@@ -121,7 +158,7 @@ export function repeatPending(
       'TIME',
       form.timeOf(entry),
       'RETRYCOUNT',
-      form.countOf(entry),
+      String(form.countOf(entry)),
       'FORCE',
       'JUSTID',
       'LASTID',

@@ -2,7 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
@@ -16,7 +16,6 @@ import {
   bigintAt,
   BLOCKS,
   CONSUMER_PENDING,
-  CONSUMER_SEEN,
   DELETED_ID,
   FIRST_ID,
   GROUP_CONSUMERS,
@@ -25,8 +24,12 @@ import {
   GROUP_READ,
   GROUP_WORDS,
   GROUPS,
+  IDMP_ADDED,
+  IDMP_DUPLICATES,
   LAST_ID,
-  numberAt,
+  NEVER,
+  PRODUCERS,
+  RECEIPTS,
 } from './layout.ts';
 import { isStream, replyEntry, replyId, replyNumber, replyRange, streamsOf } from './values.ts';
 
@@ -47,18 +50,23 @@ function handleConsumers(context: CommandContext): void {
   const group = findGroup(context, key, 3);
   if (group === undefined) return reply.error(noSuchGroup(context, 2, 3));
   const { at, form, own } = group;
+  const isNewer = context.machineVersion >= NEWER_COMMANDS_SINCE;
   const cursor = new BTreeCursor();
   reply.array(form.consumers.size(own, at + GROUP_CONSUMERS));
   for (form.consumers.seekRank(own, at + GROUP_CONSUMERS, 0, cursor); cursor.valid; cursor.next()) {
     const words = form.words(cursor.handle);
     const consumer = form.at(cursor.handle);
-    reply.map(3);
+    reply.map(isNewer ? 4 : 3);
     reply.bulkText('name');
     form.replyConsumer(reply, cursor.handle);
     reply.bulkText('pending');
     reply.integer(form.pending.size(words, consumer + CONSUMER_PENDING));
     reply.bulkText('idle');
-    reply.integer(Math.max(0, nowMs - numberAt(words, consumer + CONSUMER_SEEN)));
+    reply.integer(Math.max(0, nowMs - form.seenMsOf(cursor.handle)));
+    if (!isNewer) continue;
+    const activeMs = form.activeMsOf(cursor.handle);
+    reply.bulkText('inactive');
+    reply.integer(activeMs === NEVER ? NEVER : Math.max(0, nowMs - activeMs));
   }
 }
 
@@ -134,7 +142,10 @@ function handleStream(context: CommandContext): void {
   const streams = streamsOf(keyspace);
   const words = streams.words(key);
   const root = streams.root(key);
-  reply.map(count === 0 ? 10 : 9);
+  // Only a stream that uses what Redis 8.6 or 8.8 added has their fields: some clients refuse fields that they don't know.
+  const isOfRedis8 =
+    streams.form.producers.isUsed(words, root) || (count > 0 && streams.form.groups.hasReleased(words, root));
+  reply.map((count === 0 ? 10 : 9) + (isOfRedis8 ? 6 : 0));
   reply.bulkText('length');
   reply.integer(streams.count(key));
   reply.bulkText('radix-tree-keys');
@@ -150,11 +161,28 @@ function handleStream(context: CommandContext): void {
   replyNumber(reply, words, root + ADDED);
   reply.bulkText('recorded-first-entry-id');
   replyId(reply, words, root + FIRST_ID);
+  if (isOfRedis8) replyProducers(context, words, root);
   if (count === 0) return replyEnds(context, key);
   reply.bulkText('entries');
   replyRange(context, key, ID_MIN, ID_MAX, count, false);
   reply.bulkText('groups');
-  replyGroupsFully(context, key, count);
+  replyGroupsFully(context, key, count, isOfRedis8);
+}
+
+function replyProducers({ keyspace, reply }: CommandContext, words: Uint32Array, root: number): void {
+  const form = streamsOf(keyspace).form.producers;
+  reply.bulkText('idmp-duration');
+  reply.integer(form.seconds(words, root));
+  reply.bulkText('idmp-maxsize');
+  reply.integer(form.size(words, root));
+  reply.bulkText('pids-tracked');
+  reply.integer(form.producers.size(words, root + PRODUCERS));
+  reply.bulkText('iids-tracked');
+  reply.integer(form.receipts.size(words, root + RECEIPTS));
+  reply.bulkText('iids-added');
+  replyNumber(reply, words, root + IDMP_ADDED);
+  reply.bulkText('iids-duplicates');
+  replyNumber(reply, words, root + IDMP_DUPLICATES);
 }
 
 function replyEnds({ keyspace, reply }: CommandContext, key: Handle): void {
@@ -169,7 +197,7 @@ function replyEnds({ keyspace, reply }: CommandContext, key: Handle): void {
   }
 }
 
-function replyGroupsFully(context: CommandContext, key: Handle, count: number): void {
+function replyGroupsFully(context: CommandContext, key: Handle, count: number, isOfRedis8: boolean): void {
   const { keyspace, reply } = context;
   const streams = streamsOf(keyspace);
   const form = streams.form.groups;
@@ -180,7 +208,7 @@ function replyGroupsFully(context: CommandContext, key: Handle, count: number): 
   for (form.names.seekRank(words, root + GROUPS, 0, cursor); cursor.valid; cursor.next()) {
     const own = form.words(cursor.handle);
     const at = form.at(cursor.handle);
-    reply.map(7);
+    reply.map(isOfRedis8 ? 8 : 7);
     reply.bulkText('name');
     form.replyName(reply, cursor.handle, GROUP_WORDS);
     reply.bulkText('last-delivered-id');
@@ -191,6 +219,10 @@ function replyGroupsFully(context: CommandContext, key: Handle, count: number): 
     replyLag(context, key, own, at);
     reply.bulkText('pel-count');
     reply.integer(form.pending.size(own, at + GROUP_PENDING));
+    if (isOfRedis8) {
+      reply.bulkText('nacked-count');
+      reply.integer(form.releasedCount(cursor.handle));
+    }
     reply.bulkText('pending');
     replyPending(context, own, at + GROUP_PENDING, count, true);
     reply.bulkText('consumers');
@@ -201,16 +233,21 @@ function replyGroupsFully(context: CommandContext, key: Handle, count: number): 
 function replyConsumersFully(context: CommandContext, own: Uint32Array, at: number, count: number): void {
   const { keyspace, reply } = context;
   const form = streamsOf(keyspace).form.groups;
+  const isNewer = context.machineVersion >= NEWER_COMMANDS_SINCE;
   const cursor = new BTreeCursor();
   reply.array(form.consumers.size(own, at + GROUP_CONSUMERS));
   for (form.consumers.seekRank(own, at + GROUP_CONSUMERS, 0, cursor); cursor.valid; cursor.next()) {
     const words = form.words(cursor.handle);
     const consumer = form.at(cursor.handle);
-    reply.map(4);
+    reply.map(isNewer ? 5 : 4);
     reply.bulkText('name');
     form.replyConsumer(reply, cursor.handle);
     reply.bulkText('seen-time');
-    reply.integer(numberAt(words, consumer + CONSUMER_SEEN));
+    reply.integer(form.seenMsOf(cursor.handle));
+    if (isNewer) {
+      reply.bulkText('active-time');
+      reply.integer(form.activeMsOf(cursor.handle));
+    }
     reply.bulkText('pel-count');
     reply.integer(form.pending.size(words, consumer + CONSUMER_PENDING));
     reply.bulkText('pending');
@@ -236,7 +273,7 @@ function replyPending(
     replyId(reply, form.words(entry), form.at(entry));
     if (withConsumer) form.replyConsumer(reply, form.consumerOf(entry));
     reply.integer(form.timeOf(entry));
-    reply.integer(form.countOf(entry));
+    reply.bigInteger(form.countOf(entry));
   }
 }
 

@@ -3,17 +3,24 @@
 //
 // Root, after the header, whose count has everything attached, as a measure for freeing:
 //   entries; entries ever added; ids: last added, first existing, highest deleted (XDEL); tree of blocks, last block;
-//   tree of groups
+//   tree of groups; for idempotent adds: seconds and number of receipts to keep (0: the default), receipts ever added,
+//   duplicates refused, trees of producers by name and by their oldest receipt, tree of receipts
 // Block: id of its first entry; sum of hashes; then a listpack, byte for byte that of Redis:
 //   master entry   live entries, deleted entries, number of fields, fields, 0
 //   each entry     flags, milliseconds and sequence minus the block's id, [number of fields], values or fields and
 //                  values, items before this
-// Group: length of name; last delivered id; entries read, −1: unknown; trees of pending entries and consumers; seed and
-// sum of hashes; name Consumer: length of name; last seen, ms; tree of pending entries; seed of hashes; name Pending
-// entry: id; last delivery, ms, 48 bits; number of deliveries, 48 bits; consumer
+// Group: length of name; last delivered id; entries read, −1: unknown; trees of pending entries, of consumers, of owned
+//   entries by delivery time and of released entries; seed and sum of hashes; name
+// Consumer: length of name; last seen, ms; last given an entry, ms, −1: never; tree of pending entries; seed of hashes;
+//   name
+// Pending entry: id; last delivery, ms, 48 bits; number of deliveries, 48 bits; consumer; 16 more bits of that number.
+//   A released entry (XNACK) has no consumer, and its place in the queue instead of a time.
+// Producer: length of name; first and last receipt; number of receipts; seed of hashes; name
+// Receipt: length of the producer's own id for an entry; the entry's id; next receipt; the producer's id
 import { MiB } from '../../base/limits.ts';
 import { ROOT_HEADER_WORDS } from '../../store/keyspace/value-kinds.ts';
 import { TREE_WORDS } from '../../store/memory/btree.ts';
+import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { ID_WORDS } from './ids.ts';
 
 export const LENGTH = ROOT_HEADER_WORDS;
@@ -24,7 +31,14 @@ export const DELETED_ID = FIRST_ID + ID_WORDS;
 export const BLOCKS = DELETED_ID + ID_WORDS;
 export const LAST_BLOCK = BLOCKS + TREE_WORDS;
 export const GROUPS = LAST_BLOCK + 1;
-export const STREAM_WORDS = GROUPS + TREE_WORDS;
+export const IDMP_SECONDS = GROUPS + TREE_WORDS;
+export const IDMP_SIZE = IDMP_SECONDS + 1;
+export const IDMP_ADDED = IDMP_SIZE + 1;
+export const IDMP_DUPLICATES = IDMP_ADDED + 2;
+export const PRODUCERS = IDMP_DUPLICATES + 2;
+export const PRODUCERS_BY_AGE = PRODUCERS + TREE_WORDS;
+export const RECEIPTS = PRODUCERS_BY_AGE + TREE_WORDS;
+export const STREAM_WORDS = RECEIPTS + TREE_WORDS;
 
 export const BLOCK_SUM = ID_WORDS;
 export const BLOCK_HEAD_BYTES = (BLOCK_SUM + 2) * 4;
@@ -37,18 +51,47 @@ export const GROUP_LAST_ID = 1;
 export const GROUP_READ = GROUP_LAST_ID + ID_WORDS;
 export const GROUP_PENDING = GROUP_READ + 2;
 export const GROUP_CONSUMERS = GROUP_PENDING + TREE_WORDS;
-export const GROUP_SEED = GROUP_CONSUMERS + TREE_WORDS;
+export const GROUP_BY_TIME = GROUP_CONSUMERS + TREE_WORDS;
+export const GROUP_RELEASED = GROUP_BY_TIME + TREE_WORDS;
+export const GROUP_SEED = GROUP_RELEASED + TREE_WORDS;
 export const GROUP_SUM = GROUP_SEED + 2;
 export const GROUP_WORDS = GROUP_SUM + 2;
 
 export const CONSUMER_SEEN = 1;
-export const CONSUMER_PENDING = CONSUMER_SEEN + 2;
+export const CONSUMER_ACTIVE = CONSUMER_SEEN + 2;
+export const CONSUMER_PENDING = CONSUMER_ACTIVE + 2;
 export const CONSUMER_SEED = CONSUMER_PENDING + TREE_WORDS;
 export const CONSUMER_WORDS = CONSUMER_SEED + 2;
 
 export const PENDING_TIME = ID_WORDS;
 export const PENDING_CONSUMER = PENDING_TIME + 3;
-export const PENDING_BYTES = (PENDING_CONSUMER + 1) * 4;
+export const PENDING_COUNT_TOP = PENDING_CONSUMER + 1;
+export const PENDING_WORDS = PENDING_COUNT_TOP + 1;
+
+/** Active time of a consumer that was never given an entry. */
+export const NEVER = -1;
+/** Highest number of deliveries, which XNACK FATAL sets. */
+export const DELIVERIES_MAX = 2n ** 63n - 1n;
+const DELIVERIES_MAX_BEFORE = 2n ** 48n - 1n;
+
+/** Limits a number of deliveries to what this machine version stores. */
+export function limitDeliveries(count: bigint, machineVersion: number): bigint {
+  const max = machineVersion < NEWER_COMMANDS_SINCE ? DELIVERIES_MAX_BEFORE : DELIVERIES_MAX;
+  return count > max ? max : count;
+}
+
+export const PRODUCER_FIRST = 1;
+export const PRODUCER_LAST = PRODUCER_FIRST + 1;
+export const PRODUCER_COUNT = PRODUCER_LAST + 1;
+export const PRODUCER_SEED = PRODUCER_COUNT + 1;
+export const PRODUCER_WORDS = PRODUCER_SEED + 2;
+
+export const RECEIPT_ID = 1;
+export const RECEIPT_NEXT = RECEIPT_ID + ID_WORDS;
+export const RECEIPT_WORDS = RECEIPT_NEXT + 1;
+
+/** RDB types of Redis 5.0, 7.0, 7.2, 8.6 and 8.8. */
+export const RdbStream = { version1: 15, version2: 19, version3: 21, version4: 26, version5: 27 } as const;
 
 /** Flags of an entry. */
 export const DELETED = 1;

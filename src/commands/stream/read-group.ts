@@ -1,22 +1,41 @@
-// Command XREADGROUP: new entries of a group, or those that the consumer has not acknowledged.
+// Command XREADGROUP: new entries of a group and with CLAIM idle ones, or those that the consumer has not acknowledged.
 //
 // What must hold: a group's deliveries, and the consumers that wait for them, are state of the machine.
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
+import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { waitFor } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
 import { family, type CommandSpec } from '../spec.ts';
-import { findGroup, type GroupPlaces, noKeyOrGroup, type OpenGroup, repeatPending, repeatPosition } from './groups.ts';
+import {
+  findGroup,
+  type GroupPlaces,
+  noKeyOrGroup,
+  type OpenGroup,
+  repeatConsumer,
+  repeatPending,
+  repeatPosition,
+} from './groups.ts';
+import { claimableFromMs, idleEntries } from './idle.ts';
 import { compareIds, copyId, ID_MAX, type Id, increment, newId } from './ids.ts';
 import { hasGapBehind, setDistance } from './lag.ts';
-import { ADDED, addOne, CONSUMER_PENDING, GROUP_LAST_ID, GROUP_PENDING, GROUP_READ, LAST_ID } from './layout.ts';
+import {
+  ADDED,
+  addOne,
+  CONSUMER_PENDING,
+  GROUP_LAST_ID,
+  GROUP_PENDING,
+  GROUP_READ,
+  LAST_ID,
+  limitDeliveries,
+} from './layout.ts';
 import { isSign, parseRead, readWaits, pushStreams, type ReadOptions } from './read-options.ts';
 import { badId, beginStreams, idAt, isStream, nameStream, replyEntry, replyId, WAITED_COUNT } from './values.ts';
 
-const lastId =
-  'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.';
+const meaningless = (sign: string): string =>
+  `ERR The ${sign} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The ${sign} ID would just return an empty result set.`;
 const keyGone = 'UNBLOCKED the stream key no longer exists';
 const groupGone = 'NOGROUP the consumer group this client was blocked on no longer exists';
 
@@ -43,7 +62,8 @@ function sourceAt(
   const isNew = isSign(args, i, '>') || (id !== undefined && compareIds(id, 0, ID_MAX, 0) === 0);
   const after = isNew ? undefined : id;
   if (group === undefined) return `${noKeyOrGroup(context, at, groupAt)} in XREADGROUP with GROUP option`;
-  if (isSign(args, i, '$')) return lastId;
+  if (isSign(args, i, '$')) return meaningless('$');
+  if (isSign(args, i, '+') && context.machineVersion >= NEWER_COMMANDS_SINCE) return meaningless('+');
   return !isNew && after === undefined ? badId : { at, group, after };
 }
 
@@ -53,41 +73,62 @@ function hasNew({ at, key, own, streams }: OpenGroup): boolean {
   return cursor.valid && compareIds(cursor.id, 0, own, at + GROUP_LAST_ID) > 0;
 }
 
+/** What the client gets of a stream. `entries`: new ones or its history. `claims`: idle ones before these. */
+const Yield = { nothing: 0, entries: 1, claims: 2 } as const;
+
 function handleReadGroup(context: CommandContext): void {
-  const { args, reply } = context;
-  const options = parseRead(args, true);
+  const { args, nowMs, reply } = context;
+  const options = parseRead(args, true, context.machineVersion);
   if (typeof options === 'string') return reply.error(options);
   if (context.comeKey !== 0) return serveWaiting(context, options);
   const { count, idsAt } = options;
   // Keep one byte a stream, since a command may name millions. The choice of streams is made before any delivery.
-  const hasSome = new Uint8Array(args.count - idsAt);
+  const yields = new Uint8Array(args.count - idsAt);
   let found = 0;
+  let claims = options.claimMs >= 0;
+  let dueMs = Infinity;
   for (let i = idsAt; i < args.count; i++) {
     const source = sourceAt(context, options, i);
     if (source === undefined) return;
     if (typeof source === 'string') return reply.error(source);
-    if (source.after === undefined && !hasNew(source.group)) continue;
-    hasSome[i - idsAt] = 1;
+    // Reading a history turns CLAIM off for the following streams too, as in Redis.
+    claims &&= source.after === undefined;
+    if (source.after === undefined && !hasNew(source.group)) {
+      const fromMs = claims ? claimableFromMs(source.group, options.claimMs) : Infinity;
+      dueMs = Math.min(dueMs, fromMs);
+      if (fromMs > nowMs) continue;
+    }
+    yields[i - idsAt] = claims ? Yield.claims : Yield.entries;
     found++;
   }
-  if (found === 0) {
-    if (options.blockMs < 0 || !waitForMore(context, options)) reply.nullArray();
-    return;
+  if (found > 0) beginStreams(context, found);
+  for (let i = idsAt; i < args.count; i++) {
+    const source = sourceAt(context, options, i) as Source;
+    if (yields[i - idsAt] === Yield.nothing) source.group.noteAttempt(context, placesOf(options, source));
+    else give(context, options, source, count === 0 ? Infinity : count, yields[i - idsAt] === Yield.claims);
   }
-  beginStreams(context, found);
-  for (let i = idsAt; i < args.count; i++)
-    if (hasSome[i - idsAt] === 1)
-      give(context, options, sourceAt(context, options, i) as Source, count === 0 ? Infinity : count);
+  if (found === 0 && (options.blockMs < 0 || !waitForMore(context, options, dueMs))) reply.nullArray();
 }
 
-/** Returns false if the client can't wait. */
-function waitForMore(context: CommandContext, { blockMs, groupAt, idsAt, keysAt }: ReadOptions): boolean {
+const placesOf = ({ groupAt }: ReadOptions, { at }: Source): GroupPlaces => ({
+  key: at,
+  group: groupAt,
+  consumer: groupAt + 1,
+});
+
+/** Returns false if the client can't wait. `dueMs`: the time from which it could claim an entry. */
+function waitForMore(context: CommandContext, options: ReadOptions, dueMs: number): boolean {
+  const { blockMs, claimMs, groupAt, idsAt, keysAt } = options;
   if (!waitFor(context, ValueType.stream, keysAt, idsAt, blockMs)) return false;
-  context.waits = { ...context.waits!, group: context.args.latin1(groupAt) };
+  context.waits = {
+    ...context.waits!,
+    group: context.args.latin1(groupAt),
+    ...(claimMs < 0 ? {} : { claimMs, dueMs }),
+  };
   return true;
 }
 
-/** Serves a client whose key has changed or gone. */
+/** Serves a client whose key has changed or gone, or whose time to claim may have come. */
 function serveWaiting(context: CommandContext, options: ReadOptions): void {
   const { keyspace, reply } = context;
   const at = context.comeKey;
@@ -95,36 +136,49 @@ function serveWaiting(context: CommandContext, options: ReadOptions): void {
   if (key === 0 || keyspace.type(key) !== ValueType.stream) return reply.error(keyGone);
   const group = findGroup(context, key, options.groupAt);
   if (group === undefined) return reply.error(groupGone);
-  // Entries deleted meanwhile count too, as in Redis.
-  if (compareIds(group.words, group.root + LAST_ID, group.own, group.at + GROUP_LAST_ID) <= 0) {
-    waitForMore(context, options);
+  const claims = options.claimMs >= 0;
+  // Below version 5 entries deleted meanwhile count too, as in Redis 7.0.
+  const isBehind =
+    compareIds(group.words, group.root + LAST_ID, group.own, group.at + GROUP_LAST_ID) > 0 &&
+    (context.machineVersion < NEWER_COMMANDS_SINCE || hasNew(group));
+  const dueMs = isBehind ? 0 : claims ? claimableFromMs(group, options.claimMs) : Infinity;
+  if (dueMs > context.nowMs) {
+    waitForMore(context, options, dueMs);
     return;
   }
   beginStreams(context, 1);
-  give(context, options, { at, group, after: undefined }, options.count === 0 ? WAITED_COUNT : options.count);
+  give(context, options, { at, group, after: undefined }, options.count === 0 ? WAITED_COUNT : options.count, claims);
 }
 
+/** Consumer that gets entries of one stream. */
+interface Receiver {
+  readonly group: OpenGroup;
+  readonly places: GroupPlaces;
+  readonly consumer: Handle;
+}
+
+const NO_ENTRIES = new Uint32Array(0);
+
 /** Delivers and replies the entries of one stream. */
-function give(context: CommandContext, options: ReadOptions, { after, at, group }: Source, count: number): void {
+function give(context: CommandContext, options: ReadOptions, source: Source, count: number, claims: boolean): void {
   const { args, reply } = context;
+  const { after, at, group } = source;
   nameStream(reply, args.bytes, args.start(at), args.end(at));
   group.begin(context.db);
-  const places = { key: at, group: options.groupAt, consumer: options.groupAt + 1 };
-  const consumer = group.seenConsumer(context, places.consumer);
+  const places = placesOf(options, source);
+  const idle = claims ? idleEntries(group, context.nowMs - options.claimMs, count) : NO_ENTRIES;
   const isPending = after !== undefined || !options.isAcknowledged;
-  const given =
-    after === undefined
-      ? deliverNew(context, group, places, consumer, count, isPending)
-      : deliverAgain(context, group, places, consumer, after, count);
+  const isActive = idle.length > 0 || (after === undefined && isPending);
+  const receiver = { group, places, consumer: group.seenConsumer(context, places.consumer, isActive) };
+  let given: number;
+  if (after === undefined) {
+    const mark = reply.beginArray();
+    for (const entry of idle) claim(context, receiver, entry);
+    given = idle.length + deliverNew(context, receiver, count - idle.length, isPending, claims);
+    reply.endArray(mark, given);
+  } else given = deliverAgain(context, receiver, after, count);
   // Otherwise the entries' own commands create the consumer on replicas.
-  if (given === 0 || !isPending)
-    context.listener?.repeat?.([
-      'XGROUP',
-      'CREATECONSUMER',
-      args.view(at),
-      args.view(places.group),
-      args.view(places.consumer),
-    ]);
+  if (given === 0 || !isPending) repeatConsumer(context, places);
   if (!isPending) repeatPosition(context, group, places);
   group.end(context.db);
   context.dirty++;
@@ -132,18 +186,33 @@ function give(context: CommandContext, options: ReadOptions, { after, at, group 
 
 const start = newId();
 
-/** Returns how many. */
+/** Replies an idle entry, with its idle time and earlier deliveries, and delivers it. */
+function claim(context: CommandContext, receiver: Receiver, entry: Handle): void {
+  const { nowMs, reply } = context;
+  const { form, key, streams } = receiver.group;
+  copyId(form.words(entry), form.at(entry), start, 0);
+  replyEntry(reply, streams.seek(key, start, false), 2);
+  reply.integer(nowMs - form.timeOf(entry));
+  reply.bigInteger(form.countOf(entry));
+  redeliver(context, receiver, entry);
+}
+
+function redeliver(context: CommandContext, { group, places, consumer }: Receiver, entry: Handle): void {
+  const count = limitDeliveries(group.form.countOf(entry) + 1n, context.machineVersion);
+  group.form.deliver(group.words, group.root, group.handle, entry, consumer, context.nowMs, count);
+  repeatPending(context, group, places, entry);
+}
+
+/** Returns how many. `claims`: entries have the form of claimed ones, with zeros for idle time and deliveries. */
 function deliverNew(
   context: CommandContext,
-  group: OpenGroup,
-  places: GroupPlaces,
-  consumer: Handle,
+  { group, places, consumer }: Receiver,
   count: number,
   isPending: boolean,
+  claims: boolean,
 ): number {
   const { nowMs, reply } = context;
   const { at, form, key, own, root, streams, words } = group;
-  const mark = reply.beginArray();
   let given = 0;
   copyId(own, at + GROUP_LAST_ID, start, 0);
   if (increment(start)) {
@@ -155,31 +224,28 @@ function deliverNew(
         else if (words[root + ADDED] !== 0 || words[root + ADDED + 1] !== 0)
           setDistance(words, root, id, 0, own, at + GROUP_READ);
         copyId(id, 0, own, at + GROUP_LAST_ID);
-        replyEntry(reply, cursor);
+        replyEntry(reply, cursor, claims ? 2 : 0);
+        if (claims) {
+          reply.integer(0);
+          reply.integer(0);
+        }
         if (!isPending) continue;
         // Already pending if XGROUP SETID has moved the group back.
         let entry = form.pending.size(own, at + GROUP_PENDING) === 0 ? 0 : form.findPending(group.handle, id, 0);
-        if (entry === 0) entry = form.addPending(words, root, group.handle, consumer, id, 0, nowMs, 1);
-        else form.deliver(words, root, group.handle, entry, consumer, nowMs, 1);
+        if (entry === 0) entry = form.addPending(words, root, group.handle, consumer, id, 0, nowMs, 1n);
+        else form.deliver(words, root, group.handle, entry, consumer, nowMs, 1n);
         repeatPending(context, group, places, entry);
       }
     });
   }
-  reply.endArray(mark, given);
   return given;
 }
 
 /** Delivers pending entries after an id again. Returns how many still exist. */
-function deliverAgain(
-  context: CommandContext,
-  group: OpenGroup,
-  places: GroupPlaces,
-  consumer: Handle,
-  after: Id,
-  count: number,
-): number {
-  const { nowMs, reply } = context;
-  const { form, key, root, streams, words } = group;
+function deliverAgain(context: CommandContext, receiver: Receiver, after: Id, count: number): number {
+  const { reply } = context;
+  const { consumer, group } = receiver;
+  const { form, key, streams } = group;
   const mark = reply.beginArray();
   let given = 0;
   let delivered = 0;
@@ -192,8 +258,7 @@ function deliverAgain(
     copyId(form.words(entry), form.at(entry), start, 0);
     if (streams.has(key, start)) {
       replyEntry(reply, streams.cursor);
-      form.deliver(words, root, group.handle, entry, consumer, nowMs, form.countOf(entry) + 1);
-      repeatPending(context, group, places, entry);
+      redeliver(context, receiver, entry);
       delivered++;
     } else {
       // The entry was deleted meanwhile.
@@ -211,6 +276,11 @@ function fault(args: Args): string | undefined {
   return typeof options === 'string' ? options : undefined;
 }
 
+function findClaim(args: Args): string | undefined {
+  const options = parseRead(args, true);
+  return typeof options !== 'string' && options.claimMs >= 0 ? 'CLAIM' : undefined;
+}
+
 const command = family({ group: 'stream', categories: ['stream'] });
 
 export const streamReadGroupCommands: readonly CommandSpec[] = [
@@ -224,6 +294,7 @@ export const streamReadGroupCommands: readonly CommandSpec[] = [
     keyFlags: ['RO', 'access'],
     since: '5.0.0',
     machineVersion: 3,
+    laterOptions: { machineVersion: NEWER_COMMANDS_SINCE, find: findClaim },
     summary: 'Gives a consumer of a group new entries of streams, or those that it has not acknowledged',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
     waitsWhen: (args) => readWaits(args, true),

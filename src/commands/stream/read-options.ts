@@ -1,12 +1,13 @@
 // Arguments of XREAD and XREADGROUP.
 import type { Args } from '../../resp/args.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { Errors } from '../errors.ts';
 
 const unbalanced = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
 const noGroup = 'ERR Missing GROUP option for XREADGROUP';
 const groupOfRead = 'ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.';
 const noackOfRead = 'ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.';
+const claimOfRead = 'ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.';
 const timeoutNoInteger = 'ERR timeout is not an integer or out of range';
 const timeoutNegative = 'ERR timeout is negative';
 
@@ -15,6 +16,8 @@ export interface ReadOptions {
   blockMs: number;
   /** Most entries of each stream; 0: all. */
   count: number;
+  /** Idle time from which pending entries are claimed; −1: none are. */
+  claimMs: number;
   isAcknowledged: boolean;
   /** Position of the group, which the consumer follows; 0: none. */
   groupAt: number;
@@ -24,8 +27,16 @@ export interface ReadOptions {
 }
 
 /** Returns errors as text. */
-export function parseRead(args: Args, hasGroup: boolean): ReadOptions | string {
-  const options: ReadOptions = { blockMs: -1, count: 0, isAcknowledged: false, groupAt: 0, keysAt: 0, idsAt: 0 };
+export function parseRead(args: Args, hasGroup: boolean, machineVersion = NEWER_COMMANDS_SINCE): ReadOptions | string {
+  const options: ReadOptions = {
+    blockMs: -1,
+    count: 0,
+    claimMs: -1,
+    isAcknowledged: false,
+    groupAt: 0,
+    keysAt: 0,
+    idsAt: 0,
+  };
   for (let i = 1; i < args.count && options.keysAt === 0; i++) {
     const more = args.count - 1 - i;
     if (more > 0 && args.is(i, 'BLOCK')) {
@@ -35,6 +46,11 @@ export function parseRead(args: Args, hasGroup: boolean): ReadOptions | string {
     } else if (more > 0 && args.is(i, 'COUNT')) {
       options.count = Math.max(0, integerClamped(args, ++i));
       if (Number.isNaN(options.count)) return Errors.notInteger;
+    } else if (more > 0 && args.is(i, 'CLAIM') && machineVersion >= NEWER_COMMANDS_SINCE) {
+      if (!hasGroup) return claimOfRead;
+      options.claimMs = integerClamped(args, ++i);
+      if (Number.isNaN(options.claimMs)) return 'ERR min-idle-time is not an integer or out of range';
+      if (options.claimMs < 0) return 'ERR min-idle-time must be a positive integer';
     } else if (more > 0 && args.is(i, 'STREAMS')) {
       if (more % 2 !== 0) return unbalanced;
       options.keysAt = i + 1;
@@ -55,7 +71,7 @@ export function parseRead(args: Args, hasGroup: boolean): ReadOptions | string {
 /** Pushes the positions of the keys, as far as the arguments are valid. */
 export function pushStreams(args: Args, push: (position: number) => void): void {
   for (let i = 1; i < args.count; i++) {
-    if (args.is(i, 'BLOCK') || args.is(i, 'COUNT')) i++;
+    if (args.is(i, 'BLOCK') || args.is(i, 'COUNT') || args.is(i, 'CLAIM')) i++;
     else if (args.is(i, 'GROUP')) i += 2;
     else if (args.is(i, 'STREAMS')) {
       const end = i + 1 + Math.floor((args.count - 1 - i) / 2);
@@ -65,7 +81,7 @@ export function pushStreams(args: Args, push: (position: number) => void): void 
   }
 }
 
-export function isSign(args: Args, i: number, sign: '$' | '>'): boolean {
+export function isSign(args: Args, i: number, sign: '$' | '>' | '+'): boolean {
   return args.length(i) === 1 && args.bytes[args.start(i)] === sign.charCodeAt(0);
 }
 

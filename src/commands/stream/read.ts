@@ -1,9 +1,11 @@
 // Command XREAD.
+import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
+import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { family, type CommandSpec } from '../spec.ts';
-import { compareIds, copyId, ID_MAX, type Id, increment, newId } from './ids.ts';
+import { compareIds, copyId, decrement, ID_MAX, type Id, increment, newId } from './ids.ts';
 import { LAST_ID } from './layout.ts';
 import { streamReadGroupCommands } from './read-group.ts';
 import { isSign, parseRead, readWaits, pushStreams, type ReadOptions } from './read-options.ts';
@@ -25,6 +27,7 @@ function idsKnown(context: CommandContext, { idsAt, keysAt }: ReadOptions): Id[]
       const streams = streamsOf(keyspace);
       if (key !== 0) copyId(streams.words(key), streams.root(key) + LAST_ID, id, 0);
     }
+    if (isSign(args, i, '+') && context.machineVersion >= NEWER_COMMANDS_SINCE) id = beforeLast(context, key);
     if (id === undefined) {
       reply.error(isSign(args, i, '>') ? noGroupId : badId);
       return undefined;
@@ -32,6 +35,23 @@ function idsKnown(context: CommandContext, { idsAt, keysAt }: ReadOptions): Id[]
     ids.push(id);
   }
   return ids;
+}
+
+/** Returns the id before the last entry's; 0-0 if there is no entry. */
+function beforeLast({ keyspace }: CommandContext, key: Handle): Id {
+  const id = newId();
+  const cursor = key === 0 ? undefined : streamsOf(keyspace).seek(key, ID_MAX, true);
+  if (cursor?.valid !== true) return id;
+  id.set(cursor.id);
+  decrement(id);
+  return id;
+}
+
+function findLastSign(args: Args): string | undefined {
+  const options = parseRead(args, false);
+  if (typeof options === 'string') return undefined;
+  for (let i = options.idsAt; i < args.count; i++) if (isSign(args, i, '+')) return '+';
+  return undefined;
 }
 
 /** Returns whether an entry follows this id. */
@@ -42,7 +62,7 @@ function hasMore({ keyspace }: CommandContext, key: Handle, id: Id): boolean {
 
 function handleRead(context: CommandContext): void {
   const { args, reply } = context;
-  const options = parseRead(args, false);
+  const options = parseRead(args, false, context.machineVersion);
   if (typeof options === 'string') return reply.error(options);
   const ids = idsKnown(context, options);
   if (ids === undefined) return;
@@ -72,6 +92,7 @@ function waitForMore(
 ): void {
   const { args } = context;
   const names = Array.from({ length: idsAt - keysAt }, (_, i) => args.copy(keysAt + i));
+  const wantsLast = names.map((_, i) => isSign(args, idsAt + i, '+'));
   context.waitsHere = {
     keys: names.map((name) => Buffer.from(name).toString('latin1')),
     timeoutMs: blockMs,
@@ -80,12 +101,13 @@ function waitForMore(
       const key = later.lookupReadOf(name, 0, name.length);
       if (key === 0 || later.keyspace.type(key) !== ValueType.stream) return false;
       const streams = streamsOf(later.keyspace);
+      if (wantsLast[i]! && streams.count(key) === 0) return false;
       // Entries deleted meanwhile count too, as in Redis.
       if (compareIds(streams.words(key), streams.root(key) + LAST_ID, ids[i]!, 0) <= 0) return false;
       beginStreams(later, 1);
       nameStream(later.reply, name, 0, name.length);
       const start = newId();
-      copyId(ids[i]!, 0, start, 0);
+      start.set(wantsLast[i]! ? beforeLast(later, key) : ids[i]!);
       increment(start);
       replyRange(later, key, start, ID_MAX, count === 0 ? WAITED_COUNT : count, false);
       return true;
@@ -105,6 +127,7 @@ export const streamReadCommands: readonly CommandSpec[] = [
     keyFlags: ['RO', 'access'],
     since: '5.0.0',
     machineVersion: 3,
+    laterOptions: { machineVersion: NEWER_COMMANDS_SINCE, find: findLastSign },
     summary: 'The entries of streams behind those that are known',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
     waitsWhen: (args) => readWaits(args, false),

@@ -1,30 +1,41 @@
 // Reads streams from RDB files since Redis 5.0. Everything is checked first, since blocks are taken over unchanged.
+// Below machine version 5 it drops what Redis 7.0 lacks, as RESTORE did then.
 import { copyBytes } from '../../base/bytes.ts';
+import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
 import { StringSpan } from '../../base/string-span.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
 import { ValueFault, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
+import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
+import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { ID_BYTES, type Id, newId } from './ids.ts';
 import { setDistance } from './lag.ts';
 import {
   ADDED,
+  bigintAt,
   DELETED,
   DELETED_ID,
   STREAM_ENTRY_BYTES_MAX,
   FIRST_ID,
+  GROUP_CONSUMERS,
   GROUP_LAST_ID,
   GROUP_READ,
+  GROUPS,
+  IDMP_ADDED,
   LAST_ID,
   LENGTH,
+  limitDeliveries,
+  NEVER,
+  RdbStream,
   SAME_FIELDS,
   setNumber,
 } from './layout.ts';
-import { RdbStream, type Streams } from './streams.ts';
+import type { Streams } from './streams.ts';
 
 const TIME_MS_MAX = 2 ** 48 - 1;
 
-/** Consumer of entries that have none (XNACK in Redis 8.8), which XPENDING there shows with an empty name. */
+/** Name of the consumer that gets released entries below machine version 5. */
 const NOBODY = new Uint8Array(0);
 
 /** Part to read next. */
@@ -39,15 +50,17 @@ const Part = {
   owned: 7,
   producers: 8,
   producer: 9,
-  produced: 10,
+  receipt: 10,
   counters: 11,
-  givenUp: 12,
-  givenUpOne: 13,
+  released: 12,
+  releasedOne: 13,
 } as const;
 type Part = (typeof Part)[keyof typeof Part];
 
 export class StreamReader implements ValueReader {
   readonly #streams: Streams;
+  readonly #machineVersion: number;
+  readonly #isNewer: boolean;
   readonly #list = new Listpack();
   readonly #span = new StringSpan();
   readonly #packed = new StringSpan();
@@ -69,9 +82,13 @@ export class StreamReader implements ValueReader {
   #root = 0;
   #group: Handle = 0;
   #consumer: Handle = 0;
+  /** Name of the current producer. */
+  #producer: ByteSpan = new StringSpan();
 
-  constructor(streams: Streams) {
+  constructor(streams: Streams, machineVersion = NEWER_COMMANDS_SINCE) {
     this.#streams = streams;
+    this.#machineVersion = machineVersion;
+    this.#isNewer = machineVersion >= NEWER_COMMANDS_SINCE;
   }
 
   begin(db: Database, key: ByteSpan, rdbType: number): void {
@@ -79,6 +96,7 @@ export class StreamReader implements ValueReader {
     this.#key = copyBytes(key.bytes, key.start, key.end);
     this.#type = rdbType;
     this.#part = Part.blocks;
+    this.#pending = 0;
   }
 
   /** Requires that something was read: before that, reading may start again. */
@@ -126,16 +144,16 @@ export class StreamReader implements ValueReader {
       case Part.owned:
         this.#readOwned(input);
         return --this.#pending === 0 && this.#nextConsumer();
-      case Part.givenUp:
+      case Part.released:
         this.#pending = input.length();
         if (this.#pending === 0) return this.#endGroup();
-        this.#part = Part.givenUpOne;
+        this.#part = Part.releasedOne;
         return false;
-      case Part.givenUpOne:
-        this.#readGivenUp(input);
+      case Part.releasedOne:
+        this.#readReleased(input);
         return --this.#pending === 0 && this.#endGroup();
       default:
-        return this.#skipProducers(input);
+        return this.#readProducers(input);
     }
   }
 
@@ -150,7 +168,7 @@ export class StreamReader implements ValueReader {
       return false;
     }
     if (this.#type < RdbStream.version5) return this.#endGroup();
-    this.#part = Part.givenUp;
+    this.#part = Part.released;
     return false;
   }
 
@@ -267,7 +285,8 @@ export class StreamReader implements ValueReader {
     input.bytes(ID_BYTES, span);
     this.#takeId(span);
     const timeMs = input.int64();
-    const count = input.length();
+    input.wideLength(this.#numbers, 0);
+    const count = limitDeliveries(BigInt.asUintN(64, bigintAt(this.#numbers, 0)), this.#machineVersion);
     if (!this.#streams.form.groups.addLoose(this.#group, this.#id, 0, kept(timeMs), count))
       throw new ValueFault('a stream that has a pending entry twice');
   }
@@ -277,13 +296,13 @@ export class StreamReader implements ValueReader {
     const span = this.#span;
     input.string(span);
     const seenMs = input.int64();
-    // Skip the time of the consumer's last entry, which Redis 7.0 and Holdfast don't have.
-    if (this.#type >= RdbStream.version3) input.int64();
+    const activeMs = this.#type >= RdbStream.version3 ? input.int64() : undefined;
     this.#pending = input.length();
     if (groups.findConsumer(this.#group, span.bytes, span.start, span.end) !== 0)
       throw new ValueFault('a stream that has a consumer twice');
     this.#consumer = groups.addConsumer(this.#words, this.#root, this.#group, span.bytes, span.start, span.end);
-    groups.see(this.#words, this.#root, this.#group, this.#consumer, kept(seenMs));
+    const active = this.#isNewer && activeMs !== undefined ? keptActive(activeMs) : kept(seenMs);
+    groups.see(this.#words, this.#root, this.#group, this.#consumer, kept(seenMs), active);
   }
 
   #readOwned(input: ValueInput): void {
@@ -301,42 +320,89 @@ export class StreamReader implements ValueReader {
     this.#loose--;
   }
 
-  #readGivenUp(input: ValueInput): void {
+  #readReleased(input: ValueInput): void {
     const { groups } = this.#streams.form;
     // Read first, change later: at the end of the input this part is read again.
     input.bytes(ID_BYTES, this.#span);
     this.#takeId(this.#span);
-    this.#consumer =
-      groups.findConsumer(this.#group, NOBODY, 0, 0) ||
-      groups.addConsumer(this.#words, this.#root, this.#group, NOBODY, 0, 0);
+    this.#consumer = this.#isNewer
+      ? 0
+      : groups.findConsumer(this.#group, NOBODY, 0, 0) ||
+        groups.addConsumer(this.#words, this.#root, this.#group, NOBODY, 0, 0);
     this.#own();
   }
 
-  /** Skips ids that Redis 8.6 uses to recognize repeated entries; Holdfast has no place for them. */
-  #skipProducers(input: ValueInput): boolean {
-    if (this.#part === Part.producers) {
-      input.length();
-      input.length();
-      this.#consumers = input.length();
-      this.#part = this.#consumers > 0 ? Part.producer : Part.counters;
-    } else if (this.#part === Part.producer) {
-      input.string(this.#span);
-      this.#pending = input.length();
-      this.#consumers--;
-      this.#part = this.#pending > 0 ? Part.produced : this.#consumers > 0 ? Part.producer : Part.counters;
-    } else if (this.#part === Part.produced) {
-      input.string(this.#span);
-      input.length();
-      input.length();
-      if (--this.#pending === 0) this.#part = this.#consumers > 0 ? Part.producer : Part.counters;
-    } else {
-      input.length();
-      input.length();
+  /** Reads the next part of the state of idempotent adds. `#consumers` counts the producers. */
+  #readProducers(input: ValueInput): boolean {
+    const span = this.#span;
+    const numbers = this.#numbers;
+    if (this.#part === Part.counters) {
+      for (const at of [0, 2]) input.wideLength(numbers, at);
+      if (this.#isNewer) this.#words.set(numbers.subarray(0, 4), this.#root + IDMP_ADDED);
       return true;
     }
+    if (this.#part === Part.producers) {
+      const [seconds, size] = [input.length(), input.length()];
+      this.#consumers = input.length();
+      if (this.#isNewer) this.#setLimits(seconds, size);
+    } else if (this.#part === Part.producer) {
+      input.string(span);
+      this.#pending = input.length();
+      this.#producer = { bytes: copyBytes(span.bytes, span.start, span.end), start: 0, end: span.length };
+      this.#consumers--;
+    } else {
+      input.string(span);
+      for (const at of [0, 2]) input.wideLength(this.#id, at);
+      if (this.#isNewer) this.#addReceipt(span);
+      this.#pending--;
+    }
+    this.#part = this.#pending > 0 ? Part.receipt : this.#consumers > 0 ? Part.producer : Part.counters;
     return false;
+  }
+
+  #setLimits(seconds: number, size: number): void {
+    for (const [name, value] of [
+      ['stream-idmp-duration', seconds],
+      ['stream-idmp-maxsize', size],
+    ] as const) {
+      const { min, max } = REPLICATED_SETTING_RANGES[name];
+      if (value < min || value > max) throw new ValueFault(`a stream whose ${name} is ${value}, not ${min} to ${max}`);
+    }
+    this.#streams.form.producers.setLimits(this.#words, this.#root, seconds, size);
+  }
+
+  #addReceipt(ownId: ByteSpan): void {
+    const { producers } = this.#streams.form;
+    if (Math.max(this.#producer.end, ownId.end - ownId.start) > STREAM_ENTRY_BYTES_MAX)
+      throw new ValueFault(`a stream with a producer's name or id of more than ${STREAM_ENTRY_BYTES_MAX} bytes`);
+    if (producers.findReceipt(this.#words, this.#root, this.#producer, ownId) !== 0)
+      throw new ValueFault('a stream that has an idempotent id twice');
+    producers.add(this.#words, this.#root, this.#producer, ownId, this.#id, 0);
+  }
+
+  /** Reads the active times of one group's consumers (writer.ts). */
+  note(h: Handle, { bytes, start, end }: ByteSpan): void {
+    if (!this.#isNewer) return;
+    const streams = this.#streams;
+    const { groups } = streams.form;
+    const [words, root] = [streams.words(h), streams.root(h)];
+    const view = new DataView(bytes.buffer, bytes.byteOffset + start, end - start);
+    const numberAt = (i: number): number => Number(view.getBigUint64(8 * i, true));
+    const cursor = new BTreeCursor();
+    groups.names.seekRank(words, root + GROUPS, view.byteLength < 8 ? -1 : numberAt(0), cursor);
+    if (!cursor.valid) throw new ValueFault('a stream with active times of a group that it lacks');
+    const group = cursor.handle;
+    const [own, at] = [groups.words(group), groups.at(group) + GROUP_CONSUMERS];
+    if (view.byteLength !== 8 * (1 + groups.consumers.size(own, at)))
+      throw new ValueFault('a stream whose active times do not match its consumers');
+    streams.begin(this.#db!, h);
+    groups.consumers.seekRank(own, at, 0, cursor);
+    for (let i = 1; cursor.valid; cursor.next(), i++)
+      groups.see(words, root, group, cursor.handle, groups.seenMsOf(cursor.handle), keptActive(numberAt(i) - 1));
+    streams.endQuietly(this.#db!, h);
   }
 }
 
 /** Clamps a time to its range. */
 const kept = (timeMs: number): number => Math.min(Math.max(0, timeMs), TIME_MS_MAX);
+const keptActive = (timeMs: number): number => (timeMs < 0 ? NEVER : kept(timeMs));

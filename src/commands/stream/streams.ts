@@ -2,6 +2,7 @@
 // them, and trimming by `~` depends on them.
 import { unreachable } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
+import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
@@ -21,16 +22,15 @@ import {
   BLOCK_HEAD_BYTES,
   BLOCKS,
   DELETED,
+  DELETED_ID,
   FIRST_ID,
   LAST_BLOCK,
   LAST_ID,
   LENGTH,
   SAME_FIELDS,
 } from './layout.ts';
-import { writeStream } from './writer.ts';
+import { rdbTypeOf, writeStream } from './writer.ts';
 
-/** RDB types of Redis 5.0, 7.0, 7.2, 8.6 and 8.8. */
-export const RdbStream = { version1: 15, version2: 19, version3: 21, version4: 26, version5: 27 } as const;
 /** Most bytes that an entry takes besides its texts: per text, and for the rest. */
 const TEXT_EXTRA_BYTES = 10;
 const ENTRY_EXTRA_BYTES = 64;
@@ -58,6 +58,14 @@ export interface Trim {
   readonly limit: number;
 }
 
+/** Decides entry by entry what a trim deletes. Must not use the shared cursor. */
+export interface TrimFilter {
+  /** Returns true if no entry from this id on may be deleted. */
+  keepsFrom(id: Id): boolean;
+  /** Returns true if the entry may be deleted, which it then is. */
+  admits(id: Id): boolean;
+}
+
 /** Returns the most bytes of an entry whose fields begin at argument `from`. */
 export function entryBytes(args: Args, from: number): number {
   let bytes = ENTRY_EXTRA_BYTES + TEXT_EXTRA_BYTES * (args.count - from);
@@ -82,7 +90,7 @@ export class Streams implements TypeValues {
 
   constructor(internals: KeyspaceContext) {
     this.#internals = internals;
-    this.form = new StreamForm(internals.memory);
+    this.form = new StreamForm(internals.memory, () => (internals.fields.mayHaveDeadlines = true));
     this.cursor = new EntryCursor(this.form);
     internals.records.kinds.register(ValueType.stream, Encoding.stream, this.form);
   }
@@ -125,6 +133,18 @@ export class Streams implements TypeValues {
     return h;
   }
 
+  /** Creates a missing key for a client, with the limits for receipts that the settings have now. */
+  createAs(db: Database, args: Args, i: number, settings: ReplicatedSettings): Handle {
+    const h = this.create(db, args.bytes, args.start(i), args.end(i));
+    this.form.producers.setLimits(
+      this.#words,
+      this.#root,
+      settings['stream-idmp-duration'],
+      settings['stream-idmp-maxsize'],
+    );
+    return h;
+  }
+
   begin(db: Database, h: Handle): void {
     db.beginChange(h);
     this.#words = this.words(h);
@@ -138,6 +158,12 @@ export class Streams implements TypeValues {
     for (const group of this.#cuts) records.addRootBytes(h, -this.form.groups.bytesOf(group));
     db.endChange(h);
     for (const group of this.#cuts.splice(0)) this.#discard(db, group);
+  }
+
+  /** Ends a change that left entries and groups as they were, apart from when a consumer was seen. */
+  endQuietly(db: Database, h: Handle): void {
+    this.form.digestRoot(this.#words, this.#root, 1);
+    db.endQuietChange(h);
   }
 
   /** Removes a group with everything in it. */
@@ -289,7 +315,7 @@ export class Streams implements TypeValues {
     this.form.digestBytes(this.#words, this.#root, block, start, list.end, 1);
   }
 
-  /** Returns false if there is none. */
+  /** Deletes an entry as XDEL does. Returns false if there is none. */
   remove(id: Id): boolean {
     const { cursor, form } = this;
     const [words, root] = [this.#words, this.#root];
@@ -303,6 +329,8 @@ export class Streams implements TypeValues {
       this.#markDeleted();
       this.#countDeleted(cursor.block, 1);
     }
+    if (compareIds(id, 0, words, root + DELETED_ID) > 0) copyId(id, 0, words, root + DELETED_ID);
+    if (compareIds(id, 0, words, root + FIRST_ID) === 0 || words[root + LENGTH] === 0) this.noteFirst();
     return true;
   }
 
@@ -365,26 +393,31 @@ export class Streams implements TypeValues {
     );
   }
 
-  /** Deletes entries from the start. Returns how many. */
-  trim(trim: Trim): number {
+  /** Deletes entries from the start. With a filter `~` only limits their number, as in Redis. Returns how many. */
+  trim(trim: Trim, filter?: TrimFilter): number {
     const { form } = this;
     const [words, root] = [this.#words, this.#root];
     const list = this.#list;
     let deleted = 0;
-    for (;;) {
-      form.blocks.seekRank(words, root + BLOCKS, 0, this.#blocks);
+    for (let rank = 0; ;) {
+      form.blocks.seekRank(words, root + BLOCKS, rank, this.#blocks);
       if (!this.#blocks.valid || (trim.minId === undefined && words[root + LENGTH]! <= trim.lengthMax)) break;
       const block = this.#blocks.handle;
       form.open(block, list);
       const entries = list.integer(list.first()).low;
       if (trim.limit > 0 && deleted + entries > trim.limit) break;
-      if (!this.#isBeyond(block, entries, trim)) {
-        if (!trim.isApproximate) deleted += this.#trimBlock(block, trim);
-        break;
+      const isBeyond = this.#isBeyond(block, entries, trim);
+      if (filter === undefined && !isBeyond && trim.isApproximate) break;
+      const count = filter === undefined && isBeyond ? entries : this.#markTrimmed(block, trim, filter);
+      deleted += count;
+      if (isBeyond && count === entries) {
+        form.remove(words, root, block);
+        this.#countOut(entries);
+        continue;
       }
-      form.remove(words, root, block);
-      this.#countOut(entries);
-      deleted += entries;
+      if (count > 0) this.#countDeleted(block, count);
+      if (!isBeyond) break;
+      rank++;
     }
     if (deleted > 0) this.noteFirst();
     return deleted;
@@ -397,19 +430,19 @@ export class Streams implements TypeValues {
     return compareIds(this.cursor.id, 0, minId, 0) < 0;
   }
 
-  /** Marks entries of the first block as deleted. Returns how many. */
-  #trimBlock(block: Handle, { lengthMax, minId }: Trim): number {
+  /** Marks entries of a block as deleted. Returns how many. */
+  #markTrimmed(block: Handle, { lengthMax, minId }: Trim, filter: TrimFilter | undefined): number {
     const { cursor } = this;
     const length = this.#words[this.#root + LENGTH]!;
     let deleted = 0;
     cursor.enterFirst(block);
     do {
       if (minId === undefined ? length - deleted <= lengthMax : compareIds(cursor.id, 0, minId, 0) >= 0) break;
-      if (cursor.isDeleted) continue;
+      if (filter?.keepsFrom(cursor.id) === true) break;
+      if (cursor.isDeleted || filter?.admits(cursor.id) === false) continue;
       this.#markDeleted();
       deleted++;
     } while (cursor.step());
-    this.#countDeleted(block, deleted);
     return deleted;
   }
 
@@ -442,12 +475,20 @@ export class Streams implements TypeValues {
     }
   }
 
-  rdbType(): number {
-    return RdbStream.version2;
+  rdbType(h: Handle, isPlain = false): number {
+    return rdbTypeOf(this.form, this.words(h), this.root(h), isPlain);
   }
 
-  write(h: Handle, at: number, output: ValueOutput): number {
-    return writeStream(this.form, this.words(h), this.root(h), at, output);
+  write(h: Handle, at: number, output: ValueOutput, isPlain = false): number {
+    return writeStream(this.form, this.words(h), this.root(h), at, output, isPlain);
+  }
+
+  dropRunOut(db: Database, h: Handle, nowMs: number, max: number): number {
+    if (this.form.producers.firstExpired(this.words(h), this.root(h), nowMs) === 0) return 0;
+    this.begin(db, h);
+    const dropped = this.form.producers.dropExpired(this.#words, this.#root, nowMs, max);
+    this.endQuietly(db, h);
+    return dropped;
   }
 
   isEnlarged(): boolean {

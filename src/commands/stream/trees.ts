@@ -1,4 +1,4 @@
-// Ordered trees of a stream: by id, or by name like memcmp. They are B+trees (store/memory/btree.ts), each in
+// Ordered trees of a stream: by id, by time, or by name like memcmp. They are B+trees (store/memory/btree.ts), each in
 // TREE_WORDS words of its owner; one object works on all in turn.
 import type { Memory } from '../../store/memory/allocator.ts';
 import type { BTreeCursor } from '../../store/memory/btree-cursor.ts';
@@ -6,7 +6,7 @@ import type { MemberOrder } from '../../store/memory/btree-nodes.ts';
 import { BTree } from '../../store/memory/btree.ts';
 import type { Handle } from '../../store/memory/segments.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
-import { compareIds, copyId, newId } from './ids.ts';
+import { compareIds, copyId, type Id, newId } from './ids.ts';
 import { NAME_LENGTH } from './layout.ts';
 
 const SIZE = 2;
@@ -62,15 +62,18 @@ class Tree {
   }
 }
 
+/** Compares the id that a record begins with to `wanted`. */
+const idOrder = (memory: Memory, wanted: Id): MemberOrder => ({
+  compare: (handle) => compareIds(memory.words[handle >>> SEGMENT_SHIFT]!, (handle & UNIT_MASK) << 1, wanted, 0),
+});
+
 /** Tree by the id that a record begins with. */
 export class IdTree extends Tree {
   /** Id to find. The B+tree's key is its milliseconds as a double, which rounds but keeps the order. */
   readonly #wanted: Uint32Array;
 
   constructor(memory: Memory, wanted = newId()) {
-    super(memory, {
-      compare: (handle) => compareIds(memory.words[handle >>> SEGMENT_SHIFT]!, (handle & UNIT_MASK) << 1, wanted, 0),
-    });
+    super(memory, idOrder(memory, wanted));
     this.#wanted = wanted;
   }
 
@@ -106,7 +109,47 @@ export class IdTree extends Tree {
   }
 }
 
-/** Tree by name. Records have it after `headWords` words. */
+/** Tree by a time, and then by the id that a record begins with. */
+export class TimeTree extends Tree {
+  readonly #memory: Memory;
+  readonly #wanted: Id;
+
+  constructor(memory: Memory, wanted = newId()) {
+    super(memory, idOrder(memory, wanted));
+    this.#memory = memory;
+    this.#wanted = wanted;
+  }
+
+  #want(words: Uint32Array, at: number, handle: Handle): void {
+    copyId(this.#memory.words[handle >>> SEGMENT_SHIFT]!, (handle & UNIT_MASK) << 1, this.#wanted, 0);
+    this.tree.load(words, at);
+  }
+
+  insert(words: Uint32Array, at: number, handle: Handle, time: number): void {
+    this.#want(words, at, handle);
+    this.tree.insert(time, handle, NO_BYTES, 0, 0);
+    this.tree.save(words, at);
+  }
+
+  remove(words: Uint32Array, at: number, handle: Handle, time: number): void {
+    this.#want(words, at, handle);
+    this.tree.remove(time, NO_BYTES, 0, 0);
+    this.tree.save(words, at);
+  }
+
+  /** Returns the number of records before this one. */
+  rank(words: Uint32Array, at: number, handle: Handle, time: number): number {
+    this.#want(words, at, handle);
+    return this.tree.rank(time, NO_BYTES, 0, 0);
+  }
+
+  countUpTo(words: Uint32Array, at: number, time: number): number {
+    this.tree.load(words, at);
+    return this.tree.countBelowScore(time, true);
+  }
+}
+
+/** Tree by name, or by a score and then by name. Records have the name after `headWords` words. */
 export class NameTree extends Tree {
   readonly #order: NameOrder;
 
@@ -115,23 +158,41 @@ export class NameTree extends Tree {
     this.#order = order;
   }
 
-  insert(words: Uint32Array, at: number, handle: Handle, bytes: Uint8Array, start: number, end: number): void {
+  insert(
+    words: Uint32Array,
+    at: number,
+    handle: Handle,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    score = 0,
+  ): void {
     this.tree.load(words, at);
-    this.tree.insert(0, handle, bytes, start, end);
+    this.tree.insert(score, handle, bytes, start, end);
     this.tree.save(words, at);
   }
 
-  remove(words: Uint32Array, at: number, bytes: Uint8Array, start: number, end: number): void {
+  remove(words: Uint32Array, at: number, bytes: Uint8Array, start: number, end: number, score = 0): void {
     this.tree.load(words, at);
-    this.tree.remove(0, bytes, start, end);
+    this.tree.remove(score, bytes, start, end);
     this.tree.save(words, at);
   }
 
   /** Returns 0 if there is none. */
-  find(words: Uint32Array, at: number, bytes: Uint8Array, start: number, end: number, cursor: BTreeCursor): Handle {
+  find(
+    words: Uint32Array,
+    at: number,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    cursor: BTreeCursor,
+    score = 0,
+  ): Handle {
     this.tree.load(words, at);
-    this.tree.seekKey(cursor, 0, bytes, start, end, false);
-    return cursor.valid && this.#order.compare(cursor.handle, bytes, start, end) === 0 ? cursor.handle : 0;
+    this.tree.seekKey(cursor, score, bytes, start, end, false);
+    const isFound =
+      cursor.valid && cursor.score === score && this.#order.compare(cursor.handle, bytes, start, end) === 0;
+    return isFound ? cursor.handle : 0;
   }
 }
 

@@ -1,10 +1,14 @@
-// Arguments of XADD and XTRIM on how much to keep.
+// Options of XADD and XTRIM.
 import type { Args } from '../../resp/args.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import type { CommandContext } from '../context.ts';
+import type { LaterOptions } from '../declaration.ts';
 import { Errors } from '../errors.ts';
 import { type Id, IdForm, newId, parseNewId } from './ids.ts';
+import { STREAM_ENTRY_BYTES_MAX } from './layout.ts';
+import { type Policy, policyAt } from './references.ts';
 import type { Trim } from './streams.ts';
-import { badId, idAt } from './values.ts';
+import { badId, idAt, tooLarge } from './values.ts';
 
 const twoStrategies = 'ERR syntax error, MAXLEN and MINID options at the same time are not compatible';
 const limitAlone = 'ERR syntax error, LIMIT cannot be used without specifying a trimming strategy';
@@ -12,6 +16,7 @@ const limitExact = 'ERR syntax error, LIMIT cannot be used without the special ~
 const noStrategy = 'ERR syntax error, XTRIM must be called with a trimming strategy';
 const negativeLength = 'ERR The MAXLEN argument must be >= 0.';
 const negativeLimit = 'ERR The LIMIT argument must be >= 0.';
+const givenId = 'ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs';
 
 /** Most blocks that `~` removes by default, and the entries that this means without a limit, or with a high one. */
 const BLOCKS_MAX = 100;
@@ -27,14 +32,27 @@ export interface TrimOptions {
   minId: Id | undefined;
   /** −1: not given. */
   limit: number;
+  policy: Policy | undefined;
+  /** Position of IDMP or IDMPAUTO; 0: not given. */
+  identityAt: number;
   createsStream: boolean;
   /** Form of XADD's id; none: `*`. */
   idForm: IdForm;
   readonly id: Id;
 }
 
+/** Facts that decide which options exist. An import may give the id of an idempotent add. */
+export type Dialect = Pick<CommandContext, 'machineVersion' | 'isImported'>;
+export const OF_CLIENT: Dialect = { machineVersion: NEWER_COMMANDS_SINCE, isImported: false };
+export const OF_IMPORT: Dialect = { machineVersion: NEWER_COMMANDS_SINCE, isImported: true };
+
 /** Parses from argument 2 on. Returns errors as text. */
-export function parseTrimOptions(args: Args, isAdd: boolean): TrimOptions | string {
+export function parseTrimOptions(
+  args: Args,
+  isAdd: boolean,
+  { machineVersion, isImported }: Dialect,
+): TrimOptions | string {
+  const isNewer = machineVersion >= NEWER_COMMANDS_SINCE;
   const options: TrimOptions = {
     at: 2,
     strategy: 'none',
@@ -42,6 +60,8 @@ export function parseTrimOptions(args: Args, isAdd: boolean): TrimOptions | stri
     lengthMax: 0,
     minId: undefined,
     limit: -1,
+    policy: undefined,
+    identityAt: 0,
     createsStream: true,
     idForm: IdForm.none,
     id: newId(),
@@ -57,16 +77,44 @@ export function parseTrimOptions(args: Args, isAdd: boolean): TrimOptions | stri
       options.limit = integerClamped(args, ++options.at);
       if (Number.isNaN(options.limit)) return Errors.notInteger;
       if (options.limit < 0) return negativeLimit;
-    } else if (!isAdd) return Errors.syntax;
+    } else if (isNewer && options.policy === undefined && policyAt(args, i) !== undefined)
+      options.policy = policyAt(args, i);
+    else if (!isAdd) return Errors.syntax;
     else if (args.is(i, 'NOMKSTREAM')) options.createsStream = false;
-    else {
+    else if (isNewer && ((hasMore && args.is(i, 'IDMPAUTO')) || (i + 2 < args.count && args.is(i, 'IDMP')))) {
+      const fault = parseIdentity(args, options);
+      if (fault !== undefined) return fault;
+    } else {
       options.idForm = parseNewId(args.bytes, args.start(i), args.end(i), options.id);
       if (options.idForm === IdForm.none) return badId;
+      if (options.identityAt !== 0 && !isImported) return givenId;
       break;
     }
   }
   if (options.strategy === 'none') return options.limit > 0 ? limitAlone : isAdd ? options : noStrategy;
   return options.limit >= 0 && !options.isApproximate ? limitExact : options;
+}
+
+export const laterTrimOptions = (isAdd: boolean): LaterOptions => ({
+  machineVersion: NEWER_COMMANDS_SINCE,
+  find: (args) => {
+    const options = parseTrimOptions(args, isAdd, OF_IMPORT);
+    if (typeof options === 'string') return undefined;
+    return options.identityAt === 0 ? options.policy : args.latin1(options.identityAt).toUpperCase();
+  },
+});
+
+/** Parses IDMP or IDMPAUTO. */
+function parseIdentity(args: Args, options: TrimOptions): string | undefined {
+  const i = options.at;
+  const isAuto = args.is(i, 'IDMPAUTO');
+  if (options.identityAt !== 0) return 'ERR syntax error, IDMP/IDMPAUTO specified multiple times';
+  options.identityAt = i;
+  options.at += isAuto ? 1 : 2;
+  if (args.length(i + 1) === 0)
+    return `ERR syntax error, ${isAuto ? 'IDMPAUTO' : 'IDMP'} requires a non-empty producer ID`;
+  if (args.length(options.at) === 0) return 'ERR syntax error, IDMP requires a non-empty idempotent ID';
+  return Math.max(args.length(i + 1), args.length(options.at)) > STREAM_ENTRY_BYTES_MAX ? tooLarge : undefined;
 }
 
 /** Parses MAXLEN or MINID. */

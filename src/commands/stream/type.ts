@@ -1,7 +1,8 @@
 import { ValueType } from '../../store/keyspace/types.ts';
 import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
+import { RdbStream } from './layout.ts';
 import { StreamReader } from './reader.ts';
-import { RdbStream, Streams } from './streams.ts';
+import { Streams } from './streams.ts';
 
 export const streamType: ValueTypeDefinition<Streams> = {
   type: ValueType.stream,
@@ -9,5 +10,5 @@ export const streamType: ValueTypeDefinition<Streams> = {
   rdbTypes: Object.values(RdbStream),
   rdbTypesOfVersion3: Object.values(RdbStream),
   open: (internals) => new Streams(internals),
-  reader: (streams) => new StreamReader(streams),
+  reader: (streams, { machineVersion }) => new StreamReader(streams, machineVersion),
 };

@@ -12,6 +12,7 @@ import { bigintAt } from './layout.ts';
 import type { Streams } from './streams.ts';
 
 export const badId = 'ERR Invalid stream ID specified as stream command argument';
+export const tooLarge = 'ERR Elements are too large to be stored';
 const badStart = 'ERR invalid start ID for the interval';
 const badEnd = 'ERR invalid end ID for the interval';
 const OPEN = 0x28;
@@ -31,6 +32,12 @@ export function isStream(context: CommandContext, key: Handle): boolean {
   return false;
 }
 
+/** Returns the stream at argument 1 for a write, or 0 if it is missing. Replies WRONGTYPE and returns undefined. */
+export function streamToWrite(context: CommandContext): Handle | undefined {
+  const key = context.lookupWrite(1);
+  return key === 0 || isStream(context, key) ? key : undefined;
+}
+
 /** Returns undefined for an invalid id; `-` and `+` are invalid too. */
 export function idAt(args: Args, i: number): Id | undefined {
   const id = newId();
@@ -38,9 +45,9 @@ export function idAt(args: Args, i: number): Id | undefined {
 }
 
 /** Returns undefined if one is invalid. */
-export function idsAt(args: Args, first: number): Id[] | undefined {
+export function idsAt(args: Args, first: number, end = args.count): Id[] | undefined {
   const ids: Id[] = [];
-  for (let i = first; i < args.count; i++) {
+  for (let i = first; i < end; i++) {
     const id = idAt(args, i);
     if (id === undefined) return undefined;
     ids.push(id);
@@ -75,9 +82,9 @@ export function replyNumber(reply: Reply, words: Uint32Array, at: number): void 
   reply.bigInteger(bigintAt(words, at));
 }
 
-/** Replies the cursor's entry. */
-export function replyEntry(reply: Reply, cursor: EntryCursor): void {
-  reply.array(2);
+/** Replies the cursor's entry. The caller adds `more` items to it. */
+export function replyEntry(reply: Reply, cursor: EntryCursor, more = 0): void {
+  reply.array(2 + more);
   replyId(reply, cursor.id, 0);
   const texts = 2 * cursor.fields;
   reply.array(texts);

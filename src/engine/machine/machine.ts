@@ -502,7 +502,7 @@ export class Machine {
       if (refuses) {
         context.reply.error(Errors.waitRefused);
         if (writer !== undefined) sink.endWaiting(waiter);
-        return true;
+        return undefined;
       }
       assert(
         parseRequestInto(this.#args, waiter.command, 0, waiter.command.length),
@@ -511,12 +511,12 @@ export class Machine {
       context.mayWait = true;
       context.comeKey = place;
       this.#runCommand(context, index, undefined);
-      const isServed = context.waits === undefined;
+      const { waits } = context;
       context.mayWait = false;
       context.comeKey = 0;
       context.waits = undefined;
-      if (isServed && writer !== undefined) sink.endWaiting(waiter);
-      return isServed;
+      if (waits === undefined && writer !== undefined) sink.endWaiting(waiter);
+      return waits;
     });
   }
 

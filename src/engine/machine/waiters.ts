@@ -36,6 +36,8 @@ export interface Waiter extends WaitingSession {
    * either.
    */
   readonly group?: string | undefined;
+  /** Idle time from which the command claims pending entries, so that time alone can serve it. */
+  readonly claimMs?: number | undefined;
 }
 
 /** Destination of the replies to waiting commands. */
@@ -65,6 +67,11 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
   readonly #boots = new Map<number, number>();
   /** Keys that changed, in that order. */
   readonly #ready = new Set<string>();
+  /**
+   * Log times from which commands with `claimMs` may find an entry; never too late. They only tell a node when to write
+   * a record (UnblockReason.due), so they are no state of the machine: after a snapshot all are 0.
+   */
+  readonly #dueMs = new Map<Waiter, number>();
   #keyspace: Keyspace | undefined;
   #keys = 0;
   #bytes = 0;
@@ -86,8 +93,9 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
     if (this.#all.size > 0) keyspace?.hear(this, true);
   }
 
-  add(waiter: Waiter): void {
+  add(waiter: Waiter, dueMs = 0): void {
     this.#all.add(waiter);
+    if (waiter.claimMs !== undefined) this.#dueMs.set(waiter, dueMs);
     this.#keys += waiter.keys.length;
     if (hearsOfEnd(waiter)) this.#groupReaders++;
     this.#bytes += waiter.command.length;
@@ -103,6 +111,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
 
   remove(waiter: Waiter): void {
     if (!this.#all.delete(waiter)) return;
+    this.#dueMs.delete(waiter);
     this.#keys -= waiter.keys.length;
     if (hearsOfEnd(waiter)) this.#groupReaders--;
     this.#bytes -= waiter.command.length;
@@ -127,23 +136,32 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
   begin(
     { node, boot, session, sequence, protocol, db, bytes, payload, end }: RecordView,
     args: Args,
-    { group, keys: places, type }: Wait,
+    { claimMs, dueMs, group, keys: places, type }: Wait,
   ): boolean {
     if (this.#keys + places.length > WAITING_KEYS_MAX || this.#bytes + end - payload > WAITING_BYTES_MAX) return false;
     const keys = places.map((place) => [place, args.latin1(place)] as const);
-    this.add({
-      node,
-      boot,
-      session,
-      sequence,
-      protocol,
-      db,
-      type,
-      command: bytes.slice(payload, end),
-      keys,
-      ...(group === undefined ? {} : { group }),
-    });
+    this.add(
+      {
+        node,
+        boot,
+        session,
+        sequence,
+        protocol,
+        db,
+        type,
+        command: bytes.slice(payload, end),
+        keys,
+        ...(group === undefined ? {} : { group }),
+        ...(claimMs === undefined ? {} : { claimMs }),
+      },
+      dueMs,
+    );
     return true;
+  }
+
+  /** Returns whether an entry may have become idle enough for this command. */
+  isDue(waiter: Waiter, nowMs: number): boolean {
+    return (this.#dueMs.get(waiter) ?? Infinity) <= nowMs;
   }
 
   /**
@@ -176,6 +194,11 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
       };
       const waiter = this.#of(client);
       if (waiter?.sequence !== client.sequence) continue;
+      if (reason === UnblockReason.due) {
+        this.#dueMs.set(waiter, Infinity);
+        for (const [, key] of waiter.keys) this.#ready.add(nameOf(waiter.db, key));
+        continue;
+      }
       this.remove(waiter);
       const reply = sink.beginWaiting(waiter);
       if (reply === undefined) continue;
@@ -226,9 +249,9 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
 
   /**
    * Offers each changed key, while it exists, to the commands that wait for a value of its type, in their order; then
-   * the keys that change thereby. `serve` gets the key's place among the arguments.
+   * the keys that change thereby. `serve` gets the key's place among the arguments, and returns the command's wait if it goes on.
    */
-  serve(serve: (waiter: Waiter, place: number) => boolean): void {
+  serve(serve: (waiter: Waiter, place: number) => Wait | undefined): void {
     for (const name of this.#ready) {
       this.#ready.delete(name);
       const waiting = this.#byKey.get(name);
@@ -236,15 +259,18 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
       const keyspace = this.#keyspace!;
       const db = keyspace.database(Number(name.slice(0, name.indexOf(':'))));
       const key = Buffer.from(name.slice(name.indexOf(':') + 1), 'latin1');
-      const idle = new Set<string>();
+      // Readers of a group that found nothing, by group and claim: those like them would find nothing either.
+      const idle = new Map<string, Wait>();
       for (const [waiter, place] of waiting) {
         const found = db.find(key, 0, key.length);
         if (found === 0 && this.#groupReaders === 0) break;
-        const { group } = waiter;
         const isThere = found !== 0 && keyspace.type(found) === waiter.type;
-        if (!(isThere || hearsOfEnd(waiter)) || (group !== undefined && idle.has(group))) continue;
-        if (serve(waiter, place)) this.remove(waiter);
-        else if (group !== undefined) idle.add(group);
+        if (!(isThere || hearsOfEnd(waiter))) continue;
+        const like = waiter.group === undefined ? undefined : `${waiter.claimMs ?? ''}:${waiter.group}`;
+        const wait = (like === undefined ? undefined : idle.get(like)) ?? serve(waiter, place);
+        if (wait === undefined) this.remove(waiter);
+        else if (like !== undefined) idle.set(like, wait);
+        if (wait?.dueMs !== undefined) this.#dueMs.set(waiter, Math.min(wait.dueMs, this.#dueMs.get(waiter)!));
       }
     }
   }

@@ -392,6 +392,16 @@ const encodings = {
     'count',
     'Maximum entries of a stream node; 0: no limit.',
   ),
+  'stream-idmp-duration': setting(
+    'stream-idmp-duration',
+    'count',
+    'Seconds for which a new stream remembers an XADD with IDMP.',
+  ),
+  'stream-idmp-maxsize': setting(
+    'stream-idmp-maxsize',
+    'count',
+    'Maximum XADDs with IDMP that a new stream remembers of each producer.',
+  ),
   'hll-sparse-max-bytes': setting(
     'hll-sparse-max-bytes',
     'memory',

@@ -244,10 +244,16 @@ export const EVENT_RULES: Readonly<Record<string, Rule>> = {
 
   xadd: each('t', 'xadd'),
   xdel: each('t', 'xdel'),
+  // These commands report deleted entries themselves.
+  xdelex: nothing,
+  xackdel: nothing,
   xtrim: each('t', 'xtrim'),
   xsetid: each('t', 'xsetid'),
   // These commands change only who has read what. New consumers are reported by themselves.
   xack: nothing,
+  xnack: nothing,
+  xcfgset: nothing,
+  xidmprecord: nothing,
   xclaim: nothing,
   xautoclaim: nothing,
   xreadgroup: nothing,

@@ -5,7 +5,7 @@
 // the file, or at once if it was created after the dump began. Changes of known keys are sent after the file. Changes
 // of other keys are not, since the file will have them.
 import { putForValkey, VALKEY_DATED } from '../../commands/hash/dated.ts';
-import { hashesOf } from '../../commands/hash/values.ts';
+import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
@@ -28,6 +28,8 @@ interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly hasKeys: boolean;
   /** Uses Valkey's own form for hashes whose fields have deadlines, for Valkey from 9 on. */
   readonly isForValkey?: boolean;
+  /** Keeps all state of streams, for a backup. A replica may be as old as Redis 7.0, so it gets their plain form. */
+  readonly isComplete?: boolean;
 }
 
 export class Dump implements KeyChanges {
@@ -48,7 +50,7 @@ export class Dump implements KeyChanges {
   constructor(keyspace: Keyspace, options: DumpOptions) {
     this.#isForValkey = options.isForValkey === true;
     this.#keyspace = keyspace;
-    this.#values = new ValueWriter(keyspace, this.#output);
+    this.#values = new ValueWriter(keyspace, this.#output, options.isComplete !== true);
     this.#progress = Array.from({ length: keyspace.databases }, (_, number) => ({
       number,
       left: options.hasKeys ? keyspace.database(number).size : 0,
@@ -87,7 +89,7 @@ export class Dump implements KeyChanges {
     for (let n = 0; n < keys && progress.left > 0 && !this.#output.isFull; n++) {
       const h = database.at(--progress.left);
       if (progress.moved.size > 0 && progress.moved.delete(this.#keyspace.keyText(h))) continue;
-      const isDated = this.#keyspace.hasRunOut(h, Infinity);
+      const isDated = isDatedHash(this.#keyspace, h);
       if (isDated && this.#isForValkey) {
         putKeyHead(this.#keyspace, this.#output, VALKEY_DATED, h);
         putForValkey(hashesOf(this.#keyspace), h, this.#output);

@@ -5,7 +5,8 @@
 import { parseStringOptions, stringOptions } from '../../commands/arguments.ts';
 import type { CommandContext, Repeated } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
-import { hashesOf } from '../../commands/hash/values.ts';
+import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
+import { RdbStream } from '../../commands/stream/layout.ts';
 import { stringsOf } from '../../commands/string/values.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/database.ts';
@@ -49,8 +50,10 @@ export function find(keyspace: Keyspace, { db, name }: ChangedKey): Handle {
 export function wholeKey(keyspace: Keyspace, { name }: ChangedKey, h: Handle): readonly Words[] {
   if (h === 0) return [['DEL', name]];
   const deadlineMs = keyspace.expiryMs(h);
-  if (!keyspace.hasRunOut(h, Infinity))
-    return [['RESTORE', name, deadlineMs === NO_EXPIRY ? 0 : deadlineMs, payloadOf(keyspace, h), 'REPLACE', 'ABSTTL']];
+  if (!isDatedHash(keyspace, h))
+    return [
+      ['RESTORE', name, deadlineMs === NO_EXPIRY ? 0 : deadlineMs, payloadOf(keyspace, h, true), 'REPLACE', 'ABSTTL'],
+    ];
   return [
     ['DEL', name],
     ...datedHash(keyspace, name, h),
@@ -103,7 +106,9 @@ function deadline({ args, keyspace }: CommandContext, h: Handle): Words {
 
 /** Makes the deadline absolute. Undefined if replicas may not know the payload. */
 function restored({ args, keyspace }: CommandContext, h: Handle): Words | undefined {
-  if (payloadVersion(args.bytes, args.end(3)) > RDB_VERSION || keyspace.hasRunOut(h, Infinity)) return undefined;
+  if (payloadVersion(args.bytes, args.end(3)) > RDB_VERSION || isDatedHash(keyspace, h)) return undefined;
+  const rdbType = args.bytes[args.start(3)];
+  if (rdbType === RdbStream.version4 || rdbType === RdbStream.version5) return undefined;
   const deadlineMs = keyspace.expiryMs(h);
   const words = [...wordsOf(args, 0, 2), deadlineMs === NO_EXPIRY ? 0 : deadlineMs, ...wordsOf(args, 3)];
   return deadlineMs === NO_EXPIRY || hasWord(args, 'ABSTTL', 4) ? words : [...words, 'ABSTTL'];

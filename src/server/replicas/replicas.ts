@@ -140,6 +140,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       functions,
       hasKeys: traits.isFunctionsOnly !== true,
       isForValkey: traits.isValkey === true,
+      isComplete: traits.isFileOnly === true,
     });
     this.#offset = offset;
     const replica: Replica = {

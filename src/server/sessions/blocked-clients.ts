@@ -50,6 +50,7 @@ export class BlockedClients {
   readonly #unsettled: { readonly session: SessionView | undefined; readonly then: () => void }[] = [];
   #comparedMs = 0;
   #isEndingLost = false;
+  #isWaking = false;
   #isLeaving = false;
 
   constructor(server: Host) {
@@ -189,12 +190,16 @@ export class BlockedClients {
     const { node: ownNode, boot: ownBoot } = engine.origin;
     const lost: WaitingSession[] = [];
     const known = new Set<number>();
+    const due: WaitingSession[] = [];
+    const logNowMs = engine.logClock.nowMs();
     for (const waiter of waiters) {
       const isOurs = waiter.node === ownNode;
       const isHere = isOurs && waiter.boot === ownBoot && this.#slots.get(waiter.session)?.sequence === waiter.sequence;
       if (isHere) known.add(waiter.session);
       else if (isOurs || this.#isOfLostMember(waiter.node)) lost.push(waiter);
+      if (isHere && waiters.isDue(waiter, logNowMs)) due.push(waiter);
     }
+    this.#wake(due);
     for (const [session, { sequence }] of this.#slots) {
       if (known.has(session)) continue;
       this.#fail(session, sequence);
@@ -206,6 +211,14 @@ export class BlockedClients {
     this.#server.group.renew(() =>
       this.#endLost(lost.filter(({ node }) => node === ownNode || this.#isOfLostMember(node))),
     );
+  }
+
+  /** Has the machine run commands again for which an entry has become idle: only a record moves the log's time. */
+  #wake(due: readonly WaitingSession[]): void {
+    if (due.length === 0 || this.#isWaking || this.#server.engine.leader === 0) return;
+    this.#isWaking = true;
+    // After an error the clients are still due at the next comparison.
+    this.#submit(due.slice(0, ENDED_MAX), UnblockReason.due, () => (this.#isWaking = false));
   }
 
   #isOfLostMember(node: number): boolean {

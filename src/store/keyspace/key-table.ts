@@ -234,11 +234,16 @@ export class KeyTable {
   }
 
   endChange(h: Handle): void {
+    this.endQuietChange(h);
+    this.stamp(h);
+    this.internals.freeSomeDiscarded();
+  }
+
+  /** Ends a change of bookkeeping only. The key keeps its version for WATCH, and no listener hears of it. */
+  endQuietChange(h: Handle): void {
     const { memory, records, usedBefore } = this.internals;
     if (records.kind(h) !== undefined) records.addRootBytes(h, memory.usedBytes - usedBefore[0]!);
     this.add(h);
-    this.stamp(h);
-    this.internals.freeSomeDiscarded();
   }
 
   /** Makes room for `room` bytes of packed value, during a change. Bytes and length stay. */

@@ -49,13 +49,16 @@ export interface TypeValues {
   /** Adds the value to the digest, as Redis's DEBUG DIGEST does. */
   digest(h: Handle, digest: ValueDigest): void;
 
-  /** Returns the RDB type for the value's present form. */
-  rdbType(h: Handle): number;
+  /**
+   * Returns the RDB type for the value's present form. `isPlain`, here and in `write`: a type that can do without state
+   * unknown to Redis 7.0 leaves it out, for stock replicas.
+   */
+  rdbType(h: Handle, isPlain?: boolean): number;
   /**
    * Writes the value in RDB format from `at` on (0 at first), until it ends or `output` is full. Returns where to go
    * on, or 0 at the end.
    */
-  write(h: Handle, at: number, output: ValueOutput): number;
+  write(h: Handle, at: number, output: ValueOutput, isPlain?: boolean): number;
   /**
    * True if a reader with `isExact` would give the value another form. `enlarge` must then be called on the value that
    * was read.
@@ -118,6 +121,8 @@ export interface ReadOptions {
   readonly settings: ReplicatedSettings;
   /** Time before which deadlines have passed: elements with such a deadline are dropped; undefined keeps all. */
   readonly nowMs: number | undefined;
+  /** Machine version of the RESTORE that reads the value; undefined: the newest. */
+  readonly machineVersion?: number | undefined;
   /** Names of fields that hashes of the file share, by the number of their template. Filled while the file is read. */
   readonly templates?: ReadonlyMap<number, readonly ByteSpan[]>;
 }
@@ -159,6 +164,8 @@ export interface ValueReader {
   read(input: ValueInput): boolean;
   /** Returns the key's handle, or 0 if the value is empty and no key was made. */
   end(): Handle;
+  /** Takes a note (VALUE_NOTE in store/rdb/format.ts) that follows the value of this key. */
+  note?(h: Handle, note: ByteSpan): void;
 }
 
 /** Reader of values that come in one piece, for keys that are created many at a time. */

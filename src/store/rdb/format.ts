@@ -56,6 +56,12 @@ export const Opcode = {
   end: 255,
 } as const;
 
+/**
+ * Name of an AUX field that follows a value, with state for which the value's type has no place. Redis and Valkey ignore
+ * unknown AUX fields in a file, and all bytes behind the value in a payload.
+ */
+export const VALUE_NOTE = 'holdfast-note';
+
 /** Types of strings and of all values of modules. Each other type lists its own in src/commands. */
 export const RdbType = { string: 0, module: 7 } as const;
 

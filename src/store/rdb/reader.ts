@@ -26,6 +26,7 @@ import {
   RDB_VERSION_MIN,
   RdbType,
   VALKEY_VERSION_KNOWN,
+  VALUE_NOTE,
 } from './format.ts';
 import { EndOfInput, RdbInput } from './input.ts';
 import { LeftOutBook } from './left-out.ts';
@@ -50,6 +51,8 @@ export class RdbReader {
   readonly #readers = new Map<number, () => ValueReader | ValueLoader>();
   readonly #moduleReaders: Array<readonly [id: Uint8Array, reader: () => ValueReader | ValueLoader]> = [];
   #reader: ValueReader | undefined;
+  /** Key whose value `#reader` has just read, to which notes belong; 0: none. */
+  #noted: Handle = 0;
   readonly #input: RdbInput;
   readonly #key = new StringSpan();
   readonly #value = new StringSpan();
@@ -98,6 +101,7 @@ export class RdbReader {
           isExact,
           settings,
           nowMs: options.nowMs,
+          machineVersion: options.machineVersion,
           templates: this.#templates,
         }));
       for (const rdbType of definition.rdbTypes) this.#readers.set(rdbType, reader);
@@ -212,6 +216,7 @@ export class RdbReader {
   #readOpcode(): void {
     const input = this.#input;
     const opcode = input.byte();
+    if (opcode !== Opcode.aux) this.#noted = 0;
     switch (opcode) {
       case Opcode.aux:
         return this.#readAux();
@@ -277,7 +282,9 @@ export class RdbReader {
   #readAux(): void {
     this.#input.string(this.#key);
     this.#input.string(this.#value);
-    if (this.#aux.size < AUX_FIELDS_MAX)
+    if (this.#key.text(AUX_TEXT_BYTES_MAX) === VALUE_NOTE) {
+      if (this.#noted !== 0) this.#reader?.note?.(this.#noted, this.#value);
+    } else if (this.#aux.size < AUX_FIELDS_MAX)
       this.#aux.set(this.#key.text(AUX_TEXT_BYTES_MAX), this.#value.text(AUX_TEXT_BYTES_MAX));
   }
 
@@ -445,7 +452,7 @@ export class RdbReader {
       this.#skipKey();
       return;
     }
-    this.#db.setExpiry(h, this.#deadline());
+    this.#noted = this.#db.setExpiry(h, this.#deadline());
     this.#keys++;
     this.#expiryMs = NO_EXPIRY;
   }

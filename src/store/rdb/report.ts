@@ -7,6 +7,8 @@ export interface RdbReadOptions {
    * the file, which must then be Holdfast's own.
    */
   readonly settings?: ReplicatedSettings;
+  /** See ReadOptions. */
+  readonly machineVersion?: number;
   /** Time before which keys with a deadline are left out. Without it all keys are loaded. */
   readonly nowMs?: number;
   /**

@@ -7,17 +7,20 @@ import type { RdbOutput } from './output.ts';
 export class ValueWriter {
   readonly #keyspace: Keyspace;
   readonly #output: RdbOutput;
+  readonly #isPlain: boolean;
   /** Value that is being written in steps, or 0, and its bytes or elements written so far. */
   #value: Handle = 0;
   #at = 0;
 
-  constructor(keyspace: Keyspace, output: RdbOutput) {
+  /** `isPlain`: see TypeValues.rdbType. */
+  constructor(keyspace: Keyspace, output: RdbOutput, isPlain = false) {
+    this.#isPlain = isPlain;
     this.#keyspace = keyspace;
     this.#output = output;
   }
 
   rdbType(h: Handle): number {
-    return this.#keyspace.values(this.#keyspace.type(h)).rdbType(h);
+    return this.#keyspace.values(this.#keyspace.type(h)).rdbType(h, this.#isPlain);
   }
 
   /** Writes the value, or the beginning of a large one. Call `more` until it `isDone`. */
@@ -35,7 +38,7 @@ export class ValueWriter {
   }
 
   #write(h: Handle, at: number): void {
-    this.#at = this.#keyspace.values(this.#keyspace.type(h)).write(h, at, this.#output);
+    this.#at = this.#keyspace.values(this.#keyspace.type(h)).write(h, at, this.#output, this.#isPlain);
     this.#value = this.#at === 0 ? 0 : h;
   }
 }

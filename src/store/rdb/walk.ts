@@ -29,6 +29,10 @@ const ArrayItem = { string: 0, integer: 1, double: 2, short: 3 } as const;
 
 const PENDING_ID = 16;
 const TIME = 8;
+const STREAM_HEAD: readonly Part[] = [['string', 'string'], ...new Array<Part>(8).fill('length')];
+const GROUP_HEAD: readonly Part[] = ['string', 'length', 'length', 'length', [PENDING_ID, TIME, 'length']];
+const ACTIVE_CONSUMERS: Part = ['string', TIME, TIME, [PENDING_ID]];
+const PRODUCERS: readonly Part[] = ['length', 'length', ['string', ['string', 'length', 'length']], 'length', 'length'];
 
 /** Layouts of the types in snapshots, except strings. */
 export const SNAPSHOT_PARTS: Readonly<Record<number, readonly Part[]>> = {
@@ -40,19 +44,10 @@ export const SNAPSHOT_PARTS: Readonly<Record<number, readonly Part[]>> = {
   16: ['string'],
   17: ['string'],
   18: [['length', 'string']],
-  19: [
-    ['string', 'string'],
-    'length',
-    'length',
-    'length',
-    'length',
-    'length',
-    'length',
-    'length',
-    'length',
-    ['string', 'length', 'length', 'length', [PENDING_ID, TIME, 'length'], ['string', TIME, [PENDING_ID]]],
-  ],
+  19: [...STREAM_HEAD, [...GROUP_HEAD, ['string', TIME, [PENDING_ID]]]],
   24: [TIME, ['length', 'string', 'string']],
+  26: [...STREAM_HEAD, [...GROUP_HEAD, ACTIVE_CONSUMERS], ...PRODUCERS],
+  27: [...STREAM_HEAD, [...GROUP_HEAD, ACTIVE_CONSUMERS, [PENDING_ID]], ...PRODUCERS],
 };
 
 /** Decodes nine letters of 6 bits each, before 10 bits of version. */

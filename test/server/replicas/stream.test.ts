@@ -2,6 +2,7 @@
 // was written while the dump was under way, key by key. test/e2e/replicas.test.ts has redis-server for it.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
+import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
 import type { ApplyListener } from '../../../src/commands/context.ts';
 import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
 import { Args } from '../../../src/resp/args.ts';
@@ -10,6 +11,7 @@ import { Dump } from '../../../src/server/replicas/dump.ts';
 import { type Follower, ReplicaStream } from '../../../src/server/replicas/stream.ts';
 import { RdbReader } from '../../../src/store/rdb/reader.ts';
 import { Harness } from '../../commands/harness.ts';
+import { REDIS_STREAMS, STREAM_KEYS } from '../../commands/newer/stream-families.ts';
 import { WRITES, type Make, type Situation } from '../../snapshots/any-command.ts';
 
 /** Seeds that failed once. */
@@ -173,3 +175,36 @@ test('replicas get no COPY of a Bloom filter, which Redis refuses, and no item t
   expect(replica.context.command?.name).toBe('restore');
   expect({ ...replica.keyspace.digest() }).toEqual({ ...source.keyspace.digest() });
 });
+
+test.each([Math.floor(Math.random() * 2 ** 32)])(
+  'replicas that know only the streams of Redis 7.0 have the same entries pending: seed %i',
+  (seed) => {
+    const random = new Prng(seed);
+    const source = new Source();
+    source.nowMs = 1_700_000_000_000;
+    const next = REDIS_STREAMS.commands(random);
+    const view = (server: Harness): unknown[] =>
+      STREAM_KEYS.flatMap((key) => [
+        server.run('XRANGE', key, '-', '+'),
+        ...['g1', 'g2'].map((group) => server.wire('XPENDING', key, group, '-', '+', 1000).match(/\d+-\d+|NOGROUP/g)),
+      ]);
+    for (let round = 0; round < COMMANDS / 200; round++) {
+      const replica = new Replica(source, false);
+      replica.context.machineVersion = NEWER_COMMANDS_SINCE - 1;
+      const wire = replica.wire.bind(replica);
+      replica.wire = (...words) => {
+        expect(Buffer.from(words[0] as Uint8Array).toString()).not.toMatch(/^X(DELEX|ACKDEL|NACK|CFGSET|IDMP)/);
+        return wire(...words);
+      };
+      while (replica.dump !== undefined) replica.goOn(source, 1);
+      for (let i = 0; i < 200; i++) {
+        const command = next();
+        // Released entries have a consumer on a replica, so they would go with it there.
+        if (command[1] !== 'DELCONSUMER') source.write(command);
+      }
+      source.stream.remove(replica);
+      replica.wire = wire;
+      expect(view(replica), `after\n${source.last}`).toEqual(view(source));
+    }
+  },
+);

@@ -1,0 +1,211 @@
+// Idempotent adds: XADD's options IDMP and IDMPAUTO, and the commands XCFGSET and XIDMPRECORD. producer-form.ts stores
+// the receipts. Their changes are quiet: Redis has no event for them, and stock replicas take no writes, so need none.
+import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
+import { xxh128 } from '../../base/xxh3.ts';
+import type { Args } from '../../resp/args.ts';
+import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import type { CommandContext } from '../context.ts';
+import { Errors } from '../errors.ts';
+import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { compareIds, type Id } from './ids.ts';
+import { addOne, IDMP_ADDED, IDMP_DUPLICATES, RECEIPT_ID, STREAM_ENTRY_BYTES_MAX } from './layout.ts';
+import { badId, idAt, replyId, streamsOf, streamToWrite, tooLarge } from './values.ts';
+
+/** Expired receipts that each new one drops, so that they cannot pile up while an import holds expiry back. */
+const DROPPED_BY_ADD = 2;
+
+/** Producer and its own id for an entry. */
+export interface Identity {
+  readonly producer: ByteSpan;
+  readonly ownId: ByteSpan;
+}
+
+const spanAt = (args: Args, i: number): ByteSpan => ({ bytes: args.bytes, start: args.start(i), end: args.end(i) });
+
+/** Returns what IDMP or IDMPAUTO at argument `at` names. The entry's fields begin at `from`. */
+export function identityOf(args: Args, at: number, from: number): Identity {
+  return { producer: spanAt(args, at + 1), ownId: args.is(at, 'IDMP') ? spanAt(args, at + 2) : contentId(args, from) };
+}
+
+/** Hashes an entry whatever the order of its fields, to the same bytes as Redis, whose dumps contain such ids. */
+function contentId(args: Args, from: number): ByteSpan {
+  let [sumLow, sumHigh, xorLow, xorHigh] = [0n, 0n, 0n, 0n];
+  const length = Buffer.alloc(8);
+  for (let i = from; i < args.count; i += 2) {
+    length.writeUInt32LE(args.length(i));
+    const pair = Buffer.concat([args.view(i), length, args.view(i + 1)]);
+    const [low, high] = xxh128(pair, 0, pair.length);
+    sumLow += low;
+    sumHigh += high;
+    xorLow ^= low;
+    xorHigh ^= high;
+  }
+  const mixed = (sum: bigint, xor: bigint): bigint => BigInt.asUintN(64, sum ^ ((xor << 1n) | (xor >> 63n)));
+  const bytes = Buffer.alloc(16);
+  bytes.writeBigUInt64LE(mixed(sumLow, xorHigh), 0);
+  bytes.writeBigUInt64LE(mixed(sumHigh, xorLow), 8);
+  return { bytes, start: 0, end: bytes.length };
+}
+
+/**
+ * Drops the producer's expired receipts, within a change, and returns the one asked for; 0: none. The source of an
+ * import has judged the time itself.
+ */
+function liveReceipt({ keyspace, overMs }: CommandContext, key: Handle, { producer: name, ownId }: Identity): Handle {
+  const streams = streamsOf(keyspace);
+  const { producers } = streams.form;
+  const [words, root] = [streams.words(key), streams.root(key)];
+  const producer = producers.findProducer(words, root, name);
+  if (producer === 0) return 0;
+  while (producers.hasExpired(words, root, producer, overMs)) if (!producers.dropFirst(words, root, producer)) return 0;
+  return producers.findReceipt(words, root, name, ownId);
+}
+
+/**
+ * Replies the earlier entry's id and returns true if the stream has had this entry. An import sends `*` only for an
+ * entry that its source has had, so that is never added.
+ */
+export function refusesDuplicate(context: CommandContext, key: Handle, identity: Identity): boolean {
+  const { db, keyspace, reply } = context;
+  const streams = streamsOf(keyspace);
+  const { producers } = streams.form;
+  streams.begin(db, key);
+  const receipt = liveReceipt(context, key, identity);
+  const isDuplicate = receipt !== 0 || context.isImported;
+  if (isDuplicate) addOne(streams.words(key), streams.root(key) + IDMP_DUPLICATES);
+  streams.endQuietly(db, key);
+  if (receipt !== 0) replyId(reply, producers.words(receipt), producers.at(receipt) + RECEIPT_ID);
+  else if (isDuplicate) reply.null();
+  return isDuplicate;
+}
+
+/** Adds a receipt, within a change. */
+export function remember(
+  { keyspace, nowMs }: CommandContext,
+  key: Handle,
+  { producer, ownId }: Identity,
+  id: Id,
+): void {
+  const streams = streamsOf(keyspace);
+  const { producers } = streams.form;
+  const [words, root] = [streams.words(key), streams.root(key)];
+  // Only an import can repeat an id: its source has dropped that receipt, and so all earlier ones.
+  while (producers.findReceipt(words, root, producer, ownId) !== 0)
+    producers.dropFirst(words, root, producers.findProducer(words, root, producer));
+  producers.dropExpired(words, root, nowMs, DROPPED_BY_ADD);
+  producers.add(words, root, producer, ownId, id, 0);
+  addOne(words, root + IDMP_ADDED);
+}
+
+/** Returns the stream at argument 1. Replies an error if there is none. */
+function existingStream(context: CommandContext): Handle | undefined {
+  const key = streamToWrite(context);
+  if (key !== 0) return key;
+  context.reply.error(Errors.noSuchKey);
+  return undefined;
+}
+
+/** Returns the entry's id, or an error text. */
+function parseRecord(args: Args): Id | string {
+  const id = idAt(args, 4);
+  if (id === undefined) return badId;
+  if (args.length(2) === 0) return 'ERR producer ID must be non-empty';
+  if (args.length(3) === 0) return 'ERR idempotent ID must be non-empty';
+  return Math.max(args.length(2), args.length(3)) > STREAM_ENTRY_BYTES_MAX ? tooLarge : id;
+}
+
+function handleRecord(context: CommandContext): void {
+  const { args, db, keyspace, reply } = context;
+  const id = parseRecord(args);
+  if (typeof id === 'string') return reply.error(id);
+  const key = existingStream(context);
+  if (key === undefined) return;
+  const streams = streamsOf(keyspace);
+  const { producers } = streams.form;
+  if (!streams.has(key, id)) return reply.error('ERR No such message in stream');
+  const identity = { producer: spanAt(args, 2), ownId: spanAt(args, 3) };
+  streams.begin(db, key);
+  const receipt = context.isImported ? 0 : liveReceipt(context, key, identity);
+  if (receipt === 0) {
+    remember(context, key, identity, id);
+    context.dirty++;
+  }
+  streams.endQuietly(db, key);
+  if (receipt === 0 || compareIds(id, 0, producers.words(receipt), producers.at(receipt) + RECEIPT_ID) === 0)
+    reply.ok();
+  else reply.error('ERR IID already exists for this producer with a different stream ID');
+}
+
+const LIMITS = [
+  { word: 'IDMP-DURATION', unit: 'seconds', ...REPLICATED_SETTING_RANGES['stream-idmp-duration'] },
+  { word: 'IDMP-MAXSIZE', unit: 'entries', ...REPLICATED_SETTING_RANGES['stream-idmp-maxsize'] },
+] as const;
+
+/** Returns the values in the order of LIMITS, undefined where none is given. Returns errors as text. */
+function parseLimits(args: Args): (number | undefined)[] | string {
+  if (args.count === 2) return 'ERR At least one parameter must be specified';
+  const values = LIMITS.map((): number | undefined => undefined);
+  for (let i = 2; i < args.count; i += 2) {
+    const which = LIMITS.findIndex(({ word }) => args.is(i, word));
+    if (which < 0 || i + 1 === args.count) return Errors.syntax;
+    const { word, unit, min, max } = LIMITS[which]!;
+    if (values[which] !== undefined) return `ERR ${word} specified multiple times`;
+    const value = integerClamped(args, i + 1);
+    if (Number.isNaN(value)) return Errors.notInteger;
+    if (value < min || value > max) return `ERR ${word} must be between ${min} and ${max} ${unit}`;
+    values[which] = value;
+  }
+  return values;
+}
+
+/** New limits drop all receipts. The same limits keep them, so that every producer can set them when it starts. */
+function handleLimits(context: CommandContext): void {
+  const { args, db, keyspace, reply } = context;
+  const key = existingStream(context);
+  if (key === undefined) return;
+  const limits = parseLimits(args);
+  if (typeof limits === 'string') return reply.error(limits);
+  const streams = streamsOf(keyspace);
+  const { producers } = streams.form;
+  const [words, root] = [streams.words(key), streams.root(key)];
+  const [oldSeconds, oldSize] = [producers.seconds(words, root), producers.size(words, root)];
+  const [seconds = oldSeconds, size = oldSize] = limits;
+  if (seconds !== oldSeconds || size !== oldSize) {
+    streams.begin(db, key);
+    producers.dropExpired(words, root, Infinity, Infinity);
+    producers.setLimits(words, root, seconds, size);
+    streams.endQuietly(db, key);
+    context.dirty++;
+  }
+  reply.ok();
+}
+
+const command = family({
+  group: 'stream',
+  categories: ['stream'],
+  keys: ONE_KEY,
+  keyFlags: ['RW', 'update'],
+  machineVersion: NEWER_COMMANDS_SINCE,
+});
+
+export const idempotenceCommands: readonly CommandSpec[] = [
+  command('xcfgset', {
+    usage: 'key [IDMP-DURATION idmp-duration:int] [IDMP-MAXSIZE idmp-maxsize:int]',
+    arity: -2,
+    flags: ['write', 'fast'],
+    since: '8.6.0',
+    summary: 'Sets for how long a stream remembers idempotent adds, and how many',
+    complexity: 'O(1), and O(N) to forget N adds if a limit changes',
+    handler: handleLimits,
+  }),
+  command('xidmprecord', {
+    usage: 'key pid iid stream-id',
+    arity: 5,
+    flags: ['write', 'denyoom', 'fast'],
+    since: '8.6.2',
+    summary: 'Remembers an existing entry as an idempotent add',
+    complexity: 'O(log(N)) with N adds remembered',
+    handler: handleRecord,
+  }),
+];
