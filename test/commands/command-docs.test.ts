@@ -1,7 +1,9 @@
 // The arguments and tips that COMMAND tells, and the commands that are missing, beside Redis 8.8 and Valkey 9.1.
+import fs from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { type NewerServer, REDIS_8, VALKEY_9, whyMissing } from '../../scripts/newer-servers.mjs';
 import { allCommands } from '../../src/commands/all.ts';
+import { REDIS_VERSION } from '../../src/commands/redis-version.ts';
 import { Oracle } from './oracle.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 import { SessionHarness } from './session-harness.ts';
@@ -72,6 +74,12 @@ const DIFFERENCES: ReadonlyArray<readonly [commands: string, theirs: string | Re
   ['debug', '', '<string> [{<string>}]', 'Redis describes no arguments'],
   ['replconf', '', '[{<string> <string>}]', 'Redis describes no arguments'],
   ['delex set', /(IFDEQ|IFDNE) <integer>/g, '$1 <string>', 'a digest has hexadecimal digits'],
+  [
+    'geosearch geosearchstore',
+    /\[(\(FROM.*?\))\] (\(BYRADIUS.*)\|BYPOLYGON/,
+    '($1 $2)|BYPOLYGON',
+    'a circle or a box needs a center, and a polygon takes none',
+  ],
   ['zincrby', '<integer>', '<double>', 'scores have fractions'],
   ['zinter zinterstore zunion zunionstore', '{<integer>}', '{<double>}', 'weights have fractions'],
   [
@@ -112,6 +120,17 @@ describe.skipIf(missing !== undefined)(
       }
       const wrong = shared.filter((name) => ours.get(name)!.grammar !== expected.get(name));
       expect(wrong.map((name) => ({ name, ours: ours.get(name)!.grammar, expected: expected.get(name) }))).toEqual([]);
+    });
+
+    test('the compatibility page lists exactly the commands that the version in INFO has and Holdfast lacks', () => {
+      expect(REDIS_VERSION).toBe(REDIS_8.version);
+      const page = fs.readFileSync(new URL('../../docs/compatibility.md', import.meta.url), 'utf8');
+      const section = /^#+ Missing commands\n([^]*?)^#/m.exec(page)![1]!;
+      const items = section.match(/^- .*(\n {2}.*)*/gm)!.join(' ');
+      const listed = Array.from(items.matchAll(/`([A-Z][A-Z -]*)`/g), ([, name]) =>
+        name!.toLowerCase().replace(' ', '|'),
+      );
+      expect(listed.sort()).toEqual([...redis.keys()].filter((name) => !ours.has(name)).sort());
     });
 
     test('every command has the same tips', () => {

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { allCommands } from '../../src/commands/all.ts';
 import { keySpecCount } from '../../src/commands/table.ts';
 import { type Argument, parseUsage } from '../../src/commands/usage.ts';
+import { Harness } from './harness.ts';
 
 describe('the notation of usages', () => {
   test('has values with types, and tokens that introduce them or stand alone', () => {
@@ -48,6 +49,15 @@ function wordsOf({ type, token, optional, arguments: children = [] }: Argument):
   return optional === true ? [[], ...calls] : calls;
 }
 
+/** Commands that create the key, by group: some options are only read if the key exists. */
+const CREATE: Readonly<Record<string, string>> = {
+  hash: 'hset k 1 1',
+  set: 'sadd k 1',
+  'sorted-set': 'zadd k 1 1',
+  geo: 'geoadd k 1 1 1',
+  stream: 'xgroup create k 1 0 mkstream',
+};
+
 describe('the usages in the table', () => {
   const commands = allCommands
     .flatMap(
@@ -64,6 +74,35 @@ describe('the usages in the table', () => {
     const undescribed = commands.filter(({ spec, calls }) => spec.usage === '' && spec.arity !== calls[0]!.length);
     // QUIT ignores its arguments.
     expect(undescribed.map(({ name }) => name)).toEqual(['quit']);
+  });
+
+  test('fit the arity', () => {
+    const unfit = commands.flatMap(({ spec: { arity }, calls }) =>
+      calls.filter(({ length }) => (arity > 0 ? length !== arity : length < -arity)),
+    );
+    // A command with keys has at least one argument.
+    expect(unfit.map((words) => words.join(' '))).toEqual(['command getkeys 1', 'command getkeysandflags 1']);
+  });
+
+  test('have only options that reads and writes take', () => {
+    const harness = new Harness();
+    const refused = commands
+      .filter(
+        ({ spec }) =>
+          spec.class !== 'session' &&
+          spec.keys.first + (spec.keysCountedAt ?? 0) > 0 &&
+          !['scripting', 'pubsub'].includes(spec.group),
+      )
+      .flatMap(({ spec: { group }, calls }) => calls.map((words) => ({ group, words })))
+      .filter(({ group, words }) => {
+        harness.run('del', 'k');
+        const create = CREATE[group];
+        if (create !== undefined) harness.run(...create.split(' '));
+        return /^-ERR (syntax error\r|wrong number of arg|unknown|Unsupported option|Invalid stream ID)/.test(
+          harness.wire(...words),
+        );
+      });
+    expect(refused.map(({ words }) => words.join(' '))).toEqual([]);
   });
 
   test('have keys where the command has', () => {

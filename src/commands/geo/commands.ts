@@ -223,7 +223,7 @@ export const geoCommands: readonly CommandSpec[] = [
   }),
   command('geosearch', {
     usage:
-      'key [FROMMEMBER member|FROMLONLAT longitude:double latitude:double] (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI)|BYPOLYGON num-vertices:int (longitude:double latitude:double)...) [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]',
+      'key ((FROMMEMBER member|FROMLONLAT longitude:double latitude:double) (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI))|BYPOLYGON num-vertices:int (longitude:double latitude:double)...) [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]',
     arity: -7,
     flags: ['readonly'],
     keyFlags: ['RO', 'access'],
@@ -234,7 +234,7 @@ export const geoCommands: readonly CommandSpec[] = [
   }),
   command('geosearchstore', {
     usage:
-      'destination:key source:key [FROMMEMBER member|FROMLONLAT longitude:double latitude:double] (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI)|BYPOLYGON num-vertices:int (longitude:double latitude:double)...) [ASC|DESC] [COUNT count [ANY]] [STOREDIST]',
+      'destination:key source:key ((FROMMEMBER member|FROMLONLAT longitude:double latitude:double) (BYRADIUS radius:double (M|KM|FT|MI)|BYBOX width:double height:double (M|KM|FT|MI))|BYPOLYGON num-vertices:int (longitude:double latitude:double)...) [ASC|DESC] [COUNT count [ANY]] [STOREDIST]',
     arity: -8,
     flags: ['write', 'denyoom'],
     keys: { first: 1, last: 2, step: 1 },
