@@ -4,8 +4,8 @@
 export const REDIS_VERSION = '8.8.0';
 
 /**
- * Version that must stay where stored data depend on it: for scripts in old logs, and for the top level of function
- * libraries. RDB files name it too, since they are written for the oldest server that can load their values.
+ * Version that scripts see in old logs, which must replay alike. RDB files name it too, since they are written for the
+ * oldest server that can load their values.
  */
 export const BASE_REDIS_VERSION = '7.0.15';
 

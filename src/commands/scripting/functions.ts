@@ -1,13 +1,14 @@
 // Loads libraries and calls their functions. A library's top level runs anew for each call, so that no data survives;
 // the functions registered when it was loaded are state of the machine. Owns compiled code.
-import { must } from '../../base/assert.ts';
+import { assert } from '../../base/assert.ts';
 import { sha1Hex } from '../../base/sha.ts';
 import type { CommandContext } from '../context.ts';
 import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.ts';
 import { SOURCE_BYTES_MAX, sourceTooLong } from '../known-scripts.ts';
 import { Budget, BudgetError } from '../lua/budget.ts';
 import { compile, type LuaChunk, LuaSyntaxError } from '../lua/compile.ts';
-import { environmentOf, loadingMetatable } from './globals.ts';
+import { BASE_REDIS_VERSION, redisVersionInScripts } from '../redis-version.ts';
+import { environmentOf } from './globals.ts';
 import { NAME, type Registration, wrongName } from './registrations.ts';
 import type { ScriptRun } from './run.ts';
 import { hasExactBudgets, keyCount, messageOf, type Runnable, type ScriptRunner } from './runner.ts';
@@ -32,18 +33,27 @@ function compileLibrary(code: string, isExact: boolean, budget?: Budget): LuaChu
 }
 
 /** Runs a library's top level. */
-function register(
-  { machineVersion }: CommandContext,
-  run: ScriptRun,
-  chunk: LuaChunk,
-): ReadonlyMap<string, Registration> {
+function register(machineVersion: number, run: ScriptRun, chunk: LuaChunk): ReadonlyMap<string, Registration> {
+  const { loadingMetatable, runningMetatable } = environmentOf(machineVersion);
   const registrations = (run.registrations = new Map<string, Registration>());
   run.globals.metatable = loadingMetatable;
   run.globals.freeze();
   chunk.run(run);
   run.registrations = undefined;
-  run.globals.metatable = environmentOf(machineVersion).runningMetatable;
+  run.globals.metatable = runningMetatable;
   return registrations;
+}
+
+/**
+ * Runs a library's top level and returns one of its functions. A library may choose its functions by
+ * redis.REDIS_VERSION, so one that was loaded under an older machine version may need to see that version again.
+ */
+function registrationOf(name: string, machineVersion: number, run: ScriptRun, chunk: LuaChunk): Registration {
+  for (let version = machineVersion; ; version--) {
+    const registration = register(version, run, chunk).get(name);
+    if (registration !== undefined) return registration;
+    assert(redisVersionInScripts(version) !== BASE_REDIS_VERSION, 'a library registers what it did before');
+  }
 }
 
 export class Functions {
@@ -73,7 +83,7 @@ export class Functions {
     const run = this.#runner.prepare(context, functionLibrary, new Budget(LOADING_STEPS, LOADING_BYTES, isExact));
     let registered: ReadonlyMap<string, Registration>;
     try {
-      registered = register(context, run, chunk);
+      registered = register(context.machineVersion, run, chunk);
     } catch (thrown) {
       const message = thrown instanceof BudgetError ? 'ERR FUNCTION LOAD timeout' : messageOf(run, thrown);
       throw new LibraryFault(`ERR Error registering functions: ${message}`);
@@ -111,8 +121,8 @@ export class Functions {
       flags: flags as readonly ScriptFlag[],
       library: 'functionLibrary',
       start: (run, keyTable, argumentTable) => {
-        const registration = register(context, run, this.#chunkOf(context, library)).get(name);
-        return run.call(must(registration, 'a library registers what it did before').callback, keyTable, argumentTable);
+        const { callback } = registrationOf(name, context.machineVersion, run, this.#chunkOf(context, library));
+        return run.call(callback, keyTable, argumentTable);
       },
     };
     this.#runner.run(context, runnable, keys, isReadOnly);

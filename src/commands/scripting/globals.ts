@@ -48,21 +48,19 @@ function strictly(library: Library): Library {
 /** Handler that Redis leaves among the globals. */
 const errorHandler: LuaFunction = (_, error) => error;
 
-/**
- * Globals of a library's top level: only `redis`. Its functions later see all through the same table, with another
- * metatable (functions.ts).
- */
-const loadingGlobals = LuaTable.of({ redis: loadingTable });
-loadingGlobals.metatable = strict;
-loadingTable.metatable = strict;
-loadingTable.freeze();
-export const loadingMetatable = LuaTable.of({ __index: loadingGlobals.freeze() }).freeze();
+/** Makes reading a missing field an error. */
+function strictTable(table: LuaTable): LuaTable {
+  table.metatable = strict;
+  return table.freeze();
+}
 
 export interface Environment {
   /** Globals for EVAL. KEYS and ARGV have their places; each run sets them. */
   readonly scriptLibrary: Library;
   /** Empty globals for a function library, which gets its names from a metatable. */
   readonly functionLibrary: Library;
+  /** Metatable of a function library's globals while its top level runs: it has only `redis`. */
+  readonly loadingMetatable: LuaTable;
   /** Metatable of a function library's globals once its top level has run. */
   readonly runningMetatable: LuaTable;
 }
@@ -80,9 +78,11 @@ function makeEnvironment(redisVersion: string): Environment {
   const running = strictly(makeLibrary({ ...own, redis: functionTable(redisVersion) }));
   const runningGlobals = running.globals.clone();
   runningGlobals.set('_G', runningGlobals);
+  const loadingGlobals = strictTable(LuaTable.of({ redis: strictTable(loadingTable(redisVersion)) }));
   return {
     scriptLibrary,
     functionLibrary: { globals: new LuaTable().freeze(), stringMetatable: running.stringMetatable },
+    loadingMetatable: LuaTable.of({ __index: loadingGlobals }).freeze(),
     runningMetatable: LuaTable.of({ __index: runningGlobals.freeze() }).freeze(),
   };
 }

@@ -13,7 +13,6 @@ import {
   NOTHING,
   TABLE_BYTES,
 } from '../lua/values.ts';
-import { BASE_REDIS_VERSION } from '../redis-version.ts';
 import { raised } from './raised.ts';
 import { registerFunction } from './registrations.ts';
 import { ScriptRun } from './run.ts';
@@ -144,8 +143,6 @@ export const scriptTable = (redisVersion: string): LuaTable =>
 export const functionTable = (redisVersion: string): LuaTable =>
   LuaTable.of({ ...shared(redisVersion), ...inRuns }).freeze();
 
-/**
- * For a library's top level. The top level runs again at each FCALL and must register the functions that it
- * registered at FUNCTION LOAD, so the version that it sees never changes.
- */
-export const loadingTable = LuaTable.of({ ...shared(BASE_REDIS_VERSION), register_function: registerFunction });
+/** For a library's top level. */
+export const loadingTable = (redisVersion: string): LuaTable =>
+  LuaTable.of({ ...shared(redisVersion), register_function: registerFunction });

@@ -34,7 +34,7 @@ const LIBRARIES: readonly string[] = [
   '#!lua name=a\nx = 1',
   '#!lua name=a\nredis.x = 1',
   "#!lua name=a\nredis.log(redis.LOG_DEBUG, 'x') redis.register_function('f', function() return 1 end)",
-  "#!lua name=a\nlocal v = redis.REDIS_VERSION redis.register_function('f', function() return v end)",
+  "#!lua name=a\nlocal v = redis.REDIS_VERSION redis.register_function('f', function() return v == redis.REDIS_VERSION end)",
   "#!lua name=a\nredis.register_function('f')",
   '#!lua name=a\nredis.register_function()',
   '#!lua name=a\nredis.register_function(1, 2, 3)',

@@ -28,4 +28,6 @@ test('a library that chooses its functions by the version keeps them when the ma
   harness.run('function', 'load', source);
   harness.context.machineVersion = 5;
   expect(harness.run('fcall', 'old', 0)).toBe(1);
+  harness.run('function', 'load', 'replace', source);
+  expect(harness.run('fcall', 'new', 0)).toBe(1);
 });
