@@ -184,11 +184,21 @@ function argumentsOf(spec: CommandDeclaration): readonly Argument[] {
   return tree;
 }
 
-/** Replies the field "arguments". `nextKeySpec` returns the index of the next key's spec. */
-function replyArguments(reply: Reply, tree: readonly Argument[], nextKeySpec: () => number): void {
+const keysIn = (tree: readonly Argument[]): Argument[] =>
+  tree.flatMap((argument) => (argument.type === 'key' ? argument : keysIn(argument.arguments ?? [])));
+
+/** Pairs keys and key specs in order. The last of several keys gets the last spec: SORT has one for its patterns too. */
+function keySpecsOf(spec: CommandDeclaration, tree: readonly Argument[]): ReadonlyMap<Argument, number> {
+  const last = keySpecCount(spec) - 1;
+  return new Map(keysIn(tree).map((key, i, keys) => [key, i > 0 && i === keys.length - 1 ? last : Math.min(i, last)]));
+}
+
+/** Replies the field "arguments". */
+function replyArguments(reply: Reply, tree: readonly Argument[], keySpecs: ReadonlyMap<Argument, number>): void {
   reply.bulkText('arguments');
   reply.array(tree.length);
-  for (const { name, type, token, optional, multiple, multipleToken, arguments: children } of tree) {
+  for (const argument of tree) {
+    const { name, type, token, optional, multiple, multipleToken, arguments: children } = argument;
     const texts = Object.entries({ name, type, display_text: children === undefined ? name : undefined, token }).filter(
       (field): field is [string, string] => field[1] !== undefined,
     );
@@ -199,13 +209,13 @@ function replyArguments(reply: Reply, tree: readonly Argument[], nextKeySpec: ()
     for (const text of texts.flat()) reply.bulkText(text);
     if (type === 'key') {
       reply.bulkText('key_spec_index');
-      reply.integer(nextKeySpec());
+      reply.integer(keySpecs.get(argument)!);
     }
     if (flags.length > 0) {
       reply.bulkText('flags');
       replySimpleSet(reply, flags);
     }
-    if (children !== undefined) replyArguments(reply, children, nextKeySpec);
+    if (children !== undefined) replyArguments(reply, children, keySpecs);
   }
 }
 
@@ -222,9 +232,7 @@ function replyDocs(reply: Reply, command: Named): void {
   reply.bulkText(spec.group);
   reply.bulkText('complexity');
   reply.bulkText(spec.complexity);
-  // Keys follow the order of the key specs, and the last spec holds for all further keys.
-  let keys = 0;
-  if (tree.length > 0) replyArguments(reply, tree, () => Math.min(keys++, keySpecCount(spec) - 1));
+  if (tree.length > 0) replyArguments(reply, tree, keySpecsOf(spec, tree));
   if (subcommands.length === 0) return;
   reply.bulkText('subcommands');
   reply.map(subcommands.length);

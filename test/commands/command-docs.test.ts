@@ -9,7 +9,7 @@ import { parseReply, type ReplyValue } from './recorded-reply.ts';
 import { SessionHarness } from './session-harness.ts';
 
 interface Described {
-  /** Arguments as one line, with types in place of names: "<key> [EX <integer>]". */
+  /** Arguments as one line, with types in place of names, and keys with their key spec: "<key0> [EX <integer>]". */
   readonly grammar: string;
   readonly tips: ReplyValue;
 }
@@ -30,7 +30,9 @@ function grammarOf(argument: ReplyValue): string {
   const token = fields.get('token') as string | undefined;
   const withToken = (text: string): string => (token === undefined ? text : `${token || '""'} ${text}`.trim());
   const repeated = (text: string): string => (flags.includes('multiple') ? `{${text}}` : text);
-  const body = { oneof: `(${children.join('|')})`, block: children.join(' '), 'pure-token': '' }[type] ?? `<${type}>`;
+  const body =
+    { oneof: `(${children.join('|')})`, block: children.join(' '), 'pure-token': '' }[type] ??
+    `<${type}${type === 'key' ? (fields.get('key_spec_index') as number) : ''}>`;
   const whole = flags.includes('multiple_token') ? repeated(withToken(body)) : withToken(repeated(body));
   return flags.includes('optional') ? `[${whole}]` : whole;
 }
@@ -84,8 +86,8 @@ const DIFFERENCES: ReadonlyArray<readonly [commands: string, theirs: string | Re
   ['zinter zinterstore zunion zunionstore', '{<integer>}', '{<double>}', 'weights have fractions'],
   [
     'xautoclaim xclaim',
-    '<key> <string> <string> <string>',
-    '<key> <string> <string> <integer>',
+    '<key0> <string> <string> <string>',
+    '<key0> <string> <string> <integer>',
     'idle time is a number',
   ],
   ['client|kill', /[[\]]/g, '', 'each repetition has one filter, so a filter is not optional itself'],
