@@ -67,7 +67,10 @@ describe('the usages in the table', () => {
     .map(({ spec, name }) => ({
       spec,
       name: name.join(' '),
-      calls: callsOf(parseUsage(spec.usage)).map((words) => [...name, ...words]),
+      // A polygon needs three vertices, which a usage cannot say.
+      calls: callsOf(parseUsage(spec.usage))
+        .filter((words) => !words.includes('BYPOLYGON'))
+        .map((words) => [...name, ...words]),
     }));
 
   test('are missing only where a command has no arguments', () => {
@@ -80,7 +83,7 @@ describe('the usages in the table', () => {
     const unfit = commands.flatMap(({ spec: { arity }, calls }) =>
       calls.filter(({ length }) => (arity > 0 ? length !== arity : length < -arity)),
     );
-    // A command with keys has at least one argument.
+    // Redis 7.0 demands a word after the command's name, since every command with keys has one.
     expect(unfit.map((words) => words.join(' '))).toEqual(['command getkeys 1', 'command getkeysandflags 1']);
   });
 
