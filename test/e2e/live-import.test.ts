@@ -154,38 +154,46 @@ test.each([1, 3])(
   },
 );
 
+/** Newer commands on keys that the random writes leave alone, so that every effect lasts. Each server takes its own. */
+const NEWER_WRITES = `DEL n1 n2
+  XADD n1 MAXLEN ~ 3 LIMIT 9 * a 1
+  XTRIM n1 KEEPREF MAXLEN 2
+  XCFGSET n1 IDMP-DURATION 60
+  XADD n1 IDMP p i * b 1
+  XADD n1 IDMP p i * b 1
+  XADD n1 IDMPAUTO p * c 1
+  XGROUP CREATE n2 g 0 MKSTREAM
+  ${Array.from({ length: 8 }, (_, i) => `XADD n2 ${i + 1}-0 f v`).join('\n')}
+  XREADGROUP GROUP g alice COUNT 6 STREAMS n2 >
+  XREADGROUP GROUP g bob COUNT 3 CLAIM 0 STREAMS n2 >
+  XNACK n2 g FAIL IDS 1 6-0
+  XACKDEL n2 g ACKED IDS 1 5-0
+  XDELEX n2 DELREF IDS 1 4-0
+  XACK n2 g 2-0
+  XTRIM n2 ACKED MAXLEN ~ 0 LIMIT 9
+  XADD n2 DELREF MINID 2 9-0 f v
+  SET if 1
+  SET if get IFEQ 1
+  SET if 3 IFEQ get GET
+  SET if 4 IFDNE 0000000000000000 KEEPTTL
+  MSETEX 2 m1 1 m2 2 EX 1000
+  MSETEX 2 m1 5 m2 6 XX KEEPTTL
+  SET gone 1
+  DELEX gone IFEQ 1
+  DELIFEQ gone 1
+  INCREX m1 BYINT 9 UBOUND 7 SATURATE
+  ${['DIFF', 'DIFF1', 'ANDOR', 'ONE'].map((operation) => `BITOP ${operation} bits${operation} m1 m2 if`).join('\n')}
+  GEOADD towns 1 1 inside 9 9 outside
+  GEOSEARCHSTORE found towns BYPOLYGON 3 0 0 5 0 0 5
+  ZUNIONSTORE counted 2 towns towns AGGREGATE COUNT`.split(/\n */);
+
 /** What Redis 7.0 does not have. */
 async function writeNewer(source: Oracle, random: Prng): Promise<void> {
   const makes = ['hexpire', 'hgetdel', 'hgetex', 'hpersist', 'hpexpireat', 'hset', 'hsetex', 'hsetnx'].map(
     (name) => WRITES[name]!,
   );
   const fields = Array.from({ length: 300 }, () => random.pick(makes)({ random, timeMs: Date.now(), appliedIndex: 1 }));
-  const streams = [
-    ['XADD', 'n1', 'MAXLEN', '~', 3, 'LIMIT', 9, '*', 'a', 1],
-    ['XTRIM', 'n1', 'KEEPREF', 'MAXLEN', 2],
-    ['XCFGSET', 'n1', 'IDMP-DURATION', 60],
-    ...Array.from({ length: 2 }, () => ['XADD', 'n1', 'IDMP', 'p', 'i', '*', 'b', 1]),
-  ];
-  const bits = ['DIFF', 'DIFF1', 'ANDOR', 'ONE'].map((operation) => [
-    'BITOP',
-    operation,
-    `bits${operation}`,
-    'm1',
-    'm2',
-    'if',
-  ]);
-  await source.wire([
-    ...fields,
-    ...streams,
-    ['SET', 'if', 1],
-    ['SET', 'if', 2, 'IFEQ', 1],
-    ['MSETEX', 2, 'm1', 1, 'm2', 2, 'EX', 1000],
-    ['SET', 'gone', 1],
-    ['DELEX', 'gone', 'IFEQ', 1],
-    ['DELIFEQ', 'gone', 1],
-    ['INCREX', 'm1', 'BYINT', 2],
-    ...bits,
-  ]);
+  await source.wire([...fields, ...NEWER_WRITES.map((line) => line.split(' '))]);
 }
 
 test.for(OTHERS)('%s moves in under writes', async (program, context) => {
@@ -198,9 +206,9 @@ test.for(OTHERS)('%s moves in under writes', async (program, context) => {
   const run = startImport(source, cluster);
   await write(source, random, 20);
   await run.says(/following/);
-  await writeNewer(source, random);
   await source.one('SWAPDB', 0, 1);
   await write(source, random, 50);
+  await writeNewer(source, random);
   run.kill('SIGUSR2');
   await expectEnd(run, 0, `seed ${seed}`);
   await source.one('CLIENT', 'UNPAUSE');

@@ -25,49 +25,26 @@ test.each([
   ['set a 2 IFNE 1 PXAT 5', 'SET a 2 PXAT 5'],
   ['set a IFEQ PX 5', 'set a IFEQ PX 5'],
   ['set a 2 EX IFEQ', 'set a 2 EX IFEQ'],
-  ['delex a IFEQ 5', 'DEL a'],
-  ['msetex 2 b 1 c 2 XX PXAT 5', 'SET b 1 PXAT 5', 'SET c 2 PXAT 5'],
+  ['set a 2 IFEQ', 'SET a 2'],
+  ['msetex 2 b 1 c 2 XX PXAT 5', 'msetex 2 b 1 c 2 XX PXAT 5'],
   ['hsetnx h f v', 'HSET h f v'],
   ['hsetex h FNX KEEPTTL FIELDS 1 g v', 'HSETEX h KEEPTTL FIELDS 1 g v'],
   ['hsetex h FIELDS 1 FNX v', 'hsetex h FIELDS 1 FNX v'],
   ['xadd x MAXLEN ~ 5 LIMIT 9 1-1 IDMP b', 'xadd x MAXLEN ~ 5 LIMIT 9 1-1 IDMP b'],
-  ['xadd x NOMKSTREAM KEEPREF MINID 3 1-1 a b', 'XADD x NOMKSTREAM MINID 3 1-1 a b'],
-  ['xadd x MAXLEN = 5 LIMIT 9 1-1 a b', 'XADD x MAXLEN = 5 1-1 a b'],
-  ['xadd x MINID 3-1 LIMIT 9 1-1 LIMIT b', 'XADD x MINID 3-1 1-1 LIMIT b'],
-  ['xadd x IDMP p i 1-1 a b', 'XADD x 1-1 a b'],
-  ['xadd x IDMPAUTO p MAXLEN = 5 1-1 a b', 'XADD x MAXLEN = 5 1-1 a b'],
-  ['xadd x IDMP p i * a b'],
-  ['xcfgset x IDMP-DURATION 5'],
-  ['xtrim x MAXLEN = 5 LIMIT 9', 'XTRIM x MAXLEN = 5'],
-  ['xtrim x KEEPREF MINID 5', 'XTRIM x MINID 5'],
-  ['xtrim x MAXLEN 5 KEEPREF', 'XTRIM x MAXLEN 5'],
+  ['xadd x LIMIT 9 MAXLEN ~ 5 1-1 a b', 'xadd x LIMIT 9 MAXLEN ~ 5 1-1 a b'],
+  ['xadd x MAXLEN = 5 LIMIT 9 1-1 a b', 'xadd x MAXLEN = 5 1-1 a b'],
+  ['xadd x MINID 3-1 LIMIT 9 1-1 LIMIT b', 'xadd x MINID 3-1 1-1 LIMIT b'],
+  [
+    'xadd x NOMKSTREAM IDMP LIMIT ~ ACKED LIMIT 9 MINID = 3 1-1 a b',
+    'xadd x NOMKSTREAM IDMP LIMIT ~ ACKED MINID = 3 1-1 a b',
+  ],
+  ['xadd x IDMPAUTO LIMIT MAXLEN = 5 DELREF LIMIT 9 1-1 a b', 'xadd x IDMPAUTO LIMIT MAXLEN = 5 DELREF 1-1 a b'],
+  ['xtrim x MAXLEN = 5 LIMIT 9 KEEPREF', 'xtrim x MAXLEN = 5 KEEPREF'],
   ['xtrim x MAXLEN 5', 'xtrim x MAXLEN 5'],
-  ['xtrim x DELREF MAXLEN 5', 'xtrim x DELREF MAXLEN 5'],
   ['restore-asking k 0 payload', 'RESTORE k 0 payload'],
-  ['xadd x DELREF MAXLEN 2 1-1 a b', 'xadd x DELREF MAXLEN 2 1-1 a b'],
-  ['xdelex x KEEPREF IDS 2 1-1 1-2', 'XDEL x 1-1 1-2'],
-  ['xdelex x DELREF IDS 1 1-1', 'xdelex x DELREF IDS 1 1-1'],
 ])('%s', (command, ...expected) => {
   expect(said(command)).toEqual(expected);
   expect(said('MULTI', 'INCR n', command, 'EXEC')).toEqual(['INCR n', ...expected]);
-});
-
-test('BITOP as Redis 8.2 knows it, with a target that is also a source', () => {
-  const harness = new Harness();
-  const [x, y, z] = [0b1100_1010, 0b1010_0110, 0b0110_0001];
-  const results = { DIFF: x & ~(y | z), DIFF1: ~x & (y | z), ANDOR: x & (y | z), ONE: (x ^ y ^ z) & ~(x & y & z) };
-  for (const [operation, bits] of Object.entries(results)) {
-    for (const target of ['to', 'x', 'y']) {
-      harness.run('MSET', 'x', Buffer.of(x, 0xff, 1), 'y', Buffer.of(y), 'z', Buffer.of(z, 0xf0));
-      for (const command of said(`bitop ${operation} ${target} x y z`)) harness.run(...command.split(' '));
-      const second = { DIFF: 0x0f, DIFF1: 0, ANDOR: 0xf0, ONE: 0x0f }[operation]!;
-      const third = operation === 'DIFF' || operation === 'ONE' ? 1 : 0;
-      expect(harness.run('GET', target), `${operation} to ${target}`).toBe(
-        Buffer.of(bits & 0xff, second, third).toString('latin1'),
-      );
-      expect(harness.run('KEYS', 'holdfast*')).toEqual([]);
-    }
-  }
 });
 
 /** As the tests of Redis 8.10 have them; that release leaves out the checksum. */

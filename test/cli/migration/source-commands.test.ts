@@ -32,7 +32,7 @@ const stats = [
   'arset:calls=2,usec=1,failed_calls=1',
   'arget:calls=2',
   'xnack:calls=3,usec=1,failed_calls=3',
-  'delifeq:calls=1',
+  'himport:calls=1',
   'xgroup|create:calls=1',
   'json.set:calls=1',
 ];

@@ -30,9 +30,12 @@ export function anyWrites(at: Situation): (string | number)[][] {
 /**
  * Matches commands whose outcome in Redis is not deterministic, so that even its own replicas differ. SORT with BY
  * leaves the order of equal elements open. ZREMRANGEBYLEX over members with different scores depends on the random
- * levels of a skip list. PFCOUNT caches its result in the value, which is not a write here.
+ * levels of a skip list. PFCOUNT caches its result in the value, which is not a write here. Redis 8.8
+ * does not tell replicas when DELREF drops only references to entries that were deleted before. The last digit of
+ * a STOREDIST depends on the C library.
  */
-const UNSETTLED = /\bSORT\b.*\bBY\b|\bPFCOUNT\b|\bZREMRANGEBYLEX\b(?! \S+ - \+)/is;
+const UNSETTLED =
+  /\bSORT\b.*\bBY\b|\b(PFCOUNT|STOREDIST)\b|\bZREMRANGEBYLEX\b(?! \S+ - \+)|\bX(DELEX|ACKDEL)\b.*\bDELREF\b/is;
 
 /**
  * Returns the result of `anyWrites`, or no commands if their outcome is not deterministic. For tests that compare the

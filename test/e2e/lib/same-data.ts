@@ -28,6 +28,12 @@ for _, key in ipairs(redis.call('KEYS', '*')) do
     for _, entry in ipairs(redis.call('XRANGE', key, '-', '+')) do
       parts[#parts + 1] = entry[1] .. ':' .. table.concat(entry[2], ',')
     end
+    for _, group in ipairs(redis.call('XINFO', 'GROUPS', key)) do
+      parts[#parts + 1] = group[2] .. ' has read ' .. group[8]
+      for _, pending in ipairs(redis.call('XPENDING', key, group[2], '-', '+', 1e6)) do
+        parts[#parts + 1] = pending[1] .. ' pending for ' .. pending[2]
+      end
+    end
   end
   lines[#lines + 1] = key .. ' ' .. kind .. ' ' .. redis.call('PEXPIRETIME', key) .. ' ' .. #parts .. ' ' .. redis.sha1hex(table.concat(parts, ' '))
 end
