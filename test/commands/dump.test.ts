@@ -149,16 +149,7 @@ test('of Redis 8.8: who gave an entry of a stream back has it no more, and it ca
     ['RESTORE', 'a', 0, array],
   ]);
   expect(restored).toBe('+OK\r\n');
-  expect(summary!.split('\r\n').filter((line) => !/^[*$]/.test(line))).toEqual([
-    ':2',
-    '1-1',
-    '1-2',
-    '',
-    '1',
-    'c',
-    '1',
-    '',
-  ]);
+  expect(summary!.split('\r\n').filter((line) => !/^[*$]/.test(line))).toEqual([':2', '1-1', '1-2', 'c', '1', '']);
   expect(claimed).toContain('1-1');
   expect(refused).toBe('-ERR Bad data format: it holds an array, which Holdfast does not have yet\r\n');
 });

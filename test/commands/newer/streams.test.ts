@@ -38,6 +38,20 @@ function harnessNow(): Harness {
   return ours;
 }
 
+/** Deletes the streams that Redis 8.8.0 can't load from its own dump: a trim has left a block without entries in them. */
+async function deleteUnloadable(ours: Harness, theirs: Oracle): Promise<void> {
+  const reload = "local p = redis.call('DUMP', KEYS[1]) return p and redis.pcall('RESTORE', 'probe', 0, p, 'REPLACE')";
+  for (const key of STREAM_KEYS) {
+    const [reloaded] = await theirs.wire([
+      ['EVAL', reload, 1, key],
+      ['DEL', 'probe'],
+    ]);
+    if (!reloaded!.startsWith('-')) continue;
+    ours.run('DEL', key);
+    await theirs.one('DEL', key);
+  }
+}
+
 /** Gives each server the other's streams, by DUMP and RESTORE. */
 async function swapPayloads(ours: Harness, theirs: Oracle): Promise<void> {
   for (const key of STREAM_KEYS) {
@@ -82,6 +96,7 @@ besideNewer(REDIS_8, 'dumps of streams', dumpOptions, (oracle) => {
           expectSame(own!, other!, seed, commands, i);
         });
         expect(ours.keyspace.digest(), `seed ${seed}`).toEqual(ours.keyspace.digestSlow());
+        await deleteUnloadable(ours, theirs);
         // The type of Redis 7.0 would lose the active times on their way there.
         for (const key of STREAM_KEYS) {
           const limit = ['XCFGSET', key, 'IDMP-DURATION', 500];
