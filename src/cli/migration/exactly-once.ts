@@ -137,14 +137,14 @@ export class ExactlyOnce {
     const error = errorOf(reply);
     if (error !== undefined) throw fault(client, EXEC, error, 'nothing of the transaction was applied');
     if (reply.kind !== 'array') return;
-    const failed = reply.items.findIndex((item) => errorOf(item) !== undefined);
+    const failed = reply.items.findIndex((item) => errorWithin(item) !== undefined);
     if (failed < 0) return;
     // The rest of the step is applied, so no import may continue from here.
     if (this.#seen !== undefined) await this.#note(client, { ...this.#seen, phase: 'broken' });
     const { message } = fault(
       client,
       all[failed]!,
-      errorOf(reply.items[failed]!)!,
+      errorWithin(reply.items[failed]!)!,
       'the source had applied it, so the data now differ: start again with --flush',
     );
     throw new OperationalError('PEER', message);
@@ -189,6 +189,10 @@ export class ExactlyOnce {
     }
   }
 }
+
+/** Finds an error among the elements of a reply too: BF.MADD replies one for each item. */
+const errorWithin = (reply: RespValue): string | undefined =>
+  reply.kind === 'array' ? reply.items.map(errorOf).find((error) => error !== undefined) : errorOf(reply);
 
 const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, RETRY_MS));
 

@@ -104,7 +104,10 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
     }
     const growth = refusal ?? (chain.isFull ? growthOf(context, chain) : undefined);
     if (typeof growth === 'string') {
-      reply.error((refusal = growth));
+      refusal = growth;
+      // Redis repeats commands whose items it has refused too. That is no fault of an import.
+      if (context.isImported && refusal !== tooLarge) reply.boolean(false);
+      else reply.error(refusal);
       continue;
     }
     if (added === 0) db.beginChange(key);
@@ -117,8 +120,8 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
   if (added === 0) return i - first;
   db.endChange(key);
   context.dirty++;
-  // A replica has no limit of size: it must not see the items that were refused here.
-  if (refusal === tooLarge) context.listener?.repeat?.(Array.from({ length: added + 1 }, (_, n) => args.view(n)));
+  // Replicas get no refused item: they have no limit of size, and they count an error as a lost change.
+  if (refusal !== undefined) context.listener?.repeat?.(Array.from({ length: added + 1 }, (_, n) => args.view(n)));
   return i - first;
 }
 

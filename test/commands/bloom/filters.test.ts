@@ -61,6 +61,15 @@ describe('limits', () => {
     expectSound(node);
   });
 
+  test('an import gets no error for items that its source has refused too, but for those beyond the limit', () => {
+    const node = new Harness();
+    node.context.isImported = true;
+    node.settings['proto-max-bulk-len'] = MiB;
+    expect(node.run('BF.INSERT', 'fixed', 'CAPACITY', 1, 'NONSCALING', 'ITEMS', 'a', 'b', 'c')).toEqual([1, 0]);
+    const replies = node.run('BF.INSERT', 'k', 'CAPACITY', 40, 'EXPANSION', 32_768, 'ITEMS', ...numbered(50));
+    expect(replies).toContainEqual(TOO_LARGE);
+  });
+
   test('the longest chains end where they can still be loaded', () => {
     const node = withFilter();
     const shape = shapeOf(bytesOf(chunkOf(node, 'k', 0)[1]))!;

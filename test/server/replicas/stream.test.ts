@@ -163,7 +163,7 @@ test('a hash whose fields have deadlines goes to replicas in words that Redis an
   expect(file).toContain(`\x16\x01h\x02\x01a\x011${deadline}\x01b\x013${'\xff'.repeat(8)}\xff`);
 });
 
-test('replicas get no COPY of a Bloom filter, which Redis refuses, and no item that was refused for its size', () => {
+test('replicas get no COPY of a Bloom filter, which Redis refuses, and no item that was refused', () => {
   const source = new Source();
   source.settings['proto-max-bulk-len'] = 2 ** 20;
   const replica = new Replica(source, false);
@@ -171,6 +171,8 @@ test('replicas get no COPY of a Bloom filter, which Redis refuses, and no item t
   const items = Array.from({ length: 50 }, (_, i) => i);
   source.write(['BF.INSERT', 'k', 'CAPACITY', 40, 'EXPANSION', 32_768, 'ITEMS', ...items]);
   expect(replica.run('BF.CARD', 'k')).toBe(40);
+  source.write(['BF.INSERT', 'fixed', 'CAPACITY', 2, 'NONSCALING', 'ITEMS', ...items]);
+  expect(replica.reply.errors).toBe(0);
   source.write(['COPY', 'k', 'copy']);
   expect(replica.context.command?.name).toBe('restore');
   expect({ ...replica.keyspace.digest() }).toEqual({ ...source.keyspace.digest() });
