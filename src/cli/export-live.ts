@@ -18,6 +18,7 @@ const CUT_OVER_MS_MAX = 30_000;
 const PAUSE_MS = 3_600_000;
 /** Consecutive checks without a write under way that end a cut over. */
 const QUIET_LOOKS = 3;
+const NEEDS = 'Hashes with expiring fields need Redis 7.4 or Valkey 9, and Bloom filters Redis 8 with RedisBloom';
 
 const sleep = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, LOOK_MS));
 
@@ -55,6 +56,8 @@ class Export {
   readonly #cutsOver: boolean;
   readonly #order = new CutOverOrder();
   readonly line = new ProgressLine();
+  /** Commands of a master that the server had refused before it began to follow. 0 if it was following already. */
+  #refusedBefore = 0;
 
   constructor(there: RespClient, here: RespClient, from: RespAddress, cutsOver: boolean) {
     this.#there = there;
@@ -80,7 +83,22 @@ class Export {
     await there.ask('CONFIG', 'SET', 'masterauth', this.#here.isLoggedIn ? password : '');
     await there.ask('CONFIG', 'SET', 'masteruser', user ?? '');
     if (tls !== undefined) await there.ask('CONFIG', 'SET', 'tls-replication', 'yes');
+    this.#refusedBefore = await this.#refused();
     await there.ask('REPLICAOF', host, port);
+  }
+
+  async #refused(): Promise<number> {
+    return Number((await infoOf(this.#there, 'stats')).get('unexpected_error_replies') ?? 0);
+  }
+
+  /** Throws if the server has refused a change: a replica only logs that, and goes on without it. */
+  async #expectNoneRefused(): Promise<void> {
+    if ((await this.#refused()) <= this.#refusedBefore) return;
+    throw new OperationalError(
+      'PEER',
+      `${this.#there.address} has refused changes and lacks data; its log names the commands. ${NEEDS}. Writes ` +
+        'resume here. Run REPLICAOF NO ONE there, and export again with --flush',
+    );
   }
 
   /** Returns once the server has all data and a cut over is due. */
@@ -128,7 +146,7 @@ class Export {
       throw new OperationalError(
         'PEER',
         `${errorText(thrown)}. If the server stopped during the full sync, check its log and the log of ` +
-          `${this.#from.host}:${this.#from.port}; hashes with expiring fields need Redis 7.4 or Valkey 9`,
+          `${this.#from.host}:${this.#from.port}. ${NEEDS}`,
         { cause: thrown },
       );
     }
@@ -155,6 +173,7 @@ class Export {
     try {
       await onAll('CLIENT', 'PAUSE', PAUSE_MS, 'WRITE');
       await this.#quiet(members);
+      await this.#expectNoneRefused();
       const databases = await databasesOf(this.#here);
       const [ours, theirs] = [await keysOf(this.#here), await keysOf(this.#there)];
       await this.#there.ask('REPLICAOF', 'NO', 'ONE');

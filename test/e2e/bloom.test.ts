@@ -1,10 +1,11 @@
-// Bloom filters on three real nodes: from a dump of Redis 8, through a follower with node-redis, over a restart.
+// Bloom filters on real nodes: import, node-redis through a follower, restart, and export.
 import { fileURLToPath } from 'node:url';
 import { createClient } from 'redis';
 import { expect, onTestFinished, test } from 'vitest';
 import { DUMP_FILE, numbered } from '../commands/bloom/recorded.ts';
+import { Oracle, oracleMissing } from '../commands/oracle.ts';
 import { startCluster } from './lib/cluster.ts';
-import { runHoldfast } from './lib/node-process.ts';
+import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
 
 test('filters are imported, used through a follower, and kept when all nodes are killed', async () => {
   const cluster = await startCluster({ nodes: 3 });
@@ -33,3 +34,21 @@ test('filters are imported, used through a follower, and kept when all nodes are
     expect(await node.ask('BF.MEXISTS', 'seen', 'a', 'b', 'c', 'd')).toEqual([1, 1, 1, 0]);
   }
 });
+
+test.skipIf(oracleMissing !== undefined)(
+  'an export does not cut over to a server that has missed a filter',
+  async () => {
+    const node = (await startCluster({ nodes: 1 })).node(0);
+    const target = await Oracle.start('--dir', node.dir);
+    onTestFinished(() => target.stop());
+    const run = new HoldfastProcess(['export', `redis://127.0.0.1:${target.port}`, '--from', `127.0.0.1:${node.port}`]);
+    onTestFinished(() => run.kill('SIGKILL'));
+    await run.says(/all data are copied/);
+    await node.ask('BF.ADD', 'seen', 'a');
+    run.kill('SIGUSR2');
+    expect((await run.exited).code, run.output).toBe(1);
+    expect(run.output).toContain('has refused changes and lacks data');
+    expect(await target.one('INFO', 'replication')).toContain('role:slave');
+    expect(await node.ask('BF.ADD', 'seen', 'b')).toBe(1);
+  },
+);
