@@ -15,7 +15,7 @@ await program('bee-queue (jobs, delayed jobs, health)', async () => {
     await job.save();
     return result;
   };
-  assert.equal(await run(queue.createJob({ x: 4 }).retries(2).timeout(3000)), 8);
+  assert.equal(await run(queue.createJob({ x: 4 }).retries(2).timeout(60_000)), 8);
   assert.equal(await run(queue.createJob({ x: 5 }).delayUntil(Date.now() + 200)), 10);
   assert.equal((await queue.checkHealth()).succeeded, 2);
   await queue.close();

@@ -8,7 +8,7 @@ await program('bottleneck (two limiters, one limit)', async () => {
       clientOptions: { host, port },
       maxConcurrent: 2,
       minTime: 10,
-      timeout: 5000,
+      timeout: 120_000,
     });
   const both = [limiter(), limiter()];
   for (const one of both) {

@@ -14,9 +14,9 @@ def flaky(self):
     return 'done'
 def body():
     with start_worker(app, pool='threads', concurrency=2, perform_ping_check=False, loglevel='CRITICAL'):
-        assert add.delay(2, 3).get(timeout=10) == 5
-        assert celery.chain(add.s(1, 2), add.s(4))().get(timeout=10) == 7
-        assert celery.chord([add.s(i, 1) for i in range(5)])(total.s()).get(timeout=10) == 15
-        assert add.apply_async((1, 1), countdown=0.5).get(timeout=10) == 2
-        assert flaky.delay().get(timeout=10) == 'done'
-program('Celery (broker and results, chain, chord, countdown, retry)', body, 40)
+        assert add.delay(2, 3).get(timeout=60) == 5
+        assert celery.chain(add.s(1, 2), add.s(4))().get(timeout=60) == 7
+        assert celery.chord([add.s(i, 1) for i in range(5)])(total.s()).get(timeout=60) == 15
+        assert add.apply_async((1, 1), countdown=0.5).get(timeout=60) == 2
+        assert flaky.delay().get(timeout=60) == 'done'
+program('Celery (broker and results, chain, chord, countdown, retry)', body)

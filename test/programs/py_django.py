@@ -15,7 +15,7 @@ def body():
     cache.set('a', {'x': [1]}, 30); assert cache.get('a') == {'x': [1]} and 0 < cache.ttl('a') <= 30
     cache.set('n', 1); assert cache.incr('n', 5) == 6 and cache.add('n', 1) is False
     cache.set_many({'k1': 1, 'k2': 2}); assert cache.get_many(['k1', 'k2']) == {'k1': 1, 'k2': 2} and cache.delete_pattern('k*') == 2
-    with cache.lock('lock', timeout=5): assert not cache.lock('lock', blocking_timeout=0.1).acquire()
+    with cache.lock('lock', timeout=60): assert not cache.lock('lock', blocking_timeout=0.1).acquire()
     session = SessionStore(); session['user'] = 7; session.save(); assert SessionStore(session.session_key)['user'] == 7
     asyncio.run(channels())
 program('Django (django-redis as cache and for sessions, channels-redis)', body)

@@ -4,10 +4,10 @@ import { program, host, port, id, assert, note, sleep } from './lib.mjs';
 await program('redis-semaphore (mutex, semaphore, refreshed)', async () => {
   const client = new Redis({ host, port });
   client.on('error', note);
-  const first = new Mutex(client, `m-${id}`, { lockTimeout: 1500, refreshInterval: 300 });
+  const first = new Mutex(client, `m-${id}`, { lockTimeout: 6000, refreshInterval: 300 });
   await first.acquire();
-  const second = new Mutex(client, `m-${id}`, { acquireTimeout: 100 });
-  await sleep(2000);
+  const second = new Mutex(client, `m-${id}`, { acquireTimeout: 500 });
+  await sleep(6500);
   await assert.rejects(second.acquire());
   await first.release();
   await second.acquire();

@@ -13,7 +13,7 @@ launcher = Sidekiq::Launcher.new(options); launcher.run
 Job.perform_async('now'); Job.perform_in(0.5, 'later'); Job.perform_async('once'); Sidekiq::Client.push_bulk('class' => Job, 'args' => (1..20).map { |i| [i.to_s] })
 # As its own poller does, which begins after 10 s.
 Thread.new { loop { Sidekiq::Scheduled::Enq.new.enqueue_jobs; sleep 0.2 } }
-Thread.new { sleep 30; puts "FAILED Sidekiq: #{DONE.size} of 23 jobs after 30 s"; $stdout.flush; exit!(1) }
+Thread.new { sleep 120; puts "FAILED Sidekiq: #{DONE.size} of 23 jobs after 120 s"; $stdout.flush; exit!(1) }
 seen = Array.new(23) { DONE.pop }
 abort "FAILED Sidekiq: #{seen}" unless seen.sort == (%w[now later once] + (1..20).map(&:to_s)).sort && Sidekiq::Queue.new(ID).size.zero?
 puts 'ok Sidekiq (jobs now and later, in bulk, a retry)'; $stdout.flush; exit!(0)

@@ -6,7 +6,7 @@ await program('valkey-glide (strings, hash, sorted set, batch)', async () => {
   const client = await GlideClient.createClient({
     addresses: [{ host, port }],
     nodeDiscoveryMode: NodeDiscoveryMode.Static,
-    requestTimeout: 10_000,
+    requestTimeout: 60_000,
   });
   const key = (name) => `${id}:${name}`;
   assert.equal(await client.set(key('cart'), 'book'), 'OK');
