@@ -30,13 +30,16 @@ test('values that are known', () => {
 });
 
 test('no further from the right value than the last digit', () => {
-  for (const angle of angles()) {
-    // What the runtime has may be off by one unit in the last place itself.
-    expect(Math.abs(sine(angle) - Math.sin(angle))).toBeLessThanOrEqual(Math.abs(Math.sin(angle)) * 2 ** -51);
-    expect(Math.abs(cosine(angle) - Math.cos(angle))).toBeLessThanOrEqual(2 ** -52);
+  // What the runtime has may be off by one unit in the last place itself.
+  const isClose = (angle: number): boolean => {
     const part = Math.abs(angle) / Math.PI;
-    expect(Math.abs(arcSine(part) - Math.asin(part))).toBeLessThanOrEqual(Math.asin(part) * 2 ** -51);
-  }
+    return (
+      Math.abs(sine(angle) - Math.sin(angle)) <= Math.abs(Math.sin(angle)) * 2 ** -51 &&
+      Math.abs(cosine(angle) - Math.cos(angle)) <= 2 ** -52 &&
+      Math.abs(arcSine(part) - Math.asin(part)) <= Math.asin(part) * 2 ** -51
+    );
+  };
+  expect(angles().find((angle) => !isClose(angle))).toBeUndefined();
 });
 
 test('the same bits on every machine and release of Node.js', () => {

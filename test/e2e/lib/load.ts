@@ -14,7 +14,7 @@ import { PATIENCE_MS, pause, until } from './until.ts';
 
 /** Error codes that guarantee that the write was not and will not be applied. */
 const REFUSALS = new Set(['CLUSTERDOWN', 'LOADING', 'MISCONF', 'OOM', 'MOVED', 'READONLY', 'BUSY', 'NOAUTH']);
-const RECONNECT_MS = 10;
+const RECONNECT_MS = 40;
 const READ_EVERY = 8;
 
 export type Outcome = 'acked' | 'refused' | 'unknown';
