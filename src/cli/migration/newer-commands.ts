@@ -20,8 +20,8 @@ export function commandsInstead(args: Args): readonly Uint8Array[] | undefined {
   return MAKERS.find(([name]) => args.is(0, name))?.[1](args)?.map((words) => commandFrame(words));
 }
 
-/** Returns whether a source sends replicas other commands for this one, so that Holdfast need not have it. */
-export const isRepeated = (name: string): boolean => name === 'himport';
+/** Returns whether the source or this file replaces a command with others, so that Holdfast need not have it. */
+export const isRepeated = (name: string): boolean => name === 'himport' || name === 'restore-asking';
 
 const MAKERS: ReadonlyArray<readonly [string, (args: Args) => Words[] | undefined]> = [
   ['SET', set],

@@ -33,6 +33,7 @@ const stats = [
   'arget:calls=2',
   'xnack:calls=3,usec=1,failed_calls=3',
   'himport:calls=1',
+  'restore-asking:calls=1',
   'xgroup|create:calls=1',
   'json.set:calls=1',
 ];
