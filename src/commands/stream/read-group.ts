@@ -73,7 +73,7 @@ function hasNew({ at, key, own, streams }: OpenGroup): boolean {
   return cursor.valid && compareIds(cursor.id, 0, own, at + GROUP_LAST_ID) > 0;
 }
 
-/** What the client gets of a stream. `entries`: new ones or its history. `claims`: idle ones before these. */
+/** Part of a stream that the client gets. `entries`: new ones or its history. `claims`: idle ones before these. */
 const Yield = { nothing: 0, entries: 1, claims: 2 } as const;
 
 function handleReadGroup(context: CommandContext): void {
