@@ -34,7 +34,7 @@ export const Errors = {
   waitLost:
     'UNBLOCKED this wait has ended, since its node stops or was out of reach of the leader: nothing was taken, ask again',
   logFull:
-    "MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until a snapshot lets it be cut, or the limit is raised; INFO persistence of the leader says what it waits for",
+    "MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until the log is compacted or the limit is raised; INFO persistence on the leader shows what compaction waits for",
   stopping: 'CLUSTERDOWN this node is stopping: the command was not applied',
   clusterDown: 'CLUSTERDOWN no leader with a majority is known to this node; the command was not applied',
 } as const;

@@ -74,7 +74,7 @@ export class Maintenance {
     const { isFull } = this.#engine.logQuota;
     this.#expiry.look();
     this.#eviction.look();
-    // A full log gets checkpoints too, since only a snapshot lets it be cut. The interval limits snapshotters that keep
+    // A full log gets checkpoints too, since compaction needs a snapshot. The interval limits snapshotters that keep
     // asking.
     const isWanted = nowMs - this.#lastCheckpointMs >= WANTED_CHECKPOINT_MS && this.#wantsCheckpoint();
     // A checkpoint now would make every node read long strings to their end at once. A little later that is done in

@@ -12,8 +12,7 @@ import { until } from './lib/until.ts';
 
 const MiB = 1024 * 1024;
 const LIMIT = 68 * MiB;
-const FULL =
-  /^MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until a snapshot lets it be cut/;
+const FULL = /^MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until the log is compacted/;
 const KEYS = 40;
 
 /**

@@ -25,7 +25,7 @@ const DESCRIPTORS_SPARE = 8;
  */
 const DESCRIPTORS_SCARCE = DESCRIPTORS_KEPT / 2;
 
-class Connection implements ClientSocket {
+class NetSocket implements ClientSocket {
   readonly id: number;
   readonly remoteAddr: string;
   readonly localAddr: string;
@@ -184,9 +184,9 @@ export class ClientSockets implements Sockets {
     });
   }
 
-  #add(socket: Socket, unixPath: string | undefined): Connection {
+  #add(socket: Socket, unixPath: string | undefined): NetSocket {
     const { nextId, openFilesMax, trouble } = this.#options;
-    const connection = new Connection(socket, nextId(), unixPath, openFilesMax - DESCRIPTORS_SCARCE);
+    const connection = new NetSocket(socket, nextId(), unixPath, openFilesMax - DESCRIPTORS_SCARCE);
     if (!connection.isUnix) {
       socket.setNoDelay(true);
       if (this.keepAliveSeconds > 0) keepAlive(socket, this.keepAliveSeconds);

@@ -93,7 +93,7 @@ class Thread {
   readonly #taken: Int32Array;
   readonly #worker: Worker;
   readonly #pipe: HandleSender;
-  readonly #connections = new Map<number, Connection>();
+  readonly #connections = new Map<number, ThreadSocket>();
   /** Sockets that the thread has yet to take; their handles are still open here too. */
   readonly #leaving = new Map<number, { readonly handle: SocketHandle; readonly slot: number }>();
   /** Functions that send the connections beyond HANDOVERS_MAX. */
@@ -102,7 +102,7 @@ class Thread {
   readonly #freeSlots: number[] = [];
   #usedSlots = 0;
   /** Sockets with orders that found no room in the ring. */
-  readonly #waiting = new Set<Connection>();
+  readonly #waiting = new Set<ThreadSocket>();
   #wakes = false;
   readonly #read = new ReadBuffer();
   #whenEmpty: (() => void) | undefined;
@@ -242,13 +242,13 @@ class Thread {
   }
 
   #connected(number: number, facts: SocketFacts): void {
-    const connection = new Connection(this, number, this.#hasLeft(number), this.#ways.nextId(), facts);
+    const connection = new ThreadSocket(this, number, this.#hasLeft(number), this.#ways.nextId(), facts);
     this.#connections.set(number, connection);
     this.#client.connected(connection);
     if (this.#whenEmpty !== undefined) connection.destroy();
   }
 
-  #closed(number: number, connection: Connection, reason: string): void {
+  #closed(number: number, connection: ThreadSocket, reason: string): void {
     this.#connections.delete(number);
     this.#waiting.delete(connection);
     connection.closed();
@@ -268,7 +268,7 @@ class Thread {
   // Orders to the I/O thread.
 
   /** Returns false if there is no room: the connection's `push` is called once there is. */
-  order(connection: Connection, kind: number, bytes: Uint8Array, from: number, to: number): boolean {
+  order(connection: ThreadSocket, kind: number, bytes: Uint8Array, from: number, to: number): boolean {
     const orders = this.#orders;
     if (!orders.write(kind, connection.number, bytes, from, to)) {
       orders.askForRoom();
@@ -294,7 +294,7 @@ class Thread {
     if (this.#orders.mustWake()) this.#worker.postMessage(0);
   };
 
-  drained(connection: Connection): void {
+  drained(connection: ThreadSocket): void {
     this.#client.drained(connection);
   }
 
@@ -310,7 +310,7 @@ interface Part {
   readonly done: (() => void) | undefined;
 }
 
-class Connection implements ClientSocket {
+class ThreadSocket implements ClientSocket {
   readonly number: number;
   readonly id: number;
   readonly slot: number;
