@@ -62,8 +62,7 @@ async function expectAll(cluster: Cluster): Promise<void> {
     expect(await client.ask('GET', `key:${KEYS - 1}`)).toBe(String(KEYS - 1));
   });
   await cluster.waitReady(RECOVERY_MS);
-  const digests = await Promise.all(cluster.nodes.map((node) => node.ask('DEBUG', 'DIGEST')));
-  expect(new Set(digests).size).toBe(1);
+  await cluster.sameDigest();
 }
 
 test.each([

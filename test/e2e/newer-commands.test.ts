@@ -1,6 +1,6 @@
 // Commands that Redis 7.0 lacks, sent through a follower: the same replies as the newer server that has them, and the
 // same data on all nodes.
-import { expect, onTestFinished, test } from 'vitest';
+import { onTestFinished, test } from 'vitest';
 import { besideNewer } from '../commands/beside-redis.ts';
 import { expectSameReplies, WAYS } from '../commands/newer/compare.ts';
 import { FAMILIES } from '../commands/newer/families.ts';
@@ -20,8 +20,7 @@ for (const family of FAMILIES) {
       const ours = await oracle().connect(follower!.port);
       onTestFinished(() => ours.close());
       for (const way of WAYS) await expectSameReplies(ours, oracle(), { family, way, seed, count: COMMANDS });
-      const digests = await Promise.all(cluster.nodes.map((node) => node.ask('DEBUG', 'DIGEST')));
-      expect(new Set(digests).size, `seed ${seed}`).toBe(1);
+      await cluster.sameDigest(`(seed ${seed})`);
     });
   });
 }

@@ -9,7 +9,6 @@ import { ThrowawayCa } from '../lib/throwaway-ca.ts';
 import { anyWrites } from './lib/any-writes.ts';
 import { Cluster } from './lib/cluster.ts';
 import { ErrorReply, type RespClient } from './lib/resp.ts';
-import { until } from './lib/until.ts';
 
 const SECONDS = Number(process.env['PAIRS_SECONDS'] ?? 0);
 const SEED = Number(process.env['PAIRS_SEED'] ?? Math.floor(Math.random() * 2 ** 32));
@@ -122,11 +121,7 @@ async function run(cluster: Cluster, pair: readonly Setting[], random: Prng): Pr
       .filter((reply) => reply instanceof ErrorReply && reply.text.includes('internal error'));
     expect(internal).toEqual([]);
   }
-  await until('the same digest on every node', async () => {
-    const digests = await Promise.all(cluster.nodes.map((node) => node.ask('DEBUG', 'DIGEST')));
-    if (new Set(digests).size > 1) throw new Error(digests.join(', '));
-    return true;
-  });
+  await cluster.sameDigest();
 }
 
 test(

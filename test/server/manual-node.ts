@@ -36,7 +36,7 @@ class ManualClock implements Clock {
   wallErrorMs = 0;
   /** Turns end only by `oneTurn`. */
   holdsTurns = false;
-  readonly #timers: { atMs: number; callback: () => void }[] = [];
+  #timers: { atMs: number; callback: () => void }[] = [];
   #turn: (() => void)[] = [];
 
   wallMs(): number {
@@ -50,7 +50,7 @@ class ManualClock implements Clock {
   after(delayMs: number, callback: () => void): Timer {
     const timer = { atMs: this.nowMs + delayMs, callback };
     this.#timers.push(timer);
-    return { cancel: () => void this.#timers.splice(this.#timers.indexOf(timer), 1) };
+    return { cancel: () => void (this.#timers = this.#timers.filter((other) => other !== timer)) };
   }
 
   endOfTurn(callback: () => void): void {

@@ -161,6 +161,15 @@ export class Cluster {
     return this.alive.filter((node) => node !== leader);
   }
 
+  /** Waits until all nodes have the same data. DEBUG DIGEST has no read barrier, so a follower may still be behind. */
+  async sameDigest(note = ''): Promise<void> {
+    await until(`the same digest on every node ${note}`, async () => {
+      const digests = await Promise.all(this.nodes.map((node) => node.ask('DEBUG', 'DIGEST')));
+      if (new Set(digests).size > 1) throw new Error(digests.join(', '));
+      return true;
+    });
+  }
+
   /** Kills every process and removes the files. */
   async dispose(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill9()));
