@@ -114,3 +114,10 @@ export const WAITING_BYTES_MAX = 64 * MiB;
 /** Longest reply of a script, counting 16 bytes for each value, and longest error text; longer texts are cut off. */
 export const SCRIPT_REPLY_BYTES_MAX = 512 * MiB;
 export const SCRIPT_ERROR_BYTES_MAX = 64 * KiB;
+
+/** Longest id of HOLDFAST ONCE; a record has one byte for its length. */
+export const ONCE_ID_BYTES_MAX = 255;
+/** Upper bound of once-reply-bytes-max; a kept reply has two bytes for its length. */
+export const ONCE_REPLY_BYTES_MAX = 0xffff;
+/** Upper bound of once-bytes-max: half of what a snapshot's state file may have. */
+export const ONCE_BYTES_MAX = 512 * MiB;

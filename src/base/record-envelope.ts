@@ -14,6 +14,8 @@ export const RECORD_HEADER_BYTES = 24;
 export const REFUSED_KIND = 8;
 /** Flag in a record's kind: the record is applied, but clients that wait for its data get an error instead. */
 export const SERVES_NOBODY = 0x80;
+/** Flag in a record's protocol byte: an id of HOLDFAST ONCE, with a byte for its length, precedes the payload. */
+export const HAS_ID = 0x80;
 /**
  * Added to a record's number while, after the record, clients that waited for its data are served. If the node ends
  * then, one of their commands was the cause.
@@ -35,7 +37,13 @@ export function* recordsOf(entry: Uint8Array): Generator<Uint8Array> {
   }
 }
 
-export const recordPayload = (record: Uint8Array): Uint8Array => record.subarray(RECORD_HEADER_BYTES);
+/** Returns where the payload of the record at `start` begins. */
+export function payloadAt(bytes: Uint8Array, start: number): number {
+  const behind = start + RECORD_HEADER_BYTES;
+  return (bytes[start + 5]! & HAS_ID) === 0 ? behind : behind + 1 + bytes[behind]!;
+}
+
+export const recordPayload = (record: Uint8Array): Uint8Array => record.subarray(payloadAt(record, 0));
 
 /** Description of a record for operators. */
 export interface RecordDescription {
@@ -77,6 +85,7 @@ function refused(record: Uint8Array, text: string): Uint8Array {
   bytes.set(payload, RECORD_HEADER_BYTES);
   writeUint32(bytes, 0, bytes.length);
   bytes[4] = REFUSED_KIND;
+  bytes[5]! &= ~HAS_ID;
   return bytes;
 }
 

@@ -6,7 +6,7 @@
 // - Every value is an integer within its range, as records, snapshots and the digest store it.
 // - Snapshots and the digest use the order of REPLICATED_SETTING_NAMES: only add names, at its end.
 // - The class has fields only: its keys are the settings.
-import { BULK_BYTES_DEFAULT, MiB, RECORD_BYTES_MAX } from './limits.ts';
+import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
 import { NOTIFICATION_CLASSES_MAX } from './notification-classes.ts';
 
 /** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
@@ -47,6 +47,10 @@ export class ReplicatedSettings {
   /** Seconds for which a new stream remembers idempotent adds, and how many of each producer. */
   'stream-idmp-duration' = IDMP_DEFAULT;
   'stream-idmp-maxsize' = IDMP_DEFAULT;
+  /** Seconds for which HOLDFAST ONCE accepts an id; bytes of all ids with their replies; bytes of one kept reply. */
+  'once-retention' = 600;
+  'once-bytes-max' = 256 * MiB;
+  'once-reply-bytes-max' = 4096;
 }
 
 /** Eviction policies. Records and snapshots store an index: only add names, at the end. */
@@ -84,6 +88,9 @@ export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'notify-keyspace-events',
   'stream-idmp-duration',
   'stream-idmp-maxsize',
+  'once-retention',
+  'once-bytes-max',
+  'once-reply-bytes-max',
 ];
 
 export interface ReplicatedSettingRange {
@@ -115,6 +122,9 @@ export const REPLICATED_SETTING_RANGES: Readonly<Record<ReplicatedSettingName, R
   'notify-keyspace-events': { min: 0, max: NOTIFICATION_CLASSES_MAX },
   'stream-idmp-duration': { min: 1, max: 86_400 },
   'stream-idmp-maxsize': { min: 1, max: 10_000 },
+  'once-retention': { min: 1, max: 86_400 },
+  'once-bytes-max': { min: 0, max: ONCE_BYTES_MAX },
+  'once-reply-bytes-max': { min: 0, max: ONCE_REPLY_BYTES_MAX },
 };
 
 /** Older names that Redis accepts. */
@@ -136,6 +146,9 @@ const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, n
   'notify-keyspace-events': 3,
   'stream-idmp-duration': 5,
   'stream-idmp-maxsize': 5,
+  'once-retention': 5,
+  'once-bytes-max': 5,
+  'once-reply-bytes-max': 5,
 };
 
 export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;

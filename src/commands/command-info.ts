@@ -9,6 +9,7 @@ import { Errors } from './errors.ts';
 import { globMatchText } from './glob.ts';
 import type { ServerApi } from './api.ts';
 import { family, type CommandFlag, type CommandSpec } from './spec.ts';
+import { ONCE_WORDS, onceCommand } from './once.ts';
 import { aclCategoriesOf, keyFlagsOf, keySpecCount, pushKeyPositions } from './table.ts';
 import { parseUsage, type Argument } from './usage.ts';
 
@@ -281,16 +282,17 @@ function resolve(server: ServerApi, args: Args, first: number): CommandDeclarati
 }
 
 function getKeys({ args, reply, server }: CommandContext, withFlags: boolean): void {
-  const spec = resolve(server, args, 2);
+  const first = resolve(server, args, 2) === onceCommand && args.count > 2 + ONCE_WORDS ? 2 + ONCE_WORDS : 2;
+  const spec = resolve(server, args, first);
   if (spec === undefined) return reply.error('ERR Invalid command specified');
   if (keySpecCount(spec) === 0) return reply.error('ERR The command has no key arguments');
-  const count = args.count - 2;
+  const count = args.count - first;
   if ((spec.arity > 0 && spec.arity !== count) || count < -spec.arity) {
     return reply.error('ERR Invalid number of arguments specified for command');
   }
   const inner = new Args();
   inner.reset(args.bytes);
-  for (let i = 2; i < args.count; i++) inner.push(args.start(i), args.end(i));
+  for (let i = first; i < args.count; i++) inner.push(args.start(i), args.end(i));
   const positions = keyPositions(spec, inner);
   if (positions === undefined) {
     if (spec.flags.includes('no_mandatory_keys')) return reply.array(0);

@@ -116,6 +116,8 @@ export class CommandContext {
    */
   expiredSeen = false;
   isInScript = false;
+  /** apply: set by a script that has called a write. HOLDFAST ONCE clears it before its command. */
+  hasScriptWritten = false;
   /** apply: memory was short when the record was accepted. For scripts, since only some need more. */
   isShortOfMemory = false;
   /**

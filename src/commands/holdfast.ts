@@ -4,6 +4,7 @@ import type { CommandContext } from './context.ts';
 import { Errors, wrongArity } from './errors.ts';
 import { importSubcommands } from './importing.ts';
 import { MEMBERS_HELP, memberSubcommands } from './members.ts';
+import { onceCommand } from './once.ts';
 import type { ReadConsistency } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
 import { snapshotSubcommands } from './snapshots.ts';
@@ -17,6 +18,9 @@ const HELP = [
   'INDEX',
   '    The log index of the newest state that this connection has written or seen,',
   '    for HOLDFAST READ causal on another connection or node.',
+  'ONCE <id> <command> [<arg> ...]',
+  '    Run a write, or EXEC, once: sent again with the same id, it gets the same reply',
+  '    and changes nothing. An id is <Unix time in ms>-<anything>.',
   'READ',
   "    This connection's read level.",
   'READ linearizable',
@@ -164,6 +168,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
         complexity: 'O(N) where N is the number of members',
         handler: status,
       }),
+      onceCommand,
       ...memberSubcommands,
       ...importSubcommands,
       ...snapshotSubcommands,

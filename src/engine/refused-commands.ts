@@ -1,23 +1,13 @@
 // Commands that the members have refused because they end every process that applies them. Clients may send them again
 // when their connection breaks: the same bytes are refused here, before they are logged.
 import { recordPayload } from '../base/record-envelope.ts';
-import { PayloadReader, RecordKind, type RecordBuilder } from './machine/record-codec.ts';
+import { commandsAt, RecordKind, type RecordBuilder } from './machine/record-codec.ts';
 
 export const REFUSED_AGAIN = 'REFUSED this command crashed the nodes that applied it, and is not accepted again';
 
 /** Returns the commands of a record, without the watched keys of an EXEC, whose versions vary. */
 function commandsOf(kind: number, payload: Uint8Array): Uint8Array {
-  if (kind !== RecordKind.exec) return payload;
-  const reader = new PayloadReader(payload, 0, payload.length);
-  reader.uint53();
-  const watched = reader.uint32();
-  reader.uint32();
-  for (let i = 0; i < watched; i++) {
-    reader.uint16();
-    reader.uint53();
-    reader.skip(reader.uint32());
-  }
-  return payload.subarray(reader.position);
+  return payload.subarray(commandsAt(kind, payload, 0, payload.length));
 }
 
 export class RefusedCommands {

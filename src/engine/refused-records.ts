@@ -43,7 +43,8 @@ function execMayGrow({ bytes, payload, end }: RecordView, table: CommandTable): 
 }
 
 /** Returns as many records as it is given. */
-export function withoutGrowth(records: Uint8Array, count: number, { table, version }: Machine): Uint8Array {
+export function withoutGrowth(records: Uint8Array, count: number, machine: Machine): Uint8Array {
+  const { table, version } = machine;
   if (version < REFUSED_MACHINE_VERSION) return records;
   const kept = new RecordBuilder(0, records.length);
   for (let at = 0, i = 0; i < count; i++) {
@@ -51,7 +52,8 @@ export function withoutGrowth(records: Uint8Array, count: number, { table, versi
     at = view.end;
     const isExec = view.kind === RecordKind.exec;
     const isCommand = view.kind === RecordKind.command && parseRequestInto(args, records, view.payload, view.end);
-    if (isExec ? execMayGrow(view, table) : isCommand && mayGrow(table)) {
+    const isRepeated = view.hasId && machine.once.has(view.user, records, view.idStart, view.payload);
+    if (!isRepeated && (isExec ? execMayGrow(view, table) : isCommand && mayGrow(table))) {
       const text = isExec ? EXEC_OOM : OOM;
       kept.begin(RecordKind.refused, view.protocol, view.db, view, view.session, view.sequence);
       kept.put(text, 0, text.length);

@@ -43,6 +43,16 @@ export class Args {
     this.ends[this.count++] = end;
   }
 
+  /** Removes the first `count` arguments. */
+  shift(count: number): void {
+    const { starts, ends } = this;
+    this.count -= count;
+    for (let i = 0; i < this.count; i++) {
+      starts[i] = starts[i + count]!;
+      ends[i] = ends[i + count]!;
+    }
+  }
+
   start(i: number): number {
     return this.starts[i]!;
   }

@@ -177,6 +177,13 @@ export interface ServerHost extends ServerApi {
   readonly gate: {
     /** Returns the error of a command that must not run. */
     refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined;
+    onceRefusal(
+      session: SessionView,
+      spec: CommandSpec | undefined,
+      args: Args,
+      idStart: number,
+      idEnd: number,
+    ): string | undefined;
   };
   readonly group: GroupApi & {
     readonly held: HeldState;

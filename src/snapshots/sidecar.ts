@@ -10,6 +10,7 @@
 //            key versions     keys changed after the last checkpoint, each with two numbers: entries after the
 //                             checkpoint, record number
 //            absent versions  buckets changed after it: bucket number, entries after the checkpoint, record number
+//    …   …   the entries of HOLDFAST ONCE (src/engine/machine/once-ids.ts), span after span, as the head lists them
 //   end−8  8  CRC-64 of all bytes before it
 // A key is its position in the dense order, minus that of the section's previous key: at least 1, since the first of a
 // database counts from −1. A 0 and the number of a database come before its keys.
@@ -28,6 +29,7 @@ import type { ScriptRecord } from '../commands/known-scripts.ts';
 import { publishedFrom, type PublishedRecord } from '../commands/publishing.ts';
 import type { ScriptingRecord } from '../commands/scripting.ts';
 import type { MachineState } from '../engine/machine/machine.ts';
+import { areWholeEntries, type OnceRecord } from '../engine/machine/once-ids.ts';
 import type { Waiter } from '../engine/machine/waiters.ts';
 import type { Digest } from '../store/keyspace/types.ts';
 import { VarintReader, VarintWriter } from './varints.ts';
@@ -117,7 +119,10 @@ export interface Sidecar extends SidecarHead {
 export function encodeSidecar(sidecar: Sidecar): Uint8Array<ArrayBuffer> {
   const head = Buffer.from(JSON.stringify(headOf(sidecar)), 'utf8');
   const sections = [sidecar.enlarged, sidecar.keyVersions, sidecar.absentVersions];
-  const size = HEAD_AT + head.length + sections.reduce((sum, section) => sum + 4 + section.length, 0) + CRC_BYTES;
+  const spans = sidecar.state.once?.spans ?? [];
+  const onceBytes = spans.reduce((sum, { entries }) => sum + entries.length, 0);
+  const size =
+    HEAD_AT + head.length + sections.reduce((sum, section) => sum + 4 + section.length, 0) + onceBytes + CRC_BYTES;
   const bytes = new Uint8Array(size);
   const view = new DataView(bytes.buffer);
   bytes.set(Buffer.from(MAGIC, 'latin1'));
@@ -129,6 +134,10 @@ export function encodeSidecar(sidecar: Sidecar): Uint8Array<ArrayBuffer> {
     view.setUint32(at, section.length, true);
     bytes.set(section, at + 4);
     at += 4 + section.length;
+  }
+  for (const { entries } of spans) {
+    bytes.set(entries, at);
+    at += entries.length;
   }
   const crc = new Crc64();
   crc.update(bytes, 0, at);
@@ -150,7 +159,7 @@ export function decodeSidecar(bytes: Uint8Array): Sidecar {
     throw sidecarFault(`it has version ${version}, and this release reads ${SIDECAR_VERSION}`);
   let at = HEAD_AT + view.getUint32(12, true);
   if (at > end) throw sidecarFault('its header is longer than the file');
-  const head = headFrom(Buffer.from(bytes.subarray(HEAD_AT, at)).toString('utf8'));
+  const head = parseHead(Buffer.from(bytes.subarray(HEAD_AT, at)).toString('utf8'));
   const section = (): Uint8Array => {
     if (at + 4 > end || at + 4 + view.getUint32(at, true) > end)
       throw sidecarFault('a section is longer than the file');
@@ -158,9 +167,23 @@ export function decodeSidecar(bytes: Uint8Array): Sidecar {
     at = start + view.getUint32(at, true);
     return bytes.subarray(start, at);
   };
-  const sidecar = { ...head, enlarged: section(), keyVersions: section(), absentVersions: section() };
-  if (at !== end) throw sidecarFault('it has extra bytes');
-  return sidecar;
+  const sections = { enlarged: section(), keyVersions: section(), absentVersions: section() };
+  return { ...headFrom(head, onceFrom(head, bytes.subarray(at, end))), ...sections };
+}
+
+/** Returns the ids of HOLDFAST ONCE, which are all of `bytes`. */
+function onceFrom({ once }: Head, bytes: Uint8Array): OnceRecord | undefined {
+  const damaged = (): OperationalError => sidecarFault('its ids of HOLDFAST ONCE are damaged');
+  if (once !== undefined && !(Number.isSafeInteger(once?.forgottenBeforeMs) && Array.isArray(once.spans)))
+    throw damaged();
+  let at = 0;
+  const spans = (once?.spans ?? []).map(({ number, length }) => {
+    const entries = bytes.subarray(at, (at += length));
+    if (!Number.isSafeInteger(number) || entries.length !== length || !areWholeEntries(entries)) throw damaged();
+    return { number, entries };
+  });
+  if (at !== bytes.length) throw sidecarFault('it has extra bytes');
+  return once && { forgottenBeforeMs: once.forgottenBeforeMs, spans };
 }
 
 interface Head {
@@ -180,6 +203,11 @@ interface Head {
   readonly libraries?: readonly FunctionLibrary[];
   /** ACL users, if an ACL command has changed any. Names and rules in base64. */
   readonly users?: UsersRecord;
+  /** Ids of HOLDFAST ONCE, if there ever were any: the length of each span's entries. */
+  readonly once?: {
+    readonly forgottenBeforeMs: number;
+    readonly spans: ReadonlyArray<{ readonly number: number; readonly length: number }>;
+  };
   /** Members, if they ever changed. */
   readonly configuration?: ConfigurationAt;
   readonly machineVersion: number;
@@ -201,8 +229,10 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     waiters,
     scripting,
     users,
+    once,
     configuration,
   } = state;
+  const spans = once?.spans.map(({ number, entries }) => ({ number, length: entries.length })) ?? [];
   return {
     index,
     term,
@@ -218,6 +248,7 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     ...(scripting.scripts.length === 0 ? {} : { scripts: scripting.scripts.map(toBase64) }),
     ...(scripting.libraries.length === 0 ? {} : { libraries: scripting.libraries.map(toBase64) }),
     ...(users === undefined ? {} : { users: recoded(users, 'latin1', 'base64') }),
+    ...(once === undefined ? {} : { once: { forgottenBeforeMs: once.forgottenBeforeMs, spans } }),
     ...(configuration === undefined ? {} : { configuration }),
     machineVersion,
     digest: { low: digest.low, high: digest.high },
@@ -226,13 +257,15 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
   };
 }
 
-function headFrom(text: string): SidecarHead {
-  let head: Head;
+function parseHead(text: string): Head {
   try {
-    head = JSON.parse(text) as Head;
+    return JSON.parse(text) as Head;
   } catch {
     throw sidecarFault('its header is not JSON');
   }
+}
+
+function headFrom(head: Head, once: OnceRecord | undefined): SidecarHead {
   const { index, term, timeMs, checkpoint, databases, settings, machineVersion, digest, rdbBytes, rdbChecksum } = head;
   const numbers = [
     index,
@@ -276,6 +309,7 @@ function headFrom(text: string): SidecarHead {
     waiters,
     scripting,
     users,
+    once,
     configuration,
   };
   return { state, digest, rdbBytes, rdbChecksum };

@@ -8,6 +8,7 @@ import type { CommandContext } from '../context.ts';
 import { unknownSubcommand, wrongArity } from '../errors.ts';
 import type { ServerApi } from '../api.ts';
 import { replyLatin1 as bulk, replyOutcome } from '../reply-forms.ts';
+import { ONCE_WORDS, onceCommand } from '../once.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { ACL_CATEGORIES, type CommandTable } from '../table.ts';
 import { CommandNames } from './command-names.ts';
@@ -219,8 +220,11 @@ function dryRun(context: CommandContext): void {
   const inner = new Args();
   inner.reset(args.bytes);
   for (let i = 3; i < args.count; i++) inner.push(args.start(i), args.end(i));
+  const mayOnce =
+    table.lookup(inner) === onceCommand && user.denial(table, onceCommand, inner, scopeOf(context)) === undefined;
+  if (mayOnce && inner.count > ONCE_WORDS) inner.shift(ONCE_WORDS);
   const spec = table.lookup(inner);
-  if (spec === undefined) return reply.error(`ERR Command '${args.latin1(3)}' not found`);
+  if (spec === undefined) return reply.error(`ERR Command '${inner.latin1(0)}' not found`);
   const name = table.fullName(spec);
   if (spec.arity > 0 ? inner.count !== spec.arity : inner.count < -spec.arity) return reply.error(wrongArity(name));
   const denial = user.denial(table, spec, inner, scopeOf(context));

@@ -88,6 +88,8 @@ const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
   ...['object|encoding', 'object|refcount'],
 ]);
 
+export const repliesAlikeEverywhere = (read: string): boolean => SAME_EVERYWHERE.has(read);
+
 /** Replies the log's time: all calls in a script see the same moment, as in Redis. */
 function time({ reply, nowMs }: CommandContext): void {
   reply.array(2);

@@ -82,7 +82,9 @@ export class ScriptCalls {
     context.user = outer.user;
     context.scripting = outer.scripting;
     context.expiredSeen = outer.expiredSeen;
-    this.#stats = outer.reply.isDropped ? undefined : outer.scripting?.stats;
+    // Every node makes the reply of HOLDFAST ONCE.
+    const isForOthers = outer.reply.isDropped || (outer.mode === 'apply' && outer.client === 0);
+    this.#stats = isForOthers ? undefined : outer.scripting?.stats;
   }
 
   /** Ends a script. `reply`: its result or error. */

@@ -83,6 +83,7 @@ export class ScriptRunner {
       if (thrown instanceof LuaError) value = thrown.value;
     } finally {
       this.#calls.end(context, value);
+      context.hasScriptWritten ||= run.hasWritten;
     }
     if (error !== undefined) reply.error(error);
     else this.#replier.reply(reply, value, run.protocol);

@@ -32,8 +32,11 @@ import type { Reply } from '../../resp/reply.ts';
 import { Keyspace, type KeyspaceOptions } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
 import { settledVersion } from '../../store/keyspace/versions.ts';
+import { HASH_KEY_BYTES } from '../../store/memory/hash.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
+import { OnceIds, type OnceRecord } from './once-ids.ts';
+import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
 import { type Waiter, Waiters } from './waiters.ts';
@@ -73,6 +76,8 @@ export interface MachineState {
   readonly waiters: readonly Waiter[];
   readonly scripting: ScriptingRecord;
   readonly users: UsersRecord | undefined;
+  /** Ids of HOLDFAST ONCE, if there ever were any. */
+  readonly once: OnceRecord | undefined;
   /** Newest configuration up to here, if any. Not in the digest, since apply does not depend on it. */
   readonly configuration: ConfigurationAt | undefined;
 }
@@ -86,6 +91,8 @@ export class Machine {
   readonly waiters = new Waiters();
   readonly scripting: Scripting;
   readonly users = new Users();
+  /** Ids of HOLDFAST ONCE. Replaced when the machine gets its hash key. */
+  once = new OnceRecords(new OnceIds(), this.users, new Uint8Array(HASH_KEY_BYTES));
   /** Keyspace, once the bootstrap entry is applied. */
   #keyspace: Keyspace | undefined;
   #context: CommandContext | undefined;
@@ -167,6 +174,7 @@ export class Machine {
         `entry ${index} needs machine version ${entryMachineVersion(entry)}; this build runs ${MACHINE_VERSION}: upgrade this node`,
     );
     if (timeMs > this.timeMs) this.timeMs = timeMs;
+    this.once.ids.forgetBefore(this.timeMs - this.settings['once-retention'] * 1000);
     // Starts watching only now: a restored snapshot is no change.
     this.waiters.watch(this.#keyspace);
     this.version = Math.max(this.version, entryMachineVersion(entry));
@@ -233,6 +241,7 @@ export class Machine {
       waiters: [...this.waiters],
       scripting: this.scripting.record,
       users: this.users.record,
+      once: this.once.ids.record,
       configuration: this.configuration,
     };
   }
@@ -243,11 +252,11 @@ export class Machine {
    */
   restore(state: MachineState): void {
     assert(this.appliedIndex === 0 && !this.bootstrapped, 'a machine is restored before it applies anything');
-    this.#take(state, undefined);
+    this.#take(state, undefined, new OnceIds(state.once));
     this.keyspace.beginRecord(state.checkpoint.index, 0);
   }
 
-  #take(state: MachineState, keyspace: Keyspace | undefined): void {
+  #take(state: MachineState, keyspace: Keyspace | undefined, ids: OnceIds): void {
     this.version = state.machineVersion;
     this.#begin(state.databases, state.hashKey, state.settings, keyspace);
     this.publishing.restore(state.published);
@@ -255,6 +264,7 @@ export class Machine {
     for (const waiter of state.waiters) this.waiters.add(waiter);
     this.scripting.restore(state.scripting);
     this.users.restore(state.users);
+    this.once = new OnceRecords(ids, this.users, state.hashKey);
     this.configuration = state.configuration;
     this.appliedIndex = state.index;
     this.appliedTerm = state.term;
@@ -273,7 +283,7 @@ export class Machine {
       other.appliedIndex > this.appliedIndex,
       () => `a machine at ${this.appliedIndex} is to go back to ${other.appliedIndex}`,
     );
-    this.#take(other.snapshotState(), other.keyspace);
+    this.#take(other.snapshotState(), other.keyspace, other.once.ids);
   }
 
   digest(): Digest {
@@ -285,6 +295,7 @@ export class Machine {
     if (this.#keyspace !== undefined) return;
     const { databases, hashKey, settings } = bootstrapFrom(entry);
     this.#begin(databases, hashKey, settings);
+    this.once = new OnceRecords(new OnceIds(), this.users, hashKey);
   }
 
   #begin(databases: number, hashKey: Uint8Array, settings: MachineState['settings'], filled?: Keyspace): void {
@@ -332,7 +343,8 @@ export class Machine {
       context.user = record.session === 0 ? undefined : this.users.restricted(record.user);
       context.random.reseed(index, term * 0x1_0000 + number);
       try {
-        this.#applyRecord(context, record, index, sink, writer !== undefined);
+        if (record.hasId) this.#applyOnce(context, record, index, sink);
+        else this.#applyRecord(context, record, index, sink, writer !== undefined);
       } catch (thrown) {
         // Continuing would make this node's state differ from the others'.
         if (isLocalFault(thrown))
@@ -365,6 +377,11 @@ export class Machine {
     this.dirty += context.dirty;
     context.dirty = 0;
     return true;
+  }
+
+  /** Applies a record with an id as if its client were on another node, so that nothing local shows in the reply. */
+  #applyOnce(context: CommandContext, record: RecordView, index: number, sink: ApplySink): void {
+    this.once.apply(context, record, () => this.#applyRecord(context, record, index, sink, false));
   }
 
   #applyRecord(context: CommandContext, record: RecordView, index: number, sink: ApplySink, isFromHere: boolean): void {
@@ -408,7 +425,7 @@ export class Machine {
 
   /**
    * Runs the command in #args. `sink` is given inside EXEC, on the client's node only: reads and session commands run
-   * there too.
+   * there too. In a record with an id, reads run on every node, like writes.
    */
   #runCommand(context: CommandContext, index: number, sink: ApplySink | undefined): void {
     const args = this.#args;
@@ -430,8 +447,9 @@ export class Machine {
       context.reply.error(fault);
       return;
     }
-    if (spec.class === 'write') {
-      this.commandsApplied++;
+    const isEverywhere = spec.class === 'write' || this.#record.hasId;
+    if (isEverywhere) {
+      if (spec.class === 'write') this.commandsApplied++;
       context.repliesToClient = sink !== undefined;
     } else {
       if (sink === undefined) return;
@@ -443,13 +461,13 @@ export class Machine {
       spec.handler(context);
     } catch (thrown) {
       // A command that changes no state may lack memory on this node alone: only its client gets an error.
-      if (spec.class === 'write' ? isLocalFault(thrown) : thrown instanceof LocalFault) throw thrown;
+      if (isEverywhere ? isLocalFault(thrown) : thrown instanceof LocalFault) throw thrown;
       this.#report.handlerThrew(spec.name, index, thrown);
       context.reply.error(`ERR internal error in '${spec.name}'; it is the same on every node and has been logged`);
-      if (spec.class !== 'write') sink?.session()?.closeAfterReply();
+      if (!isEverywhere) sink?.session()?.closeAfterReply();
     } finally {
       this.listener?.ran(context);
-      if (spec.class !== 'write') {
+      if (!isEverywhere) {
         context.attach(undefined, undefined);
         context.random = this.#random;
       }
@@ -564,10 +582,11 @@ interface State {
   readonly waiters: Waiters;
   readonly scripting: Scripting;
   readonly users: Users;
+  readonly once: OnceRecords;
 }
 
 /** Digest of a machine's whole state: the keyspace and everything beside it. */
-function stateDigest({ keyspace, settings, publishing, version, waiters, scripting, users }: State): Digest {
+function stateDigest({ keyspace, settings, publishing, version, waiters, scripting, users, once }: State): Digest {
   const { low, high } = keyspace.digest();
   let rest = 0x811c9dc5;
   const add = (text: string): void => {
@@ -581,6 +600,7 @@ function stateDigest({ keyspace, settings, publishing, version, waiters, scripti
   }
   add(scripting.text);
   add(users.text);
+  add(once.ids.text);
   return { low: (low ^ rest) >>> 0, high: (high + (rest >>> 0)) >>> 0 };
 }
 

@@ -5,7 +5,7 @@
 //   0     4   length of the whole record, envelope included
 //   4     1   kind (RecordKind); bit 7, set only by the members' refusal (src/base/record-envelope.ts): waiting clients
 //             are not served
-//   5     1   RESP protocol of the client, 2 or 3
+//   5     1   RESP protocol of the client, 2 or 3; bit 7, from machine version 5 on: the record has an id
 //   6     2   database number
 //   8     2   origin: raft id of the node whose client sent the record
 //  10     2   from machine version 3 on:
@@ -15,7 +15,8 @@
 //  12     4   boot: random number of that node's process, so that a restarted node never takes a record for its own
 //  16     4   session: number of the connection on that node; 0 for the node itself
 //  20     4   sequence number in the session
-//  24     …   payload
+//  24     …   the id of HOLDFAST ONCE, if a command or exec has one: u8 length | id
+//   …     …   payload
 // Payloads:
 //  command  one command as a RESP multibulk
 //  exec     u53 applied index when the first WATCH was taken (2^53 − 1 without WATCH) | u32 watched keys | u32 commands
@@ -29,7 +30,7 @@
 // Valid: lengths add up exactly. The leader wrote them and the CRC covers them, so a fault here is a broken invariant.
 import { assert } from '../../base/assert.ts';
 import { arbitraryBytes } from '../../base/bytes.ts';
-import { RECORD_HEADER_BYTES, REFUSED_KIND, SERVES_NOBODY } from '../../base/record-envelope.ts';
+import { HAS_ID, payloadAt, RECORD_HEADER_BYTES, REFUSED_KIND, SERVES_NOBODY } from '../../base/record-envelope.ts';
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
 
 export const NO_WATCH = Number.MAX_SAFE_INTEGER;
@@ -95,9 +96,16 @@ export class RecordView {
   user = 0;
   /** True when clients that wait for this record's keys get an error: serving them ended the nodes. */
   servesNobody = false;
+  /** True for a record of HOLDFAST ONCE. */
+  hasId = false;
 
   get payload(): number {
-    return this.start + RECORD_HEADER_BYTES;
+    return payloadAt(this.bytes, this.start);
+  }
+
+  /** Start of the id, which ends at `payload`. */
+  get idStart(): number {
+    return this.start + RECORD_HEADER_BYTES + 1;
   }
 
   /** Points at the record at `start`, which must end at or before `limit`. */
@@ -113,7 +121,8 @@ export class RecordView {
     );
     this.kind = (bytes[start + 4]! & ~SERVES_NOBODY) as RecordKind;
     this.servesNobody = (bytes[start + 4]! & SERVES_NOBODY) !== 0;
-    this.protocol = bytes[start + 5]! === 3 ? 3 : 2;
+    this.protocol = (bytes[start + 5]! & ~HAS_ID) === 3 ? 3 : 2;
+    this.hasId = (bytes[start + 5]! & HAS_ID) !== 0;
     this.db = bytes[start + 6]! | (bytes[start + 7]! << 8);
     this.node = bytes[start + 8]! | (bytes[start + 9]! << 8);
     this.isShortOfMemory = (bytes[start + 10]! & 1) !== 0;
@@ -123,6 +132,21 @@ export class RecordView {
     this.session = readUint32(bytes, start + 16);
     this.sequence = readUint32(bytes, start + 20);
   }
+}
+
+/** Returns where the commands begin in the payload bytes[start, end): behind the watched keys of an EXEC. */
+export function commandsAt(kind: number, bytes: Uint8Array, start: number, end: number): number {
+  if (kind !== RecordKind.exec) return start;
+  const reader = new PayloadReader(bytes, start, end);
+  reader.uint53();
+  const watched = reader.uint32();
+  reader.uint32();
+  for (let i = 0; i < watched; i++) {
+    reader.uint16();
+    reader.uint53();
+    reader.skip(reader.uint32());
+  }
+  return reader.position;
 }
 
 /** Writes the payload of a `setting` record. */
@@ -239,6 +263,21 @@ export class RecordBuilder {
   /** Marks the open record, or the last one appended alone. */
   markShortOfReplicas(): void {
     this.bytes[this.#recordStart + 10]! |= 2;
+  }
+
+  /** Gives the open record the id source[start, end), before any of its payload. */
+  putId(source: Uint8Array, start: number, end: number): void {
+    this.#reserve(1);
+    this.bytes[this.#recordStart + 5]! |= HAS_ID;
+    this.bytes[this.length++] = end - start;
+    this.put(source, start, end);
+  }
+
+  /** Writes the first line of a RESP multibulk. */
+  putArrayHead(count: number): void {
+    const line = `*${count}\r\n`;
+    this.#reserve(line.length);
+    for (let i = 0; i < line.length; i++) this.bytes[this.length++] = line.charCodeAt(i);
   }
 
   put(source: Uint8Array, start: number, end: number): void {

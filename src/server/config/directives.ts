@@ -40,12 +40,17 @@ const INT_MAX = 2 ** 31 - 1;
 const SAFE_MAX = Number.MAX_SAFE_INTEGER;
 const LOG_DISK_BYTES_DEFAULT = 64 * GiB;
 
-function setting(name: ReplicatedSettingName, kind: 'count' | 'memory', docs: string): Directive<number> {
+function setting(
+  name: ReplicatedSettingName,
+  kind: 'count' | 'memory',
+  docs: string,
+  group: 'encodings' | 'memory' = 'encodings',
+): Directive<number> {
   const { min, max } = REPLICATED_SETTING_RANGES[name];
   const aliases = Object.keys(REPLICATED_SETTING_ALIASES).filter((alias) => REPLICATED_SETTING_ALIASES[alias] === name);
   const declare = kind === 'memory' ? memory : int;
   return declare(new ReplicatedSettings()[name], min, max, {
-    group: 'encodings',
+    group,
     runtime: true,
     replicated: true,
     aliases,
@@ -301,6 +306,24 @@ const memoryUse = {
       'Maximum bytes that the scripts of one command or transaction may allocate in total, including memory that ' +
       'is freed again.',
   }),
+  'once-retention': setting(
+    'once-retention',
+    'count',
+    'Seconds for which HOLDFAST ONCE remembers an id, from the time in the id. Older ids are refused.',
+    'memory',
+  ),
+  'once-bytes-max': setting(
+    'once-bytes-max',
+    'memory',
+    'Bytes of ids and replies above which HOLDFAST ONCE refuses new ids. They do not count towards maxmemory.',
+    'memory',
+  ),
+  'once-reply-bytes-max': setting(
+    'once-reply-bytes-max',
+    'memory',
+    'Longest reply that HOLDFAST ONCE keeps. After a longer one, a repeated command gets the error DONE.',
+    'memory',
+  ),
   'busy-reply-threshold': int(5000, 0, SAFE_MAX, {
     group: 'memory',
     runtime: true,

@@ -101,6 +101,8 @@ function writeRaft(text: MetricsText, { raft }: InfoSource): void {
     'Log records that the members refused because no node could apply them',
     raft.held.refused,
   );
+  text.one('holdfast_once_ids', 'gauge', 'Ids that HOLDFAST ONCE remembers', raft.once.count);
+  text.one('holdfast_once_bytes', 'gauge', 'Bytes of those ids that count towards once-bytes-max', raft.once.bytes);
   text.one('holdfast_machine_version', 'gauge', 'Machine version of the log', raft.machineVersion);
   text.one('holdfast_machine_version_max', 'gauge', 'Highest machine version that this build can run', MACHINE_VERSION);
 }

@@ -143,6 +143,8 @@ export interface InfoRaft {
   readonly changing: boolean;
   /** The log's version. It rises to this build's once the members in `waitsFor` run such a build too. */
   readonly machineVersion: number;
+  /** Ids of HOLDFAST ONCE. */
+  readonly once: { readonly count: number; readonly bytes: number };
   readonly waitsFor: readonly string[];
   readonly held: HeldState;
   /** Command before which this node holds, with user and size; '' if none. */
@@ -342,6 +344,7 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
     heldCommand: heldCommand(group.held, engine.machine.users),
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,
+    once: engine.machine.once.ids,
     waitsFor: engine.logVersion.waitsFor().map(({ name }) => name),
     replicas: raft.members
       .filter((member) => member.name !== raft.nodeName)

@@ -303,6 +303,8 @@ function raftSection({ raft }: InfoSource): Field[] {
     ['machine_version', raft.machineVersion],
     ['machine_version_max', MACHINE_VERSION],
     ['machine_version_waits_for', raft.waitsFor.map(safeName).join(',')],
+    ['once_ids', raft.once.count],
+    ['once_bytes', raft.once.bytes],
   ];
 }
 

@@ -1,6 +1,7 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
 import { refusalOf } from '../../commands/acl/refusals.ts';
 import { Errors } from '../../commands/errors.ts';
+import { idTimeMs, INVALID_ID, ONCE_IN_MULTI, onceFault } from '../../commands/once.ts';
 import { otherDatabaseFault, slotOf } from '../../commands/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
@@ -37,6 +38,28 @@ export class CommandGate {
       this.#nodeRefusal(spec, args) ??
       (spec.class === 'read' ? undefined : this.#changeRefusal(session, spec, args))
     );
+  }
+
+  /** Returns the error for the command inside HOLDFAST ONCE. The id is args.bytes[idStart, idEnd). */
+  onceRefusal(
+    session: SessionView,
+    spec: CommandSpec | undefined,
+    args: Args,
+    idStart: number,
+    idEnd: number,
+  ): string | undefined {
+    const { engine, table } = this.#server;
+    const { transaction } = session;
+    if (Number.isNaN(idTimeMs(args.bytes, idStart, idEnd))) return INVALID_ID;
+    if (spec === undefined) return table.unknownFault(args);
+    let fault = table.argumentsFault(spec, args);
+    if (spec.name !== 'exec') fault ??= transaction.active ? ONCE_IN_MULTI : onceFault(table, spec, args, false);
+    else transaction.some((queued, words) => (fault ??= onceFault(table, queued, words, true)) !== undefined);
+    const refusal = fault ?? this.refusal(session, spec, args);
+    // A repeated command needs no memory, and may be the very one that used it up.
+    const isRepeated =
+      refusal === Errors.oom && engine.machine.once.has(session.account.number, args.bytes, idStart, idEnd);
+    return isRepeated ? undefined : refusal;
   }
 
   #rightsRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {

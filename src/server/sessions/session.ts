@@ -12,9 +12,10 @@ import { copyBytes } from '../../base/bytes.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { User } from '../../commands/acl/user.ts';
 import type { ClientInfo, ReadConsistency, ReplyMode, SessionApi } from '../../commands/api.ts';
+import { isOnceExec, ONCE_ID_AT, ONCE_WORDS, onceCommand } from '../../commands/once.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
-import { RecordKind } from '../../engine/machine/record-codec.ts';
+import { type RecordBuilder, RecordKind } from '../../engine/machine/record-codec.ts';
 import { Args } from '../../resp/args.ts';
 import { LARGE_COMMAND_BYTES, type RequestDecoder } from '../../resp/decoder.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
@@ -37,6 +38,7 @@ const COMMANDS_PER_LOOK = 16;
 /** Arguments that a connection keeps room for. */
 const ARGUMENTS_KEPT = 1024;
 
+const CRLF_BYTES = 2;
 const NO_BYTES = new Uint8Array(0);
 const nullReply = new NullReply();
 
@@ -240,7 +242,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const refusal =
       server.gate.refusal(this, spec, args) ?? (spec?.class === 'write' ? recordFault(end - start) : undefined);
     if (refusal !== undefined) {
-      return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(spec, refusal);
+      // A refused EXEC ends its transaction, also inside ONCE.
+      const refused = spec === onceCommand && isOnceExec(args) ? server.table.lookupName('exec') : spec;
+      return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(refused, refusal);
     }
     assert(spec !== undefined, 'an accepted command must be known');
     if (
@@ -274,6 +278,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
         this.#read(spec, args, start, end);
         return true;
       case 'session':
+        if (spec === onceCommand) return this.#dispatchOnce(args, start, end);
         if (spec.ahead !== true && !this.order.idle) {
           if (spec.inTurn !== true) return this.#stall(args, start, end);
           this.#count(spec);
@@ -286,6 +291,38 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
         this.#runSession(spec, args);
         return true;
     }
+  }
+
+  /** Dispatches the command inside HOLDFAST ONCE. If it must wait, the whole command is tried again. */
+  #dispatchOnce(args: Args, start: number, end: number): boolean {
+    const server = this.#server;
+    const { transaction } = this;
+    const idStart = args.start(ONCE_ID_AT);
+    const idEnd = args.end(ONCE_ID_AT);
+    args.shift(ONCE_WORDS);
+    const spec = server.table.lookup(args);
+    if (this.#runner.holds(spec)) return this.#stall(args, start, end);
+    const isExec = spec?.name === 'exec';
+    // The id is a write, even if the transaction only reads.
+    if (isExec && transaction.active) transaction.hasWrite = true;
+    const refusal = server.gate.onceRefusal(this, spec, args, idStart, idEnd) ?? recordFault(end - start);
+    if (refusal !== undefined)
+      return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(spec, refusal);
+    assert(spec !== undefined, 'an accepted command must be known');
+    if (server.pause.holds(this, spec, args) || server.memory.holds(this, spec, args) || this.#holdsWrite())
+      return this.#stall(args, start, end);
+    this.#count(spec);
+    if (isExec) {
+      if (transaction.active) transaction.id = copyBytes(args.bytes, idStart, idEnd);
+      this.#runSession(spec, args);
+      return true;
+    }
+    const record = this.#beginRecord(spec, this.order.next(server.stats.ofCommand(spec), this.#takeSilence()));
+    record.putId(args.bytes, idStart, idEnd);
+    record.putArrayHead(args.count);
+    record.put(args.bytes, idEnd + CRLF_BYTES, end);
+    server.engine.endRecord();
+    return true;
   }
 
   #holdsWrite(): boolean {
@@ -336,7 +373,13 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) this.#runner.waitForAll();
     const engine = this.#server.engine;
     const isGiven = end - start >= LARGE_COMMAND_BYTES && engine.flushNow() && this.decoder.giveAway(args.bytes);
-    const record = engine.beginRecord(
+    const record = this.#beginRecord(spec, sequence);
+    record[isGiven && record.count === 0 ? 'wrap' : 'put'](args.bytes, start, end);
+    engine.endRecord();
+  }
+
+  #beginRecord(spec: CommandSpec, sequence: number): RecordBuilder {
+    return this.#server.engine.beginRecord(
       RecordKind.command,
       this.protocol,
       this.db,
@@ -345,8 +388,6 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       this.account.number,
       spec.group === 'scripting',
     );
-    record[isGiven && record.count === 0 ? 'wrap' : 'put'](args.bytes, start, end);
-    engine.endRecord();
   }
 
   /** Returns the writer for a write that is being applied; undefined: it was answered already. */

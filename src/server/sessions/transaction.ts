@@ -68,6 +68,8 @@ export class Transaction {
   bytes = 0;
   #specs: CommandSpec[] = [];
   hasWrite = false;
+  /** Id of HOLDFAST ONCE, set just before EXEC takes the queue. */
+  id: Uint8Array | undefined = undefined;
   /** Database of the last queued SELECT that names an existing one. */
   selectedDb: number | undefined = undefined;
   #hasSession = false;
@@ -167,6 +169,7 @@ export class Transaction {
     this.bytes = 0;
     this.#specs = [];
     this.hasWrite = false;
+    this.id = undefined;
     this.selectedDb = undefined;
     this.#hasSession = false;
     this.#queued = EMPTY;
@@ -178,10 +181,10 @@ export class Transaction {
     const watched = this.#watched;
     const watchedAt = this.#watchedAt;
     const bytes = this.#queued.subarray(0, this.bytes);
-    const { count, hasWrite } = this;
+    const { count, hasWrite, id } = this;
     const specs = this.#specs;
     const hasSession = this.#hasSession;
-    let payloadBytes = EXEC_HEAD_BYTES + bytes.length;
+    let payloadBytes = EXEC_HEAD_BYTES + bytes.length + (id === undefined ? 0 : 1 + id.length);
     for (const { key } of watched) payloadBytes += WATCHED_HEAD_BYTES + key.length;
     this.discard();
     return {
@@ -194,6 +197,7 @@ export class Transaction {
       watched,
       watchedAt,
       fill(builder) {
+        if (id !== undefined) builder.putId(id, 0, id.length);
         builder.uint53(watchedAt);
         builder.uint32(watched.length);
         builder.uint32(count);

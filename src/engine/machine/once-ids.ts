@@ -1,0 +1,218 @@
+// Ids of HOLDFAST ONCE with their replies: machine state, outside the JavaScript heap. This file owns the bytes of the
+// entries; snapshots contain them. Indexes typed arrays directly.
+//
+// Ids are grouped into spans by the time that they begin with. A span is forgotten as a whole, so its entries are only
+// ever appended, and its index needs no deletion. An entry, little-endian:
+//    0   1   protocol that the reply's shape is for; 0: both. Not in the digest, since no change depends on it
+//    1  12   keyed hash of id and user
+//   13   4   keyed hash of command and database
+//   17   2   length of the reply; 0: it was too long to keep
+//   19   …   reply (src/resp/recorded-reply.ts)
+//
+// What must hold:
+// - Every id that was added is found, unless its time is below `forgottenBeforeMs`. That bound never falls.
+// - Only log time forgets ids. Lack of room never does.
+// - `bytes` and the digest depend on the entries alone, not on the capacity of buffers.
+import { assert } from '../../base/assert.ts';
+import { readUint32, writeUint32 } from '../../base/uint.ts';
+import { KeyedHash } from '../../store/memory/hash.ts';
+
+/** Part of the format: snapshots number the spans. */
+const SPAN_MS = 4000;
+
+const KEY_AT = 1;
+const COMMAND_AT = 13;
+const LENGTH_AT = 17;
+const HEAD_BYTES = 19;
+/** Bytes that an id is charged for its share of the index. */
+const INDEX_BYTES = 8;
+const SLOTS_MIN = 8;
+const SUM_HASH = new KeyedHash(new Uint8Array(16));
+
+/** Hash of an id and its user: three unsigned words. */
+export type IdKey = Uint32Array;
+
+export interface Remembered {
+  readonly command: number;
+  readonly protocol: number;
+  /** The reply is bytes[start, end); it is empty if it was too long. */
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface OnceRecord {
+  readonly forgottenBeforeMs: number;
+  readonly spans: ReadonlyArray<{ readonly number: number; readonly entries: Uint8Array }>;
+}
+
+const entryEnd = (bytes: Uint8Array, at: number): number =>
+  at + HEAD_BYTES + (bytes[at + LENGTH_AT]! | (bytes[at + LENGTH_AT + 1]! << 8));
+
+/** Returns whether the bytes are whole entries. */
+export function areWholeEntries(bytes: Uint8Array): boolean {
+  let at = 0;
+  while (at + HEAD_BYTES <= bytes.length) at = entryEnd(bytes, at);
+  return at === bytes.length;
+}
+
+class Span {
+  bytes: Buffer;
+  length = 0;
+  count = 0;
+  /** Sum of the hashes of the entries. */
+  sum = 0;
+  /** Open addressing, at most three quarters full. A slot has an entry's place plus 1, or 0. */
+  #slots = new Uint32Array(SLOTS_MIN);
+
+  constructor(capacity: number) {
+    this.bytes = Buffer.alloc(capacity);
+  }
+
+  get charge(): number {
+    return this.length + this.count * INDEX_BYTES;
+  }
+
+  /** Returns the place of the entry, or −1. */
+  find(key: IdKey): number {
+    const { bytes } = this;
+    const slots = this.#slots;
+    const mask = slots.length - 1;
+    for (let slot = key[0]! & mask; slots[slot] !== 0; slot = (slot + 1) & mask) {
+      const at = slots[slot]! - 1 + KEY_AT;
+      if (
+        readUint32(bytes, at) === key[0] &&
+        readUint32(bytes, at + 4) === key[1] &&
+        readUint32(bytes, at + 8) === key[2]
+      )
+        return at - KEY_AT;
+    }
+    return -1;
+  }
+
+  /** Makes room for `size` bytes behind `length`. */
+  reserve(size: number): void {
+    const needed = this.length + size;
+    if (needed <= this.bytes.length) return;
+    const grown = Buffer.alloc(needed + (needed >>> 1));
+    this.bytes.copy(grown, 0, 0, this.length);
+    this.bytes = grown;
+  }
+
+  /** Takes in the entry that was written behind `length`. */
+  takeNext(): void {
+    const { bytes, length: at } = this;
+    if (++this.count * 4 > this.#slots.length * 3) {
+      this.#slots = new Uint32Array(this.#slots.length * 2);
+      for (let earlier = 0; earlier < at; earlier = entryEnd(bytes, earlier)) this.#index(earlier);
+    }
+    this.#index(at);
+    this.length = entryEnd(bytes, at);
+    this.sum = (this.sum + SUM_HASH.hash(bytes, at + KEY_AT, this.length)) | 0;
+  }
+
+  #index(at: number): void {
+    const slots = this.#slots;
+    const mask = slots.length - 1;
+    let slot = readUint32(this.bytes, at + KEY_AT) & mask;
+    while (slots[slot] !== 0) slot = (slot + 1) & mask;
+    slots[slot] = at + 1;
+  }
+}
+
+export class OnceIds {
+  /** Spans by number. The range of once-retention bounds how many there are. */
+  readonly #spans = new Map<number, Span>();
+  #oldest = Infinity;
+  /** End of the newest span that was forgotten. Older ids must be refused, even if the retention is raised. */
+  forgottenBeforeMs = 0;
+  count = 0;
+  /** Bytes that count towards once-bytes-max. */
+  bytes = 0;
+
+  /** Copies the record's entries. */
+  constructor(record?: OnceRecord) {
+    if (record === undefined) return;
+    this.forgottenBeforeMs = record.forgottenBeforeMs;
+    for (const { number, entries } of record.spans) {
+      const span = this.#open(number, entries.length);
+      span.bytes.set(entries);
+      while (span.length < entries.length) span.takeNext();
+      this.count += span.count;
+      this.bytes += span.charge;
+    }
+  }
+
+  #open(number: number, capacity: number): Span {
+    const span = new Span(capacity);
+    this.#spans.set(number, span);
+    this.#oldest = Math.min(this.#oldest, number);
+    return span;
+  }
+
+  find(timeMs: number, key: IdKey): Remembered | undefined {
+    const span = this.#spans.get(Math.floor(timeMs / SPAN_MS));
+    const at = span?.find(key) ?? -1;
+    if (at < 0) return undefined;
+    const { bytes } = span!;
+    const command = readUint32(bytes, at + COMMAND_AT);
+    return { command, protocol: bytes[at]!, bytes, start: at + HEAD_BYTES, end: entryEnd(bytes, at) };
+  }
+
+  /** Adds an id that `find` has not found. The reply is the first `length` bytes of `reply`. */
+  add(timeMs: number, key: IdKey, command: number, protocol: number, reply: Uint8Array, length: number): void {
+    assert(timeMs >= this.forgottenBeforeMs, 'an id that may have been forgotten must be refused');
+    const number = Math.floor(timeMs / SPAN_MS);
+    const span = this.#spans.get(number) ?? this.#open(number, 0);
+    span.reserve(HEAD_BYTES + length);
+    const { bytes, length: at } = span;
+    bytes[at] = protocol;
+    for (let i = 0; i < 3; i++) writeUint32(bytes, at + KEY_AT + 4 * i, key[i]!);
+    writeUint32(bytes, at + COMMAND_AT, command);
+    bytes[at + LENGTH_AT] = length;
+    bytes[at + LENGTH_AT + 1] = length >>> 8;
+    for (let i = 0; i < length; i++) bytes[at + HEAD_BYTES + i] = reply[i]!;
+    span.takeNext();
+    this.count++;
+    this.bytes += HEAD_BYTES + length + INDEX_BYTES;
+  }
+
+  /** Forgets the spans that end at or before `timeMs`. */
+  forgetBefore(timeMs: number): void {
+    if (this.count === 0 || (this.#oldest + 1) * SPAN_MS > timeMs) return;
+    this.#oldest = Infinity;
+    for (const [number, span] of this.#spans) {
+      const endMs = (number + 1) * SPAN_MS;
+      if (endMs > timeMs) {
+        this.#oldest = Math.min(this.#oldest, number);
+        continue;
+      }
+      this.#spans.delete(number);
+      this.count -= span.count;
+      this.bytes -= span.charge;
+      this.forgottenBeforeMs = Math.max(this.forgottenBeforeMs, endMs);
+    }
+  }
+
+  get #wasUsed(): boolean {
+    return this.count > 0 || this.forgottenBeforeMs > 0;
+  }
+
+  /** Views of the entries, not copies. Undefined if there never was an id. */
+  get record(): OnceRecord | undefined {
+    if (!this.#wasUsed) return undefined;
+    const spans = Array.from(this.#spans, ([number, { bytes, length }]) => ({
+      number,
+      entries: bytes.subarray(0, length),
+    }));
+    return { forgottenBeforeMs: this.forgottenBeforeMs, spans };
+  }
+
+  /** For the digest. */
+  get text(): string {
+    if (!this.#wasUsed) return '';
+    let sum = 0;
+    for (const [number, span] of this.#spans) sum = (sum + Math.imul(span.sum, 2 * number + 1)) | 0;
+    return `once=${this.forgottenBeforeMs},${this.count},${this.bytes},${sum};`;
+  }
+}
