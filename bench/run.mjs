@@ -20,6 +20,7 @@ import { Workplace } from './lib/lone.mjs';
 import { parseOptions, USAGE, UsageError } from './lib/options.mjs';
 import { Peers } from './lib/peers.mjs';
 import { hasPageMonitor } from './lib/processes.mjs';
+import { benchOnce } from './once.mjs';
 import { benchRestart } from './restart.mjs';
 import { benchSnapshot } from './snapshot.mjs';
 import { benchSoak } from './soak.mjs';
@@ -36,6 +37,7 @@ const RUN = {
   cost: benchCost,
   encryption: benchEncryption,
   tls: benchTls,
+  once: benchOnce,
   watching: benchWatching,
   memory: benchMemory,
   del: benchDel,

@@ -11,6 +11,7 @@ export const BENCHES = [
   'cost',
   'encryption',
   'tls',
+  'once',
   'watching',
   'memory',
   'del',

@@ -98,9 +98,13 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const seed = numberOf('seed', takeOption(args, 'seed') ?? String(randomInt(SEED_MAX)), 0, SEED_MAX);
   const faults = takeOption(args, 'faults');
   const durationMs = durationOf(takeOption(args, 'duration') ?? '60s');
-  const workloads = listOf('workloads', takeOption(args, 'workloads'), WORKLOAD_NAMES);
+  const named = takeOption(args, 'workloads');
   const dir = takeOption(args, 'dir') ?? './chaos';
   const target = targetOf(args, faults, givenNodes);
+  // A target may be a redis-server, which has no HOLDFAST ONCE.
+  const workloads = listOf('workloads', named, WORKLOAD_NAMES).filter(
+    (name) => name !== 'once' || target === undefined || named !== undefined,
+  );
   const options: RunOptions = {
     seed,
     durationMs,

@@ -231,7 +231,7 @@ guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run
   --seed N              selects the faults and commands (a random seed, which is printed)
   --faults LIST         any of kill, kill-leader, kill-all, pause, restart, transfer, isolate, one-way, ring, slow, lossy,
                         replace, wipe, disk-fails, disk-slow, clock, fatal-command; none: no faults (all)
-  --workloads LIST      any of register, counter, append, bank, queue, set, hash, leaderboard, transactions, inventory, expiry (all)
+  --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry (all)
   --dir D               where to create the run's folder, with the history and the nodes' logs (./chaos)
   --directive value     for every node
   --target HOST:PORT,...

@@ -283,6 +283,7 @@ export class Simulator {
       traceHash: this.events.hash,
       counts: {
         ...this.history.counts,
+        ...this.history.once.counts,
         ...this.faults.counts,
         leaders: this.checker.leadersElected,
         'paused entries': this.pausedEntries,
@@ -441,6 +442,7 @@ function anySettings(prng: Prng): Settings {
       ['maxmemory-policy', MAXMEMORY_POLICIES.indexOf(prng.pick(['allkeys-lru', 'allkeys-lfu', 'allkeys-random']))],
     );
   if (prng.chance(0.5)) replicated.push(['notify-keyspace-events', NOTIFICATION_CLASSES_MAX]);
+  if (prng.chance(0.5)) replicated.push(['once-retention', 2]);
   return { replicas, replicated };
 }
 

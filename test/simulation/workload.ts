@@ -25,7 +25,7 @@ export interface WorkloadProfile {
   readonly bulkShare: number;
   /**
    * Share of commands on lists, hashes and accounts, scripts and users. It also scales the share of batches that block
-   * or publish, and of sessions that subscribe.
+   * or publish, of writes with an id, and of sessions that subscribe.
    */
   readonly variety: number;
   /** Number of operations after which a client reconnects to another node. */
@@ -278,6 +278,8 @@ export class Client {
         ? this.#transaction(true, new Map())
         : [this.#invoke('read', [this.#commands.read()])];
     if (this.#prng.chance(0.1)) return this.#transaction(false, new Map());
+    if (this.#prng.chance(this.workload.profile.variety / 2))
+      return [this.#invoke('write', [this.workload.sim.history.once.next(this.#session!.origin, this.#prng)])];
     return [this.#invoke('write', [this.#commands.write(this.#session!.operations.length)])];
   }
 

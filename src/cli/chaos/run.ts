@@ -12,6 +12,7 @@ import { Inventory } from './inventory.ts';
 import { append, counter, hash, leaderboard, register, set, transactions } from './key-workloads.ts';
 import { NotDone } from './member-faults.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
+import { Once } from './once.ts';
 import { Queue } from './queue.ts';
 import type { Finding, Notes, Workload } from './workload.ts';
 
@@ -21,6 +22,7 @@ export const WORKLOADS = {
   append,
   bank: (notes) => new Bank(notes),
   queue: (notes) => new Queue(notes),
+  once: (notes) => new Once(notes),
   set,
   hash,
   leaderboard,

@@ -8,6 +8,7 @@ export class Store {
   /** Members or fields of sets, hashes and sorted sets, with their values or scores. */
   readonly maps = new Map<string, Map<string, string>>();
   readonly #deadlines = new Map<string, number>();
+  readonly #onceReplies = new Map<string, Answer>();
   #nowMs = 0;
   #queued: (readonly string[])[] | undefined;
 
@@ -30,6 +31,12 @@ export class Store {
 
   #answer(words: readonly string[]): Answer {
     switch (words[0]) {
+      case 'HOLDFAST': {
+        if (words[1] !== 'ONCE') return this.answer(words);
+        const reply = this.#onceReplies.get(words[2]!) ?? this.answer(words.slice(3));
+        this.#onceReplies.set(words[2]!, reply);
+        return reply;
+      }
       case 'WATCH':
         return 'OK';
       case 'MULTI':

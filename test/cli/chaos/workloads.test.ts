@@ -69,7 +69,7 @@ describe('one write of a hundred is acknowledged and lost:', () => {
   test.each(names.filter((name) => name !== 'queue'))('%s sees it', async (name) => {
     const [first] = await findingsOn(name, new Forgetful());
     expect(first?.text).toMatch(
-      /is not linearizable|in total, expected 800|are left, but the stock was 200|was gone after/,
+      /is not linearizable|two ids were answered|in total, expected 800|are left, but the stock was 200|was gone after/,
     );
   });
 

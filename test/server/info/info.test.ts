@@ -100,6 +100,7 @@ const source: InfoSource = {
     heldCommand: 'bitfield of ann, 4000 bytes',
     clockAheadMs: -12,
     machineVersion: 1,
+    once: { count: 2, bytes: 64 },
     waitsFor: ['n2', 'n3'],
     lastIndex: 42,
     offset: 42,
@@ -199,6 +200,8 @@ describe('fields', () => {
         'machine_version:1',
         `machine_version_max:${MACHINE_VERSION}`,
         'machine_version_waits_for:n2,n3',
+        'once_ids:2',
+        'once_bytes:64',
         '',
       ].join('\r\n'),
     );

@@ -28,6 +28,7 @@ import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
 import { CHANNEL } from '../commands.ts';
 import { Violation } from '../trace.ts';
 import { Model, type Plain } from './model.ts';
+import { ONCE_KEY, OnceChecker } from './once.ts';
 
 export interface SessionHistory {
   /** `node:boot:session`, as records name it. */
@@ -86,6 +87,7 @@ const VERSION_TOO_LOW = 'needs machine version';
 
 export class History implements ApplySink {
   readonly model = new Model();
+  readonly once = new OnceChecker(this.model);
   readonly #machine: Machine;
   readonly #writer = new ReplyWriter();
   readonly #args = new Args();
@@ -299,7 +301,10 @@ export class History implements ApplySink {
     const words = this.#words(record.bytes, record.payload, record.end).words;
     // A script is checked at apply, by the memory and replica flags in its record: its first write fails.
     const isRefused = words[0] === 'EVAL' && typeof reply === 'string' && /^-(OOM|NOREPLICAS)/.test(reply);
-    if (!isRefused) this.#same(this.model.run(words), reply, words);
+    const retentionMs = this.#machine.settings['once-retention'] * 1000;
+    if (record.hasId)
+      this.once.applied(latin1(record.bytes, record.idStart, record.payload), words, reply, retentionMs);
+    else if (!isRefused) this.#same(this.model.run(words), reply, words);
     this.#found(record, payload, reply);
   }
 
@@ -529,9 +534,11 @@ const originOf = ({ node, boot, session }: Omit<WaitingSession, 'sequence'>): st
 
 /**
  * Returns the part of a payload that identifies it within its session. ACL SETUSER and DEBUG RECORD have more words in
- * the log than the client sent.
+ * the log than the client sent, and HOLDFAST ONCE has fewer.
  */
 function nameInLog(payload: string): string {
+  const onceAt = payload.indexOf(`\r\n${ONCE_KEY}\r\n`);
+  if (onceAt >= 0) return payload.slice(onceAt);
   if (payload.includes('SETUSER')) return payload.slice(payload.lastIndexOf('~'));
   return payload.includes('\r\nDEBUG\r\n') ? must(payload.split('\r\n')[8]) : payload;
 }
