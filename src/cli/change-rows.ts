@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import { OperationalError } from '../base/errors.ts';
 import { KiB } from '../base/limits.ts';
 import { escapedBytes } from '../base/quoted.ts';
+import { DEFAULT_USER } from '../commands/acl/user.ts';
 import type { Repeated } from '../commands/context.ts';
 import { stringsOf } from '../commands/string/values.ts';
 import { openSqlite, type SqlDatabase, type SqlValue } from '../platform/sqlite.ts';
@@ -33,6 +34,9 @@ const COLUMNS = [
   'type',
   'count',
   'value',
+  'user',
+  'client_name',
+  'address',
 ] as const;
 export type ChangeRow = Readonly<Record<(typeof COLUMNS)[number], SqlValue>>;
 
@@ -49,14 +53,17 @@ CREATE TABLE changes (
   cause TEXT NOT NULL,
   type TEXT,
   count INTEGER,
-  value
+  value,
+  user TEXT,
+  client_name TEXT,
+  address TEXT
 );`;
 
 /** Returns text if the bytes are UTF-8, to compare it with what people type. */
 const sqlOf = (bytes: Uint8Array): SqlValue => (isUtf8(bytes) ? Buffer.from(bytes).toString() : Uint8Array.from(bytes));
 export const keyValue = (key: string): SqlValue => sqlOf(Buffer.from(key, 'latin1'));
 
-function wordText(word: Repeated): string {
+export function wordText(word: Repeated): string {
   const bytes = word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1');
   const text = escapedBytes(Buffer.from(bytes.subarray(0, WORD_BYTES_MAX)).toString('latin1'));
   const shown = /^[^\s"'\\]+$/.test(text) ? text : `"${text}"`;
@@ -73,23 +80,22 @@ export interface Sender {
   readonly node: string | null;
   /** Number as in CLIENT ID; 0: the node itself. */
   readonly client: number;
+  /** Undefined: the node itself, or a client that has waited since before the snapshot. */
+  readonly user?: string | undefined;
+  /** Name and address, if an audit log has them. */
+  readonly name?: string | undefined;
+  readonly address?: string | undefined;
 }
 
-export function rowOf(
-  change: KeyChange,
-  keyspace: Keyspace,
-  timeMs: number,
-  index: number,
-  { node, client }: Sender,
-): ChangeRow {
+export function rowOf(change: KeyChange, keyspace: Keyspace, timeMs: number, index: number, sender: Sender): ChangeRow {
   const { after, cause, db, name, words } = change;
   const isString = after !== 0 && keyspace.type(after) === ValueType.string;
   const span = isString ? stringsOf(keyspace).span(after) : undefined;
   return {
     time: timeText(timeMs),
     log_index: index,
-    node,
-    client: client === 0 ? null : client,
+    node: sender.node,
+    client: sender.client === 0 ? null : sender.client,
     db: db ?? null,
     key: name === undefined ? null : keyValue(name),
     command: words === undefined ? null : commandText(words),
@@ -100,34 +106,34 @@ export function rowOf(
       span === undefined || span.end - span.start > VALUE_BYTES_MAX
         ? null
         : sqlOf(span.bytes.subarray(span.start, span.end)),
+    user: sender.user ?? null,
+    client_name: sender.name === '' ? null : (sender.name ?? null),
+    address: sender.address ?? null,
   };
 }
 
-export function rowText({
-  time,
-  log_index: index,
-  node,
-  client,
-  db,
-  command,
-  cause,
-  type,
-  count,
-  value,
-}: ChangeRow): string {
-  const bytes = value === null ? undefined : value instanceof Uint8Array ? value : Buffer.from(String(value));
-  const after =
-    type === null
-      ? 'gone'
-      : type !== 'string'
-        ? `${String(type)} of ${String(count)}`
-        : bytes === undefined
-          ? 'a long string'
-          : wordText(bytes);
+/** Describes the key after the change. */
+export function afterText({ type, count, value }: ChangeRow): string {
+  if (type === null) return 'gone';
+  if (type !== 'string') return `${String(type)} of ${String(count)}`;
+  return value === null ? 'a long string' : wordText(value instanceof Uint8Array ? value : Buffer.from(String(value)));
+}
+
+/** Returns "alice (billing at 10.0.0.7:52114)", or as much of it as is known. */
+export function senderText({ user, client_name: name, address }: ChangeRow): string {
+  const connection = address === null ? '' : `(${name === null ? '' : `${String(name)} `}at ${String(address)})`;
+  // A user's name may hold characters that control a terminal.
+  return `${String(user ?? '').replace(/\p{C}/gu, '?')} ${connection}`.trim();
+}
+
+export function rowText(row: ChangeRow): string {
+  const { time, log_index: index, node, client, db, command, cause } = row;
   const who = client === null ? String(node ?? 'a node') : `${String(node)} client ${String(client)}`;
   const what = command === null ? 'elements expired' : String(command);
   const isSame = what.toUpperCase().split(' ', 1)[0] === cause;
-  return `${String(time)}  ${String(index)}  ${who}  db ${String(db ?? '*')}  ${what}${isSame ? '' : ` (${String(cause)})`}  -> ${after}`;
+  const sender = senderText(row);
+  const by = sender === '' || sender === DEFAULT_USER ? '' : `  by ${sender}`;
+  return `${String(time)}  ${String(index)}  ${who}  db ${String(db ?? '*')}  ${what}${isSame ? '' : ` (${String(cause)})`}  -> ${afterText(row)}${by}`;
 }
 
 /** New file, which gets its name when it is complete. */
@@ -179,7 +185,9 @@ export function* readChanges(
     const rows = database.prepare(
       `SELECT * FROM changes WHERE (key = ? OR key IS NULL)${bounds.map(({ sql }) => ` AND ${sql}`).join('')} ORDER BY rowid`,
     );
-    for (const row of rows.iterate(keyValue(key), ...bounds.map(({ value }) => value))) yield row as ChangeRow; // at most 2: from and to
+    const found = rows.iterate(keyValue(key), ...bounds.map(({ value }) => value)); // at most 2: from and to
+    // Files of older releases lack the last columns.
+    for (const row of found) yield { user: null, client_name: null, address: null, ...(row as object) } as ChangeRow;
   } finally {
     database.close();
   }

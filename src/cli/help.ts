@@ -165,7 +165,10 @@ ${STORE}`,
 ${STORE}`,
   },
   log: {
-    usage: ['query --key K [--from T] [--to T] [--out FILE] STORE', 'query --in FILE --key K [--from T] [--to T]'],
+    usage: [
+      'query --key K [--from T] [--to T] [--audit FILE] [--out FILE] STORE',
+      'query --in FILE --key K [--from T] [--to T]',
+    ],
     summary: 'show who changed a key, when, and to what',
     text: `Replays a range of the archived log, starting from the snapshot before it. It does not touch the cluster.
 It needs as much memory as the data.
@@ -174,6 +177,8 @@ It needs as much memory as the data.
   --out FILE            write the changes of all keys, or of K, to an SQLite file; needs Node.js 22.13 or later
   --in FILE             query such a file instead of replaying the log
   --from T, --to T      times with their zone, such as 2026-01-31T12:00:00Z, or log indexes; both ends are included (all)
+  --audit FILE          an audit log, for the names and addresses of clients. Repeat it for other nodes and for rotated
+                        files, which may end in .gz. The audit-log of a node's configuration is read anyway
 
 STORE is the configuration of a node: [FILE] [--directive value ...], or instead
   --store URL           a directory, or s3://bucket/prefix?endpoint=…&region=…

@@ -6,17 +6,15 @@ import { OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { allCommands } from '../commands/all.ts';
 import { CommandTable } from '../commands/table.ts';
-import { type ApplySink, NO_CLIENTS } from '../engine/machine/apply-sink.ts';
-import type { Machine } from '../engine/machine/machine.ts';
-import type { WaitingSession } from '../engine/machine/waiters.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
 import { momentOf, takeOption } from '../platform/options.ts';
 import { restoreLines, timeText, warningsTo } from '../platform/terminal.ts';
-import { type KeyChange, KeyChangeListener } from '../server/replicas/key-changes.ts';
 import { END, type Onlooker, Restore, type RestoreEvents, type RestoreTarget } from '../snapshots/restore.ts';
 import { Survivor } from '../snapshots/survivor.ts';
-import { ChangeFile, type ChangeRow, readChanges, rowOf, rowText } from './change-rows.ts';
+import { AuditedWriters } from './audited-writers.ts';
+import { ChangeFile, readChanges, rowText } from './change-rows.ts';
+import { Teller } from './change-teller.ts';
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
@@ -76,15 +74,18 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
   // A live node may run on this machine.
   os.setPriority(Math.max(os.getPriority(), os.constants.priority.PRIORITY_BELOW_NORMAL));
   const { line, out, events } = restoreLines();
+  const writers = new AuditedWriters();
+  for (let audit = takeOption(words, 'audit'); audit !== undefined; audit = takeOption(words, 'audit'))
+    await writers.read(audit);
   const changes = file === undefined ? undefined : new ChangeFile(file);
   let rows = 0;
-  const teller = new Teller(from, name, (row) => {
+  const teller = new Teller(from, name, writers, (row) => {
     rows++;
     changes?.add(row);
     if (name !== undefined) out(rowText(row));
   });
   try {
-    await follow(words, to, teller, events, out);
+    await follow(words, to, teller, writers, events, out);
     line.show(() => 'building the index');
     changes?.finish();
   } catch (thrown) {
@@ -101,6 +102,7 @@ async function follow(
   words: string[],
   to: RestoreTarget | undefined,
   onlooker: Onlooker,
+  writers: AuditedWriters,
   events: RestoreEvents,
   out: (text: string) => void,
 ): Promise<void> {
@@ -112,8 +114,9 @@ async function follow(
   const restoring = (store: ObjectStore, clusterId: string): Restore =>
     new Restore(store, clusterId, table, logger, timeText, onlooker);
   if (nodeDir === undefined) {
-    const { store, clusterId } = await chooseStore(words);
+    const { store, clusterId, auditFile = '' } = await chooseStore(words);
     try {
+      await writers.readIfPossible(auditFile, out);
       await restoring(store, clusterId).run(to ?? END, events);
     } finally {
       store.close();
@@ -130,66 +133,5 @@ async function follow(
     for (const text of remarks) out(text);
   } finally {
     node.close();
-  }
-}
-
-/** Reports each change once, even if a machine begins again. */
-class Teller implements Onlooker {
-  readonly from: RestoreTarget | undefined;
-  readonly #name: string | undefined;
-  readonly #tell: (row: ChangeRow) => void;
-  #machine: Machine | undefined;
-  #sink: ApplySink = NO_CLIENTS;
-  /** All changes up to this entry are reported. */
-  #toldIndex = 0;
-  #firstIndex = 0;
-
-  constructor(from: RestoreTarget | undefined, name: string | undefined, tell: (row: ChangeRow) => void) {
-    this.from = from;
-    this.#name = name;
-    this.#tell = tell;
-  }
-
-  /** Returns which entries were examined. */
-  get account(): string {
-    const machine = this.#machine;
-    if (machine === undefined || this.#firstIndex === 0)
-      return `the log ends before that range${machine === undefined ? '' : `, at entry ${machine.appliedIndex} of ${timeText(machine.timeMs)}`}`;
-    return `of entries ${this.#firstIndex} to ${machine.appliedIndex}, up to ${timeText(machine.timeMs)}`;
-  }
-
-  begin(machine: Machine): ApplySink {
-    if (machine === this.#machine) return this.#sink;
-    this.#toldIndex = Math.max(this.#toldIndex, this.#machine?.appliedIndex ?? 0);
-    this.#machine = machine;
-    let sender: Pick<WaitingSession, 'node' | 'session'> = { node: 0, session: 0 };
-    const isWanted = (): boolean => {
-      const { from } = this;
-      const isReached =
-        from === undefined || (from.kind === 'index' ? machine.seenIndex >= from.index : machine.timeMs >= from.timeMs);
-      if (isReached && this.#firstIndex === 0) this.#firstIndex = machine.seenIndex;
-      return isReached;
-    };
-    machine.listener = new KeyChangeListener(
-      () => machine.timeMs,
-      isWanted,
-      (change) => this.#changed(machine, change, sender),
-    );
-    this.#sink = {
-      ...NO_CLIENTS,
-      begin: ({ node, session }) => void (sender = { node, session }),
-      beginWaiting: ({ node, session }) => void (sender = { node, session }),
-    };
-    return this.#sink;
-  }
-
-  #changed(machine: Machine, change: KeyChange, { node, session }: Pick<WaitingSession, 'node' | 'session'>): void {
-    const index = machine.seenIndex;
-    const isAsked = this.#name === undefined || change.name === undefined || change.name === this.#name;
-    if (index <= this.#toldIndex || !isAsked) return;
-    const member = machine.configuration?.configuration.members.find(({ id }) => id === node);
-    this.#tell(
-      rowOf(change, machine.keyspace, machine.timeMs, index, { node: member?.name ?? String(node), client: session }),
-    );
   }
 }

@@ -58,6 +58,8 @@ export interface StoreChoice {
   readonly keyFile: string;
   /** Members at the cluster's first start, if known. */
   readonly members?: readonly RestoredMember[] | undefined;
+  /** Audit log in the named configuration; '' if it has none. */
+  readonly auditFile?: string;
 }
 
 /** Takes --from, --key-file and --cluster out of the words. Without --from, the rest names a configuration. */
@@ -84,7 +86,8 @@ export async function chooseStore(words: string[]): Promise<StoreChoice> {
   }
   const store = await openStore(own.url, keyFile ?? own.keyFile);
   const clusterId = cluster ?? clusterIdOf(values) ?? (await onlyCluster(store));
-  return { store, clusterId, keyFile: keyFile ?? own.keyFile, members: firstMembers(values, clusterId) };
+  const members = firstMembers(values, clusterId);
+  return { store, clusterId, keyFile: keyFile ?? own.keyFile, members, auditFile: values['audit-log'] };
 }
 
 /**

@@ -164,6 +164,7 @@ export interface ServerHost extends ServerApi {
     holds(session: SessionView, args: Args): boolean;
     /** Returns whether the session's command waits for the current users, which may lift its refusal. */
     looksAgain(session: SessionView): boolean;
+    writes(session: SessionView, sequence: number): void;
     scopeOf(session: SessionView): Scope;
     refused(session: number, user: User, refused: Refused, where: Where): void;
     loggedOut(session: SessionView): void;

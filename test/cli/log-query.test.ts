@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { type ChangeRow, keyValue, rowOf } from '../../src/cli/change-rows.ts';
@@ -53,6 +54,10 @@ async function written(...commands: ReadonlyArray<readonly unknown[]>): Promise<
     log.timeMs += 1000;
     log.run(0, words, i + 1);
   }
+  return stored(log);
+}
+
+async function stored(log: LogModel): Promise<Written> {
   const dir = path.join(tempDir(), 'objects');
   const store = await openDirectoryStore(dir);
   await store.put(segmentKey('c', 1, log.lastIndex), [...encodeSegment('c', log.entries)]);
@@ -118,6 +123,46 @@ describe('log query --key', () => {
     );
     expect(await refusal(...store, '--key', 'k', '--to', '99')).toContain('ends at entry 4, before 99');
     expect(await refusal('--in', 'x', '--out', 'y', '--key', 'k')).toContain('--in FILE accepts only');
+  });
+});
+
+describe('who made a change', () => {
+  const writer = (client: number, name: string, more: object = {}): string =>
+    `${JSON.stringify({ event: 'writer', name, boot: 1, sequence: 1, address: `10.0.0.${client}:5`, client, ...more })}\n`;
+
+  /** Clients 2 and 3 are alice, who is deleted at the end; client 4 is the default user. */
+  function ofUsers(): Promise<Written> {
+    const log = new LogModel(new Prng(1));
+    log.run(0, ['ACL', 'SETUSER', 'alice', 'on', '~*', '+@all']);
+    log.run(0, ['BLPOP', 'k', 0], 2, 1);
+    log.run(0, ['RPUSH', 'k', 'x'], 4);
+    log.run(0, ['SET', 'k', 1], 3, 1);
+    log.run(0, ['ACL', 'DELUSER', 'alice']);
+    return stored(log);
+  }
+  const senders = (lines: readonly string[]): unknown[] => lines.slice(0, -1).map((line) => line.split('  by ')[1]);
+
+  test('the user of that time is named, also for a client that was blocked', async () => {
+    const { store } = await ofUsers();
+    expect(senders(await run(...store, '--key', 'k'))).toEqual([undefined, 'alice', 'alice']);
+  });
+
+  test('audit logs add the name of that time and the address, of that boot only', async () => {
+    const { store } = await ofUsers();
+    const [newer, older] = [path.join(tempDir(), 'audit.json'), path.join(tempDir(), 'audit.json.1.gz')];
+    const cutShort = '{"event":"writer","na\n';
+    fs.writeFileSync(
+      newer,
+      writer(3, 'later', { sequence: 2 }) + cutShort + writer(4, '') + writer(2, 'x', { boot: 2 }),
+    );
+    fs.writeFileSync(older, gzipSync(writer(3, 'billing')));
+    expect(senders(await run(...store, '--key', 'k', '--audit', newer, '--audit', older))).toEqual([
+      'default (at 10.0.0.4:5)',
+      'alice',
+      'alice (billing at 10.0.0.3:5)',
+    ]);
+    for (const file of [`${newer}.none`, `${newer}.none.gz`])
+      expect(await refusal(...store, '--key', 'k', '--audit', file)).toContain(`${file} cannot be read`);
   });
 });
 
@@ -197,6 +242,9 @@ describe.skipIf(sqliteMissing !== undefined)(
         [6, 'n1', 3, hex('h'), 'HSET h f 1', 'HSET', 'hash', 1, ''],
         [7, 'n1', 4, '', 'FLUSHDB', 'FLUSHDB', null, null, ''],
         [8, 'n1', 5, hex('ключ'), expect.stringContaining('SET "'), 'SET', 'string', null, hex('2')],
+      ]);
+      expect(select(file, 'SELECT DISTINCT user, client_name, address FROM changes')).toEqual([
+        ['default', null, null],
       ]);
       expect(select(file, "SELECT count(*) FROM changes WHERE key = 'ключ'")).toEqual([[2]]);
       const answer = holdfast('log', 'query', '--in', file, '--key', 'ключ', '--from', '5').trimEnd().split('\n');

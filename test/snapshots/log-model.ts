@@ -82,8 +82,8 @@ export class LogModel {
     this.run(db, words);
   }
 
-  run(db: number, words: readonly unknown[], session = 1): void {
-    this.#records((builder) => putCommand(builder, db, words, session));
+  run(db: number, words: readonly unknown[], session = 1, user = 0): void {
+    this.#records((builder) => putCommand(builder, db, words, session, user));
   }
 
   /** An entry that says that these are the members. */
@@ -222,8 +222,8 @@ export class LogModel {
   };
 }
 
-function putCommand(builder: RecordBuilder, db: number, words: readonly unknown[], session = 1): void {
-  builder.begin(RecordKind.command, 2, db, ORIGIN, session, 1);
+function putCommand(builder: RecordBuilder, db: number, words: readonly unknown[], session = 1, user = 0): void {
+  builder.begin(RecordKind.command, 2, db, ORIGIN, session, 1, user);
   const bytes = resp(words);
   builder.put(bytes, 0, bytes.length);
 }

@@ -8,8 +8,8 @@ export const auditDirectives = {
     group: 'operation',
     runtime: true,
     docs:
-      'Audit log: one line of JSON for each login, failed login, and change of users, configuration or members. ' +
-      'The file can be rotated at any time; it is then created again. Empty: no audit log.',
+      'Audit log: one line of JSON for each login, failed login, first write of a connection, and change of users, ' +
+      'configuration or members. The file can be rotated at any time; it is then created again. Empty: no audit log.',
   }),
 };
 

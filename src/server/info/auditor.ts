@@ -29,6 +29,8 @@ function shownWords(words: readonly string[]): string[] {
 
 export class Auditor {
   readonly #audit: Audit | undefined;
+  /** Name under which each writing connection stands in the audit log, and in which file. */
+  readonly #writers = new WeakMap<SessionApi, { readonly name: string; readonly file: string }>();
 
   constructor(audit: Audit | undefined) {
     this.#audit = audit;
@@ -41,6 +43,15 @@ export class Auditor {
       info: { addr },
     } = session;
     this.#audit({ ...event, user: shownText(user), address: addr, client: id });
+  }
+
+  /** Tells a connection's first write, and its first under a new name or in a new file: records hold only its number. */
+  tellWriter(session: SessionApi, user: string, file: string, boot: number, sequence: number): void {
+    const { name } = session;
+    const told = this.#writers.get(session);
+    if (told?.name === name && told.file === file) return;
+    this.#writers.set(session, { name, file });
+    this.tell(session, user, { event: 'writer', name: shownText(name), boot, sequence });
   }
 
   tellUsers(session: SessionApi, user: string, [, subcommand = '', ...words]: readonly string[]): void {

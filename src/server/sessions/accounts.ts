@@ -190,6 +190,13 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     this.#auditor.tell(session, this.userOf(session).name, event);
   }
 
+  /** Called before each record of a client. */
+  writes(session: SessionView, sequence: number): void {
+    const { engine, options } = this.#server;
+    const file = options.config.values['audit-log'];
+    if (file !== '') this.#auditor.tellWriter(session, session.account.name, file, engine.origin.boot, sequence);
+  }
+
   changesUsers(session: SessionApi, words: readonly string[]): void {
     this.#auditor.tellUsers(session, this.userOf(session).name, words);
   }

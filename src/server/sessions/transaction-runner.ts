@@ -12,7 +12,7 @@ import type { ReplyOrder } from './reply-order.ts';
 import { recordFault } from './transaction.ts';
 import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'keyspace' | 'local' | 'stats'>;
+type Host = Pick<ServerHost, 'accounts' | 'engine' | 'keyspace' | 'local' | 'stats'>;
 
 /** Commands that end or use WATCHes. */
 const AFTER_WATCH: readonly string[] = ['exec', 'discard', 'unwatch'];
@@ -102,6 +102,7 @@ export class TransactionRunner {
       // EXEC itself is counted as a session command.
       for (const spec of queued.specs) stats.ofCommand(spec).count(-1, false);
       const sequence = this.#order.next(undefined, silent);
+      this.#server.accounts.writes(session, sequence);
       const runsScripts = queued.specs.some(({ class: kind, group }) => kind === 'write' && group === 'scripting');
       queued.fill(
         engine.beginRecord(

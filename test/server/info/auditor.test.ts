@@ -49,6 +49,23 @@ test('a change of users is told before it has an effect: whoever leaves at once 
   ]);
 });
 
+test('a connection is told at its first write, and again under another name or in another file', () => {
+  const node = ManualNode.leader();
+  const client = node.connect();
+  const told = (...commands: string[]): object[] => {
+    for (const command of commands) {
+      client.send(command);
+      node.commitAll();
+    }
+    return node.audited.splice(0).filter((one) => (one as { event: string }).event === 'writer');
+  };
+  const writer = (name: string): object => expect.objectContaining({ event: 'writer', name, ...who }) as object;
+  expect(told('SET a 1', 'CONFIG SET audit-log one', 'GET a')).toEqual([]);
+  expect(told('SET a 1', 'SET a 2')).toEqual([writer('')]);
+  expect(told('CLIENT SETNAME shop', 'MULTI', 'SET a 1', 'EXEC')).toEqual([writer('shop')]);
+  expect(told('SET a 1', 'CONFIG SET audit-log two', 'SET a 1')).toEqual([writer('shop')]);
+});
+
 test('what clients send is text, of bounded length', () => {
   const node = ManualNode.leader();
   const client = node.connect();
