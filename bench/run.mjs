@@ -12,6 +12,7 @@ import { benchEncryption } from './encryption.mjs';
 import { benchFree } from './free.mjs';
 import { benchGrowth } from './growth.mjs';
 import { benchJoin } from './join.mjs';
+import { benchKey } from './key.mjs';
 import { benchLatency } from './latency.mjs';
 import { benchLeaderboard } from './leaderboard.mjs';
 import { benchLong } from './long.mjs';
@@ -46,6 +47,7 @@ const RUN = {
   growth: benchGrowth,
   snapshot: benchSnapshot,
   restart: benchRestart,
+  key: benchKey,
   join: benchJoin,
   soak: benchSoak,
 };

@@ -4,6 +4,7 @@ import { BLOOM_FILTER, showFilter } from './filter.js';
 import { confirmed, copyButton, h, put, toast } from './dom.js';
 import { bytes, shown, some, span } from './format.js';
 import { showGroups } from './groups.js';
+import { showHistory } from './key-history.js';
 import { linkOf } from './links.js';
 import { showRows } from './rows.js';
 import { showText } from './text.js';
@@ -40,8 +41,9 @@ export async function showKey(app, place, at, changed, isEditing = false) {
     { db },
   );
   const refused = errorOf(type);
+  const past = historyButton(app, place, at, changed);
   if (refused !== undefined || type === 'none') {
-    put(place, h('p.none', refused ?? `There is no key ${shown(key)} now.`));
+    put(place, h('p.none', refused ?? [`There is no key ${shown(key)} now. `, past]));
     return;
   }
   const kind = KINDS[type];
@@ -75,7 +77,7 @@ export async function showKey(app, place, at, changed, isEditing = false) {
     h(
       'section.card',
       { id: 'key' },
-      h('header', h('h2.mono', shown(key)), h('div.actions', link, edit)),
+      h('header', h('h2.mono', shown(key)), h('div.actions', link, past, edit)),
       h('p.dim', facts.filter((fact) => fact !== '').join(' · ')),
       isEditing ? changes(app, place, at, changed, write, ttl) : null,
       groups,
@@ -95,6 +97,15 @@ export async function showKey(app, place, at, changed, isEditing = false) {
   else if (isFilter) await showFilter(app, content, at, isEditing ? write : undefined);
   else await showText(app, content, at, length, isEditing ? write : undefined);
   if (type === 'stream') await showGroups(groups, at);
+}
+
+/**
+ * @param {import('./app.js').App} app @param {HTMLElement} place @param {Place} at @param {() => void} changed
+ */
+export function historyButton(app, place, at, changed) {
+  const open = (/** @type {Place} */ key) => showKey(app, place, key, changed);
+  const onclick = () => app.attempt(() => showHistory(app, place, at, open, changed));
+  return h('button.small.history', { onclick }, 'History');
 }
 
 /**

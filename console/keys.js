@@ -2,7 +2,7 @@
 import { errorOf, infoOf, run, runAll } from './api.js';
 import { h, put } from './dom.js';
 import { count, shown, some, span } from './format.js';
-import { showKey } from './key.js';
+import { historyButton, showKey } from './key.js';
 import { linkedKey, linkOf } from './links.js';
 import { newKey } from './new-key.js';
 import { searchOf } from './search.js';
@@ -91,6 +91,7 @@ export function keys(app) {
     const step = isFiltered ? KEYS_A_STEP : KEYS_A_PAGE;
     const startedMs = Date.now();
     let found = isNew && wanted !== undefined ? await add([wanted.key], db, own) : 0;
+    const isThere = found > 0;
     while (cursor !== null && found < KEYS_A_PAGE && Date.now() - startedMs < SEARCH_MS) {
       /** @type {[string, Bytes[]]} */
       const [next, names] = await run(
@@ -128,6 +129,9 @@ export function keys(app) {
             : wanted?.match === pattern['value'].trim()
               ? 'No key matches. To find *, ?, [ or \\ itself, write \\ before it.'
               : 'No key matches.';
+    // A deleted key is in no list, so its history is reached by its name.
+    if (isNew && wanted !== undefined && !isThere && wanted.match !== wanted.key.trim())
+      note.append(` Was ${wanted.key} deleted? `, historyButton(app, value, { db, key: wanted.key }, changed));
   };
 
   /** Describes the progress of the search. @param {number} db */

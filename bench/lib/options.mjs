@@ -20,6 +20,7 @@ export const BENCHES = [
   'growth',
   'snapshot',
   'restart',
+  'key',
   'join',
   'soak',
 ];

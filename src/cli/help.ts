@@ -186,6 +186,36 @@ STORE is the configuration of a node: [FILE] [--directive value ...], or instead
   --key-file FILE       the encryption keys
   --from-node DIR       the data directory of a stopped node whose log has newer entries, combined with STORE`,
   },
+  key: {
+    usage: [
+      'show KEY --at TIME [--db N] [--limit N] [--raw] FILE',
+      'restore KEY --at TIME [--db N] [--as OTHER] [--ttl S] [--replace] [--dry-run] FILE',
+      'show | restore --match PATTERN --at TIME ...',
+    ],
+    summary: 'show a key as it was, or bring it back into the running cluster',
+    text: `Makes a second copy of the data in this process, from the snapshot before TIME and the archived log. It refuses
+if the machine has no memory for that. Exits with 1 if KEY did not exist then, or is not restored.
+
+  --at TIME             a time with its zone (2026-01-31T12:00:00Z), a time ago (-30s, -90m, -2h, -1d), or a log index
+  --match PATTERN       all keys that match, as in SCAN, instead of KEY
+  --db N                the database (0)
+  --escaped             KEY, PATTERN and OTHER have escapes such as \\xff and \\n, as redis-cli prints them
+  --limit N             (show) print at most N elements of a key (100)
+  --raw                 (show) print only the bytes of a string
+  --as OTHER            (restore) under another name; with --match, * stands for the old name: 'old:*'
+  --ttl S               (restore) expire in S seconds, 0: never. Without it a key keeps its deadline, and is left out
+                        if that has passed
+  --replace             (restore) overwrite a key that exists now; without it that key is left out
+  --dry-run             (restore) only print what would be done
+  --wait-seconds N      how long to wait for the archive to reach TIME (30)
+  --memory SIZE         the memory that the copy may take (what is free, less 128mb)
+
+FILE is a node's configuration, which names the node and its object store. Instead of it, or in addition:
+  --from URL            the store: a directory, or s3://bucket/prefix?endpoint=…&region=…
+  --cluster ID          the cluster, if several share the store
+  --key-file FILE       the encryption keys
+${TARGET}`,
+  },
   import: {
     usage: [
       'FILE --to HOST:PORT [--user U] [--askpass] [--tls ...] [--force] [--skip-unsupported]',

@@ -74,6 +74,12 @@ async function run(argv: readonly string[]): Promise<void> {
     case 'log':
       await (await import('./log-command.ts')).logCommand(args);
       return;
+    case 'key':
+      await (await import('./key-command.ts')).keyCommand(args);
+      return;
+    case 'key-replay':
+      (await import('./key/console-replay.ts')).replayForConsole();
+      return;
     case 'upgrade':
       await (await import('./upgrade.ts')).upgrade(args);
       return;

@@ -1,4 +1,4 @@
-// Gives the console the files of its page, and a file for its history.
+// Gives the console the files of its page, a file for its history, and a way to replay the archive.
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import os from 'node:os';
@@ -7,6 +7,8 @@ import { fileURLToPath } from 'node:url';
 import { Console, type Asset } from '../server/console/console.ts';
 import type { Server } from '../server/server.ts';
 import { historyFile } from './history-file.ts';
+import { startKeyReplay } from './key-replay-child.ts';
+import type { NodeStore } from './store-options.ts';
 
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
@@ -34,12 +36,15 @@ function assets(): (name: string) => Asset | undefined {
   };
 }
 
-export function makeConsole(server: Server, dir: string): Console {
+export function makeConsole(server: Server, dir: string, store: NodeStore | undefined): Console {
+  const { clusterId, config } = server.options;
   return new Console({
     server,
     events: server,
     asset: assets(),
     historyFile: historyFile(dir),
     hostName: os.hostname(),
+    startReplay:
+      store && ((question) => startKeyReplay({ question, store, clusterId, auditFile: config.values['audit-log'] })),
   });
 }

@@ -1,12 +1,13 @@
 // Serves the pages of a node's HTTP port. Keeps the text of the metrics for a moment, so that many requests cost no
 // more than one.
 import type { Clock } from '../base/interfaces/clock.ts';
-import type { ConfigValues } from '../server/config/directives.ts';
+import type { LoadedConfig } from '../server/config/config-file.ts';
 import { metricsSource, whyNotReady } from '../server/info/metrics-source.ts';
 import { metricsText } from '../server/info/metrics.ts';
 import type { Server } from '../server/server.ts';
 import { HttpPort, type HttpPage } from '../server/sockets/http-port.ts';
 import { makeConsole } from './console.ts';
+import { nodeStoreOf } from './store-options.ts';
 
 const METRICS_EVERY_MS = 1000;
 const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
@@ -14,11 +15,12 @@ const TEXT = 'text/plain; charset=utf-8';
 
 /** Returns the port; undefined if none is configured. */
 export async function openHttpPort(
-  values: Readonly<ConfigValues>,
+  loaded: LoadedConfig,
   server: Server,
   clock: Clock,
   isStopping: () => boolean,
 ): Promise<number | undefined> {
+  const { values } = loaded;
   if (values['http-port'] === 0) return undefined;
   let metrics: HttpPage | undefined;
   let madeMs = -Infinity;
@@ -58,7 +60,7 @@ export async function openHttpPort(
     bind: values['http-bind'],
     port: values['http-port'],
     pages,
-    app: makeConsole(server, values.dir),
+    app: makeConsole(server, values.dir, nodeStoreOf(loaded)),
     failed,
   }).listen();
 }

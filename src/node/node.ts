@@ -149,7 +149,7 @@ export class Node {
     });
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => this.#stop(signal));
     engine.start();
-    const httpPort = await openHttpPort(this.#loaded.values, server, this.#clock, () => this.#stopping);
+    const httpPort = await openHttpPort(this.#loaded, server, this.#clock, () => this.#stopping);
     this.#tls?.watch(this.#logger);
     this.#access.watch(this.#logger);
     watchForRescue({

@@ -109,6 +109,23 @@ export class Restore {
     return this.#plan(await readCatalog(this.#store, this.#clusterId), target);
   }
 
+  /** Returns true once the store has everything up to the target, or up to the entry `lastIndex`. */
+  async hasArchived(target: RestoreTarget, lastIndex: number): Promise<boolean> {
+    const catalog = await readCatalog(this.#store, this.#clusterId);
+    const [snapshot] = soundSnapshots(catalog);
+    const end = catalog.segments.reduce((last, one) => Math.max(last, one.lastIndex), snapshot?.index ?? 0);
+    if (end >= lastIndex) return true;
+    if (target.kind === 'index') return end >= target.index;
+    if (snapshot !== undefined && snapshot.manifest.timeMs > target.timeMs) return true;
+    try {
+      return await this.#hasEntryBehind(catalog.segments, target.timeMs);
+    } catch (thrown) {
+      // The plan decides whether it needs a damaged segment.
+      if (thrown instanceof DamagedSegment) return true;
+      throw thrown;
+    }
+  }
+
   async run(target: RestoreTarget, events: RestoreEvents): Promise<Restored> {
     const catalog = await readCatalog(this.#store, this.#clusterId);
     for (;;) {

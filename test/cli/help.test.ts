@@ -17,6 +17,7 @@ const COMMANDS = [
   'snapshot',
   'restore',
   'log',
+  'key',
   'import',
   'export',
   'chaos',

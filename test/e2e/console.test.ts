@@ -78,6 +78,29 @@ async function browseKeys(browser: Browser, node: TestNode, page: string): Promi
   await node.ask('DEL', 'renamed', 'document', 'events', 'seen');
 }
 
+/** A deleted key is found by its name, and comes back. */
+async function bringBack(
+  browser: Browser,
+  node: TestNode,
+  page: string,
+  picture: (name: string) => Promise<void>,
+): Promise<void> {
+  await node.ask('HSET', 'order:7', 'state', 'paid');
+  await node.ask('EVAL', "return redis.call('DEL', KEYS[1])", 1, 'order:7');
+  await browser.go(`${page}?past#keys`);
+  await browser.type('.search input', 'order:7');
+  await browser.click('.search button');
+  await browser.click('.note .history');
+  expect(await browser.sees('DEL order:7 (EVAL)', '#changes')).toMatch(/gone\s+default[^]*HSET order:7 state paid/);
+  await picture('history');
+  await browser.click('#changes button', 'Bring back');
+  await browser.sees('Bring this key back?', 'dialog');
+  await browser.click('#confirm');
+  await browser.sees('paid', '#content td');
+  expect(await node.ask('HGET', 'order:7', 'state')).toBe('paid');
+  await node.ask('DEL', 'order:7');
+}
+
 /** Commands as one types them, who is connected, and who may do what. */
 async function administer(
   browser: Browser,
@@ -132,7 +155,7 @@ test.skipIf(browserMissing !== undefined)(
     const store = tempDir();
     onTestFinished(() => removeWhole(store));
     const cluster = await startCluster({
-      directives: ['--object-store', store],
+      directives: ['--object-store', store, '--archive-interval-seconds', '1'],
       nodeDirectives: (_, port) => ['--http-port', String(port + HTTP_PORT_OFFSET)],
     });
     const leader = await cluster.leader();
@@ -227,6 +250,7 @@ test.skipIf(browserMissing !== undefined)(
     await leader.ask('DEL', 'user');
 
     await browseKeys(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`);
+    await bringBack(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`, picture);
     await administer(browser, leader, picture, logIn);
     await browser.click('nav a', 'Hot & slow');
     await browser.click('#scan');

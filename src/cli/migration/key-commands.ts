@@ -32,7 +32,8 @@ export function* commandsOfKey(keyspace: Keyspace, h: Handle): Generator<readonl
   if (expiryMs !== -1) yield ['PEXPIREAT', key, expiryMs];
 }
 
-function* parts(head: readonly Word[], values: TypeValues, h: Handle): Generator<readonly Word[]> {
+/** Returns commands that begin with `head`, and add all elements of the value. */
+export function* parts(head: readonly Word[], values: TypeValues, h: Handle): Generator<readonly Word[]> {
   let words: Word[] = [...head];
   let bytes = 0;
   let places = 0;

@@ -11,6 +11,7 @@ import { requestFault, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
 import { type HotKeysHost, watchHotKeys } from './hot-keys.ts';
 import { argsOf, jsonOf, wordsOf } from './json-replies.ts';
+import { KeyHistory, type StartReplay } from './key-history.ts';
 import type { Words } from './local-client.ts';
 import { type Login, Logins, type Seen } from './logins.ts';
 import { SAMPLE_FIELDS } from './samples.ts';
@@ -51,6 +52,8 @@ export interface ConsoleOptions {
   readonly historyFile: HistoryFile | string;
   /** Machine's name for its users. */
   readonly hostName: string;
+  /** Absent if the node has no object store. */
+  readonly startReplay?: StartReplay | undefined;
 }
 
 /** Commands that are refused: they change the connection, or don't have one reply in order. */
@@ -85,11 +88,13 @@ export class Console implements HttpApp {
   readonly #options: ConsoleOptions;
   readonly #logins: Logins;
   readonly #history: History;
+  readonly #keyHistory: KeyHistory;
 
   constructor(options: ConsoleOptions) {
     this.#options = options;
     this.#logins = new Logins(options.server, options.events);
     this.#history = new History(options.server, options.historyFile);
+    this.#keyHistory = new KeyHistory(options.server, options.startReplay);
     this.#history.start(() => this.#logins.cron());
     const { questions } = options.server;
     questions.answerWith(SAMPLES, (query) => JSON.stringify(this.#samples(new URLSearchParams(query))));
@@ -187,6 +192,17 @@ export class Console implements HttpApp {
         const found = await watchHotKeys(login.account, server);
         return typeof found === 'string' ? json(403, { error: found }) : json(200, found);
       }
+      case 'POST key-history':
+      case 'POST bring-back': {
+        const action = name === 'key-history' ? 'changes' : 'bringBack';
+        const [status, body] = await this.#keyHistory[action](login, objectOf(request.body) ?? {});
+        return json(status, body);
+      }
+      case 'GET replay':
+        return json(200, this.#keyHistory.progress(login));
+      case 'POST replay-stop':
+        this.#keyHistory.stop(login);
+        return json(200, {});
       case 'GET directives':
         return json(
           200,

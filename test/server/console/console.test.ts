@@ -4,6 +4,7 @@ import { beforeEach, expect, test } from 'vitest';
 import type { HttpAnswer, HttpRequest } from '../../../src/base/interfaces/http.ts';
 import { Console } from '../../../src/server/console/console.ts';
 import type { HistoryFile } from '../../../src/server/console/history.ts';
+import type { ReplayAnswer, StartReplay } from '../../../src/server/console/key-history.ts';
 import { ANSWER_BYTES_MAX } from '../../../src/server/console/local-client.ts';
 import { LOGIN_IDLE_MS_MAX, LOGINS_MAX, TRIES_MAX, TRIES_MS } from '../../../src/server/console/logins.ts';
 import { SAMPLE_FIELDS, type Sample } from '../../../src/server/console/samples.ts';
@@ -13,13 +14,14 @@ import { ManualNode } from '../manual-node.ts';
 let node: ManualNode;
 let page: Console;
 
-const consoleOf = (of: ManualNode, historyFile: HistoryFile | string = 'no file'): Console =>
+const consoleOf = (of: ManualNode, historyFile: HistoryFile | string = 'no file', startReplay?: StartReplay): Console =>
   new Console({
     server: of.server,
     events: of.server,
     asset: (name) => (name === 'index.html' ? { type: 'text/html', body: Buffer.from('page') } : undefined),
     historyFile,
     hostName: 'db1',
+    startReplay,
   });
 
 beforeEach(() => {
@@ -456,4 +458,68 @@ test("the samples of the other nodes come with this one's, where they are asked 
     9,
     expect.stringMatching(/^# Raft\r\nraft_node_id:n1/),
   ]);
+});
+
+/** Gives the console replays that end when the test says so. Returns the functions that end them. */
+function heldReplays(): Array<(answer: ReplayAnswer) => void> {
+  const ends: Array<(answer: ReplayAnswer) => void> = [];
+  node = ManualNode.leader();
+  page = consoleOf(node, 'no file', () => ({
+    answer: new Promise((resolve) => ends.push(resolve)),
+    progress: undefined,
+    stop: () => ends.at(-1)!({ kind: 'error', text: 'stopped' }),
+  }));
+  return ends;
+}
+
+test("a key's history is replayed for one user at a time, and shows what that user may see", async () => {
+  const question = { db: 0, key: 'app:1', fromMs: 0 };
+  expect((await ask('key-history', question, await logIn())).json['error']).toContain('no object store');
+  const ends = heldReplays();
+  admin('ACL SETUSER app on >pw ~app:* +@read');
+  const [root, app] = [await logIn(), await logIn('app', 'pw')];
+  expect((await ask('key-history', { ...question, key: 'secret' }, app)).status).toBe(403);
+  expect((await ask('bring-back', { ...question, index: 5 }, app)).status).toBe(403);
+  expect((await ask('key-history', { ...question, db: 16 }, root)).status).toBe(400);
+  expect((await ask('key-history', { key: 'app:1' }, root)).status).toBe(400);
+  expect(ends).toEqual([]);
+
+  const change = { time: 't', index: 5, cause: 'RENAME', command: 'RENAME secret app:1', after: '1', sender: 'ada' };
+  const changes = { kind: 'changes', changes: [change], more: 0, endsMs: undefined } as const;
+  const first = ask('key-history', question, app);
+  expect((await ask('key-history', question, root)).status).toBe(429);
+  await ask('replay-stop', {}, root);
+  ends[0]!(changes);
+  expect((await first).json['changes']).toEqual([{ ...change, command: '', sender: '' }]);
+
+  const second = ask('key-history', question, root);
+  await ask('replay-stop', {}, root);
+  expect((await second).json).toEqual({ error: 'stopped' });
+
+  const third = ask('key-history', question, app);
+  admin('ACL SETUSER app resetkeys');
+  ends[2]!(changes);
+  expect((await third).status).toBe(403);
+});
+
+test('a past value replaces a present one only if the page asks for that', async () => {
+  const ends = heldReplays();
+  const cookie = await logIn();
+  const [, dumped] = (await run(
+    cookie,
+    [
+      ['SET', 'k', 'old'],
+      ['DUMP', 'k'],
+      ['SET', 'k', 'new'],
+    ],
+    { write: true },
+  )) as [string, { base64: string }];
+  const bringBack = async (more: object): Promise<unknown[]> => {
+    const asked = ask('bring-back', { db: 0, key: 'k', index: 5, ...more }, cookie);
+    ends.at(-1)!({ kind: 'value', payload: Buffer.from(dumped.base64, 'base64'), deadlineMs: 0, expiredFields: 0 });
+    return [(await asked).status, await run(cookie, [['MGET', 'k', 'other']])];
+  };
+  expect(await bringBack({})).toEqual([409, [['new', null]]]);
+  expect(await bringBack({ as: 'other' })).toEqual([200, [['new', 'old']]]);
+  expect(await bringBack({ replace: true })).toEqual([200, [['old', 'old']]]);
 });

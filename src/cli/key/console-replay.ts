@@ -1,0 +1,109 @@
+// Answers one question of the console about a key's past, in a process that the node has started
+// (src/node/key-replay-child.ts).
+import fs from 'node:fs';
+import { errorText, OperationalError } from '../../base/errors.ts';
+import { MiB } from '../../base/limits.ts';
+import { payloadOf } from '../../commands/dump/payload.ts';
+import type { ReplayOrder } from '../../node/key-replay-child.ts';
+import { chooseStore, type StoreChoice } from '../../node/store-options.ts';
+import { sizeText, warningsTo } from '../../platform/terminal.ts';
+import type { PastChange, ReplayAnswer, ReplayQuestion } from '../../server/console/key-history.ts';
+import { readCatalog } from '../../snapshots/catalog.ts';
+import { END } from '../../snapshots/restore.ts';
+import { soundSnapshots } from '../../snapshots/stored-snapshot.ts';
+import { AuditedWriters } from '../audited-writers.ts';
+import { afterText, senderText } from '../change-rows.ts';
+import { Teller } from '../change-teller.ts';
+import { PastKeys } from './past-keys.ts';
+import { ARCHIVE_WAIT_MS, type PastOrder, pastState } from './past-state.ts';
+
+const CHANGES_MAX = 200;
+const TEXT_CHARS_MAX = 1000;
+/** Largest value that passes through the node. */
+const VALUE_BYTES_MAX = 8 * MiB;
+const PROGRESS_EVERY_MS = 100;
+
+const warn = (text: string): void => void process.stderr.write(`${text}\n`);
+const refusal = (text: string): ReplayAnswer => ({ kind: 'error', text });
+
+export function replayForConsole(): void {
+  if (process.send === undefined)
+    throw new OperationalError('CONFIG', 'command line: only a node runs key-replay; use holdfast key');
+  // The node kills this process once it has the answer.
+  process.once('disconnect', () => process.exit(0));
+  process.once('message', (order: ReplayOrder) => {
+    void answer(order)
+      .catch((thrown: unknown) => refusal(errorText(thrown)))
+      .then((one) => process.send?.(one));
+  });
+}
+
+async function answer({ auditFile, clusterId, question, store }: ReplayOrder): Promise<ReplayAnswer> {
+  if (store.isOwn && !fs.existsSync(store.url))
+    return refusal('This node has no archive. Open the console of the node that runs the snapshotter.');
+  const choice = await chooseStore(['--from', store.url, '--key-file', store.keyFile, '--cluster', clusterId]);
+  let toldMs = 0;
+  const order: Omit<PastOrder, 'target'> = {
+    liveIndex: question.liveIndex,
+    waitMs: ARCHIVE_WAIT_MS,
+    logger: warningsTo(warn),
+    progress: (phase, done, total) => {
+      if (performance.now() - toldMs < PROGRESS_EVERY_MS) return;
+      toldMs = performance.now();
+      process.send?.({ kind: 'progress', phase, done, total });
+    },
+  };
+  return question.kind === 'changes' ? changesOf(question, choice, order, auditFile) : valueOf(question, choice, order);
+}
+
+async function changesOf(
+  { db, fromMs, key }: ReplayQuestion & { kind: 'changes' },
+  choice: StoreChoice,
+  order: Omit<PastOrder, 'target'>,
+  auditFile: string,
+): Promise<ReplayAnswer> {
+  const writers = new AuditedWriters();
+  await writers.readIfPossible(auditFile, warn);
+  // A history that begins before the oldest snapshot is all that the archive has.
+  const snapshots = soundSnapshots(await readCatalog(choice.store, choice.clusterId));
+  const isReached = snapshots.some(({ manifest }) => manifest.timeMs < fromMs);
+  const changes: PastChange[] = [];
+  let count = 0;
+  const from = isReached ? ({ kind: 'time', timeMs: fromMs } as const) : undefined;
+  const onlooker = new Teller(from, Buffer.from(key).toString('latin1'), writers, (row) => {
+    if ((row.db ?? db) !== db || Date.parse(String(row.time)) < fromMs) return;
+    changes[count++ % CHANGES_MAX] = {
+      time: String(row.time),
+      index: Number(row.log_index),
+      cause: String(row.cause),
+      command: String(row.command ?? '').slice(0, TEXT_CHARS_MAX),
+      after: afterText(row),
+      sender: senderText(row),
+    };
+  });
+  const { machine, isComplete } = await pastState(choice, { ...order, target: END, onlooker });
+  return {
+    kind: 'changes',
+    changes: changes.map((_, i) => changes[(count - 1 - i) % CHANGES_MAX]!),
+    more: count - changes.length,
+    endsMs: isComplete ? undefined : machine.timeMs,
+  };
+}
+
+async function valueOf(
+  { db, index, key, ttlSeconds }: ReplayQuestion & { kind: 'value' },
+  choice: StoreChoice,
+  order: Omit<PastOrder, 'target'>,
+): Promise<ReplayAnswer> {
+  const { keyspace } = (await pastState(choice, { ...order, target: { kind: 'index', index } })).machine;
+  const keys = new PastKeys(keyspace, db, 0);
+  if (keys.find(key) === 0) return refusal('The key did not exist then. Nothing was written.');
+  const revival = keys.revive(key, ttlSeconds, Date.now());
+  if (revival === 'key') return refusal('The key has expired since. Give it a new TTL, or 0 for none.');
+  if (revival === 'fields') return refusal('All fields of the key have expired since. Nothing was written.');
+  const { deadlineMs, expiredFields, h } = revival;
+  const bytes = keyspace.memoryUsage(h);
+  if (bytes > VALUE_BYTES_MAX)
+    return refusal(`The key had ${sizeText(bytes)}, too much for the console. Use holdfast key restore --at ${index}.`);
+  return { kind: 'value', payload: payloadOf(keyspace, h), deadlineMs, expiredFields };
+}

@@ -1,0 +1,132 @@
+// Reads the command line of `holdfast key`.
+import { OperationalError } from '../../base/errors.ts';
+import type { RespAddress } from '../../node/resp-client.ts';
+import { momentOf, takeFlag, takeOption } from '../../platform/options.ts';
+import { parseBytes } from '../../server/config/config-kinds.ts';
+import type { RestoreTarget } from '../../snapshots/restore.ts';
+import { takeTarget } from '../target.ts';
+import { ARCHIVE_WAIT_MS } from './past-state.ts';
+
+const LINES_DEFAULT = 100;
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', a: '\x07', b: '\b' };
+/** Options without a value that `takeTarget` reads. */
+const TARGET_FLAGS = ['--tls', '--askpass'];
+
+export const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
+
+export interface KeyOrder {
+  readonly verb: 'show' | 'restore';
+  /** Name of the key, or the pattern. */
+  readonly key: Buffer;
+  readonly isPattern: boolean;
+  readonly db: number;
+  readonly at: RestoreTarget;
+  readonly waitMs: number;
+  readonly bytesMax: number | undefined;
+  readonly linesMax: number;
+  readonly isRaw: boolean;
+  /** Returns the name under which a key comes back. */
+  readonly rename: (name: Uint8Array) => Uint8Array;
+  readonly ttlSeconds: number | undefined;
+  readonly replaces: boolean;
+  readonly isDryRun: boolean;
+  /** Live node; undefined only for show. */
+  readonly node: RespAddress | undefined;
+  /** Words for `chooseStore`. */
+  readonly store: string[];
+}
+
+export async function keyOrderOf([verb, ...words]: readonly string[], nowMs: number): Promise<KeyOrder> {
+  if (verb !== 'show' && verb !== 'restore')
+    throw wrong(`key ${verb ?? ''} is not a command; use key show or key restore`);
+  const bytesOf = takeFlag(words, 'escaped') ? unescaped : (text: string): Buffer => Buffer.from(text);
+  const pattern = takeOption(words, 'match');
+  const key = pattern ?? (words[0]?.startsWith('--') === false ? words.shift() : undefined);
+  if (key === undefined) throw wrong(`key ${verb} needs a key as its first word, or --match PATTERN`);
+  const isShow = verb === 'show';
+  const isPattern = pattern !== undefined;
+  const other = isShow ? undefined : takeOption(words, 'as');
+  const order: Omit<KeyOrder, 'node' | 'store'> = {
+    verb,
+    key: bytesOf(key),
+    isPattern,
+    db: takeCount(words, 'db') ?? 0,
+    at: targetOf(takeOption(words, 'at'), nowMs),
+    waitMs: (takeCount(words, 'wait-seconds') ?? ARCHIVE_WAIT_MS / 1000) * 1000,
+    bytesMax: takeBytes(words),
+    linesMax: (isShow ? takeCount(words, 'limit') : undefined) ?? LINES_DEFAULT,
+    isRaw: isShow && takeFlag(words, 'raw'),
+    rename: renaming(other === undefined ? undefined : bytesOf(other), isPattern),
+    ttlSeconds: isShow ? undefined : takeCount(words, 'ttl'),
+    replaces: !isShow && takeFlag(words, 'replace'),
+    isDryRun: !isShow && takeFlag(words, 'dry-run'),
+  };
+  if (order.isRaw && isPattern) throw wrong('--raw prints one string: it cannot be used with --match');
+  const places = await takePlaces(words, verb);
+  if (!isShow && places.node === undefined)
+    throw wrong("key restore needs --to HOST:PORT, or a node's configuration file");
+  return { ...order, ...places };
+}
+
+/** A node's configuration names both the node and the store. --to and --from take its place for one of them. */
+async function takePlaces(words: string[], verb: string): Promise<Pick<KeyOrder, 'node' | 'store'>> {
+  const store = ['from', 'key-file', 'cluster'].flatMap((name) => {
+    const value = takeOption(words, name);
+    return value === undefined ? [] : [`--${name}`, value];
+  });
+  const isValue = (i: number): boolean =>
+    words[i - 1]?.startsWith('--') === true && !TARGET_FLAGS.includes(words[i - 1]!);
+  const alone = words.findIndex((word, i) => !word.startsWith('--') && !isValue(i));
+  const file = takeOption([...words], 'config') ?? words[alone];
+  if (file !== undefined && !words.includes('--config')) words.splice(alone, 0, '--config');
+  const node = await takeTarget(words);
+  if (words[0] !== undefined) throw wrong(`key ${verb} does not accept '${words[0]}' here; see holdfast key --help`);
+  if (store.includes('--from')) return { node, store };
+  if (file === undefined) throw wrong(`key ${verb} needs --from URL, or a node's configuration file`);
+  return { node, store: [file, ...store] };
+}
+
+function targetOf(text: string | undefined, nowMs: number): RestoreTarget {
+  if (text !== undefined && /^[1-9]\d{0,14}$/.test(text)) return { kind: 'index', index: Number(text) };
+  const [, count, unit] = /^-(\d{1,6})([smhd])$/.exec(text ?? '') ?? [];
+  const timeMs = unit === undefined ? momentOf(text ?? '') : nowMs - Number(count) * UNIT_MS[unit]!;
+  if (timeMs === undefined)
+    throw wrong(
+      '--at must be a time with its zone, such as 2026-01-31T12:00:00Z, a time ago, such as -90m, or a log index' +
+        (text === undefined ? '' : `, not '${text}'`),
+    );
+  if (timeMs > nowMs) throw wrong(`--at ${text ?? ''} is in the future; check its zone`);
+  return { kind: 'time', timeMs };
+}
+
+function takeCount(words: string[], option: string): number | undefined {
+  const text = takeOption(words, option);
+  if (text !== undefined && !/^\d{1,10}$/.test(text)) throw wrong(`--${option} must be a whole number, not '${text}'`);
+  return text === undefined ? undefined : Number(text);
+}
+
+function takeBytes(words: string[]): number | undefined {
+  const text = takeOption(words, 'memory');
+  const bytes = text === undefined ? undefined : parseBytes(text);
+  if (text !== undefined && bytes === undefined) throw wrong(`--memory must be a size such as 4gb, not '${text}'`);
+  return bytes;
+}
+
+function renaming(other: Buffer | undefined, isPattern: boolean): KeyOrder['rename'] {
+  if (other === undefined || !isPattern) return (name) => other ?? name;
+  const star = other.indexOf('*');
+  if (star < 0 || other.includes('*', star + 1))
+    throw wrong("with --match, --as needs one * in place of the key's name, such as 'old:*'");
+  return (name) => Buffer.concat([other.subarray(0, star), name, other.subarray(star + 1)]);
+}
+
+/** Reads the escapes that redis-cli and `log query` print. */
+function unescaped(text: string): Buffer {
+  const bytes = Buffer.from(text)
+    .toString('latin1')
+    .replace(/\\(?:x([\dA-Fa-f]{2})|([^]))/g, (_, hex: string | undefined, letter: string) =>
+      hex === undefined ? (ESCAPES[letter] ?? letter) : String.fromCharCode(Number.parseInt(hex, 16)),
+    );
+  return Buffer.from(bytes, 'latin1');
+}
