@@ -49,7 +49,7 @@ test('deleted keys come back as they were, and nothing is overwritten unasked', 
   const digest = await client.ask('DUMP', 'k:stream');
   // The node deletes this key a moment after the entry that the test goes back to.
   await client.ask('EVAL', "redis.call('SET', KEYS[1], 'v', 'PX', 1)", 1, 'k:expired');
-  const at = ['--at', String(await client.ask('HOLDFAST', 'INDEX')), '--db', '2'];
+  const at = ['--at', String(Number(await client.ask('HOLDFAST', 'INDEX'))), '--db', '2'];
   await client.ask('FLUSHDB');
   await client.ask('SET', 'k:kept', 'new');
 

@@ -20,7 +20,7 @@ export interface Revival {
   readonly expiredFields: number;
 }
 
-/** One database of a copy, which this class changes: it drops what has expired. */
+/** Database of a copy, from which this class drops the fields that have expired. */
 export class PastKeys {
   readonly keyspace: Keyspace;
   readonly #database: Database;
