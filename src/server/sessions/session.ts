@@ -371,7 +371,6 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #sendWrite(spec: CommandSpec, args: Args, start: number, end: number): void {
     const sequence = this.order.next(this.#server.stats.ofCommand(spec), this.#takeSilence());
     if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) this.#runner.waitForAll();
-    this.#server.accounts.writes(this, sequence);
     const engine = this.#server.engine;
     const isGiven = end - start >= LARGE_COMMAND_BYTES && engine.flushNow() && this.decoder.giveAway(args.bytes);
     const record = this.#beginRecord(spec, sequence);
@@ -380,6 +379,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   }
 
   #beginRecord(spec: CommandSpec, sequence: number): RecordBuilder {
+    this.#server.accounts.writes(this, sequence);
     return this.#server.engine.beginRecord(
       RecordKind.command,
       this.protocol,

@@ -64,6 +64,7 @@ test('a connection is told at its first write, and again under another name or i
   expect(told('SET a 1', 'SET a 2')).toEqual([writer('')]);
   expect(told('CLIENT SETNAME shop', 'MULTI', 'SET a 1', 'EXEC')).toEqual([writer('shop')]);
   expect(told('SET a 1', 'CONFIG SET audit-log two', 'SET a 1')).toEqual([writer('shop')]);
+  expect(told('CLIENT SETNAME till', `HOLDFAST ONCE ${node.clock.wallMs()}-1 INCR a`)).toEqual([writer('till')]);
 });
 
 test('what clients send is text, of bounded length', () => {
