@@ -8,5 +8,6 @@ export interface NewerServer {
 
 export const REDIS_8: NewerServer;
 export const VALKEY_9: NewerServer;
-export function whyMissing(server: NewerServer): string | undefined;
+export const REDIS_PY_7: Omit<NewerServer, 'cli'>;
+export function whyMissing(server: Omit<NewerServer, 'cli'>): string | undefined;
 export function ensureNewerServers(): void;

@@ -1,5 +1,5 @@
-// Redis 8 and Valkey 9, which tests and benches run beside Holdfast. Debian has neither, so they come from conda-forge
-// where micromamba is installed. A test that misses one says that it was skipped.
+// Redis 8, Valkey 9 and redis-py 7, which tests and benches run beside Holdfast. Debian has none of them, so they come
+// from conda-forge where micromamba is installed. A test that misses one says that it was skipped.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -12,6 +12,9 @@ function newerServer(name, version) {
 
 export const REDIS_8 = newerServer('redis-server', '8.8.0');
 export const VALKEY_9 = newerServer('valkey-server', '9.1.0');
+const redisPy = newerServer('redis-py', '7.4.0');
+/** Pure Python, installed without an interpreter: put `prefix` into PYTHONPATH. */
+export const REDIS_PY_7 = { ...redisPy, program: path.join(redisPy.prefix, 'redis', '__init__.py') };
 
 /** Returns why a test must skip this server, or undefined if it is installed. */
 export function whyMissing({ name, version, program }) {
@@ -19,13 +22,14 @@ export function whyMissing({ name, version, program }) {
 }
 
 export function ensureNewerServers() {
-  for (const server of [REDIS_8, VALKEY_9]) {
+  for (const server of [REDIS_8, VALKEY_9, REDIS_PY_7]) {
     if (whyMissing(server) === undefined) continue;
     const { name, version, prefix } = server;
     console.error(`holdfast: installing ${name} ${version} from conda-forge into ${prefix}`);
+    const alone = server === REDIS_PY_7 ? ['--no-deps'] : [];
     const { error, stderr } = spawnSync(
       'micromamba',
-      ['create', '--yes', '--quiet', '--prefix', prefix, '--channel', 'conda-forge', `${name}=${version}`],
+      ['create', '--yes', '--quiet', ...alone, '--prefix', prefix, '--channel', 'conda-forge', `${name}=${version}`],
       { encoding: 'utf8' },
     );
     if (whyMissing(server) !== undefined)

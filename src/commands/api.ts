@@ -68,6 +68,16 @@ export interface ClientInfo {
   readonly redirect: number;
 }
 
+export const ENDPOINT_TYPES = ['internal-ip', 'internal-fqdn', 'external-ip', 'external-fqdn', 'none'] as const;
+
+/** Set by CLIENT MAINT_NOTIFICATIONS ON. */
+export interface MaintenanceWish {
+  /** Kind of address by which the client reached this node; none: it wants no other address. */
+  readonly endpointType: (typeof ENDPOINT_TYPES)[number];
+  /** Database that was selected at the time. */
+  readonly db: number;
+}
+
 export interface SessionApi {
   readonly id: number;
   readonly info: ClientInfo;
@@ -81,6 +91,7 @@ export interface SessionApi {
   readonly library: ClientLibrary;
   /** Letters of what CLIENT CAPA has announced. */
   capabilities: string;
+  maintenance: MaintenanceWish | undefined;
   readConsistency: ReadConsistency;
   /** Set by READONLY, which also makes readConsistency eventual. */
   readonly: boolean;

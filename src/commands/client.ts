@@ -12,7 +12,7 @@ import {
 } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import type { ClientFilter, ClientInfo, SessionApi } from './api.ts';
+import { ENDPOINT_TYPES, type ClientFilter, type ClientInfo, type SessionApi } from './api.ts';
 import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 import { trackingCommands } from './tracking.ts';
 
@@ -39,6 +39,9 @@ const HELP = [
   '    MAXAGE <seconds>, IDLE <seconds>: at least so old or idle; SKIPME (YES|NO), default YES.',
   'LIST [<option> <value> [...]]',
   '    The connections of this node, a line each. Takes the options of KILL; SKIPME is NO by default.',
+  'MAINT_NOTIFICATIONS (ON|OFF) [MOVING-ENDPOINT-TYPE <type>]',
+  '    Whether this connection is told to move to another node before a clean stop. Needs RESP3.',
+  '    Types: INTERNAL-IP, INTERNAL-FQDN, EXTERNAL-IP, EXTERNAL-FQDN, or NONE for no address.',
   'NO-EVICT (ON|OFF)',
   '    Keep this connection when client memory is short.',
   'NO-TOUCH (ON|OFF)',
@@ -132,6 +135,20 @@ function kill(context: CommandContext): void {
 /** Ignores unknown capabilities, as Valkey does. */
 function capa({ args, reply, session }: CommandContext): void {
   for (let i = 2; i < args.count; i++) if (args.is(i, 'REDIRECT')) session.capabilities = CAPA_REDIRECT;
+  reply.ok();
+}
+
+function maintNotifications(context: CommandContext): void {
+  const { args, reply, session } = context;
+  const hasType = args.count === 5 && args.is(3, 'MOVING-ENDPOINT-TYPE');
+  if (args.count > 3 && !hasType) return reply.error(Errors.syntax);
+  const on = switchOrReply(context, 2);
+  if (on === undefined) return;
+  const endpointType = hasType ? ENDPOINT_TYPES.find((type) => args.is(4, type.toUpperCase())) : 'internal-ip';
+  if (endpointType === undefined)
+    return reply.error(`ERR moving-endpoint-type must be one of ${ENDPOINT_TYPES.join(', ')}`);
+  if (on && session.protocol !== 3) return reply.error('ERR maintenance notifications need RESP3: send HELLO 3 first');
+  session.maintenance = on ? { endpointType, db: session.db } : undefined;
   reply.ok();
 }
 
@@ -305,6 +322,16 @@ export const clientCommands: readonly CommandSpec[] = [
         complexity: perClient,
         ahead: true,
         handler: list,
+      }),
+      command('maint_notifications', {
+        usage: '(ON|OFF) [MOVING-ENDPOINT-TYPE type]',
+        arity: -3,
+        flags,
+        since: '8.0.0',
+        machineVersion: 5,
+        summary: 'Whether the connection is told to move before a clean stop',
+        ahead: true,
+        handler: maintNotifications,
       }),
       command('no-evict', {
         usage: '(ON|OFF)',

@@ -4,6 +4,7 @@
 // What must hold: the identity in force has passed every check. If changed files fail one, the earlier identity stays,
 // and the log says why, once for each change.
 import { readdir } from 'node:fs/promises';
+import { isIP } from 'node:net';
 import path from 'node:path';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
@@ -49,6 +50,12 @@ export class NodeTls {
       serial: serialNumber,
       expiresInSeconds: Math.floor((this.#identity.expiresMs - this.#clock.wallMs()) / 1000),
     };
+  }
+
+  /** Returns whether a client that dials this name or address would accept the certificate for it. */
+  certifies(host: string): boolean {
+    const { certificate } = this.#identity;
+    return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
   }
 
   /** Returns the mistake in values that CONFIG SET would set. */

@@ -171,6 +171,7 @@ export class Node {
     }
     if (this.#stopping) return;
     await listener.listen();
+    if (!this.#stopping) server.moves.opened();
     this.#logger.info(
       {
         port: listener.port ?? 'none',
@@ -273,6 +274,7 @@ export class Node {
       tokens: this.#access.tokens,
       audit: (event) => this.#access.audit.write(event, this.#logger),
       tls: this.#tls && (() => this.#tls!.facts),
+      certifies: (host) => this.#tls?.certifies(host) === true,
       machineBytes: machineBytes(),
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
       onShutdown: () => this.#stop('SHUTDOWN'),
@@ -370,7 +372,7 @@ export class Node {
     );
   }
 
-  /** Accepts no new clients, hands over leadership, sends the last replies. */
+  /** Accepts no new clients, moves those that can move, hands over leadership, sends the last replies. */
   #stop(why: string): void {
     if (this.#stopping) return;
     this.#stopping = true;
@@ -378,10 +380,9 @@ export class Node {
     this.#logger.info({ why }, 'stopping');
     void this.#listener?.stopAccepting();
     this.#server?.blocked.leave();
-    this.#engine?.gracefulStop.begin();
-    this.#clock.after(this.#loaded.values['shutdown-timeout'] * 1000, () =>
-      this.#finish('the clean stop took too long'),
-    );
+    const timeoutMs = this.#loaded.values['shutdown-timeout'] * 1000;
+    this.#server?.moves.leave(timeoutMs / 2, () => this.#engine?.gracefulStop.begin());
+    this.#clock.after(timeoutMs, () => this.#finish('the clean stop took too long'));
   }
 
   #finish(problem: string): void {

@@ -56,6 +56,8 @@ export interface ServerOptions {
   /** Memory for this process; connections get a share of it. */
   readonly machineBytes?: number;
   readonly tls?: (() => TlsFacts) | undefined;
+  /** Returns whether this node's certificate is valid for the name or address. */
+  readonly certifies?: (host: string) => boolean;
   readonly audit?: Audit;
   readonly tokens?: TokenVerifier;
   /** Runs MIGRATE and passes on its reply. A simulated node reaches no other servers. */
@@ -222,6 +224,10 @@ export interface ServerHost extends ServerApi {
   };
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
+  readonly moves: {
+    /** Announces a handover of leadership. Returns the function that announces its end. */
+    handingOver(): () => void;
+  };
   readonly tracking: Tracking<SessionView>;
   readonly watching: CommandWatcher;
   readonly replicas: ReplicaApi<SessionView> & {

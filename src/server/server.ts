@@ -24,6 +24,7 @@ import { ReplyPool, ReplyTooLong } from '../resp/reply-pool.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from './apply-listener.ts';
+import { ClientMoves } from './client-moves.ts';
 import { RunningConfig } from './config/running-config.ts';
 import { Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
@@ -94,6 +95,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly group: ClusterStatus;
   readonly shards: ShardView;
   readonly roles: Roles;
+  readonly moves: ClientMoves;
   readonly snapshots: Snapshots;
   readonly accounts: Accounts;
   readonly local: LocalCommands;
@@ -127,6 +129,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.group = new ClusterStatus(this, options.members);
     this.shards = new ShardView(this);
     this.roles = new Roles(this);
+    this.moves = new ClientMoves(this);
     this.snapshots = new Snapshots({
       machine: () => this.engine.machine,
       hasObjectStore: options.config.hasObjectStore,

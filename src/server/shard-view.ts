@@ -160,7 +160,7 @@ export class ShardView implements ShardApi {
 }
 
 /** Reads "10.0.0.1:6379" or "[::1]:6379". A Unix socket gives this machine. */
-function addressOf(text: string): { readonly host: string; readonly port: number } {
+export function addressOf(text: string): { readonly host: string; readonly port: number } {
   const colon = text.lastIndexOf(':');
   const port = Number(text.slice(colon + 1));
   return port > 0

@@ -7,6 +7,7 @@ import { parseRequestInto } from '../../src/resp/multibulk.ts';
 
 export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
   ['client|no-touch', 'of Redis 7.2: newer clients send it when they connect'],
+  ['client|maint_notifications', 'of Redis Enterprise: newer clients send it when they connect'],
   ['client|setinfo', 'of Redis 7.2: newer clients send it when they connect'],
   ...['hexpire', 'hexpireat', 'hexpiretime', 'hpersist', 'hpexpire', 'hpexpireat', 'hpexpiretime', 'hpttl', 'httl'].map(
     (name) => [name, 'of Redis 7.4'] as const,

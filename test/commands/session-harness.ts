@@ -67,6 +67,7 @@ export class FakeSession implements SessionApi {
   noTouch = false;
   readonly library = { name: '', version: '' };
   capabilities = '';
+  maintenance: SessionApi['maintenance'];
   readConsistency: ReadConsistency = { kind: 'linearizable' };
   readonly = false;
   replyMode: ReplyMode = 'on';

@@ -447,7 +447,16 @@ const operation = {
   'shutdown-timeout': int(10, 0, INT_MAX, {
     group: 'operation',
     runtime: true,
-    docs: 'Seconds that a clean stop waits for the leadership transfer and for pending replies.',
+    docs:
+      'Seconds that a clean stop waits for the leadership transfer and for pending replies. Clients get up to half ' +
+      'of them to move to another node.',
+  }),
+  'shutdown-moves-clients': oneOf('safe', ['safe', 'all', 'no'], {
+    group: 'operation',
+    runtime: true,
+    docs:
+      'Which clients a clean stop first sends to another node. safe: those that survive a later crash of that node. ' +
+      'all: node-redis and ioredis get its address too. no: for clients that cannot reach the addresses in peers.',
   }),
   'notify-keyspace-events': notificationClasses({
     group: 'operation',

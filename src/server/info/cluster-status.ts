@@ -7,7 +7,7 @@ import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts'
 import { acknowledged, isOnOwnDisk } from '../../commands/server-admin.ts';
 import type { ServerHost } from '../host.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'flush' | 'monotonicMs' | 'options' | 'replicas' | 'sessions'>;
+type Host = Pick<ServerHost, 'engine' | 'flush' | 'monotonicMs' | 'moves' | 'options' | 'replicas' | 'sessions'>;
 
 interface Waiter {
   readonly session: number;
@@ -145,7 +145,11 @@ export class ClusterStatus {
       done(`ERR no member is named '${target}'`);
       return;
     }
-    this.#server.engine.requests.transfer(member?.id ?? 0, (error) => this.#answer(error, done));
+    const announceEnd = this.#server.moves.handingOver();
+    this.#server.engine.requests.transfer(member?.id ?? 0, (error) => {
+      announceEnd();
+      this.#answer(error, done);
+    });
   }
 
   change(change: MemberChange, done: (error: string | undefined) => void): void {

@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { User } from '../../commands/acl/user.ts';
-import type { ClientInfo, ReadConsistency, ReplyMode, SessionApi } from '../../commands/api.ts';
+import type { ClientInfo, MaintenanceWish, ReadConsistency, ReplyMode, SessionApi } from '../../commands/api.ts';
 import { isOnceExec, ONCE_ID_AT, ONCE_WORDS, onceCommand } from '../../commands/once.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
@@ -59,6 +59,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   noTouch = false;
   readonly library = { name: '', version: '' };
   capabilities = '';
+  maintenance: MaintenanceWish | undefined;
   readConsistency: ReadConsistency = LINEARIZABLE;
   readonly = false;
   replyMode: ReplyMode = 'on';
@@ -535,6 +536,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.readonly = false;
     this.noEvict = false;
     this.noTouch = false;
+    this.maintenance = undefined;
     server.accounts.loggedOut(this);
     this.account = server.engine.machine.users.default;
     this.authenticated = server.accounts.isOpen;

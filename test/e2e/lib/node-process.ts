@@ -198,7 +198,7 @@ export class TestNode {
   async #reach(untilMs: number): Promise<RespClient> {
     for (;;) {
       try {
-        return await RespClient.connect(this.port);
+        return await RespClient.connect(this.port, this.#spec.host);
       } catch (thrown) {
         if (!this.alive || !isRefusal(thrown) || performance.now() > untilMs) throw thrown;
         await pause(40);

@@ -1,0 +1,249 @@
+// Moves clients to another member before a clean stop, while this node still serves them.
+//
+// Clients that have sent CLIENT MAINT_NOTIFICATIONS ON act on these pushes:
+//   MOVING id seconds host:port    finish what is in flight, then connect there; null: to the configured address
+//   FAILING_OVER id seconds        a handover begins: extend timeouts
+//   FAILED_OVER id                 the handover is over
+//
+// Invariants:
+// - A client gets only an address that it can use, as far as this node can tell: node-redis tries it for ever.
+// - By default no client is moved in a way that would keep it from recovering from a later crash.
+// - All clients that came by one address go to one member, because a pool of redis-py keeps one host.
+// - The stop waits only for clients that will leave, and never beyond its deadline.
+import type { ClientSocket } from '../base/interfaces/client-listener.ts';
+import type { Shard, ShardNode } from '../commands/shard.ts';
+import type { ServerHost, SessionView } from './host.ts';
+import { ANSWER_MS_MAX } from './peer-questions.ts';
+import { push } from './pubsub/client-feeds.ts';
+import { SessionMode } from './sessions/session-modes.ts';
+import { addressOf } from './shard-view.ts';
+
+type Host = Pick<
+  ServerHost,
+  | 'clientMemory'
+  | 'engine'
+  | 'failed'
+  | 'flush'
+  | 'group'
+  | 'log'
+  | 'markDirty'
+  | 'monotonicMs'
+  | 'options'
+  | 'questions'
+  | 'sessions'
+  | 'shards'
+  | 'wallMs'
+>;
+
+/** A member's answer to the question whether it takes clients. */
+interface Offer {
+  readonly name: string;
+  /** Time since its client ports opened; -1: it takes no clients. */
+  readonly upMs: number;
+  readonly hasPlainPort: boolean;
+  /** Host of the member, if it has a TLS port whose certificate names that host. */
+  readonly tlsHost: string | undefined;
+}
+
+/** State of the move before a stop. */
+interface Move {
+  readonly deadlineMs: number;
+  readonly done: () => void;
+  /** Members that can take the clients of each local address, the best first. */
+  readonly targets: Map<string, readonly ShardNode[]>;
+  readonly told: Set<SessionView>;
+}
+
+const TOPIC = 'takes-clients';
+const LOOK_MS = 10;
+/**
+ * Time for which redis-py opens new connections to the address given, instead of the configured one. It should cover a
+ * restart, but a Python process can't exit meanwhile.
+ */
+const MOVING_SECONDS = 30;
+/** Time announced to clients that want no address. They reconnect after half of it. */
+const MOVING_BLIND_SECONDS = 2;
+const HANDOVER_SECONDS = 5;
+/** Modes that node-redis loses without notice when it moves, but restores when it reconnects. */
+const MODES_LOST = SessionMode.subscribed | SessionMode.monitor | SessionMode.replica | SessionMode.tracking;
+const PRIVATE_ADDRESS = /^(?:10\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.)/;
+/** First major version of redis-py that by default sends a command again on a new connection. */
+const REDIS_PY_RESENDS_SINCE = 6;
+
+export class ClientMoves {
+  readonly #server: Host;
+  /** Time when the client ports opened; undefined while they are closed. */
+  #openedMs: number | undefined;
+  #lastId = 0;
+
+  constructor(server: Host) {
+    this.#server = server;
+    server.questions.answerWith(TOPIC, () => JSON.stringify(this.#offer()));
+  }
+
+  /** Notes that the client ports are open: other members may now send their clients here. */
+  opened(): void {
+    this.#openedMs = this.#server.monotonicMs();
+  }
+
+  /** Announces a handover of leadership. Returns the function that announces its end. */
+  handingOver(): () => void {
+    const told = Array.from(this.#server.sessions.values()).filter(listens);
+    const start = pushFrame('FAILING_OVER', [this.#newId(), HANDOVER_SECONDS]);
+    for (const session of told) push(this.#server, session, start);
+    return () => {
+      const end = pushFrame('FAILED_OVER', [this.#newId()]);
+      for (const session of told.filter(listens)) push(this.#server, session, end);
+    };
+  }
+
+  /** Calls back once the clients that can move have left, or after `waitMs`. Calls back at once if there are none. */
+  leave(waitMs: number, done: () => void): void {
+    const { group, options, sessions } = this.#server;
+    const { values } = options.config;
+    this.#openedMs = undefined;
+    const hasMovers = Array.from(sessions.values()).some((session) => listens(session) || resends(session));
+    // Clients in cluster mode follow their own list of nodes.
+    if (
+      !hasMovers ||
+      group.others.length === 0 ||
+      values['shutdown-moves-clients'] === 'no' ||
+      values['cluster-enabled']
+    )
+      return done();
+    void this.#begin({ deadlineMs: this.#server.monotonicMs() + waitMs, done, targets: new Map(), told: new Set() });
+  }
+
+  #offer(): Offer {
+    const { engine, group, options } = this.#server;
+    const { values } = options.config;
+    const { name = '', host = '' } = group.member(options.nodeId) ?? {};
+    return {
+      name,
+      upMs: this.#openedMs === undefined || engine.loading ? -1 : this.#server.monotonicMs() - this.#openedMs,
+      hasPlainPort: values.port !== 0,
+      tlsHost: values['tls-port'] !== 0 && options.certifies?.(host) === true ? host : undefined,
+    };
+  }
+
+  async #begin(move: Move): Promise<void> {
+    const { sessions, shards } = this.#server;
+    const offers = await this.#askOffers(move.deadlineMs);
+    const samples = new Map(Array.from(sessions.values(), (session) => [session.socket.localAddr, session]));
+    await Promise.all(
+      Array.from(samples, async ([address, session]) => {
+        const shard = await new Promise<Shard>((resolve) => shards.look(session, 'last', resolve));
+        move.targets.set(address, targetsOf(shard, offers, session.socket));
+      }),
+    );
+    this.#look(move);
+  }
+
+  /**
+   * Returns the offers of the members that take clients. The one that started last comes first: a rolling restart is
+   * done with it.
+   */
+  async #askOffers(deadlineMs: number): Promise<Offer[]> {
+    for (;;) {
+      const askedMs = this.#server.monotonicMs();
+      const answers = await this.#server.questions.ask(TOPIC, '');
+      const offers = Array.from(answers.values(), (text) => JSON.parse(text) as Offer).filter(({ upMs }) => upMs >= 0);
+      const nowMs = this.#server.monotonicMs();
+      // A connected member that was too busy to answer may still take clients.
+      const mayImprove = offers.length === 0 && nowMs - askedMs > ANSWER_MS_MAX / 2;
+      if (!mayImprove || nowMs + ANSWER_MS_MAX > deadlineMs) return offers.sort((a, b) => a.upMs - b.upMs);
+    }
+  }
+
+  /** Sends clients away, including those that ask only now, until none is left. */
+  #look(move: Move): void {
+    const { log, options, sessions } = this.#server;
+    // redis-py acts once on each id, for the connections that its pool has then. So later ones get a new id.
+    const id = this.#newId();
+    let staying = 0;
+    for (const session of sessions.values()) if (!session.closing && this.#sendAway(session, move, id)) staying++;
+    this.#server.flush();
+    if (staying > 0 && this.#server.monotonicMs() < move.deadlineMs) {
+      options.clock.after(LOOK_MS, () => this.#look(move));
+      return;
+    }
+    if (move.told.size > 0) log.info({ told: move.told.size, staying }, 'clients were told to move to another node');
+    move.done();
+  }
+
+  /** Returns whether the stop should wait for this client. */
+  #sendAway(session: SessionView, { targets, told }: Move, id: number): boolean {
+    if (told.has(session)) return true;
+    const members = targets.get(session.socket.localAddr) ?? [];
+    if (members.length === 0) return false;
+    const movesAll = this.#server.options.config.values['shutdown-moves-clients'] === 'all';
+    const frame = listens(session) ? movingFrame(session, members, id, movesAll) : undefined;
+    if (frame !== undefined) {
+      push(this.#server, session, frame);
+      told.add(session);
+      return true;
+    }
+    if (!resends(session)) return false;
+    // A refused write would reach the application. A command that was never read is sent again, and counts once.
+    if (session.isQuiet) session.closeAfterReply();
+    return !session.closingWhenAnswered;
+  }
+
+  /** Takes ids from the clock, so that those of the next node to stop differ. */
+  #newId(): number {
+    return (this.#lastId = Math.max(this.#lastId + 1, Math.floor(this.#server.wallMs())));
+  }
+}
+
+const listens = (session: SessionView): boolean =>
+  session.maintenance !== undefined && session.protocol === 3 && (session.modes & MODES_LOST) === 0;
+
+const isRedisPy = ({ library }: SessionView): boolean => library.name.startsWith('redis-py');
+
+const resends = (session: SessionView): boolean =>
+  isRedisPy(session) &&
+  Number.parseInt(session.library.version, 10) >= REDIS_PY_RESENDS_SINCE &&
+  (session.modes & MODES_LOST) === 0;
+
+/** Returns the members that can serve a client of this socket's kind once this node is gone, in the order of offers. */
+function targetsOf({ master, replicas }: Shard, offers: readonly Offer[], socket: ClientSocket): ShardNode[] {
+  const voters = [master, ...replicas].filter(({ health }) => health !== 'loading');
+  const others = voters.filter(({ health, isSelf }) => health === 'online' && !isSelf);
+  if (socket.isUnix || others.length <= voters.length / 2) return [];
+  return offers.flatMap(({ name, hasPlainPort, tlsHost }) =>
+    others.filter((node) => node.name === name && (socket.isTls ? node.host === tlsHost : hasPlainPort)),
+  );
+}
+
+/** Returns undefined if the client could not follow to any of these members. */
+function movingFrame(
+  session: SessionView,
+  members: readonly ShardNode[],
+  id: number,
+  movesAll: boolean,
+): Uint8Array | undefined {
+  const { endpointType, db } = session.maintenance!;
+  const { name } = session.library;
+  // node-redis 6.4 takes over the socket of a temporary client, whose handshake never runs again: it can move once
+  // more, but not reconnect. It also returns to the database of its options, and forgets a later SELECT.
+  if (name.startsWith('node-redis') && (!movesAll || session.db !== db)) return undefined;
+  // ioredis keeps a given address for good, in place of a name for all nodes.
+  if (endpointType === 'none' || (name.startsWith('ioredis') && !movesAll))
+    return pushFrame('MOVING', [id, MOVING_BLIND_SECONDS, null]);
+  const reached = addressOf(session.socket.localAddr);
+  // The client dialled a public address and arrived at a private one: the members' addresses are hidden from it.
+  if (endpointType.startsWith('external') && PRIVATE_ADDRESS.test(reached.host)) return undefined;
+  // Libraries split the address at each colon, which rules out IPv6. redis-py ignores the port, and keeps its own.
+  const target = members.find(
+    ({ host, port }) => !host.includes(':') && port > 0 && (port === reached.port || !isRedisPy(session)),
+  );
+  return target && pushFrame('MOVING', [id, MOVING_SECONDS, `${target.host}:${target.port}`]);
+}
+
+/** Encodes numbers as integers, which go-redis demands. */
+function pushFrame(kind: string, fields: readonly (number | string | null)[]): Uint8Array {
+  const items = [kind, ...fields].map((item) =>
+    item === null ? '_' : typeof item === 'number' ? `:${item}` : `$${Buffer.byteLength(item)}\r\n${item}`,
+  );
+  return Buffer.from(`>${items.length}\r\n${items.join('\r\n')}\r\n`);
+}
