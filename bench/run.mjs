@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import os from 'node:os';
 import { build, install } from '../scripts/prepare.mjs';
 import { ensureTools } from '../scripts/tools.mjs';
+import { benchChanges } from './changes.mjs';
 import { benchCost } from './cost.mjs';
 import { benchDel } from './del.mjs';
 import { benchEncryption } from './encryption.mjs';
@@ -40,6 +41,7 @@ const RUN = {
   tls: benchTls,
   once: benchOnce,
   watching: benchWatching,
+  changes: benchChanges,
   memory: benchMemory,
   del: benchDel,
   free: benchFree,

@@ -13,6 +13,7 @@ export const BENCHES = [
   'tls',
   'once',
   'watching',
+  'changes',
   'memory',
   'del',
   'free',

@@ -216,6 +216,19 @@ FILE is a node's configuration, which names the node and its object store. Inste
   --key-file FILE       the encryption keys
 ${TARGET}`,
   },
+  changes: {
+    usage: ['[--from P] [--follow] [--match PATTERN] [--db N] [--values] --to HOST:PORT [--or HOST:PORT,...]'],
+    summary: 'print every change of a key as a line of JSON',
+    text: `Prints the changes in log order. To go on later, keep the position of a line that has "last": true.
+
+  --from P              a position, to print the changes after it; or a time with its zone, such as 2026-01-31T12:00:00Z
+  --follow              wait for more changes, and reconnect when a node fails; begins now unless --from is given
+  --match PATTERN       only keys that match
+  --db N                only this database
+  --values              add the type, size and string value of the key after each change
+  --or HOST:PORT,...    other members, for when the first one fails
+${TARGET}`,
+  },
   import: {
     usage: [
       'FILE --to HOST:PORT [--user U] [--askpass] [--tls ...] [--force] [--skip-unsupported]',
@@ -266,7 +279,8 @@ guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run
   --seed N              selects the faults and commands (a random seed, which is printed)
   --faults LIST         any of kill, kill-leader, kill-all, pause, restart, transfer, isolate, one-way, ring, slow, lossy,
                         replace, wipe, disk-fails, disk-slow, clock, fatal-command; none: no faults (all)
-  --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry (all)
+  --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry,
+                        changes (all)
   --dir D               where to create the run's folder, with the history and the nodes' logs (./chaos)
   --directive value     for every node
   --target HOST:PORT,...

@@ -80,6 +80,14 @@ async function run(argv: readonly string[]): Promise<void> {
     case 'key-replay':
       (await import('./key/console-replay.ts')).replayForConsole();
       return;
+    case 'changes':
+      await (await import('./changes-command.ts')).changesCommand(args);
+      return;
+    case 'changes-replay': {
+      const { file, directives } = split(args);
+      await (await import('../node/changes-process.ts')).changesProcess(file, directives);
+      return;
+    }
     case 'upgrade':
       await (await import('./upgrade.ts')).upgrade(args);
       return;

@@ -4,6 +4,7 @@ import type { LogPlace } from '../base/log-place.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { AccountApi } from './acl/api.ts';
+import type { ChangesApi } from './changes.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { MemoryFigures } from './memory.ts';
 import type { Migration } from './migrate.ts';
@@ -354,6 +355,7 @@ export interface ServerApi {
   readonly table: CommandTable;
   readonly accounts: AccountApi<SessionApi>;
   readonly blocked: BlockedApi;
+  readonly changes: ChangesApi;
   readonly clients: ClientsApi;
   readonly config: ConfigApi;
   readonly debug: DebugApi;

@@ -42,7 +42,7 @@ export interface Wait {
 
 /** Wait of a read, on its own node only. */
 export interface LocalWait {
-  /** Names as latin1. */
+  /** Names as latin1. A wait without keys is woken by its owner. */
   readonly keys: readonly string[];
   /** 0: no timeout. */
   readonly timeoutMs: number;

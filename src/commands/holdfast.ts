@@ -1,4 +1,5 @@
 // HOLDFAST: read levels, indexes and the cluster's state. Other subcommands are in members.ts and snapshots.ts.
+import { CHANGES_HELP, changesSubcommand } from './changes.ts';
 import { replyHelp, replyUnknownSubcommand, textArgument } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors, wrongArity } from './errors.ts';
@@ -12,6 +13,7 @@ import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 
 const HELP = [
   ...MEMBERS_HELP.slice(0, 2),
+  ...CHANGES_HELP,
   'IMPORTED',
   '    What follows in this transaction comes from a server that says itself when a',
   '    key is over (for holdfast import).',
@@ -169,6 +171,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
         handler: status,
       }),
       onceCommand,
+      changesSubcommand,
       ...memberSubcommands,
       ...importSubcommands,
       ...snapshotSubcommands,

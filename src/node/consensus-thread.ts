@@ -106,6 +106,8 @@ export type ConsensusThreadMessage =
       readonly marks: SharedMarks;
       /** Port for the snapshotter beside this node; undefined: the peer port. */
       readonly observerPort: number | undefined;
+      /** False if the node has no peer port from which another process could read its log. */
+      readonly servesLog: boolean;
       /** Shared histogram of this thread's stalls: both threads read and reset it. */
       readonly stalls: Histogram;
     }
@@ -340,6 +342,7 @@ async function main(): Promise<void> {
   parent.postMessage({
     type: 'ready',
     ...ready,
+    servesLog: listening !== undefined,
     clusterId,
     lastIndex,
     commit,

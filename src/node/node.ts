@@ -35,6 +35,7 @@ import { createClientListener } from '../server/sockets/client-listener.ts';
 import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import type { Access } from './access.ts';
+import { ChangesChild } from './changes-child.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { openHttpPort } from './http-pages.ts';
@@ -206,7 +207,7 @@ export class Node {
     );
   }
 
-  #startSnapshotter(config: Config, server: Server, engine: Engine, { clusterId, observerPort }: ConsensusReady): void {
+  #startSnapshotter(config: Config, server: Server, engine: Engine, ready: ConsensusReady): void {
     const { values } = this.#loaded;
     const store = nodeStoreOf(this.#loaded);
     if (store === undefined || !values.snapshotter) return;
@@ -216,13 +217,7 @@ export class Node {
     });
     this.#snapshotter = new SnapshotterDuty({
       begin: () => {
-        const args = [
-          ...this.#args,
-          '--cluster-id',
-          clusterId,
-          ...(observerPort === undefined ? [] : ['--peer-port', String(observerPort)]),
-        ];
-        child = new SnapshotterChild(args, config.values, this.#logger);
+        child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger);
         child.start();
         return child;
       },
@@ -233,6 +228,12 @@ export class Node {
       leads: () => engine.isLeader,
     });
     this.#snapshotter.start(store.isOwn);
+  }
+
+  /** Returns the configuration of a process that follows the log beside this node. */
+  #childArgs({ clusterId, observerPort }: ConsensusReady): string[] {
+    const port = observerPort === undefined ? [] : ['--peer-port', String(observerPort)];
+    return [...this.#args, '--cluster-id', clusterId, ...port];
   }
 
   #makeMachine(): Machine {
@@ -258,7 +259,8 @@ export class Node {
     };
   }
 
-  #makeServer(config: Config, machine: Machine, { nodeId, clusterId, members }: ConsensusReady): Server {
+  #makeServer(config: Config, machine: Machine, ready: ConsensusReady): Server {
+    const { nodeId, clusterId, members } = ready;
     return new Server({
       config,
       table: machine.table,
@@ -277,6 +279,7 @@ export class Node {
       certifies: (host) => this.#tls?.certifies(host) === true,
       machineBytes: machineBytes(),
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
+      olderChanges: ready.servesLog ? new ChangesChild(this.#childArgs(ready), this.#logger).ask : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),
       onStopped: (reason) => this.#finish(reason),
     });

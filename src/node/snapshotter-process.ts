@@ -141,7 +141,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
   }
 }
 
-function lowerPriority(): void {
+export function lowerPriority(): void {
   const nice = Math.max(NICE, os.getPriority());
   // On Linux, each thread has its own priority, and new ones inherit it.
   const threads = process.platform === 'linux' ? fs.readdirSync('/proc/self/task').map(Number) : [process.pid];

@@ -1,4 +1,4 @@
-// Tells this node's clients what apply changes: subscribers, clients that cache, replicas, monitors; and keeps
+// Tells this node's clients what apply changes: subscribers, clients that cache, replicas, monitors, the feed of changes; and keeps
 // statistics for operators.
 //
 // What must hold: a fault here closes the connections of clients that may have missed something, and never reaches
@@ -10,7 +10,10 @@ import { pushKeyPositions } from '../commands/table.ts';
 import type { SessionView, ServerHost } from './host.ts';
 import { KeyEvents } from './pubsub/key-events.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'failed' | 'pubsub' | 'replicas' | 'sessions' | 'tracking' | 'watching'>;
+type Host = Pick<
+  ServerHost,
+  'changes' | 'engine' | 'failed' | 'pubsub' | 'replicas' | 'sessions' | 'tracking' | 'watching'
+>;
 
 /**
  * Notes which keys clients may cache. A client knows only a script's declared keys and may cache the reply under them,
@@ -85,17 +88,22 @@ export function guarded(run: () => void, failed: (thrown: unknown) => void): voi
 }
 
 export function applyListener(server: Host, faults: ListenerFaults): ApplyListener {
-  const { pubsub, replicas, tracking, watching } = server;
+  const { changes, pubsub, replicas, tracking, watching } = server;
   const { stream } = replicas;
   const reads = new ReadNotes(server);
   const events = keyEvents(server, faults.ofChanges);
-  const repeat: NonNullable<ApplyListener['repeat']> = (words) => guarded(() => stream.repeat(words), replicas.failed);
+  const repeat: NonNullable<ApplyListener['repeat']> = (words) => {
+    guarded(() => stream.repeat(words), replicas.failed);
+    guarded(() => changes.recorder?.repeat(words), changes.failed);
+  };
   return {
     watch: (keyspace) => {
       guarded(() => events.watch(keyspace), faults.ofChanges);
       guarded(() => replicas.watch(keyspace), replicas.failed);
+      if (changes.recorder !== undefined) guarded(() => changes.watch(), changes.failed);
     },
     starts: (context) => {
+      changes.recorder?.starts(context);
       if (stream.size > 0) guarded(() => stream.starts(context), replicas.failed);
       try {
         watching.starts(context);
@@ -111,7 +119,7 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       return hearers;
     },
     get repeat() {
-      return stream.size > 0 ? repeat : undefined;
+      return stream.size > 0 || changes.recorder !== undefined ? repeat : undefined;
     },
     ran: (context, cause) => {
       try {
@@ -121,6 +129,11 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
         faults.ofChanges(thrown);
       }
       if (stream.size > 0) guarded(() => stream.ran(context, cause), replicas.failed);
+      try {
+        changes.recorder?.ran(context, cause);
+      } catch (thrown) {
+        changes.failed(thrown);
+      }
       if (tracking.clients > 0 && context.client !== 0)
         guarded(
           () => reads.ran(context),
@@ -134,6 +147,7 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       }
     },
     recordEnded: () => {
+      changes.recorder?.recordEnded();
       try {
         tracking.recordEnded();
       } catch (thrown) {

@@ -13,6 +13,7 @@ import type { Audit } from '../commands/acl/audited.ts';
 import type { Refused, Where } from '../commands/acl/refusals.ts';
 import type { Scope, User } from '../commands/acl/user.ts';
 import type { BlockedApi, GroupApi, PauseApi, ServerApi, SessionApi, WatchApi } from '../commands/api.ts';
+import type { ChangesApi } from '../commands/changes.ts';
 import type { CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
 import type { Migration } from '../commands/migrate.ts';
@@ -25,6 +26,8 @@ import type { RequestDecoder } from '../resp/decoder.ts';
 import type { ReplyPool } from '../resp/reply-pool.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
+import type { OlderSource } from './changes/older-changes.ts';
+import type { ChangeRecorder } from './changes/recorder.ts';
 import type { Config } from './config/config.ts';
 import type { Expiry } from './expiry.ts';
 import type { ProcessFacts, TlsFacts } from './info/process-facts.ts';
@@ -62,6 +65,8 @@ export interface ServerOptions {
   readonly tokens?: TokenVerifier;
   /** Runs MIGRATE and passes on its reply. A simulated node reaches no other servers. */
   readonly migrate?: (migration: Migration, done: (text: string) => void) => void;
+  /** Finds changes from before the node's buffer. */
+  readonly olderChanges?: OlderSource | undefined;
   /** A client asks for a clean stop. */
   readonly onShutdown: () => void;
   /** Consensus has stopped; an empty reason means a clean stop. */
@@ -207,7 +212,16 @@ export interface ServerHost extends ServerApi {
     readonly size: number;
     has(session: number): boolean;
     closed(session: number): void;
-    readonly reads: { begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void };
+    readonly reads: {
+      begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void;
+      wake(session: number): void;
+    };
+  };
+  readonly changes: ChangesApi & {
+    readonly recorder: ChangeRecorder | undefined;
+    readonly bufferBytes: number;
+    watch(): void;
+    readonly failed: (thrown: unknown) => void;
   };
   /** Highest memory use of the keyspace seen so far. */
   readonly memoryPeak: number;

@@ -25,6 +25,7 @@ import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from './apply-listener.ts';
 import { ClientMoves } from './client-moves.ts';
+import { ChangeFeed } from './changes/feed.ts';
 import { RunningConfig } from './config/running-config.ts';
 import { Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
@@ -101,6 +102,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly local: LocalCommands;
   readonly watching: CommandWatch;
   readonly replicas: Replicas;
+  readonly changes: ChangeFeed;
   #nextSession = 1;
   /** Writer for the reply of the record being applied, and its client. */
   readonly #reply = new GuardedReply((thrown) => this.failed(this.#answered!, thrown));
@@ -122,6 +124,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.tracking = makeTracking(this);
     this.watching = new CommandWatch(this);
     this.replicas = new Replicas(this);
+    this.changes = new ChangeFeed(this);
     this.version = options.version;
     this.runId = options.runId;
     this.startedAtMs = this.wallMs();
@@ -394,6 +397,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     const engines = others.filter(({ machineVersion }) => machineVersion >= PEER_ENGINES_SINCE).map(({ id }) => id);
     this.pubsub.connected(engines);
     this.questions.connected(engines);
+    this.changes.peersMet();
   }
 
   fromEngine(from: number, payload: Uint8Array): void {
@@ -444,6 +448,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Resumes waiting sessions, then sends all replies. */
   flush(): void {
     this.memory.open();
+    this.changes.serve();
     this.blocked.reads.serve();
     this.blocked.settle();
     if (this.#resuming.length > 0) this.inputScheduler.open();
@@ -495,6 +500,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.pubsub.cron(now);
     this.tracking.trim();
     this.replicas.cron(now);
+    this.changes.cron(now);
     this.watching.latency.took('aof-fsync-always', this.engine.timings.takeSlowestSyncMs());
     if (values.timeout > 0) {
       for (const session of this.sessions.values()) {

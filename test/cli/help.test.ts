@@ -18,6 +18,7 @@ const COMMANDS = [
   'restore',
   'log',
   'key',
+  'changes',
   'import',
   'export',
   'chaos',

@@ -201,6 +201,7 @@ export class FakeServer implements ServerApi {
   readonly runId = 'a'.repeat(40);
   readonly startedAtMs = 0;
   requirePass = '';
+  readonly changes = { read: () => void this.calls.push('changes') };
   readonly tracking = new Tracking<FakeSession>({
     client: (id) => this.sessions.find((session) => session.id === id),
     isSubscribed: () => false,

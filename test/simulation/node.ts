@@ -308,6 +308,7 @@ export class Life {
         executable: 'none',
         nodeVersion: 'none',
       }),
+      olderChanges: sim.consumer.olderChangesOf(this),
       onShutdown: () => undefined,
       onStopped: (reason) => {
         if (reason !== '' && !sim.members.stopped(node))
@@ -395,6 +396,7 @@ export class Life {
         for (const { entry, index: at, term, timeMs, state } of this.#unseen) {
           if (at < index) sim.checker.shown(this, at, state);
           if (at < index || record > 0) sim.history.applied(at, term, entry, timeMs);
+          if (at < index || record > 0) sim.consumer.applied(at, term, entry, timeMs);
         }
         this.#unseen = this.#unseen.filter((one) => one.index >= index);
       },

@@ -12,6 +12,7 @@ import { History } from './checkers/history.ts';
 import type { Operation } from './checkers/history.ts';
 import { callsByKey } from './checkers/linearizability.ts';
 import { NodeTime } from './clock.ts';
+import { Consumer } from './consumer.ts';
 import { SimDisk, type DiskBugs } from './disk.ts';
 import { FatalRecords } from './fatal-records.ts';
 import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
@@ -74,6 +75,8 @@ export interface RunOptions {
   readonly hastyMembers?: { readonly gapMs: number; readonly votersMin: number };
   /** Whether clients send commands that crash nodes. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly fatalRecords?: boolean;
+  /** Whether a client follows the feed of changes. If absent, the seed chooses; off in runs with seeded bugs. */
+  readonly consumer?: boolean;
   /** Numbers of the faults to skip. The other faults are unchanged. */
   readonly without?: readonly number[];
   /** Mean time from fault to fault. */
@@ -135,6 +138,7 @@ export class Simulator {
   readonly snapshots: Snapshots;
   readonly members: MemberWork;
   readonly fatal: FatalRecords;
+  readonly consumer: Consumer;
   readonly events = new Trace();
   readonly settings: Settings;
   /** Times that an engine stopped between two records of an entry. */
@@ -225,6 +229,12 @@ export class Simulator {
       fatalPrng,
       options.fatalRecords ?? (bugs === undefined && fatalPrng.chance(0.4)),
     );
+    const consumerPrng = new Prng(seed, 35);
+    this.consumer = new Consumer(
+      this,
+      consumerPrng,
+      options.consumer ?? (bugs === undefined && consumerPrng.chance(0.3)),
+    );
     this.workload = new Workload(
       this,
       {
@@ -268,6 +278,7 @@ export class Simulator {
       this.#chaos();
       this.#liveness();
       this.#judge();
+      this.consumer.check();
     } catch (thrown) {
       failure = thrown instanceof Error ? thrown : new Error(String(thrown));
       this.note(`FAILED: ${failure.message}`);
@@ -294,6 +305,7 @@ export class Simulator {
         ...this.judged,
         ...this.snapshots.counts,
         ...(this.members.enabled ? this.members.counts : {}),
+        ...(this.consumer.enabled ? this.consumer.counts : {}),
         ...(this.fatal.enabled ? this.fatal.counts : {}),
       },
       faults: this.faults.struck,
@@ -316,6 +328,7 @@ export class Simulator {
     for (const node of this.nodes) node.start();
     this.#startStoppedNodes();
     this.workload.start();
+    this.consumer.start();
     this.snapshots.start();
     this.members.start();
     this.scheduler.after(500, () => faults.start());
@@ -374,6 +387,7 @@ export class Simulator {
     );
     this.#await('changes of members are over, and everybody votes', HEAL_LIMIT_MS, () => this.members.settled);
     this.#everyNodeServes();
+    this.#await('the consumer has read all changes', HEAL_LIMIT_MS, () => this.consumer.hasCaughtUp());
     this.#await('all nodes have applied everything', HEAL_LIMIT_MS, () =>
       this.#present.every((node) => this.#isCurrent(node)),
     );

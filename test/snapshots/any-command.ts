@@ -472,6 +472,7 @@ export const RARE: ReadonlySet<string> = new Set(['flushall', 'flushdb', 'swapdb
 
 /** Of what is each node's own: when a key was last used, and what its tables take. */
 export const LOCAL_READS: ReadonlySet<string> = new Set([
+  'holdfast|changes',
   'object|freq',
   'object|idletime',
   'memory|usage',

@@ -4,6 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { Bank } from './bank.ts';
+import { Changes } from './changes.ts';
 import { ChaosClient, type Outcome } from './client.ts';
 import { Expiry } from './expiry.ts';
 import { FAULTS, killLeader, type FaultName } from './faults.ts';
@@ -29,6 +30,7 @@ export const WORKLOADS = {
   transactions,
   inventory: (notes) => new Inventory(notes),
   expiry: (notes) => new Expiry(notes),
+  changes: (notes) => new Changes(notes),
 } as const satisfies Readonly<Record<string, (notes: Notes) => Workload>>;
 
 export type WorkloadName = keyof typeof WORKLOADS;

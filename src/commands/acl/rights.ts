@@ -56,6 +56,10 @@ class CommandRights {
     return hasChanged;
   }
 
+  has(name: string): boolean {
+    return this.#allowed.has(name);
+  }
+
   allows(name: string, args: Args): boolean {
     if (this.#allowed.has(name)) return true;
     const firstArguments = this.#firstArguments.get(name);
@@ -145,6 +149,11 @@ export class Rights {
     }
     const rank = ({ reason, position }: Denial): number => REASONS.indexOf(reason) * 2 ** 32 + position;
     return found.reduce((worst, next) => (rank(next) > rank(worst) ? next : worst));
+  }
+
+  /** Returns the selectors that allow a subcommand, given by its full name. */
+  selectorsAllowing(name: string): Selector[] {
+    return this.#selectors.filter(({ commands }) => commands.has(name)).map(({ selector }) => selector);
   }
 
   /** Denies writes to IMPORT_KEY without the right to import, since nothing expires while that key exists. */

@@ -221,6 +221,11 @@ export class Machine {
     return { index: this.appliedIndex + 1, record: this.isOpen ? this.#openNumber : 0 };
   }
 
+  /** User of the record that is being applied; undefined for a node's own record. */
+  get recordUser(): string | undefined {
+    return this.#record.session === 0 ? undefined : this.users.nameOf(this.#record.user);
+  }
+
   /** Index of the last entry that the state contains, perhaps in part. */
   get seenIndex(): number {
     return this.appliedIndex + (this.isOpen ? 1 : 0);

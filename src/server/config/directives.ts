@@ -15,6 +15,7 @@ import {
   type ReplicatedSettingName,
 } from '../../base/replicated-settings.ts';
 import { accessDirectives, auditDirectives } from './access-directives.ts';
+import { changesDirectives } from './changes-directives.ts';
 import * as kinds from './config-kinds.ts';
 import type { BufferLimits, Directive, Peer } from './config-kinds.ts';
 import { tlsDirectives } from './tls-directives.ts';
@@ -182,6 +183,7 @@ const clients = {
     runtime: true,
     docs: 'Seconds of silence before such a replica is disconnected.',
   }),
+  ...changesDirectives,
   'maxmemory-clients': memoryOrPercent({
     group: 'clients',
     runtime: true,

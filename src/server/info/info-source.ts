@@ -93,6 +93,7 @@ export interface InfoStats {
   /**
    * Client-side caching: clients, keys that they have read, the sum of these over all clients (`items`), and prefixes.
    */
+  readonly changesBufferBytes: number;
   readonly tracking: {
     readonly clients: number;
     readonly keys: number;
@@ -313,6 +314,7 @@ function statsOf(server: ServerHost): InfoStats {
     channels: server.pubsub.local.size('channel'),
     patterns: server.pubsub.local.size('pattern'),
     shardChannels: server.pubsub.local.size('shard'),
+    changesBufferBytes: server.changes.bufferBytes,
     tracking: server.tracking,
     keyspaceHits: hits.hits,
     keyspaceMisses: hits.misses,

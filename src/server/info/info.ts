@@ -216,6 +216,7 @@ function statsSection({ stats }: InfoSource): Field[] {
     ['tracking_total_keys', stats.tracking.keys],
     ['tracking_total_items', stats.tracking.items],
     ['tracking_total_prefixes', stats.tracking.prefixes],
+    ['changes_buffer_bytes', stats.changesBufferBytes],
     ['unexpected_error_replies', 0],
     ['total_error_replies', stats.errorReplies],
     ['dump_payload_sanitizations', 0],

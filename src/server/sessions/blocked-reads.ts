@@ -73,7 +73,7 @@ export class BlockedReads implements KeyChanges {
     });
     if (this.#isLeaving) this.#end(read, Errors.waitLost);
     else if (wait.timeoutMs > 0) this.#time(read, wait.timeoutMs);
-    this.#hear();
+    if (wait.keys.length > 0) this.#hear();
     const run = (): boolean => {
       if (!this.#answer(read, writer)) return false;
       this.#forget(read);
@@ -109,7 +109,7 @@ export class BlockedReads implements KeyChanges {
     }
     // Waiting doesn't count as idleness for `timeout`.
     session.lastActiveMs = this.#server.monotonicMs();
-    if (this.#all.size === 0) this.#keyspace?.hear(this.#hearing, false);
+    if (this.#byKey.size === 0) this.#keyspace?.hear(this.#hearing, false);
   }
 
   #time(read: BlockedRead, leftMs: number): void {
@@ -124,6 +124,12 @@ export class BlockedReads implements KeyChanges {
   #end(read: BlockedRead, why: string): void {
     read.end ??= why;
     this.#ready.add(read);
+  }
+
+  /** Lets a read that waits for no key look again. */
+  wake(session: number): void {
+    const read = this.#all.get(session);
+    if (read?.wait.keys.length === 0) this.#come(read, 0);
   }
 
   unblock(session: number, withError: boolean): boolean {
@@ -155,7 +161,7 @@ export class BlockedReads implements KeyChanges {
 
   /** Checks all reads again if a snapshot has replaced the keyspace. */
   stateChanged(): void {
-    if (this.#all.size === 0 || !this.#server.engine.machine.bootstrapped || this.#keyspace === this.#server.keyspace)
+    if (this.#byKey.size === 0 || !this.#server.engine.machine.bootstrapped || this.#keyspace === this.#server.keyspace)
       return;
     this.#hear();
     for (const read of this.#all.values()) read.wait.keys.forEach((_, i) => this.#come(read, i));

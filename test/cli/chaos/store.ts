@@ -94,6 +94,14 @@ export class Store {
       case 'RPUSH':
         this.lists.set(key, [...list, value]);
         return list.length + 1;
+      case 'DEL':
+        return Number(this.lists.delete(key));
+      case 'HOLDFAST': {
+        // The feed of one list that only grows: a position is a number of elements.
+        const pushed = this.lists.get(words[5] ?? '') ?? [];
+        const changes = pushed.slice(Number(third)).map((element) => ['', 0, 0, '', '', '', ['RPUSH', '', element]]);
+        return [String(pushed.length), changes, 0];
+      }
       case 'LRANGE':
         return list;
       case 'BLMOVE': {

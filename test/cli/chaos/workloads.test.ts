@@ -66,7 +66,7 @@ describe('one write of a hundred is acknowledged and lost:', () => {
     for (const [key, value] of source) target.set(key, value);
   }
 
-  test.each(names.filter((name) => name !== 'queue'))('%s sees it', async (name) => {
+  test.each(names.filter((name) => name !== 'queue' && name !== 'changes'))('%s sees it', async (name) => {
     const [first] = await findingsOn(name, new Forgetful());
     expect(first?.text).toMatch(
       /is not linearizable|two ids were answered|in total, expected 800|are left, but the stock was 200|was gone after/,
@@ -99,4 +99,21 @@ test('queue sees a job that is lost, and one that is given twice', async () => {
     expect.stringMatching(/^jobs acknowledged and lost: 1 \(job:\d+\)$/),
     expect.stringMatching(/^jobs stored more than once: 1 \(job:\d+\)$/),
   ]);
+});
+
+test.each([
+  ['missed', -1],
+  ['repeated', 1],
+])('changes sees a change that is %s', async (_, back) => {
+  class Careless extends Store {
+    #reads = 0;
+    override answer(words: readonly string[]): Answer {
+      const reply = super.answer(words);
+      if (words[0] !== 'HOLDFAST' || ++this.#reads % 20 !== 0) return reply;
+      const [next, ...rest] = reply as readonly Answer[];
+      return [String(Number(next) - back), ...rest];
+    }
+  }
+  const [first] = await findingsOn('changes', new Careless());
+  expect(first?.text).toMatch(/^change \d+ of the list is \d+, but the feed has \d+$/);
 });

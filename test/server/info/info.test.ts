@@ -61,6 +61,7 @@ const source: InfoSource = {
   },
   persistence: { loading: false, logWritable: true, snapshots: SNAPSHOTS, log: LOG },
   stats: {
+    changesBufferBytes: 0,
     connectionsReceived: 3,
     commandsProcessed: 4,
     opsPerSecond: 1.6,

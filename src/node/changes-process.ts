@@ -1,0 +1,65 @@
+// Runs the process that a node starts for consumers of older changes (changes-child.ts). It only reads, so it may be
+// killed at any time. Ends with its node.
+import fs from 'node:fs';
+import os from 'node:os';
+import { OperationalError } from '../base/errors.ts';
+import { allCommands } from '../commands/all.ts';
+import { CommandTable } from '../commands/table.ts';
+import { DataFiles } from '../log/disk/data-files.ts';
+import { LogKeys } from '../log/disk/log-keys.ts';
+import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
+import { PinoLogger } from '../platform/logger.ts';
+import { NodeClock } from '../platform/node-clock.ts';
+import { NodeEntropy } from '../platform/node-entropy.ts';
+import { loadConfig } from '../server/config/config-file.ts';
+import { seedsIn } from '../snapshots/install/snapshot-files.ts';
+import type { FromChangesProcess, ToChangesProcess } from './changes-child.ts';
+import { nodeConfigFiles } from './config-files.ts';
+import { loggerOptionsOf } from './consensus-start.ts';
+import { PastLog } from './past-log.ts';
+import { SnapshotterMembers } from './snapshotter-members.ts';
+import { lowerPriority } from './snapshotter-process.ts';
+import { nodeStoreOf, openNodeStore } from './store-options.ts';
+import { peerTlsFrom } from './tls-identity.ts';
+
+const OOM_SCORE = '/proc/self/oom_score_adj';
+
+export async function changesProcess(file: string | undefined, directives: readonly string[]): Promise<void> {
+  if (process.send === undefined)
+    throw new OperationalError('CONFIG', 'command line: only a node starts changes-replay; use holdfast changes');
+  for (const event of ['disconnect', 'error']) process.once(event, () => process.exit(0));
+  const loaded = loadConfig(nodeConfigFiles, file, directives);
+  const { values } = loaded;
+  const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'changes' });
+  lowerPriority();
+  // If memory runs out all the same, Linux ends this process and spares the node.
+  fs.writeFile(OOM_SCORE, '1000', (error) => {
+    if (error !== null) logger.debug({ error: error.message }, 'the score for the OOM killer cannot be raised');
+  });
+  const clusterId = values['cluster-id'];
+  const store = nodeStoreOf(loaded);
+  const members = new SnapshotterMembers(values);
+  const files = new DataFiles(LogKeys.of(values['object-store-key-file']));
+  const log = new PastLog({
+    clusterId,
+    store: store && (await openNodeStore(store)),
+    seeds: () => seedsIn(values.dir, clusterId, files, logger),
+    openFeed: () =>
+      new PeerLogFeed({
+        members: () => members.feed,
+        clusterSecret: values['cluster-secret'],
+        clusterId,
+        name: `changes of ${values['node-id']}`,
+        tls: peerTlsFrom(values),
+        entropy: new NodeEntropy(),
+        logger,
+      }),
+    availableBytes: () => ('availableMemory' in process ? process.availableMemory() : os.freemem()),
+    table: new CommandTable(allCommands),
+    clock: new NodeClock(),
+    logger,
+  });
+  process.on('message', ({ id, request }: ToChangesProcess) =>
+    log.ask(request, (answer) => process.send?.({ id, answer } satisfies FromChangesProcess)),
+  );
+}
