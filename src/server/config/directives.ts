@@ -18,6 +18,7 @@ import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { changesDirectives } from './changes-directives.ts';
 import * as kinds from './config-kinds.ts';
 import type { BufferLimits, Directive, Peer } from './config-kinds.ts';
+import { shutdownDirectives } from './shutdown-directives.ts';
 import { tlsDirectives } from './tls-directives.ts';
 
 const {
@@ -446,20 +447,7 @@ const operation = {
     docs: 'Format of log lines: text or JSON.',
   }),
   ...auditDirectives,
-  'shutdown-timeout': int(10, 0, INT_MAX, {
-    group: 'operation',
-    runtime: true,
-    docs:
-      'Seconds that a clean stop waits for the leadership transfer and for pending replies. Clients get up to half ' +
-      'of them to move to another node.',
-  }),
-  'shutdown-moves-clients': oneOf('safe', ['safe', 'all', 'no'], {
-    group: 'operation',
-    runtime: true,
-    docs:
-      'Which clients a clean stop first sends to another node. safe: those that survive a later crash of that node. ' +
-      'all: node-redis and ioredis get its address too. no: for clients that cannot reach the addresses in peers.',
-  }),
+  ...shutdownDirectives,
   'notify-keyspace-events': notificationClasses({
     group: 'operation',
     runtime: true,
