@@ -6,6 +6,8 @@ import { Prng } from '../../src/base/prng.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { OnceIds } from '../../src/engine/machine/once-ids.ts';
+import { RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
+import { withoutGrowth } from '../../src/engine/refused-records.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
 import { READS, WRITES } from '../snapshots/any-command.ts';
 import { ManualNode, type ManualSocket, resp } from './manual-node.ts';
@@ -194,6 +196,27 @@ describe('the gate', () => {
     expect(b.once(id('x'), 'INCR mine')).toBe(':1\r\n');
     expect(a.ask(`ACL DRYRUN ann HOLDFAST ONCE ${id('x')} INCR other`)).toMatch(/'other' key/);
     expect(a.ask(`COMMAND GETKEYS HOLDFAST ONCE ${id('x')} MSET k 1 l 2`)).toBe('*2\r\n$1\r\nk\r\n$1\r\nl\r\n');
+  });
+
+  test('a follower redirects to the slot of the inner key', () => {
+    const node = ManualNode.follower('--follower-writes', 'moved');
+    expect(new Client(node).once(`${node.clock.wallMs()}-x`, 'INCR foo')).toMatch(/^-MOVED 12182 /);
+  });
+
+  test('a leader without memory takes a forwarded repeat, and refuses a new id', () => {
+    const node = ManualNode.follower();
+    const client = node.connect();
+    const startMs = node.clock.wallMs();
+    const kindOnFullLeader = (name: string): number => {
+      client.send(`HOLDFAST ONCE ${startMs}-${name} INCR n`);
+      const forward = node.forwards[0]!;
+      const view = new RecordView();
+      const kept = withoutGrowth(forward.records, forward.count, node.machine);
+      view.read(kept, 0, kept.length);
+      node.commitForward(forward);
+      return view.kind;
+    };
+    expect(['x', 'x'].map(kindOnFullLeader)).toEqual([RecordKind.refused, RecordKind.command]);
   });
 
   test('a right that is lost on the way to the log leaves the id free', () => {
