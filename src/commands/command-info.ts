@@ -188,7 +188,9 @@ function argumentsOf(spec: CommandDeclaration): readonly Argument[] {
 const keysIn = (tree: readonly Argument[]): Argument[] =>
   tree.flatMap((argument) => (argument.type === 'key' ? argument : keysIn(argument.arguments ?? [])));
 
-/** Pairs keys and key specs in order. The last of several keys gets the last spec: SORT has one for its patterns too. */
+/**
+ * Pairs keys and key specs in order. The last of several keys gets the last spec: SORT has one for its patterns too.
+ */
 function keySpecsOf(spec: CommandDeclaration, tree: readonly Argument[]): ReadonlyMap<Argument, number> {
   const last = keySpecCount(spec) - 1;
   return new Map(keysIn(tree).map((key, i, keys) => [key, i > 0 && i === keys.length - 1 ? last : Math.min(i, last)]));

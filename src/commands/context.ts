@@ -141,8 +141,8 @@ export class CommandContext {
   debugFault: ((kind: string, node: string) => void) | undefined = undefined;
   /** Undefined if there are no clients. */
   listener: ApplyListener | undefined = undefined;
-  /** Connection on this node that sent the command, or 0. */
-  client = 0;
+  /** Session on this node that sent the command, or 0. */
+  sessionId = 0;
   /** apply: only a client of this node sees the reply, so it may contain facts about this node. */
   repliesToClient = false;
   /** read: lookups update access clocks. False for OBJECT, TTL and the like, and with CLIENT NO-TOUCH. */

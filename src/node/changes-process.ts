@@ -1,7 +1,5 @@
 // Runs the process that a node starts for consumers of older changes (changes-child.ts). It only reads, so it may be
 // killed at any time. Ends with its node.
-import fs from 'node:fs';
-import os from 'node:os';
 import { OperationalError } from '../base/errors.ts';
 import { allCommands } from '../commands/all.ts';
 import { CommandTable } from '../commands/table.ts';
@@ -11,6 +9,7 @@ import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
+import { dieFirstWithoutMemory, spareBytes } from '../platform/spare-memory.ts';
 import { loadConfig } from '../server/config/config-file.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
 import type { FromChangesProcess, ToChangesProcess } from './changes-child.ts';
@@ -22,8 +21,6 @@ import { lowerPriority } from './snapshotter-process.ts';
 import { nodeStoreOf, openNodeStore } from './store-options.ts';
 import { peerTlsFrom } from './tls-identity.ts';
 
-const OOM_SCORE = '/proc/self/oom_score_adj';
-
 export async function changesProcess(file: string | undefined, directives: readonly string[]): Promise<void> {
   if (process.send === undefined)
     throw new OperationalError('CONFIG', 'command line: only a node starts changes-replay; use holdfast changes');
@@ -32,10 +29,7 @@ export async function changesProcess(file: string | undefined, directives: reado
   const { values } = loaded;
   const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'changes' });
   lowerPriority();
-  // If memory runs out all the same, Linux ends this process and spares the node.
-  fs.writeFile(OOM_SCORE, '1000', (error) => {
-    if (error !== null) logger.debug({ error: error.message }, 'the score for the OOM killer cannot be raised');
-  });
+  dieFirstWithoutMemory();
   const clusterId = values['cluster-id'];
   const store = nodeStoreOf(loaded);
   const members = new SnapshotterMembers(values);
@@ -54,7 +48,7 @@ export async function changesProcess(file: string | undefined, directives: reado
         entropy: new NodeEntropy(),
         logger,
       }),
-    availableBytes: () => ('availableMemory' in process ? process.availableMemory() : os.freemem()),
+    availableBytes: spareBytes,
     table: new CommandTable(allCommands),
     clock: new NodeClock(),
     logger,

@@ -1,5 +1,5 @@
-// Tells this node's clients what apply changes: subscribers, clients that cache, replicas, monitors, the feed of changes; and keeps
-// statistics for operators.
+// Tells this node's clients what apply changes: subscribers, clients that cache, replicas, monitors, the feed of
+// changes; and keeps statistics for operators.
 //
 // What must hold: a fault here closes the connections of clients that may have missed something, and never reaches
 // apply: nodes with other clients must have the same state. Only damaged memory of the keyspace ends the node, as it
@@ -28,9 +28,9 @@ class ReadNotes {
   }
 
   /** Notes the keys of a finished command, and ends the choice of CLIENT CACHING, which holds for one command. */
-  ran({ args, client, command, isInScript, mayWait }: CommandContext): void {
+  ran({ args, sessionId, command, isInScript, mayWait }: CommandContext): void {
     const { sessions, tracking } = this.#server;
-    const session = sessions.get(client);
+    const session = sessions.get(sessionId);
     if (session === undefined || command === undefined || tracking.of(session) === undefined) return;
     const isScript = command.group === 'scripting';
     if (isScript ? this.#scriptHasRead : command.class === 'read') {
@@ -60,7 +60,7 @@ export function listenerFaultsOf(server: Host): ListenerFaults {
     ofChanges: (thrown) =>
       close((session) => pubsub.isSubscribed(session) || tracking.of(session) !== undefined, thrown),
     ofWatch: (thrown) => close((session) => watching.monitors.has(session), thrown),
-    caller: ({ client }, thrown) => close(({ id }) => id === client, thrown),
+    caller: ({ sessionId }, thrown) => close(({ id }) => id === sessionId, thrown),
   };
 }
 
@@ -134,7 +134,7 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       } catch (thrown) {
         changes.failed(thrown);
       }
-      if (tracking.clients > 0 && context.client !== 0)
+      if (tracking.clients > 0 && context.sessionId !== 0)
         guarded(
           () => reads.ran(context),
           (thrown) => faults.caller(context, thrown),

@@ -1,5 +1,5 @@
-// Lets the tasks of a run wait for one another, and for a failing store. Every change fires the signal, and each waiting
-// task checks its condition again.
+// Lets the tasks of a run wait for one another, and for a failing store. Every change fires the signal, and each
+// waiting task checks its condition again.
 //
 // What must hold: once stopped, every wait rejects with Stopped, pending ones too. So no task outlives its run by more
 // than its current call.

@@ -1,5 +1,6 @@
 // Workload that increments a counter only by HOLDFAST ONCE. Any client sends an id again, on any node, until it is
-// answered, and now and then afterwards. In the end the counter equals the number of ids, and each id has its own reply.
+// answered, and now and then afterwards. In the end the counter equals the number of ids, and each id has its own
+// reply.
 import type { Prng } from '../../base/prng.ts';
 import type { Caller, Outcome } from './client.ts';
 import { ask, insist, type Notes, type Workload } from './workload.ts';

@@ -76,9 +76,9 @@ export function refusalIn(
   spec: CommandDeclaration,
   where: Where,
 ): string | undefined {
-  const { args, client, user, users } = context;
+  const { args, sessionId, user, users } = context;
   const refused = user && refusalOf(user, table, spec, args, where, scopeOf(context));
-  if (refused !== undefined && client !== 0) users?.watcher?.refused(client, user!, refused, where);
+  if (refused !== undefined && sessionId !== 0) users?.watcher?.refused(sessionId, user!, refused, where);
   return refused?.text;
 }
 

@@ -38,8 +38,8 @@ const SEED_HIGH = 0xc6a4a793;
 const TWO_16 = 0x1_0000;
 
 /**
- * Returns a 64-bit number modulo `divisor` < 2^37, in two steps that doubles hold exactly. Divides, since `%` on doubles
- * is several times slower.
+ * Returns a 64-bit number modulo `divisor` < 2^37, in two steps that doubles hold exactly. Divides, since `%` on
+ * doubles is several times slower.
  */
 function remainder(high: number, low: number, divisor: number): number {
   const upper = (high >>> 0) * TWO_16 + (low >>> 16);
@@ -206,7 +206,9 @@ export class Chain {
     if (i === 0) this.#memory.free(this.#words[this.#root + ROOT_TABLE]!);
   }
 
-  /** Moves the table and a sub-filter's bits out of segments that are being evacuated. Returns the bytes of bits moved. */
+  /**
+   * Moves the table and a sub-filter's bits out of segments that are being evacuated. Returns the bytes of bits moved.
+   */
   evacuate(i: number): number {
     const memory = this.#memory;
     if (memory.isEvacuating(this.#words[this.#root + ROOT_TABLE]!)) this.#moveTable(this.length);

@@ -24,7 +24,9 @@ const tooLarge = 'ERR Bloom filter exceeds maximum allowed size (proto-max-bulk-
 const CHUNK_BYTES_MAX = 16 * MiB;
 /** Cursor behind the header. A later one is this plus the bytes of bits up to its chunk's end. */
 const HEADER_CURSOR = 1;
-/** Prices in scripts: of a bit that is looked at, of a sub-filter's row, and bytes that are hashed or filled in a step. */
+/**
+ * Prices in scripts: of a bit that is looked at, of a sub-filter's row, and bytes that are hashed or filled in a step.
+ */
 const PROBE_STEPS = 4;
 const ROW_STEPS = 40;
 const BYTES_PER_STEP = 4;

@@ -73,7 +73,7 @@ export class ScriptCalls {
     context.machineVersion = outer.machineVersion;
     context.publishing = outer.publishing;
     context.listener = outer.listener;
-    context.client = outer.client;
+    context.sessionId = outer.sessionId;
     context.random = outer.random;
     context.onExpired = outer.onExpired;
     context.onGone = outer.onGone;
@@ -83,7 +83,7 @@ export class ScriptCalls {
     context.scripting = outer.scripting;
     context.expiredSeen = outer.expiredSeen;
     // Every node makes the reply of HOLDFAST ONCE.
-    const isForOthers = outer.reply.isDropped || (outer.mode === 'apply' && outer.client === 0);
+    const isForOthers = outer.reply.isDropped || (outer.mode === 'apply' && outer.sessionId === 0);
     this.#stats = isForOthers ? undefined : outer.scripting?.stats;
   }
 

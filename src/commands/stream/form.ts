@@ -1,8 +1,8 @@
 // Storage of a stream, as laid out in layout.ts. entries.ts reads entries and streams.ts changes them.
 //
 // What must hold: the digest is the sum of a hash for the root's numbers and one for each entry, group, consumer,
-// pending entry and receipt. An entry's hash includes its block's id: nodes with the same digest have the same blocks, on which
-// trimming depends. Pending entries point to consumers, so neither moves; blocks do. Hot: indexes typed arrays
+// pending entry and receipt. An entry's hash includes its block's id: nodes with the same digest have the same blocks,
+// on which trimming depends. Pending entries point to consumers, so neither moves; blocks do. Hot: indexes typed arrays
 // directly.
 import { Lanes } from '../../store/keyspace/digest.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
@@ -36,7 +36,9 @@ import { IdTree } from './trees.ts';
 
 /** Fewest entries of a tree node: steps of this size reach every node. */
 const NODE_STEP = 14;
-/** Time that expired receipts gather before the leader has them dropped: a busy stream then costs one record a second. */
+/**
+ * Time that expired receipts gather before the leader has them dropped: a busy stream then costs one record a second.
+ */
 const RECEIPTS_GATHER_MS = 1000;
 
 export class StreamForm implements ValueKind {

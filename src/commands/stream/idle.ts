@@ -31,7 +31,9 @@ export function claimableFromMs(group: OpenGroup, claimMs: number): number {
   return fromMs;
 }
 
-/** Returns up to `count` entries last delivered up to `untilMs`. They are listed first, since claiming reorders them. */
+/**
+ * Returns up to `count` entries last delivered up to `untilMs`. They are listed first, since claiming reorders them.
+ */
 export function idleEntries(group: OpenGroup, untilMs: number, count: number): Uint32Array {
   const { at, form, handle, own } = group;
   const candidates = form.releasedCount(handle) + form.queues.countUpTo(own, at + GROUP_BY_TIME, untilMs);

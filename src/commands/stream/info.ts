@@ -142,7 +142,8 @@ function handleStream(context: CommandContext): void {
   const streams = streamsOf(keyspace);
   const words = streams.words(key);
   const root = streams.root(key);
-  // Only a stream that uses what Redis 8.6 or 8.8 added has their fields: some clients refuse fields that they don't know.
+  // Only a stream that uses what Redis 8.6 or 8.8 added has their fields: some clients refuse fields that they don't
+  // know.
   const isOfRedis8 =
     streams.form.producers.isUsed(words, root) || (count > 0 && streams.form.groups.hasReleased(words, root));
   reply.map((count === 0 ? 10 : 9) + (isOfRedis8 ? 6 : 0));

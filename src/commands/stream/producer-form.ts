@@ -1,6 +1,6 @@
 // Storage of what makes XADD idempotent, as laid out in layout.ts. A receipt maps a producer's own id for an entry
-// (Redis's iid) to the entry's id. It expires by the milliseconds of the entry's id, but never before an earlier receipt
-// of its producer. idempotence.ts has the commands.
+// (Redis's iid) to the entry's id. It expires by the milliseconds of the entry's id, but never before an earlier
+// receipt of its producer. idempotence.ts has the commands.
 //
 // What must hold: a producer has at least one receipt, and its receipts form a list from the oldest on. The tree of
 // receipts is ordered by their producers' handles, which differ between nodes: it is only searched, never walked.

@@ -3,8 +3,8 @@
 //
 // The type is the oldest that holds the stream: that of Redis 7.0, of 8.6 for idempotent adds, of 8.8 for released
 // entries. The type of 7.0 has no place for the consumers' active times, so a note (VALUE_NOTE) follows the value for
-// each group that needs one. Its numbers have 8 bytes, little-endian: the group's rank, and for each consumer its active
-// time plus 1.
+// each group that needs one. Its numbers have 8 bytes, little-endian: the group's rank, and for each consumer its
+// active time plus 1.
 //
 // The plain form is that of 7.0 for any stream. It has no receipts and no notes, and released entries are pending for
 // the consumer with the empty name.
@@ -128,7 +128,9 @@ function writeNotes(form: GroupForm, words: Uint32Array, root: number, from: num
   return 0;
 }
 
-/** Writes the limits, one part for each producer from `from` on, and the counters. Returns the next part; 0: finished. */
+/**
+ * Writes the limits, one part for each producer from `from` on, and the counters. Returns the next part; 0: finished.
+ */
 function writeProducers(
   form: ProducerForm,
   words: Uint32Array,

@@ -340,7 +340,7 @@ export class Machine {
       if (this.waiters.size > 0) this.waiters.endEarlier(record);
       const writer = sink.begin(record);
       context.reply = writer ?? this.#nullReply;
-      context.client = writer === undefined ? 0 : record.session;
+      context.sessionId = writer === undefined ? 0 : record.session;
       context.keyspace.beginRecord(index, number);
       context.isImported = false;
       context.isShortOfMemory = record.isShortOfMemory;
@@ -521,7 +521,7 @@ export class Machine {
       context.db = context.keyspace.database(waiter.db);
       const writer = sink.beginWaiting(waiter);
       context.reply = writer ?? this.#nullReply;
-      context.client = writer === undefined ? 0 : waiter.session;
+      context.sessionId = writer === undefined ? 0 : waiter.session;
       if (refuses) {
         context.reply.error(Errors.waitRefused);
         if (writer !== undefined) sink.endWaiting(waiter);

@@ -54,7 +54,9 @@ export const UnblockReason = {
   asked: 1,
   /** Lost client: its node cannot be reached, has restarted, or does not know the command. */
   lost: 2,
-  /** From machine version 5 on: an entry may have become idle. The command runs again, and waits on if it finds none. */
+  /**
+   * From machine version 5 on: an entry may have become idle. The command runs again, and waits on if it finds none.
+   */
   due: 3,
 } as const;
 export type UnblockReason = (typeof UnblockReason)[keyof typeof UnblockReason];

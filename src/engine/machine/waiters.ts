@@ -249,7 +249,8 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
 
   /**
    * Offers each changed key, while it exists, to the commands that wait for a value of its type, in their order; then
-   * the keys that change thereby. `serve` gets the key's place among the arguments, and returns the command's wait if it goes on.
+   * the keys that change thereby. `serve` gets the key's place among the arguments, and returns the command's wait if
+   * it goes on.
    */
   serve(serve: (waiter: Waiter, place: number) => Wait | undefined): void {
     for (const name of this.#ready) {

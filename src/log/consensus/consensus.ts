@@ -675,7 +675,9 @@ export class Consensus {
 
 const LOG_UNWRITABLE = 'the log of this node cannot be written';
 
-/** Refuses a message that needs the log while it can't be written, so that no client waits. Returns false for others. */
+/**
+ * Refuses a message that needs the log while it can't be written, so that no client waits. Returns false for others.
+ */
 function refuseIfLogIsNeeded(link: ConsensusLink, message: EngineMessage): boolean {
   switch (message.type) {
     case 'propose':

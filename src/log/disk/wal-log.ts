@@ -1,6 +1,6 @@
-// Log store in segments of its own format (interface: src/base/interfaces/log-store.ts). Owns the directory log/ while it is
-// open. Formats: wal-frame.ts and wal-segment.ts; checks at opening: wal-recovery.ts; making and removing segments:
-// segment-pool.ts.
+// Log store in segments of its own format (interface: src/base/interfaces/log-store.ts). Owns the directory log/ while
+// it is open. Formats: wal-frame.ts and wal-segment.ts; checks at opening: wal-recovery.ts; making and removing
+// segments: segment-pool.ts.
 //
 // What must hold:
 // - An append is one frame, written after the last one and synced before it is reported. The next append begins after

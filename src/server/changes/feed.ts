@@ -112,7 +112,7 @@ export class ChangeFeed implements ChangesApi {
     const call: Call = { query, start: isAhead ? machine.place : start, isOver: false, timer: undefined };
     this.#asked(this.#server.monotonicMs());
     if (this.#answer(context, call)) return;
-    const session = context.client;
+    const session = context.sessionId;
     this.#waiting.get(session)?.timer?.cancel();
     this.#waiting.set(session, call);
     if (blockMs > 0)

@@ -45,7 +45,9 @@ export class Auditor {
     this.#audit({ ...event, user: shownText(user), address: addr, client: id });
   }
 
-  /** Tells a connection's first write, and its first under a new name or in a new file: records hold only its number. */
+  /**
+   * Tells a connection's first write, and its first under a new name or in a new file: records hold only its number.
+   */
   tellWriter(session: SessionApi, user: string, file: string, boot: number, sequence: number): void {
     const { name } = session;
     const told = this.#writers.get(session);

@@ -108,8 +108,8 @@ export class CommandWatch implements CommandWatcher {
     return count > this.#quickArgumentsMax || ends[count - 1]! - starts[0]! > this.#quickBytesMax;
   }
 
-  starts({ args, client, command, reply }: CommandContext): void {
-    if (client === 0 || command === undefined) return;
+  starts({ args, sessionId, command, reply }: CommandContext): void {
+    if (sessionId === 0 || command === undefined) return;
     if (command !== this.#command) {
       this.#command = command;
       this.#stat = this.#server.stats.ofCommand(command);
@@ -120,9 +120,9 @@ export class CommandWatch implements CommandWatcher {
 
   /** Records a finished command. Those of transactions and scripts are recorded one by one. */
   ran(context: CommandContext): void {
-    if (this.monitors.size > 0 && context.client !== 0) this.monitors.ran(context);
+    if (this.monitors.size > 0 && context.sessionId !== 0) this.monitors.ran(context);
     if (context.isInScript) {
-      if (this.usage.isObserved && context.client !== 0) this.#tellUse(context, 0, 0, 0);
+      if (this.usage.isObserved && context.sessionId !== 0) this.#tellUse(context, 0, 0, 0);
       return;
     }
     if (this.#bytesBefore < 0) return;
@@ -133,7 +133,7 @@ export class CommandWatch implements CommandWatcher {
   }
 
   took(context: CommandContext, elapsedMs: number, replyBytes: number): void {
-    const { args, client, comeKey, command, waits, waitsHere } = context;
+    const { args, sessionId, comeKey, command, waits, waitsHere } = context;
     if (command === undefined) return;
     const { isObserved } = this.usage;
     const mayBeLarge = args.end(args.count - 1) - args.start(0) + FRAMING_BYTES_MAX > this.#leastRequestBytes;
@@ -143,7 +143,7 @@ export class CommandWatch implements CommandWatcher {
     const hasEnded = waits === undefined && waitsHere === undefined;
     const isLargeReply = hasEnded && replyBytes >= this.leastReplyBytes;
     const isSlow = hasEnded && elapsedMs >= this.leastMs;
-    const session = isLargeRequest || isLargeReply || isSlow ? this.#server.sessions.get(client) : undefined;
+    const session = isLargeRequest || isLargeReply || isSlow ? this.#server.sessions.get(sessionId) : undefined;
     if (session === undefined) return;
     const words = (): readonly string[] => keptWords(args, secretsOf(command, args));
     if (isSlow && !this.#heldUp.has(session)) this.#noteTime(session, command, words, elapsedMs);

@@ -124,12 +124,12 @@ export class KeyEvents implements KeyChanges {
   }
 
   /** `cause` is set for records of the nodes' own. */
-  ran({ args, client, command }: CommandContext, cause?: 'expired' | 'evicted'): void {
+  ran({ args, sessionId, command }: CommandContext, cause?: 'expired' | 'evicted'): void {
     if (this.#isAllChanged) this.#host.allChanged();
     this.#isAllChanged = false;
     if (this.#changed.size === 0 && this.#expired.length === 0 && this.#extras.length === 0) return;
     for (const { key } of this.#expired) this.#host.changed(key, 0);
-    for (const { key } of this.#changed.values()) this.#host.changed(key, cause === undefined ? client : 0);
+    for (const { key } of this.#changed.values()) this.#host.changed(key, cause === undefined ? sessionId : 0);
     if (this.#host.classes() !== 0) {
       const tell = this.#tell;
       for (const key of this.#expired) tellExpired(tell, key);

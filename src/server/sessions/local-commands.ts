@@ -170,7 +170,7 @@ export class LocalCommands {
     context.touch = !session.noTouch;
     context.expiredSeen = false;
     context.listener = machine.listener;
-    context.client = session.id;
+    context.sessionId = session.id;
     context.mayWait = false;
     context.waitsHere = undefined;
     this.#expiredAtMs = context.nowMs;

@@ -62,8 +62,8 @@ export class Monitors {
     this.#askedBytes = 0;
   }
 
-  ran({ args, client, command, comeKey, db, isInScript }: CommandContext): void {
-    const session = this.#host.sessions.get(client);
+  ran({ args, sessionId, command, comeKey, db, isInScript }: CommandContext): void {
+    const session = this.#host.sessions.get(sessionId);
     // A command that waited was shown when its wait began.
     if (session === undefined || command === undefined || comeKey !== 0) return;
     if (!isInScript) return this.tell(session, command, args, db.number);

@@ -4,8 +4,8 @@
 // all directories up to the root. So a file with a key's name is complete, whenever the machine stops.
 //
 // What must hold:
-// - Names that begin with a dot are no keys (src/base/interfaces/object-store.ts), so unfinished puts are never listed, and
-//   no key leads out of the root.
+// - Names that begin with a dot are no keys (src/base/interfaces/object-store.ts), so unfinished puts are never listed,
+//   and no key leads out of the root.
 // - The root is created only when the store is opened: an unmounted volume gets no objects.
 // - Processes may share a root. Unfinished puts of a living process stay.
 // - A store that must leave room for others on its disk stops at that limit.

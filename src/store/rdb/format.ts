@@ -57,8 +57,8 @@ export const Opcode = {
 } as const;
 
 /**
- * Name of an AUX field that follows a value, with state for which the value's type has no place. Redis and Valkey ignore
- * unknown AUX fields in a file, and all bytes behind the value in a payload.
+ * Name of an AUX field that follows a value, with state for which the value's type has no place. Redis and Valkey
+ * ignore unknown AUX fields in a file, and all bytes behind the value in a payload.
  */
 export const VALUE_NOTE = 'holdfast-note';
 
