@@ -41,7 +41,7 @@ const OLDER_WAIT_MS = 5000;
 /** Longest delay that a timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** One call of HOLDFAST CHANGES. */
+/** Call of HOLDFAST CHANGES that is not answered yet. */
 interface Call {
   readonly query: ChangesQuery;
   /** Moves on while the call waits and nothing is wanted. */
