@@ -174,6 +174,7 @@ export class Consensus {
       logger,
       memberName: (node) => this.#peers.name(node),
       canAsk: (node) => this.#peers.isPinned(node) && this.#peers.versionOf(node) >= HELD_MACHINE_VERSION,
+      isRejoining: (node) => this.#peers.isRejoining(node),
       hasLostMember: (since) => this.#departures.since(since),
       send: (to, message) => {
         if (this.#peers.versionOf(to) >= HELD_MACHINE_VERSION) transport.send(to, encodeHeld(message), []);

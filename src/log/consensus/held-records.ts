@@ -94,6 +94,8 @@ export interface HeldRecordsOptions {
    * messages.
    */
   readonly canAsk: (id: number) => boolean;
+  /** Returns true when the member is connected, and has not caught up since it lost its data. */
+  readonly isRejoining: (id: number) => boolean;
   /** Returns true when a member has left, or come back without its data, since this entry. */
   readonly hasLostMember: (since: number) => boolean;
   readonly send: (to: number, message: HeldMessage) => void;
@@ -372,10 +374,13 @@ export class HeldRecords {
 
   /** Returns why some member that may have applied this entry can't be asked, or ''. */
   #cannotAsk(index: number, others: readonly number[]): string {
-    const { memberName, canAsk, hasLostMember } = this.#options;
-    const silent = others.filter((member) => !canAsk(member));
+    const { memberName, canAsk, hasLostMember, isRejoining } = this.#options;
+    // Nobody should wait for a rejoining member: it may need a snapshot, and none is published while a record is held.
+    const silent = others.filter((member) => !canAsk(member) && !isRejoining(member));
     if (silent.length > 0) return `${silent.map(memberName).join(', ')} cannot be asked`;
-    return hasLostMember(index) ? 'a member that may have applied it has left the cluster, or has lost its data' : '';
+    return hasLostMember(index) || others.some(isRejoining)
+      ? 'a member that may have applied it has left the cluster, or has lost its data'
+      : '';
   }
 
   /** Tells all members that the entry is to be applied, and ends their wait. */

@@ -191,6 +191,10 @@ export class PeerAdmission {
     return peer !== undefined && !peer.rejoining && this.#incarnations.logged(node) === peer.incarnation;
   }
 
+  isRejoining(node: number): boolean {
+    return this.#connected.get(node)?.rejoining === true;
+  }
+
   #now(): number {
     return this.#options.clock.monotonicMs();
   }

@@ -27,6 +27,7 @@ export class Member {
   delivered = 0;
   /** It can't be reached. */
   isAway = false;
+  isRejoining = false;
   marks!: ApplyMarks;
   held!: HeldRecords;
   refusals!: Refusals;
@@ -65,6 +66,7 @@ export class Member {
       logger: { debug: silent, info: silent, warn: silent, error: silent },
       memberName: (id) => `n${id}`,
       canAsk: (id) => !this.#group.member(id).isAway,
+      isRejoining: (id) => this.#group.member(id).isRejoining,
       hasLostMember: (since) => this.#group.lostMemberAt > since,
       send: (to, message) => void sent.push({ from: this.id, to, message }),
       delivered: () => this.delivered,

@@ -100,6 +100,11 @@ describe('a record that ended processes', () => {
 describe('an operator decides', () => {
   test.each<[string, RegExp, (group: Group) => void]>([
     ['a member can’t be asked', /n3 cannot be asked/, (group) => (group.member(3).isAway = true)],
+    [
+      'a member is still rejoining',
+      /has lost its data/,
+      (group) => Object.assign(group.member(3), { isAway: true, isRejoining: true }),
+    ],
     ['a member has left that may have applied it', /has left the cluster/, (group) => (group.lostMemberAt = 60)],
     [
       'a client may know of it',
