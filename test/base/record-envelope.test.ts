@@ -22,6 +22,7 @@ function record(kind: number, payload: string): Uint8Array {
   const bytes = Buffer.concat([Buffer.alloc(RECORD_HEADER_BYTES, 0xab), Buffer.from(payload)]);
   writeUint32(bytes, 0, bytes.length);
   bytes[4] = kind;
+  bytes[5] = 2;
   return bytes;
 }
 

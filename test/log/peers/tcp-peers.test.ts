@@ -371,7 +371,7 @@ describe('the peer port', () => {
     const b = await new Node(2, book).start();
     const way = await proxy((book.get(2) as PeerAddress).port);
     const a = await new Node(1, new Map(book).set(2, { name: 'n2', host: '127.0.0.1', port: way.port })).start();
-    await until(() => a.up.has(2), 'it connects');
+    await bothUp(a, b);
     a.send(2, 'secret order');
     await until(() => b.received.length > 0, 'the order arrives');
     const messages = b.received.length;
