@@ -1,15 +1,14 @@
-// The deterministic simulation, as part of the unit tests: seeds that were kept, then fresh ones for a while
-// (SIMULATION_SECONDS, 10 unless set), then some of the bugs that are put in on purpose; `npm run simulate -- --bugs`
-// looks for all. A failure prints the command that runs it again.
+// Runs the deterministic simulation in the unit tests: the seeds that once failed, a fixed range of others, and some of
+// the seeded bugs. The result depends only on the commit; `npm run simulate` searches fresh seeds. A failure prints the
+// command that runs it again.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { type Edit, loadSimulation } from '../../scripts/simulation.mjs';
 import type { RunOptions } from './simulator.ts';
 
-const FRESH_SECONDS = Number(process.env['SIMULATION_SECONDS'] ?? '10');
-
-const SEEDS_SOUGHT_MAX = 50;
+const FIRST_SEED = 837_328_201_520;
+const SEEDS = 10;
 const OLD_COPY_SEEDS = 3;
 /** Fixed, so that no run fails because its seeds happen to miss a seeded bug. */
 const HUNT_SEED = 1;
@@ -41,16 +40,10 @@ function mustHold(options: RunOptions): ReturnType<typeof runSeed> {
 describe('the cluster in simulation', () => {
   for (const { seed, options, note } of kept) test(`seed ${seed}: ${note}`, () => void mustHold({ seed, ...options }));
 
-  test('fresh seeds', { timeout: (FRESH_SECONDS + 300) * 1000 }, () => {
+  test('a range of seeds', () => {
     const totals = newTotals();
-    const untilMs = Date.now() + FRESH_SECONDS * 1000;
-    // A busy machine gets through few seeds, and not every seed shows everything.
-    const isLacking = (): boolean =>
-      ['acknowledged', 'paused entries'].some((name) => (totals.counts[name] ?? 0) === 0);
-    for (let seed = freshSeed(); Date.now() < untilMs || (isLacking() && totals.seeds < SEEDS_SOUGHT_MAX); seed++)
-      addTo(totals, mustHold({ seed }));
+    for (let i = 0; i < SEEDS; i++) addTo(totals, mustHold({ seed: FIRST_SEED + i }));
     console.log(`simulation: ${describeTotals(totals)}`);
-    expect(totals.seeds).toBeGreaterThan(0);
     expect(totals.counts['acknowledged']).toBeGreaterThan(0);
     expect(totals.counts['paused entries']).toBeGreaterThan(0);
   });
