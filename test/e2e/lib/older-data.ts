@@ -216,6 +216,8 @@ async function fill(node: TestNode): Promise<void> {
     await client.ask('CONFIG', 'SET', 'zset-max-listpack-entries', 100);
     await writeAnything(client, random, true);
     await write(client, 'beforeSnapshot');
+    // Builds before machine version 5 refuse this.
+    await client.send('HOLDFAST', 'ONCE', `${Date.now()}-kept`, 'INCR', 'counted once');
     await client.ask('SAVE');
     await write(client, 'afterSnapshot');
     await writeAnything(client, random, false);
