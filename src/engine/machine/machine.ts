@@ -45,7 +45,7 @@ import { type Waiter, Waiters } from './waiters.ts';
 const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
 
 /** Newest version that this build can run; an entry that needs a later one stops the node. */
-export const MACHINE_VERSION = 5;
+export const MACHINE_VERSION = 6;
 
 export interface MachineReport {
   /** Reports a handler that threw: a bug, the same on every node. */
