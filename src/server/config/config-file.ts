@@ -16,12 +16,11 @@ import {
   directive,
   directiveNamed,
   directiveNamesAndAliases,
-  logDiskBytesOn,
-  relationMistakes,
   type ConfigValues,
   type DirectiveName,
 } from './directives.ts';
 import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
+import { logDiskBytesOn, relationMistakes } from './relations.ts';
 import { firstRulesOf, type GivenUser, readUserFile, readUsers } from './user-lines.ts';
 
 /** File access for the server. `read` and `replace` throw the system's errors. */

@@ -22,12 +22,12 @@ import {
   directive,
   directiveNamed,
   directiveNamesAndAliases,
-  relationMistakes,
   type ConfigMistake,
   type ConfigValues,
   type DirectiveName,
 } from './directives.ts';
 import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
+import { relationMistakes } from './relations.ts';
 
 /** CONFIG SET that passed all checks. */
 export interface ConfigChange {

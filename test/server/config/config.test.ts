@@ -14,8 +14,8 @@ import {
   defaultValues,
   directiveNamesAndAliases,
   peerPortOf,
-  relationMistakes,
 } from '../../../src/server/config/directives.ts';
+import { relationMistakes } from '../../../src/server/config/relations.ts';
 import { Oracle, oracleMissing } from '../../commands/oracle.ts';
 import { MemoryFiles } from '../memory-files.ts';
 

@@ -1,0 +1,91 @@
+// Rules that relate several directives to each other.
+import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
+import {
+  LOG_DISK_BYTES_DEFAULT,
+  peerPortOf,
+  type ConfigMistake,
+  type ConfigValues,
+  type DirectiveName,
+} from './directives.ts';
+
+const LOOPBACK = /^-?(127(\.\d+){3}|::1|localhost)$/i;
+
+/** Returns a text for each broken relation between directives, naming both. */
+export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[] {
+  const mistakes: ConfigMistake[] = [];
+  const require = (holds: boolean, name: DirectiveName, problem: string): void => {
+    if (!holds) mistakes.push({ directive: name, problem });
+  };
+  const election = values['election-timeout-ms'];
+  const heartbeat = values['heartbeat-interval-ms'];
+  const drift = values['lease-drift-ms'];
+  require(election >=
+    5 *
+      heartbeat, 'election-timeout-ms', `${election} is less than 5 × heartbeat-interval-ms (${heartbeat}); expected at least ${5 * heartbeat}`);
+  require(drift + heartbeat <
+    election, 'lease-drift-ms', `${drift} leaves no lease: expected less than election-timeout-ms − heartbeat-interval-ms (${election - heartbeat})`);
+  const uncertain = values['uncertain-after-ms'];
+  require(uncertain >=
+    election, 'uncertain-after-ms', `${uncertain} is less than election-timeout-ms (${election}); an ordinary election would make writes uncertain`);
+  const retention = values['snapshot-retention'];
+  const interval = values['snapshot-interval'];
+  require(retention === 0 ||
+    retention >=
+      interval, 'snapshot-retention', `${retention} is less than snapshot-interval (${interval}); the only snapshot would be deleted before the next`);
+  const disk = values['log-disk-bytes-max'];
+  const needed = logDiskBytesNeeded(values);
+  require(disk === 0 ||
+    disk >=
+      needed, 'log-disk-bytes-max', `${disk} is less than the log needs in normal operation: expected 0, or at least 64 MiB and, with an ` +
+    `object-store, twice snapshot-log-bytes and log-keep-bytes-max (${needed})`);
+  require(!values['disk-encryption'] ||
+    values['object-store-key-file'] !== '', 'disk-encryption', 'yes needs a key: set object-store-key-file');
+  const tlsPort = values['tls-port'];
+  require(tlsPort === 0 ||
+    ![values.port, values['sentinel-port'], peerPortOf(values)].includes(
+      tlsPort,
+    ), 'tls-port', `${tlsPort} is also port, sentinel-port or peer-port`);
+  const httpPort = values['http-port'];
+  require(httpPort === 0 ||
+    ![values.port, tlsPort, values['sentinel-port'], peerPortOf(values)].includes(
+      httpPort,
+    ), 'http-port', `${httpPort} is also port, tls-port, sentinel-port or peer-port`);
+  for (const mistake of peerMistakes(values)) mistakes.push(mistake);
+  return mistakes;
+}
+
+const logDiskBytesNeeded = (values: Readonly<ConfigValues>): number =>
+  LOG_DISK_BYTES_MIN +
+  (values['object-store'] === '' ? 0 : 2 * (values['snapshot-log-bytes'] + values['log-keep-bytes-max']));
+
+/** Returns the default of `log-disk-bytes-max`. The rest of the disk is for snapshots and other programs. */
+export function logDiskBytesOn(diskBytes: number, values: Readonly<ConfigValues>): number {
+  const half = Math.floor(diskBytes / 2 / MiB) * MiB;
+  return Math.max(logDiskBytesNeeded(values), Math.min(LOG_DISK_BYTES_DEFAULT, half));
+}
+
+function* peerMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {
+  const { peers } = values;
+  const nodeId = values['node-id'];
+  const ids = peers.map((peer) => peer.id);
+  const addresses = peers.map((peer) => `${peer.host}:${peer.peerPort}`);
+  const twice = (all: readonly string[]): string | undefined => all.find((one, i) => all.indexOf(one) !== i);
+  const repeatedId = twice(ids);
+  if (repeatedId !== undefined) yield { directive: 'peers', problem: `${repeatedId} is named twice` };
+  const repeatedAddress = twice(addresses);
+  if (repeatedAddress !== undefined)
+    yield { directive: 'peers', problem: `two members have the address ${repeatedAddress}` };
+  if (peers.length > 0 && !ids.includes(nodeId)) {
+    yield { directive: 'peers', problem: `node-id ${nodeId} is not among them (${ids.join(', ')})` };
+  }
+  const peerPort = peerPortOf(values);
+  if (peerPort > 65535)
+    yield { directive: 'peer-port', problem: `port + 10000 is ${peerPort}, above 65535: set peer-port` };
+  else if (peerPort === values.port)
+    yield { directive: 'peer-port', problem: `${peerPort} is also the port for clients` };
+  if (values['peer-bind'].length !== 1) yield { directive: 'peer-bind', problem: 'must be a single address' };
+  const open = values['peer-bind'].find((address) => !LOOPBACK.test(address));
+  if (open !== undefined && values['cluster-secret'] === '') {
+    yield { directive: 'peer-bind', problem: `${open} lets other machines connect, which needs a cluster-secret` };
+  }
+}
