@@ -3,7 +3,7 @@
 //
 // What must hold:
 // - `shown` is noted before any reply or read can reveal what was applied.
-// - Marks that consensus writes (`promise`, `release`, `retry`) are on disk when the call returns.
+// - Marks that consensus writes (`promise`, `release`, `retry`, `skip`) are on disk when the call returns.
 import type { LogPlace } from '../log-place.ts';
 
 /** Marks written by the engine. Called for every record, so they must be cheap. */
@@ -54,6 +54,10 @@ export interface ApplyHistory {
   retry(): void;
   /** Index of the entry that is applied again after `retry`; 0: none. */
   readonly retriedIndex: number;
+  /** Notes that a snapshot has taken this node past the record that ended a process, so later starts need one too. */
+  skip(): void;
+  /** Index of the newest entry for which `skip` was called; 0: none. */
+  readonly skippedIndex: number;
   /** Forgets the record that ended a process, once this node is past it. */
   forgetEnded(): void;
 }

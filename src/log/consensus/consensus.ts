@@ -511,6 +511,7 @@ export class Consensus {
     if (accepted) {
       this.#delivered = base.index;
       this.#proposals.forget(base.index);
+      this.#held?.restored(base.index);
     }
     this.#options.link.send({ type: 'installed', index: base.index, accepted });
     // A single node gets no other event that would deliver the next entries.

@@ -118,14 +118,24 @@ const NO_QUESTION: Question = { index: 0, record: 0, promises: false, round: 0 }
 const NOTHING_HELD: Pick<HeldState, 'at' | 'reason'> = { at: undefined, reason: '' };
 
 /**
- * Returns the position after which the engine begins: the log's base, or an entry that only other nodes can apply, so
+ * Returns the index after which the log can be replayed: its base, or an entry that this node has
+ * passed only by a snapshot, and would fail at again.
+ */
+export function replayBase(marks: ApplyHistory | undefined, store: Pick<LogStore, 'base' | 'lastIndex'>): number {
+  const skipped = marks?.skippedIndex ?? 0;
+  // A log that was set aside begins anew, and its node follows the leader like a new one.
+  return Math.max(store.base.index, skipped <= store.lastIndex ? skipped : 0);
+}
+
+/**
+ * Returns the position after which the engine begins: `replayBase`, or an entry that only other nodes can apply, so
  * that this one needs a snapshot of it.
  */
-export function engineBase(marks: ApplyHistory, store: Pick<LogStore, 'base' | 'term'>): LogBase {
+export function engineBase(marks: ApplyHistory, store: Pick<LogStore, 'base' | 'lastIndex' | 'term'>): LogBase {
   const { ended } = marks;
-  return ended !== undefined && HeldRecords.needsSnapshot(marks)
-    ? { index: ended.index, term: store.term(ended.index) ?? 0, timeMs: 0 }
-    : store.base;
+  const stuckAt = ended !== undefined && HeldRecords.needsSnapshot(marks) ? ended.index : 0;
+  const index = Math.max(replayBase(marks, store), stuckAt);
+  return index === store.base.index ? store.base : { index, term: store.term(index) ?? 0, timeMs: 0 };
 }
 
 export class HeldRecords {
@@ -164,6 +174,12 @@ export class HeldRecords {
   /** Last entry that the engine may get. */
   get deliverTo(): number {
     return Math.min(this.#at?.index ?? Infinity, this.#options.refusals.unsettled?.index ?? Infinity) - 1;
+  }
+
+  /** Notes that the engine goes on from a snapshot that ends at this entry. */
+  restored(index: number): void {
+    const { marks } = this.#options;
+    if (HeldRecords.needsSnapshot(marks) && index >= marks.retriedIndex) marks.skip();
   }
 
   #isRefused(place: LogPlace): boolean {
@@ -309,7 +325,9 @@ export class HeldRecords {
     const reports = [...this.#reports.values(), ...this.#holding.values()].filter((report) => !this.#isRefused(report));
     const ended = reports.filter(({ standing }) => standing === Standing.ended || standing === Standing.endedLater);
     const waiting = reports.filter(({ standing }) => standing === Standing.waits);
-    const first = firstOf([...ended, ...waiting, ...(this.#at === undefined ? [] : [this.#at])]);
+    // A member that holds says `applied` if the record ended it while it replayed its log.
+    const replaying = reports.filter(({ standing, round }) => standing === Standing.applied && round === 0);
+    const first = firstOf([...ended, ...waiting, ...replaying, ...(this.#at === undefined ? [] : [this.#at])]);
     // A promise may name a later record of the entry than the one that has ended a process since.
     return (
       firstOf(

@@ -1,16 +1,17 @@
 // Configuration of the Raft core: the driver's options, the limits, and the configurations in the log store.
 import { configurationsOf, type Configuration, type ConfigurationAt } from '../../base/configuration.ts';
 import { OperationalError } from '../../base/errors.ts';
+import type { LogStore } from '../../base/interfaces/log-store.ts';
 import {
   APPEND_MESSAGE_BYTES_MAX,
   INFLIGHT_BYTES_MAX,
   INFLIGHT_MESSAGES_MAX,
   UNCOMMITTED_BYTES_MAX,
 } from '../../base/limits.ts';
-import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { RaftConfig } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
+import { replayBase } from './held-records.ts';
 import { CONFIGURATIONS } from './member-news.ts';
 
 export function raftConfig(options: ConsensusOptions, log: CachedLog): RaftConfig {
@@ -32,7 +33,7 @@ export function raftConfig(options: ConsensusOptions, log: CachedLog): RaftConfi
     holdsCommit: true,
     restarted: store.hardState.term > 0 || store.lastIndex > 0,
     rejoining,
-    loading: store.base.index > 0,
+    loading: replayBase(options.marks, store) > 0,
     random,
   };
 }

@@ -1,7 +1,7 @@
 // File `applying` in a data directory: how far this node has applied its log. Written without a sync, so it survives
 // the end of the process but not of the machine: words 3 to 9 count only under the boot of the kernel that it names.
 //
-// Layout: 27 numbers of 8 bytes, little-endian float64 except for the boot id
+// Layout: 28 numbers of 8 bytes, little-endian float64 except for the boot id
 //  word  0      FORMAT
 //  word  1–2    boot id of the kernel, 16 bytes
 //  word  3–4    reached: place up to which the running process has applied the log: index, record; 0: none noted yet
@@ -14,7 +14,9 @@
 //               none
 //  word 14      retried: index of an entry that is applied although it ended a process; 0: none
 //  word 15–26   four promises: index, record, round; index 0: none
-// Valid: 216 bytes, FORMAT. Any other file counts as missing. Words 10 to 26 are synced, and count after a reboot too.
+//  word 27      skipped: index of an entry that this node has passed only by a snapshot; 0: none
+// Valid: 224 bytes and FORMAT, or the first 216 and FORMAT_2. Any other file counts as missing. Words 10 to 27 are
+// synced, and count after a reboot too.
 //
 // `trying` is noted before each record after a process ended without a trace (V8 out of memory, kill -9), for
 // CAREFUL_RECORDS from `reached` on. For a record that throws or takes too long, it is noted then (`nameCurrent`).
@@ -28,7 +30,8 @@ import type { ApplyHistory, ApplyMarker, ApplyPromise, EndedRecord } from '../..
 import { syncPath } from '../../platform/fsync.ts';
 
 const FILE = 'applying';
-const FORMAT = 0x4846_0002;
+const FORMAT = 0x4846_0003;
+const FORMAT_2 = 0x4846_0002;
 const BOOT_WORD = 1;
 const REACHED_WORD = 3;
 const FURTHEST_WORD = 5;
@@ -39,7 +42,8 @@ const RETRIED_WORD = 14;
 const PROMISES_WORD = 15;
 const PROMISES_MAX = 4;
 const PROMISE_WORDS = 3;
-const WORDS = PROMISES_WORD + PROMISES_MAX * PROMISE_WORDS;
+const SKIPPED_WORD = PROMISES_WORD + PROMISES_MAX * PROMISE_WORDS;
+const WORDS = SKIPPED_WORD + 1;
 /** Records that are noted one by one: more than a process applies between two notes of its progress. */
 const CAREFUL_RECORDS = 20_000;
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
@@ -149,6 +153,16 @@ export class EngineMarks implements ApplyMarker {
   }
 }
 
+/** Returns the words of a file in today's format; zeros if the file is not valid. */
+function wordsOf(file: Uint8Array): Float64Array {
+  const words = new Float64Array(WORDS);
+  if (file.length <= words.byteLength) new Uint8Array(words.buffer).set(file);
+  // A file of format 2 has its new length if a process ended between extending and rewriting it.
+  if (words[0] === FORMAT_2 && file.length >= 8 * SKIPPED_WORD) words[0] = FORMAT;
+  else if (words[0] !== FORMAT || file.length !== words.byteLength) words.fill(0);
+  return words;
+}
+
 export class ApplyMarks implements ApplyHistory {
   readonly #store: MarksStore;
   readonly #words: Float64Array;
@@ -159,9 +173,7 @@ export class ApplyMarks implements ApplyHistory {
 
   /** Takes the file's content (`before`), the kernel's boot id (zeros if it has none) and the last index of the log. */
   constructor(store: MarksStore, before: Uint8Array, boot: Uint8Array, lastIndex: number) {
-    const words = new Float64Array(WORDS);
-    if (before.length === 8 * WORDS) new Uint8Array(words.buffer).set(before);
-    if (words[0] !== FORMAT) words.fill(0);
+    const words = wordsOf(before);
     const bootBytes = new Uint8Array(words.buffer, 8 * BOOT_WORD, 16);
     const isSameBoot = words[0] === FORMAT && boot.some((byte) => byte !== 0) && Buffer.compare(boot, bootBytes) === 0;
     words[0] = FORMAT;
@@ -238,14 +250,14 @@ export class ApplyMarks implements ApplyHistory {
 
   get promises(): readonly ApplyPromise[] {
     const all: ApplyPromise[] = [];
-    for (let word = PROMISES_WORD; word < WORDS; word += PROMISE_WORDS) {
+    for (let word = PROMISES_WORD; word < SKIPPED_WORD; word += PROMISE_WORDS) {
       if (this.#words[word] !== 0) all.push({ ...this.#place(word), round: this.#words[word + 2]! });
     }
     return all;
   }
 
   #setPromises(promises: readonly ApplyPromise[]): void {
-    this.#words.fill(0, PROMISES_WORD);
+    this.#words.fill(0, PROMISES_WORD, SKIPPED_WORD);
     this.#words.set(
       promises.flatMap(({ index, record, round }) => [index, record, round]),
       PROMISES_WORD,
@@ -281,7 +293,16 @@ export class ApplyMarks implements ApplyHistory {
     this.#save();
   }
 
-  /** Writes and syncs words 10 to 26. */
+  get skippedIndex(): number {
+    return this.#words[SKIPPED_WORD]!;
+  }
+
+  skip(): void {
+    this.#words[SKIPPED_WORD] = Math.max(this.skippedIndex, this.#words[ENDED_WORD]!);
+    this.#save();
+  }
+
+  /** Writes and syncs words 10 to 27. */
   #save(): void {
     const from = 8 * ENDED_WORD;
     this.#store.write(new Uint8Array(this.#words.buffer, from), from);

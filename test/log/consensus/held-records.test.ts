@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { HeldRecords } from '../../../src/log/consensus/held-records.ts';
+import { engineBase, HeldRecords } from '../../../src/log/consensus/held-records.ts';
 import { Group } from './held-group.ts';
 
 const FATAL = { index: 50, record: 1 };
@@ -55,6 +55,30 @@ describe('a record that ended processes', () => {
       49,
       true,
     ]);
+  });
+
+  test('a member that it ends while replaying its log tries again', () => {
+    const group = new Group(3);
+    for (const member of group.members) member.applies(60);
+    group.member(2).start();
+    group.member(2).endsAt(FATAL);
+    expect(group.member(2).held.deliverTo).toBe(49);
+    group.talk();
+    expect([group.refused, group.member(2).held.deliverTo]).toEqual([[], Infinity]);
+  });
+
+  test('a member that passed it by a snapshot starts from one again, also after another record has ended it', () => {
+    const group = ended();
+    const member = group.member(2);
+    group.member(3).applies(60);
+    group.talk();
+    member.endsAt(FATAL);
+    member.held.restored(55);
+    member.applies(56);
+    member.endsAt({ index: 58, record: 0 });
+    const startsAfter = (base: number, lastIndex: number): number =>
+      engineBase(member.marks, { base: { index: base, term: 1, timeMs: 0 }, lastIndex, term: () => 1 }).index;
+    expect([startsAfter(0, 100), startsAfter(53, 100), startsAfter(0, 0)]).toEqual([50, 53, 0]);
   });
 
   test('one that ended one member only is left to the others, who have not come there', () => {

@@ -133,6 +133,14 @@ test('promises are kept one by one, up to four', () => {
   ]);
 });
 
+test('a file of format 2 keeps its promises', () => {
+  machine.start().history.promise({ ...at(9, 1), round: 5 });
+  machine.bytes = machine.bytes.slice(0, 216);
+  new DataView(machine.bytes.buffer).setFloat64(0, 0x4846_0002, true);
+  const { history } = machine.start();
+  expect([history.promises, history.skippedIndex]).toEqual([[{ ...at(9, 1), round: 5 }], 0]);
+});
+
 test('a file that is torn or of another format counts as none', () => {
   const dir = fs.mkdtempSync(join(tmpdir(), 'holdfast-marks-'));
   const file = join(dir, 'applying');
