@@ -113,6 +113,8 @@ const HOUR_MS = 3_600_000;
 const REFUSALS_AN_HOUR_MAX = 3;
 /** Rounds available to a leader: more than it uses in a year. */
 const ROUNDS_A_TERM = 2 ** 27;
+/** Records that stay and are remembered: more than there are members to hold at them. */
+const STAYING_MAX = 16;
 const NO_QUESTION: Question = { index: 0, record: 0, promises: false, round: 0 };
 
 const NOTHING_HELD: Pick<HeldState, 'at' | 'reason'> = { at: undefined, reason: '' };
@@ -145,6 +147,8 @@ export class HeldRecords {
   /** Places at which other members hold, as they said unasked, while this node leads. */
   readonly #holding = new Map<number, Report>();
   #question = NO_QUESTION;
+  /** Questions of this term that ended with the record staying, newest first. */
+  #staying: readonly Question[] = [];
   /** Record refused by an operator: not all members need to answer, and a client may have been told of it. */
   #overruled: LogPlace = NO_QUESTION;
   /** Place at which this node holds. */
@@ -302,7 +306,7 @@ export class HeldRecords {
         if (nowMs - atMs > FRESH_MS || !others.includes(from)) reports.delete(from);
     }
     const { unsettled } = refusals;
-    const place = unsettled ?? this.#firstHeld();
+    const place = unsettled ?? this.#nextToDecide();
     if (place === undefined) {
       this.#forgetReports();
       this.state = NOTHING_HELD;
@@ -321,19 +325,37 @@ export class HeldRecords {
     this.#holding.clear();
   }
 
-  #firstHeld(): LogPlace | undefined {
-    const reports = [...this.#reports.values(), ...this.#holding.values()].filter((report) => !this.#isRefused(report));
+  /** Returns the first place at which any member holds, except for those in `passedOver`. */
+  #firstHeld(passedOver: readonly LogPlace[]): LogPlace | undefined {
+    const counts = (place: LogPlace | undefined): place is LogPlace =>
+      place !== undefined && !this.#isRefused(place) && !passedOver.some((other) => isSamePlace(other, place));
+    const reports = [...this.#reports.values(), ...this.#holding.values()];
     const ended = reports.filter(({ standing }) => standing === Standing.ended || standing === Standing.endedLater);
     const waiting = reports.filter(({ standing }) => standing === Standing.waits);
     // A member that holds says `applied` if the record ended it while it replayed its log.
     const replaying = reports.filter(({ standing, round }) => standing === Standing.applied && round === 0);
-    const first = firstOf([...ended, ...waiting, ...replaying, ...(this.#at === undefined ? [] : [this.#at])]);
+    const first = firstOf([...ended, ...waiting, ...replaying, this.#at].filter(counts));
     // A promise may name a later record of the entry than the one that has ended a process since.
-    return (
-      firstOf(
-        [...ended, ...(this.#ended === undefined ? [] : [this.#ended])].filter(({ index }) => index === first?.index),
-      ) ?? first
-    );
+    const fatal: (LogPlace | undefined)[] = [...ended, this.#ended];
+    return firstOf(fatal.filter(counts).filter(({ index }) => index === first?.index)) ?? first;
+  }
+
+  /**
+   * Returns the place to decide on. A record that stays comes last: its members may wait for a snapshot, and none is
+   * made while a later record is undecided. They get the earlier decision again meanwhile.
+   */
+  #nextToDecide(): LogPlace | undefined {
+    const { raft, send } = this.#options;
+    this.#staying = this.#staying.filter(({ round }) => Math.floor(round / ROUNDS_A_TERM) === raft.term);
+    const undecided = this.#firstHeld(this.#staying);
+    if (undecided === undefined) return this.#firstHeld([]);
+    for (const { index, record, round } of this.#staying) {
+      const decision = { index, record, retries: true, round };
+      for (const [member, at] of this.#holding)
+        if (isSamePlace(at, decision)) send(member, { what: 'goOn', ...decision });
+      if (this.#at !== undefined && isSamePlace(this.#at, decision)) this.#goOn(decision);
+    }
+    return undecided;
   }
 
   /** Asks all others, in a new round if the question is new. */
@@ -363,6 +385,10 @@ export class HeldRecords {
     ];
     const some = (standing: Standing): boolean => stand.some((each) => each.standing === standing);
     if (some(Standing.applied)) {
+      this.#staying = [question, ...this.#staying.filter((other) => !isSamePlace(other, question))].slice(
+        0,
+        STAYING_MAX,
+      );
       this.#decideToGoOn(question, others, true);
       return '';
     }

@@ -204,6 +204,8 @@ export class ApplyMarks implements ApplyHistory {
     const wasKnown = isAgain && words[ENDED_WORD + 3] === 1;
     words[ENDED_WORD + 2] = isAgain ? words[ENDED_WORD + 2]! + 1 : 1;
     words[ENDED_WORD + 3] = wasKnown || this.#wasKnown(trying) ? 1 : 0;
+    // Another record of a retried entry has not had its second attempt yet.
+    if (!isAgain) words[RETRIED_WORD] = 0;
     words[ENDED_WORD] = trying.index;
     words[ENDED_WORD + 1] = trying.record;
   }

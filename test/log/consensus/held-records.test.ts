@@ -81,6 +81,28 @@ describe('a record that ended processes', () => {
     expect([startsAfter(0, 100), startsAfter(53, 100), startsAfter(0, 0)]).toEqual([50, 53, 0]);
   });
 
+  test('a second record of a retried entry is tried again too', () => {
+    const group = ended();
+    group.member(3).applies(60);
+    group.talk();
+    group.member(2).endsAt({ index: 50, record: 4 });
+    group.talk();
+    expect(group.member(2).held.deliverTo).toBe(Infinity);
+  });
+
+  test.each([1, 2])('a later one is refused while member %i waits for a snapshot', (id) => {
+    const group = new Group(3);
+    const stuck = group.member(id);
+    const others = group.members.filter((member) => member !== stuck);
+    for (const member of others) member.applies(60);
+    stuck.endsAt(FATAL);
+    group.talk();
+    stuck.endsAt(FATAL);
+    for (const member of others) member.endsAt({ index: 60, record: 0 });
+    group.talk(3000);
+    expect([group.refused, stuck.held.deliverTo]).toEqual([['60 0'], 49]);
+  });
+
   test('one that ended one member only is left to the others, who have not come there', () => {
     const group = new Group(3);
     group.member(2).endsAt(FATAL);
