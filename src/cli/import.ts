@@ -9,7 +9,7 @@ import type { Database, Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { leftOutText } from '../store/rdb/left-out.ts';
 import { databasesOf, keysOf } from './live-server.ts';
-import { commandsOfKey } from './migration/key-commands.ts';
+import { commandsOfKey } from '../server/replicas/whole-keys.ts';
 import { type LoadedFile, loadFile } from './migration/load-file.ts';
 import { takeTarget } from './target.ts';
 

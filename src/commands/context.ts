@@ -92,6 +92,10 @@ export class CommandContext {
   nowMs = 0;
   /** apply: the record is an import, whose source deletes expired keys and fields itself. Deadlines are ignored. */
   isImported = false;
+  /** apply: the record is a node's own, not a client's. */
+  isOwnRecord = false;
+  /** apply: set by the guard of a step, to learn that one of the step's commands has failed. */
+  onStepError: ((text: string) => void) | undefined = undefined;
   entryIndex = 0;
   /**
    * Machine version of the log, in apply as of the entry. Handlers keep the outcomes of older versions, so that old

@@ -2,7 +2,7 @@
 // are dropped.
 import { Errors } from '../commands/errors.ts';
 import type { ServerApi, SessionApi } from '../commands/api.ts';
-import { NullReply } from '../resp/null-reply.ts';
+import { FirstError } from '../resp/null-reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { ClientBacklog } from './client-backlog.ts';
 import type { EngineOptions } from './engine-options.ts';
@@ -17,8 +17,8 @@ export class RecordReplies implements ApplySink {
   readonly #backlog: ClientBacklog;
   readonly #forwards: OutboundForwards;
   readonly #internal: InternalRecords;
-  /** Writer for the node's own records, so that `end` is called for them. Keeps nothing. */
-  readonly #internalReply: Reply = new NullReply();
+  /** Writer for the node's own records, so that `end` is called for them. */
+  readonly #internalReply = new FirstError();
   #session = 0;
 
   constructor(
@@ -50,7 +50,7 @@ export class RecordReplies implements ApplySink {
   }
 
   end(record: RecordView): void {
-    if (record.session === 0) this.#internal.settle(record.sequence, undefined);
+    if (record.session === 0) this.#internal.settle(record.sequence, this.#internalReply.take());
     else this.#options.host.endReply(record.session, record.sequence);
   }
 

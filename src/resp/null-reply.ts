@@ -38,3 +38,20 @@ export class NullReply implements Reply {
   endArray(_mark: number, _count: number): void {}
   endSet(_mark: number, _count: number): void {}
 }
+
+/** Keeps only the first error, also one among the elements of a reply. */
+export class FirstError extends NullReply {
+  #text: string | undefined;
+
+  override error(text: string): void {
+    super.error(text);
+    this.#text ??= text;
+  }
+
+  /** Returns the first error since the last call. */
+  take(): string | undefined {
+    const text = this.#text;
+    this.#text = undefined;
+    return text;
+  }
+}

@@ -7,7 +7,7 @@ import { payloadOf } from '../../commands/dump/payload.ts';
 import { errorOf, type RespClient, textOf, type Word } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import { parts } from '../migration/key-commands.ts';
+import { parts } from '../../server/replicas/whole-keys.ts';
 import type { Revival } from './past-keys.ts';
 
 /** Memory of a collection above which it is sent in parts: a single RESTORE would stall every node. */

@@ -6,12 +6,12 @@ import { KiB } from '../../base/limits.ts';
 import { valueTypes } from '../../commands/all.ts';
 import type { RespAddress } from '../../node/resp-client.ts';
 import { commandFrame } from '../../resp/frame.ts';
+import { commandsOfKey } from '../../server/replicas/whole-keys.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import type { RdbReport } from '../../store/rdb/report.ts';
 import type { ExactlyOnce } from './exactly-once.ts';
 import type { ImportPosition } from './import-position.ts';
-import { commandsOfKey } from './key-commands.ts';
 import { SourceLink } from './source-link.ts';
 import { StreamUnits, type StreamUnit } from './stream-units.ts';
 

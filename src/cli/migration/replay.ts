@@ -13,7 +13,7 @@ import { NO_WATCH, RecordBuilder, RecordKind } from '../../engine/machine/record
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
-import { NullReply } from '../../resp/null-reply.ts';
+import { FirstError } from '../../resp/null-reply.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { LeftOutBook } from '../../store/rdb/left-out.ts';
 
@@ -23,14 +23,6 @@ const UPKEEP_ENTRIES = 5000;
 const ERROR_TEXT_MAX = 128;
 const IMPORTED = commandFrame(['HOLDFAST', 'IMPORTED']);
 const NOBODY = { node: 0, boot: 0 };
-
-class FirstError extends NullReply {
-  text: string | undefined;
-
-  override error(text: string): void {
-    this.text ??= text;
-  }
-}
 
 export class Replay {
   readonly #machine: Machine;
@@ -96,16 +88,16 @@ export class Replay {
       begin: () => reply,
       end: () => {
         const { db, command } = commands[place++]!;
-        if (reply.text === undefined) return;
+        const error = reply.take();
+        if (error === undefined) return;
         const args = new Args();
         parseRequestInto(args, command, 0, command.length);
         const name = args.latin1(0).toUpperCase().slice(0, ERROR_TEXT_MAX);
         this.refused.add(
-          `commands ${name} (${reply.text.slice(0, ERROR_TEXT_MAX)})`,
+          `commands ${name} (${error.slice(0, ERROR_TEXT_MAX)})`,
           JSON.stringify(args.count > 1 ? args.latin1(1).slice(0, ERROR_TEXT_MAX) : ''),
           db,
         );
-        reply.text = undefined;
       },
     };
   }

@@ -27,7 +27,7 @@ import { Scripting, type ScriptingRecord } from '../../commands/scripting.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
-import { NullReply } from '../../resp/null-reply.ts';
+import { FirstError, NullReply } from '../../resp/null-reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { Keyspace, type KeyspaceOptions } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
@@ -38,11 +38,14 @@ import { bootstrapFrom } from './bootstrap.ts';
 import { OnceIds, type OnceRecord } from './once-ids.ts';
 import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
-import { PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
+import { commandsAt, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
 import { type Waiter, Waiters } from './waiters.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
 const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
+
+/** First machine version in which a node's own transaction is a step (src/server/links/steps.ts). */
+const STEPS_SINCE = 6;
 
 /** Newest version that this build can run; an entry that needs a later one stops the node. */
 export const MACHINE_VERSION = 6;
@@ -343,6 +346,7 @@ export class Machine {
       context.sessionId = writer === undefined ? 0 : record.session;
       context.keyspace.beginRecord(index, number);
       context.isImported = false;
+      context.isOwnRecord = record.session === 0;
       context.isShortOfMemory = record.isShortOfMemory;
       context.isShortOfReplicas = record.isShortOfReplicas;
       context.user = record.session === 0 ? undefined : this.users.restricted(record.user);
@@ -404,7 +408,8 @@ export class Machine {
         return;
       }
       case RecordKind.exec:
-        this.#applyExec(context, record, index, isFromHere ? sink : undefined);
+        if (context.isOwnRecord && this.version >= STEPS_SINCE) this.#applyStep(context, record, index);
+        else this.#applyExec(context, record, index, isFromHere ? sink : undefined);
         return;
       case RecordKind.expire:
         applyExpire(context, record);
@@ -493,16 +498,42 @@ export class Machine {
     context.reply.array(commands);
     let at = reader.position;
     for (let i = 0; i < commands; i++) {
-      const next = parseMultibulk(this.#args, record.bytes, at, record.end, MULTIBULK_ARGUMENTS_MAX, RECORD_BYTES_MAX);
-      assert(next !== -1, () => `a queued command in entry ${index} cannot be parsed`);
-      at = next;
-      if (this.#args.is(0, 'SELECT') && this.#args.count === 2 && this.#maySelect(context)) {
-        const wanted = this.#args.integer(1);
-        if (wanted >= 0 && wanted < context.keyspace.databases) context.db = context.keyspace.database(wanted);
-      }
+      at = this.#takeQueued(context, record, at, index);
       this.#runCommand(context, index, sink);
     }
     assert(at === record.end, () => `an EXEC in entry ${index} has bytes after its commands`);
+  }
+
+  /** Runs a guard and the commands behind it, up to the first that fails. Replies only that error, or OK. */
+  #applyStep(context: CommandContext, record: RecordView, index: number): void {
+    const { reply } = context;
+    const errors = (context.reply = new FirstError());
+    context.db = context.keyspace.database(record.db);
+    context.onStepError = undefined;
+    let error: string | undefined;
+    let at = commandsAt(record.kind, record.bytes, record.payload, record.end);
+    try {
+      while (at < record.end && error === undefined) {
+        at = this.#takeQueued(context, record, at, index);
+        this.#runCommand(context, index, undefined);
+        error = errors.take();
+      }
+    } finally {
+      context.reply = reply;
+    }
+    if (error !== undefined) stepFailed(context, error);
+    else reply.ok();
+  }
+
+  /** Parses the command at `at` into #args, and follows a SELECT. Returns the command's end. */
+  #takeQueued(context: CommandContext, record: RecordView, at: number, index: number): number {
+    const next = parseMultibulk(this.#args, record.bytes, at, record.end, MULTIBULK_ARGUMENTS_MAX, RECORD_BYTES_MAX);
+    assert(next !== -1, () => `a queued command in entry ${index} cannot be parsed`);
+    if (this.#args.is(0, 'SELECT') && this.#args.count === 2 && this.#maySelect(context)) {
+      const wanted = this.#args.integer(1);
+      if (wanted >= 0 && wanted < context.keyspace.databases) context.db = context.keyspace.database(wanted);
+    }
+    return next;
   }
 
   /** Returns whether the SELECT in #args takes effect. In older logs a refused one changes the database too. */
@@ -572,6 +603,11 @@ export class Machine {
   get checkpoint(): { index: number; digest: Digest } {
     return { index: this.lastCheckpointIndex, digest: this.#checkpointDigest };
   }
+}
+
+function stepFailed(context: CommandContext, error: string): void {
+  context.onStepError?.(`${context.args.latin1(0).slice(0, 64)}: ${error}`);
+  context.reply.error(error);
 }
 
 export function digestText(digest: Digest): string {

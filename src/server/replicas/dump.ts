@@ -1,28 +1,14 @@
-// Writes all data as an RDB file, in slices between which commands go on. Keys are written from the end of their
-// database's dense order to its beginning, each as it is at that moment.
-//
-// What must hold: the follower gets each key once, in the file or by commands after it. A key is `known` once it is in
-// the file, or at once if it was created after the dump began. Changes of known keys are sent after the file. Changes
-// of other keys are not, since the file will have them.
+// Writes all data as an RDB file, in slices between which commands go on. Each key is written as it is at that moment;
+// its later changes are sent after the file.
 import { putForValkey, VALKEY_DATED } from '../../commands/hash/dated.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
-import type { Handle } from '../../store/keyspace/database.ts';
-import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { CHUNK_BYTES, Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
 import { putDatabase, putHead, putKey, putKeyHead, type RdbWriteOptions } from '../../store/rdb/writer.ts';
-
-interface Progress {
-  /** Number of the database when the dump began: a SWAPDB is sent after the file. */
-  readonly number: number;
-  /** Keys at positions below this are not known, except those in `moved`. */
-  left: number;
-  /** Known keys that were moved below `left` when others were deleted. */
-  readonly moved: Set<string>;
-}
+import { KeyWalk } from './key-walk.ts';
 
 interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly hasKeys: boolean;
@@ -32,13 +18,11 @@ interface DumpOptions extends Pick<RdbWriteOptions, 'aux' | 'functions'> {
   readonly isComplete?: boolean;
 }
 
-export class Dump implements KeyChanges {
+export class Dump extends KeyWalk {
   readonly #keyspace: Keyspace;
   readonly #output = new RdbOutput(CHUNK_BYTES);
   readonly #values: ValueWriter;
   readonly #isForValkey: boolean;
-  /** Indexed by the databases' current numbers. */
-  readonly #progress: Progress[];
   /** Number in the file of the database whose keys were written last. */
   #selected = -1;
   #isEnded = false;
@@ -48,14 +32,10 @@ export class Dump implements KeyChanges {
   bloomFilters = 0;
 
   constructor(keyspace: Keyspace, options: DumpOptions) {
+    super(keyspace, options.hasKeys);
     this.#isForValkey = options.isForValkey === true;
     this.#keyspace = keyspace;
     this.#values = new ValueWriter(keyspace, this.#output, options.isComplete !== true);
-    this.#progress = Array.from({ length: keyspace.databases }, (_, number) => ({
-      number,
-      left: options.hasKeys ? keyspace.database(number).size : 0,
-      moved: new Set<string>(),
-    }));
     putHead(this.#output, options, this.#isForValkey ? VALKEY_WRITTEN : undefined);
   }
 
@@ -73,22 +53,22 @@ export class Dump implements KeyChanges {
    * change before the next call.
    */
   writeSome(keys: number): void {
-    const number = this.#progress.findIndex(({ left }) => left > 0);
+    const number = this.nextDatabase();
     if (number < 0) {
       this.#output.byte(Opcode.end);
       this.#output.end();
       this.#isEnded = true;
       return;
     }
-    const database = this.#keyspace.database(number);
-    const progress = this.#progress[number]!;
-    if (this.#selected !== progress.number) {
-      this.#selected = progress.number;
-      putDatabase(this.#output, progress.number, database);
+    // A SWAPDB is sent after the file.
+    const inFile = this.firstNumberOf(number);
+    if (this.#selected !== inFile) {
+      this.#selected = inFile;
+      putDatabase(this.#output, inFile, this.#keyspace.database(number));
     }
-    for (let n = 0; n < keys && progress.left > 0 && !this.#output.isFull; n++) {
-      const h = database.at(--progress.left);
-      if (progress.moved.size > 0 && progress.moved.delete(this.#keyspace.keyText(h))) continue;
+    for (let n = 0; n < keys && !this.#output.isFull; n++) {
+      const h = this.nextKey(number);
+      if (h === 0) return;
       const isDated = isDatedHash(this.#keyspace, h);
       if (isDated && this.#isForValkey) {
         putKeyHead(this.#keyspace, this.#output, VALKEY_DATED, h);
@@ -100,39 +80,5 @@ export class Dump implements KeyChanges {
       putKey(this.#keyspace, this.#output, this.#values, h);
       while (!this.#values.isDone) this.#values.more();
     }
-  }
-
-  isKnown(db: number, h: Handle): boolean {
-    const { left, moved } = this.#progress[db]!;
-    return this.#keyspace.position(h) >= left || (moved.size > 0 && moved.has(this.#keyspace.keyText(h)));
-  }
-
-  // --- KeyChanges
-
-  added(): void {}
-
-  changed(): void {}
-
-  /** The last key of the order will move to the removed key's position. */
-  removed(db: number, h: Handle): void {
-    const keyspace = this.#keyspace;
-    const progress = this.#progress[db]!;
-    const place = keyspace.position(h);
-    if (place >= progress.left) return;
-    if (progress.moved.size > 0) progress.moved.delete(keyspace.keyText(h));
-    const database = keyspace.database(db);
-    const last = database.size - 1;
-    if (last < progress.left) progress.left = last;
-    else progress.moved.add(keyspace.keyText(database.at(last)));
-  }
-
-  cleared(db: number): void {
-    const progress = this.#progress[db]!;
-    progress.left = 0;
-    progress.moved.clear();
-  }
-
-  swapped(a: number, b: number): void {
-    [this.#progress[a], this.#progress[b]] = [this.#progress[b]!, this.#progress[a]!];
   }
 }

@@ -50,6 +50,7 @@ const FILLER_BYTES_MAX = 1 * MiB;
 interface Replica extends Follower {
   readonly session: SessionView;
   readonly traits: ReplicaTraits;
+  dump: Dump | undefined;
   /** End of a dump without announced length. */
   readonly mark: Uint8Array | undefined;
   /** Parts of a dump whose length must be sent before it. */
@@ -91,6 +92,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       this.left(session);
       this.#server.failed(session, thrown);
     }
+    this.stream.clear();
   };
 
   has(session: SessionView): boolean {
@@ -207,6 +209,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       this.left(session);
       session.close();
     }
+    this.stream.clear();
   }
 
   cron(nowMs: number): void {

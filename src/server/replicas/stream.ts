@@ -10,20 +10,26 @@ import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { CommandChanges, type ChangedKey } from './changes.ts';
-import type { Dump } from './dump.ts';
+import type { KeyWalk } from './key-walk.ts';
 import { find, commandForReplica, wholeKey, wordsOf } from './replica-commands.ts';
 
-interface Told {
+export interface Told {
   /** Undefined: any database. */
   readonly db: number | undefined;
   readonly frame: Uint8Array;
+  /** Undefined: keys. */
+  readonly about?: 'channel' | 'databases' | 'functions';
 }
 
 export interface Follower {
   /** Dump that is under way. Changes of keys that it does not contain yet are not sent. */
-  dump: Dump | undefined;
-  /** Sends commands that belong together. */
-  hear(frame: Uint8Array): void;
+  dump: KeyWalk | undefined;
+  /** Picks keys by their names in latin1, while there is a dump. */
+  readonly wants?: ((name: string) => boolean) | undefined;
+  /** Sends commands that belong together, in the form of a replication stream. */
+  hear?(frame: Uint8Array): void;
+  /** Takes commands that belong together, in place of `hear`. */
+  hearUnit?(unit: readonly Told[]): void;
   /** Returns whether there is room for more bytes. If not, the follower gets nothing more and must begin anew. */
   takes(bytes: number): boolean;
 }
@@ -79,6 +85,10 @@ export class ReplicaStream {
     return this.#hearers.size;
   }
 
+  has(follower: Follower): boolean {
+    return this.#hearers.has(follower);
+  }
+
   /** Returns false once a snapshot has replaced the keyspace that the followers know. */
   isAbout(keyspace: Keyspace): boolean {
     return this.#keyspace === undefined || this.#keyspace === keyspace;
@@ -118,6 +128,11 @@ export class ReplicaStream {
     this.#changes = undefined;
     this.#keyspace = undefined;
     this.#forgetRepeated();
+  }
+
+  /** Removes all followers, which have missed changes. */
+  clear(): void {
+    for (const follower of [...this.#hearers.keys()]) this.remove(follower);
   }
 
   #forgetRepeated(): void {
@@ -164,7 +179,7 @@ export class ReplicaStream {
   /** Sends publications, since replicas have their own subscribers. */
   publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): void {
     const frame = commandFrame([kind === 'shard' ? 'SPUBLISH' : 'PUBLISH', channel, message]);
-    for (const hearer of this.#hearers.values()) this.#gather(hearer, [{ db: undefined, frame }]);
+    for (const hearer of this.#hearers.values()) this.#gather(hearer, [{ db: undefined, frame, about: 'channel' }]);
     if (!this.#isInRecord) this.#endUnit();
   }
 
@@ -176,13 +191,19 @@ export class ReplicaStream {
   #tell(context: CommandContext, { areDatabases, expired, keys }: CommandChanges): void {
     const { number: db } = context.db;
     const changed = [...keys.values()];
-    const before = expired.map((key) => ({ db: key.db, frame: commandFrame(['DEL', key.name]) }));
+    const before = expired.map(({ db, name }) => ({ db, name, frame: commandFrame(['DEL', name]) }));
     const concernsAll = areDatabases || isFunctionChange(context, this.#dirtyBefore);
     let exact: readonly Told[] | undefined;
     let isOfOneKey = changed.length === 1;
     // SWAPDB may have given the client's database another number.
     if (concernsAll)
-      exact = [{ db: context.args.is(0, 'SWAPDB') ? undefined : db, frame: commandFrame(wordsOf(context.args)) }];
+      exact = [
+        {
+          db: context.args.is(0, 'SWAPDB') ? undefined : db,
+          frame: commandFrame(wordsOf(context.args)),
+          about: areDatabases ? 'databases' : 'functions',
+        },
+      ];
     else if (this.#repeated.length > 0) exact = this.#repeated.map((frame) => ({ db, frame }));
     else if (changed.length > 0) {
       const forReplica = commandForReplica(context, changed);
@@ -191,13 +212,13 @@ export class ReplicaStream {
     }
     exact ??= this.#whole(changed);
     for (const hearer of this.#hearers.values()) {
-      const { dump } = hearer.follower;
-      this.#gather(hearer, before);
+      const { dump, wants } = hearer.follower;
+      this.#gather(hearer, wants === undefined ? before : before.filter(({ name }) => wants(name)));
       this.#gather(
         hearer,
         dump === undefined || concernsAll
           ? exact
-          : this.#toldWhileDumping(dump, changed, isOfOneKey ? exact : undefined),
+          : this.#toldWhileDumping(hearer.follower, changed, isOfOneKey ? exact : undefined),
       );
     }
   }
@@ -206,11 +227,15 @@ export class ReplicaStream {
    * Returns the commands for a follower whose dump is under way: none for keys that the dump does not contain yet.
    * `exact` repeats a change of one key.
    */
-  #toldWhileDumping(dump: Dump, changed: readonly ChangedKey[], exact: readonly Told[] | undefined): readonly Told[] {
+  #toldWhileDumping(
+    { dump, wants }: Follower,
+    changed: readonly ChangedKey[],
+    exact: readonly Told[] | undefined,
+  ): readonly Told[] {
     const keyspace = this.#keyspace!;
     const told = changed.filter((key) => {
       const h = find(keyspace, key);
-      return h === 0 || dump.isKnown(key.db, h);
+      return wants?.(key.name) !== false && (h === 0 || dump!.isKnown(key.db, h));
     });
     if (told.length === 0) return [];
     return exact === undefined || find(keyspace, told[0]!) === 0 ? this.#whole(told) : exact;
@@ -242,7 +267,7 @@ export class ReplicaStream {
       const told = this.#whole([key]);
       for (const hearer of this.#hearers.values()) {
         const { dump } = hearer.follower;
-        this.#gather(hearer, dump === undefined ? told : this.#toldWhileDumping(dump, [key], told));
+        this.#gather(hearer, dump === undefined ? told : this.#toldWhileDumping(hearer.follower, [key], told));
       }
       this.#endUnit();
     }
@@ -255,6 +280,8 @@ export class ReplicaStream {
       if (unit.length === 0) continue;
       hearer.unit = [];
       hearer.bytes = 0;
+      hearer.follower.hearUnit?.(unit);
+      if (hearer.follower.hear === undefined) continue;
       const frames: Uint8Array[] = [];
       unit.forEach(({ db = Math.max(0, hearer.db), frame }, i) => {
         if (db !== hearer.db) frames.push(commandFrame(['SELECT', db]));

@@ -1,7 +1,7 @@
-// Commands that create a key of a dump in another server.
+// Commands that create a key in another server.
 import { KiB } from '../../base/limits.ts';
+import type { Repeated as Word } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
-import type { Word } from '../../node/resp-client.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { TypeValues } from '../../store/keyspace/value-type.ts';

@@ -1,0 +1,123 @@
+// Copies keys to another cluster while commands go on: gives pages of commands that create some keys and repeat the
+// changes of those created before. The receiver pulls the pages, so nothing piles up here but changes.
+//
+// What must hold: a receiver that applies all pages in order has the wanted keys as they are here whenever `isWhole`.
+// Before that a page may end inside a value or a transaction, so the receiver must not serve its keys.
+import { KiB, MiB } from '../../base/limits.ts';
+import { commandFrame } from '../../resp/frame.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { KeyWalk } from '../replicas/key-walk.ts';
+import type { Follower, ReplicaStream, Told } from '../replicas/stream.ts';
+import { commandsOfKey } from '../replicas/whole-keys.ts';
+import { unitBytes } from './units.ts';
+
+/** Size from which a page gets no more commands. The receiver applies a page without a pause. */
+export const PAGE_BYTES = 512 * KiB;
+/** Most keys that are visited for one page: a few milliseconds. */
+const PAGE_KEYS_MAX = 4096;
+/** Most bytes of changes that wait for the receiver. */
+const WAITING_BYTES_MAX = 256 * MiB;
+
+interface Host {
+  readonly keyspace: Keyspace;
+  readonly replicas: { readonly stream: ReplicaStream; watch(keyspace: Keyspace): void };
+}
+
+interface Page {
+  readonly bytes: Uint8Array;
+  /** Share of changes in the page. */
+  readonly changeBytes: number;
+}
+
+export class KeyCopy implements Follower {
+  readonly #keyspace: Keyspace;
+  readonly #host: Host;
+  readonly #walk: KeyWalk;
+  readonly wants: ((name: string) => boolean) | undefined;
+  dump: KeyWalk | undefined;
+  /** Full pages, oldest first, and the commands of the next one. */
+  readonly #pages: Page[] = [];
+  #open: Told[] = [];
+  #openBytes = 0;
+  #openChangeBytes = 0;
+  #changeBytes = 0;
+
+  /**
+   * Must be called between two records. `wants` picks keys by their names in latin1. With it functions are left out,
+   * and a database that is emptied or swapped ends the copy.
+   */
+  constructor(host: Host, wants?: (name: string) => boolean) {
+    this.#host = host;
+    this.#keyspace = host.keyspace;
+    this.wants = wants;
+    this.dump = this.#walk = new KeyWalk(host.keyspace);
+    host.replicas.watch(host.keyspace);
+    host.replicas.stream.add(this, host.keyspace);
+  }
+
+  /** True once changes may have been missed: the receiver must begin anew. */
+  get isLost(): boolean {
+    return !this.#host.replicas.stream.has(this) || this.#host.keyspace !== this.#keyspace;
+  }
+
+  /** True while the pages taken so far have all keys and all their changes. */
+  get isWhole(): boolean {
+    return this.#pages.length === 0 && this.#open.length === 0 && this.#walk.nextDatabase() < 0;
+  }
+
+  /** Returns the next page, which may be empty. The copy must not be lost. */
+  take(): Uint8Array {
+    if (this.#pages.length === 0) this.#visit();
+    if (this.#pages.length === 0) this.#endPage();
+    const { bytes, changeBytes } = this.#pages.shift()!;
+    this.#changeBytes -= changeBytes;
+    return bytes;
+  }
+
+  close(): void {
+    this.#host.replicas.stream.remove(this);
+    this.#pages.length = 0;
+    this.#open = [];
+  }
+
+  hearUnit(unit: readonly Told[]): void {
+    for (const told of unit) {
+      if (this.wants !== undefined && told.about === 'databases') return this.close();
+      if (this.wants !== undefined && told.about === 'functions') continue;
+      this.#changeBytes += told.frame.length;
+      this.#openChangeBytes += told.frame.length;
+      this.#put(told);
+    }
+    if (!this.takes(0)) this.close();
+  }
+
+  takes(bytes: number): boolean {
+    return this.#changeBytes + bytes <= WAITING_BYTES_MAX;
+  }
+
+  /** Fills a page with keys. A value is written whole, since it may change before the next call. */
+  #visit(): void {
+    const keyspace = this.#keyspace;
+    let db = this.#walk.nextDatabase();
+    for (let keys = 0; db >= 0 && keys < PAGE_KEYS_MAX && this.#pages.length === 0; keys++) {
+      const h = this.#walk.nextKey(db);
+      if (h === 0) db = this.#walk.nextDatabase();
+      else if (this.wants?.(keyspace.keyText(h)) !== false)
+        for (const words of commandsOfKey(keyspace, h)) this.#put({ db, frame: commandFrame(words) });
+    }
+    // A command that reads an unwanted key can't be repeated, so such a copy keeps getting whole values.
+    if (db < 0 && this.wants === undefined) this.#host.replicas.stream.dumped(this);
+  }
+
+  #put(told: Told): void {
+    this.#open.push(told);
+    this.#openBytes += told.frame.length;
+    if (this.#openBytes >= PAGE_BYTES) this.#endPage();
+  }
+
+  #endPage(): void {
+    this.#pages.push({ bytes: unitBytes(this.#open), changeBytes: this.#openChangeBytes });
+    this.#open = [];
+    this.#openBytes = this.#openChangeBytes = 0;
+  }
+}

@@ -1,0 +1,21 @@
+// Form in which changes travel to another cluster: commands in RESP that begin and end in database 0, so that any
+// number of them can be joined into one step.
+import { commandFrame } from '../../resp/frame.ts';
+import type { Told } from '../replicas/stream.ts';
+
+const SELECT_FIRST = commandFrame(['SELECT', 0]);
+
+/** Leaves out publications, which are no part of the data. */
+export function unitBytes(unit: readonly Told[]): Uint8Array {
+  const frames: Uint8Array[] = [];
+  let selected: number | undefined = 0;
+  for (const { db, frame, about } of unit) {
+    if (about === 'channel') continue;
+    if (db !== undefined && db !== selected) frames.push(commandFrame(['SELECT', db]));
+    // SWAPDB has no database, and may give the selected one another number.
+    selected = db;
+    frames.push(frame);
+  }
+  if (selected !== 0) frames.push(SELECT_FIRST);
+  return frames.length === 1 ? frames[0]! : Buffer.concat(frames);
+}

@@ -1,0 +1,76 @@
+// Pages of a copy, applied as steps by another node while the first takes random writes.
+import { expect, test } from 'vitest';
+import { Prng } from '../../../src/base/prng.ts';
+import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
+import { commandFrame } from '../../../src/resp/frame.ts';
+import { KeyCopy } from '../../../src/server/links/key-copy.ts';
+import { logStep } from '../../../src/server/links/steps.ts';
+import { WRITES } from '../../snapshots/any-command.ts';
+import { ManualNode, type ManualSocket } from '../manual-node.ts';
+
+const IMPORTED = ['HOLDFAST', 'IMPORTED'];
+const makes = Object.entries(WRITES).filter(
+  ([name]) => !/^(holdfast|acl|b[lrz].*(pop|move)|xread|flush|swap|function)/.test(name),
+);
+
+function run(node: ManualNode, client: ManualSocket, words: ReadonlyArray<string | number | Uint8Array>): string {
+  client.sendBytes(commandFrame(words));
+  while (node.commitAll().length > 0);
+  return client.take();
+}
+
+function step(node: ManualNode, guard: readonly string[], commands: Uint8Array): string | undefined {
+  let outcome: string | undefined = 'not settled';
+  logStep(node.engine, guard, commands, (error) => (outcome = error));
+  node.clock.endTurn();
+  node.commitAll();
+  return outcome;
+}
+
+test.each([
+  ['all keys', undefined],
+  ['some keys', (name: string): boolean => name.charCodeAt(name.length - 1) % 2 === 0],
+])('a copy of %s ends with the same data, whatever is written meanwhile', (_name, wants) => {
+  const random = new Prng(7);
+  const [source, target] = [ManualNode.leader(), ManualNode.leader()];
+  const client = source.connect();
+  const write = (): void => {
+    const { timeMs, appliedIndex } = source.machine;
+    run(source, client, random.pick(makes)[1]({ random, timeMs, appliedIndex }));
+  };
+  for (let i = 0; i < 500; i++) write();
+  // Large values come last, so they fill the first pages while the other keys wait.
+  for (let i = 0; i < 20; i++) run(source, client, ['SET', `large${i}`, 'x'.repeat(300_000)]);
+  const copy = new KeyCopy(source.server, wants);
+  for (let pages = 0; pages < 30 || !copy.isWhole; pages++) {
+    for (let i = 0; i < 40 && pages < 30; i++) write();
+    const page = copy.take();
+    expect(step(target, IMPORTED, page), `page ${pages}`).toBeUndefined();
+  }
+  expect(copy.isLost).toBe(false);
+  const { keyspace } = source.machine;
+  for (let number = 0; number < keyspace.databases; number++) {
+    const db = keyspace.database(number);
+    for (let place = db.size - 1; place >= 0; place--)
+      if (wants?.(keyspace.keyText(db.at(place))) === false) db.remove(db.at(place));
+  }
+  expect(target.machine.keyspace.database(0).size).toBeGreaterThan(10);
+  expect(new DatasetDigest(target.machine.keyspace).all()).toBe(new DatasetDigest(keyspace).all());
+});
+
+test('a copy of some keys is lost when a database is emptied', () => {
+  const source = ManualNode.leader();
+  const copy = new KeyCopy(source.server, () => true);
+  run(source, source.connect(), ['FLUSHALL']);
+  expect(copy.isLost).toBe(true);
+});
+
+test('a step ends at its first error, and malformed commands are not logged', () => {
+  const node = ManualNode.leader();
+  const commands = (...lines: string[]): Uint8Array =>
+    Buffer.concat(lines.map((line) => commandFrame(line.split(' '))));
+  expect(step(node, ['LSET', 'missing', '0', 'x'], commands('SET a 1'))).toBe('ERR no such key');
+  expect(step(node, IMPORTED, commands('SET b x', 'INCR b', 'SET c 1'))).toMatch(/not an integer/);
+  expect(step(node, IMPORTED, commands('SET d 1').subarray(0, -3))).toMatch(/malformed/);
+  expect(run(node, node.connect(), ['KEYS', '*'])).toBe('*1\r\n$1\r\nb\r\n');
+});
