@@ -20,7 +20,9 @@ export interface SnapshotInstaller {
   start(base: LogBase, done: (machine: Machine) => void): void;
   /** Restores this snapshot; calls `done` later, with the machine or the reason for failure. */
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void): void;
-  /** Reads a piece of a snapshot that `confirm` has found; calls `done` later, with the piece or why there is none. */
+  /** Returns the snapshot from which the last machine was restored, if peers can be given it. */
+  loaded(): SnapshotReference | undefined;
+  /** Reads a piece of a snapshot that was loaded or confirmed; calls `done` later, with the piece or why there is none. */
   piece(request: PieceRequest, done: (answer: PieceAnswer) => void): void;
   /**
    * Looks repeatedly for the snapshot that `wanted` returns; calls `done` with the first that this node could start
@@ -94,7 +96,8 @@ export class SnapshotInstall {
   #done(machine: Machine): void {
     this.#restored = machine;
     const { appliedIndex: index, appliedTerm: term, timeMs, configuration } = machine;
-    this.#link.send({ type: 'restored', base: { index, term, timeMs }, configuration });
+    const snapshot = this.#installer?.loaded();
+    this.#link.send({ type: 'restored', base: { index, term, timeMs }, configuration, snapshot });
   }
 
   /** Ends the installation as consensus decided; returns the machine that takes over now, if it does. */

@@ -12,7 +12,10 @@ export interface ManifestReference {
   readonly sha256: string;
 }
 
-export function encodeReference({ manifestKey, manifestSha256 }: PublishedRecord): Uint8Array {
+export function encodeReference({
+  manifestKey,
+  manifestSha256,
+}: Pick<PublishedRecord, 'manifestKey' | 'manifestSha256'>): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ key: manifestKey, sha256: manifestSha256 }));
 }
 

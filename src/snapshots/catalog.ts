@@ -36,6 +36,12 @@ export function manifestKey(clusterId: string, index: number, attempt: string): 
   return snapshotFolder(clusterId, index, attempt) + MANIFEST;
 }
 
+/** Returns the key of a manifest, which lies beside its parts. */
+export function manifestKeyOf({ parts }: SnapshotManifest): string {
+  const key = parts[0]?.key ?? '';
+  return key.slice(0, key.lastIndexOf('/') + 1) + MANIFEST;
+}
+
 export function segmentKey(clusterId: string, firstIndex: number, lastIndex: number): string {
   return `${clusterFolder(clusterId)}log/${padded(firstIndex)}-${padded(lastIndex)}.segment`;
 }

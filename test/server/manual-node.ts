@@ -318,6 +318,7 @@ export class ManualNode {
         start: ({ index }, done) => void this.restores.push({ index, done: (result) => done(result as Machine) }),
         restore: ({ index }, done) => void this.restores.push({ index, done }),
         piece: (_request, done) => done({ absent: 'it has none' }),
+        loaded: () => undefined,
         confirm: (wanted, done) => void this.confirms.push({ wanted, find: (snapshot = wanted()) => done(snapshot) }),
       },
     });

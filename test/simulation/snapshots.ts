@@ -3,6 +3,7 @@
 // replaced need a snapshot.
 //
 // Invariant, so that a fault found is the product's: a stored snapshot is of a state that the log has had.
+import { must } from '../../src/base/assert.ts';
 import type { LogBase } from '../../src/base/log-base.ts';
 import type { SnapshotReference } from '../../src/base/interfaces/link.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -10,7 +11,7 @@ import { publishedText, type PublishedRecord } from '../../src/commands/publishi
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
-import { decodeReference } from '../../src/engine/snapshot-reference.ts';
+import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
 import type { Life } from './node.ts';
 import type { SeededBugs, Simulator } from './simulator.ts';
@@ -50,6 +51,7 @@ export class Snapshots {
   readonly #bugs: SeededBugs;
   #coveredIndex = 0;
   readonly profile: SnapshotProfile;
+  readonly #loaded = new WeakMap<Life, SnapshotReference>();
   readonly #stored = new Map<string, Stored>();
   /** The object store is unavailable until this time. */
   outageUntilMs = 0;
@@ -166,6 +168,7 @@ export class Snapshots {
     return {
       start: (base, done) => this.#start(life, base, done, later),
       restore: (snapshot, done) => later(() => done(this.#restore(life, snapshot))),
+      loaded: () => this.#loaded.get(life),
       piece: (_request, done) => later(() => done({ absent: 'there is one object store for all' })),
       confirm: (wanted, done) => {
         const look = (): void => {
@@ -233,6 +236,9 @@ export class Snapshots {
     const database = machine.keyspace.database(0);
     if (this.#bugs.snapshotsLose === 'key' && database.size > 0) database.remove(database.at(0));
     if (this.#bugs.snapshotsLose === 'published') machine.publishing.restore(undefined);
+    const [manifestKey] = must([...this.#stored].find(([, one]) => one === stored));
+    const reference = encodeReference({ manifestKey, manifestSha256: stored.digest.repeat(4) });
+    this.#loaded.set(life, { index: stored.index, term: machine.appliedTerm, reference });
     this.#sim.checker.restored(life, stored.index, stored.digest);
     this.#sim.faults.point(life.node, 'a snapshot is loaded');
     this.#sim.note(`node ${life.node.id} has loaded the snapshot at ${stored.index}`);

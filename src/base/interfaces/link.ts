@@ -61,9 +61,14 @@ export type EngineMessage =
   | { readonly type: 'published'; readonly snapshot: SnapshotReference }
   /**
    * Reports that the engine has restored a snapshot: the one that `restore` asked for, or the one that this node starts
-   * from. Answered by `installed`.
+   * from. Answered by `installed`. `snapshot` names it if followers can be given it too.
    */
-  | { readonly type: 'restored'; readonly base: LogBase; readonly configuration: ConfigurationAt | undefined }
+  | {
+      readonly type: 'restored';
+      readonly base: LogBase;
+      readonly configuration: ConfigurationAt | undefined;
+      readonly snapshot?: SnapshotReference | undefined;
+    }
   | { readonly type: 'restore-failed'; readonly index: number }
   | { readonly type: 'status'; readonly id: number }
   /** Answers `piece-asked`. */

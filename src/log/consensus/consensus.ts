@@ -295,6 +295,7 @@ export class Consensus {
         return;
       case 'restored':
         this.#restored(message.base, message.configuration);
+        if (message.snapshot !== undefined) this.#maintenance.loaded(message.snapshot);
         return;
       case 'restore-failed':
         this.#raft.restoreFailed(message.index);

@@ -52,6 +52,7 @@ const NO_NEED: Need = { id: 0, has: Infinity };
 export class LogCompactor {
   readonly #options: LogCompactorOptions;
   #published: SnapshotOffer | undefined;
+  #loaded: SnapshotOffer | undefined;
   /** Followers that started from a snapshot, and have not come near the log's end since. */
   readonly #starting = new Set<number>();
   #ticks = 0;
@@ -74,8 +75,24 @@ export class LogCompactor {
       return;
     }
     this.#published = offer;
-    this.#options.raft.offerSnapshot(offer);
+    this.#offer();
     this.#cut();
+  }
+
+  /** Handles a snapshot that this node has loaded, which may not be published. */
+  loaded(offer: SnapshotOffer): void {
+    this.#loaded = offer;
+    this.#offer();
+  }
+
+  /**
+   * Offers a snapshot that the log continues. The loaded one stands in until a publication is applied, since a node
+   * that holds at a record never gets that far.
+   */
+  #offer(): void {
+    const { log, raft } = this.#options;
+    const offer = [this.#published, this.#loaded].find((one) => one !== undefined && one.index >= log.base.index);
+    if (offer !== undefined) raft.offerSnapshot(offer);
   }
 
   tick(): void {

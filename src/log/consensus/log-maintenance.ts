@@ -47,6 +47,11 @@ export class LogMaintenance {
     this.#compactor.published(offer);
   }
 
+  /** Handles a snapshot that this node has loaded. */
+  loaded(offer: SnapshotOffer): void {
+    this.#compactor.loaded(offer);
+  }
+
   limit(bytesMax: number): void {
     this.#limit.bytesMax = bytesMax;
   }

@@ -99,6 +99,10 @@ export class FetchedSnapshots {
     return filesOf(path.join(folder, 'state'), path.join(folder, 'data'), this.#options.files);
   }
 
+  manifestBytes({ folder }: FetchedSnapshot): Promise<Uint8Array> {
+    return fs.promises.readFile(path.join(folder, MANIFEST));
+  }
+
   /** Removes what a log that begins behind `index` does not need, complete or not. */
   removeBefore(index: number): void {
     this.#removeUpTo(index - 1, () => true);

@@ -1,15 +1,17 @@
-// Gives peers pieces of the snapshots that this node has found complete since the log named them.
+// Gives peers pieces of the snapshots that this node has loaded, or found complete since the log named them.
 //
 // What must hold: a request gets only bytes of a noted manifest or its parts, or the newest reference. Offsets are
 // checked before anything is read.
+import { createHash } from 'node:crypto';
 import { copyBytes } from '../../base/bytes.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { NEWEST_SNAPSHOT, type PieceAnswer, type PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
-import { decodeReference, encodeNewest } from '../../engine/snapshot-reference.ts';
+import { decodeReference, encodeNewest, encodeReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
-import type { SnapshotManifest } from '../manifest.ts';
+import { manifestKeyOf } from '../catalog.ts';
+import { decodeManifest, type SnapshotManifest } from '../manifest.ts';
 import { partOf } from '../stored-snapshot.ts';
 
 /** Snapshots kept. Nobody fetches older ones, since the newest is offered. */
@@ -44,6 +46,16 @@ export class GivenSnapshots {
       if (this.#known.size <= KEPT) break;
       this.#known.delete(sha256);
     }
+  }
+
+  /** Notes a snapshot that this node found by itself, and returns its reference. */
+  noteFound(manifestBytes: Uint8Array, place: GivenPlace): SnapshotReference {
+    const manifest = decodeManifest(manifestBytes, 'the manifest of the loaded snapshot');
+    const manifestSha256 = createHash('sha256').update(manifestBytes).digest('hex');
+    const reference = encodeReference({ manifestKey: manifestKeyOf(manifest), manifestSha256 });
+    const snapshot = { index: manifest.index, term: manifest.term, reference };
+    this.note(snapshot, manifest, manifestBytes, place);
+    return snapshot;
   }
 
   /** Rejects if the place lacks bytes that it should have. */

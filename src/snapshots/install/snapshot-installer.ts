@@ -25,7 +25,7 @@ import type { SnapshotInstaller } from '../../engine/snapshot-install.ts';
 import { namedManifest } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { RdbStrings } from '../../store/rdb/strings.ts';
-import { readCatalog } from '../catalog.ts';
+import { manifestKeyOf, readCatalog } from '../catalog.ts';
 import { backoffMs } from '../change-signal.ts';
 import { SnapshotRestore } from '../machine-snapshot.ts';
 import { decodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest, type SnapshotPart } from '../manifest.ts';
@@ -34,7 +34,7 @@ import { RestoreFile, type RestoreMeta } from '../restore-files.ts';
 import { assertNamed, partOf, soundSnapshots, type SnapshotFacts, type SnapshotSource } from '../stored-snapshot.ts';
 import { LocalSums } from './byte-sums.ts';
 import { FetchedSnapshots, type FetchedNow, type FetchedSnapshot } from './fetched-snapshots.ts';
-import { GivenSnapshots } from './given-snapshots.ts';
+import { GivenSnapshots, type GivenPlace } from './given-snapshots.ts';
 import { restoredOffer } from './restored-offer.ts';
 import { filesOf, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
 
@@ -74,6 +74,8 @@ interface Candidate {
   readonly facts: SnapshotFacts;
   readonly from: string;
   readonly source: SnapshotSource;
+  /** Returns what peers need to fetch it; absent for `restore/`, which is offered only when a peer asks. */
+  readonly forPeers?: () => Promise<readonly [manifest: Uint8Array, place: GivenPlace]>;
   /** Called after an attempt to load. */
   readonly tried?: (isLoaded: boolean) => void;
 }
@@ -86,10 +88,15 @@ export class StoredSnapshots implements SnapshotInstaller {
   /** Facts of `restore/` once this process has loaded it: it is sound and may be offered to peers. */
   #restored: RestoreMeta | undefined;
   #offering: Promise<void> | undefined;
+  #loaded: SnapshotReference | undefined;
 
   constructor(options: InstallerOptions) {
     this.#options = options;
     this.#fetched = new FetchedSnapshots({ ...options, pieces: options.pieces });
+  }
+
+  loaded(): SnapshotReference | undefined {
+    return this.#loaded;
   }
 
   piece(request: PieceRequest, done: (answer: PieceAnswer) => void): void {
@@ -257,9 +264,8 @@ export class StoredSnapshots implements SnapshotInstaller {
     try {
       const store = await this.#openStore();
       const catalog = store === undefined ? undefined : await readCatalog(store, this.#options.clusterId);
-      for (const { manifest, folder } of catalog === undefined ? [] : soundSnapshots(catalog)) {
-        if (manifest.index >= base.index)
-          found.push({ facts: manifest, from: folder, source: this.#objects(store!, manifest, Infinity) });
+      for (const { manifest } of catalog === undefined ? [] : soundSnapshots(catalog)) {
+        if (manifest.index >= base.index) found.push(this.#storedCandidate(store!, manifest, Infinity));
       }
     } catch (thrown) {
       faults.push(errorText(thrown));
@@ -270,7 +276,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   async #named(snapshot: SnapshotReference): Promise<Machine> {
     try {
       const { store, manifest, key } = await this.#manifestOf(snapshot);
-      return await this.#load({ facts: manifest, from: key, source: this.#objects(store, manifest, ATTEMPTS) });
+      return await this.#load({ ...this.#storedCandidate(store, manifest, ATTEMPTS), from: key });
     } catch (thrown) {
       if (!this.#isElsewhere(thrown)) throw thrown;
       this.#options.logger.info(
@@ -285,11 +291,31 @@ export class StoredSnapshots implements SnapshotInstaller {
     return this.#load(this.#fetchedCandidate(await this.#fetch(snapshot)));
   }
 
+  #storedCandidate(store: ObjectStore, manifest: SnapshotManifest, attempts: number): Candidate {
+    const key = manifestKeyOf(manifest);
+    return {
+      facts: manifest,
+      from: key.slice(0, key.lastIndexOf('/') + 1),
+      source: this.#objects(store, manifest, attempts),
+      forPeers: async () => [await readObject(store, key), { store }],
+    };
+  }
+
+  #fetchedPlace({ folder }: FetchedSnapshot): GivenPlace {
+    return { state: path.join(folder, 'state'), data: path.join(folder, 'data'), files: this.#options.files };
+  }
+
   #fetchedCandidate(one: FetchedSnapshot): Candidate {
     const tried = (isLoaded: boolean): void => {
       if (!isLoaded) this.#fetched.doubt(one);
     };
-    return { facts: one.meta, from: one.folder, source: this.#fetched.source(one), tried };
+    return {
+      facts: one.meta,
+      from: one.folder,
+      source: this.#fetched.source(one),
+      tried,
+      forPeers: async () => [await this.#fetched.manifestBytes(one), this.#fetchedPlace(one)],
+    };
   }
 
   /** Returns whether a peer may have the snapshot, which is missing here. */
@@ -303,11 +329,7 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   async #fetch(snapshot: SnapshotReference): Promise<FetchedNow> {
     const fetched = await this.#fetched.fetch(snapshot);
-    this.#given.note(snapshot, fetched.manifest, fetched.manifestBytes, {
-      state: path.join(fetched.folder, 'state'),
-      data: path.join(fetched.folder, 'data'),
-      files: this.#options.files,
-    });
+    this.#given.note(snapshot, fetched.manifest, fetched.manifestBytes, this.#fetchedPlace(fetched));
     return fetched;
   }
 
@@ -337,10 +359,22 @@ export class StoredSnapshots implements SnapshotInstaller {
     try {
       const machine = await this.#loadSumming(candidate, sums);
       isLoaded = true;
+      this.#loaded = await this.#giveToPeers(candidate);
       return machine;
     } finally {
       sums.close();
       candidate.tried?.(isLoaded);
+    }
+  }
+
+  async #giveToPeers({ forPeers, from }: Candidate): Promise<SnapshotReference | undefined> {
+    if (forPeers === undefined) return undefined;
+    try {
+      const [manifestBytes, place] = await forPeers();
+      return this.#given.noteFound(manifestBytes, place);
+    } catch (thrown) {
+      this.#options.logger.warn({ from, reason: errorText(thrown) }, 'the loaded snapshot cannot be given to peers');
+      return undefined;
     }
   }
 

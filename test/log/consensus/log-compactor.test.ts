@@ -91,6 +91,17 @@ describe('the log is cut', () => {
     expect(cuts).toEqual([500, 900]);
   });
 
+  test('not for a snapshot that was only loaded, which is offered until the log continues a published one', () => {
+    const { cuts, offers, state, published, look, keeper } = make({});
+    state.base = 300;
+    keeper.loaded({ index: 500, term: 1, reference: new Uint8Array(1) });
+    published(200);
+    look();
+    expect([cuts, offers]).toEqual([[], [500, 500]]);
+    published(400);
+    expect(offers.at(-1)).toBe(400);
+  });
+
   test('not beyond what is on this disk', () => {
     const { cuts, state, published, look } = make({ persisted: 300 });
     published(500);

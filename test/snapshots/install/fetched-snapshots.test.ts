@@ -135,7 +135,7 @@ class World {
     await this.store.put(key, [bytes]);
     const { index, term, digest } = manifest;
     const sha256 = createHash('sha256').update(bytes).digest('hex');
-    const reference = encodeReference({ index, term, manifestKey: key, manifestSha256: sha256, digest, timeMs: 1 });
+    const reference = encodeReference({ manifestKey: key, manifestSha256: sha256 });
     const taken = { index, term, digest, key, sha256, reference, manifest };
     this.peers.given.note(taken, manifest, bytes, { store: this.store });
     return taken;

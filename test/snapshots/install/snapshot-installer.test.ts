@@ -7,10 +7,15 @@ import { OperationalError } from '../../../src/base/errors.ts';
 import type { LogBase } from '../../../src/base/log-base.ts';
 import type { ByteSums } from '../../../src/base/interfaces/byte-sums.ts';
 import type { SnapshotReference } from '../../../src/base/interfaces/link.ts';
-import type { GetOptions, ObjectBody, ObjectStore } from '../../../src/base/interfaces/object-store.ts';
+import {
+  readObject,
+  type GetOptions,
+  type ObjectBody,
+  type ObjectStore,
+} from '../../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
-import { encodeReference } from '../../../src/engine/snapshot-reference.ts';
+import { encodeReference, namedManifest } from '../../../src/engine/snapshot-reference.ts';
 import { DataFiles } from '../../../src/log/disk/data-files.ts';
 import { LogKeys } from '../../../src/log/disk/log-keys.ts';
 import { NodeClock } from '../../../src/platform/node-clock.ts';
@@ -104,7 +109,7 @@ class World {
       index,
       term,
       digest,
-      reference: encodeReference({ index, term, manifestKey: key, manifestSha256, digest, timeMs: 1 }),
+      reference: encodeReference({ manifestKey: key, manifestSha256 }),
     };
   }
 
@@ -145,6 +150,19 @@ describe('a node starts', () => {
     world.store.damage(`cluster-c/snapshots/${String(second.index).padStart(16, '0')}-${ATTEMPT}/data.rdb`, 500);
     const machine = await world.started(at(first.index));
     expect([machine.appliedIndex, digestText(machine.digest())]).toEqual([first.index, first.digest]);
+  });
+
+  test('and gives peers the snapshot that it found, before the log has published it', async () => {
+    const world = new World();
+    world.log.write(40);
+    const { index, term, reference } = await world.snapshot();
+    await world.started(at(index));
+    expect(world.installer.loaded()).toEqual({ index, term, reference });
+    const { key, sha256 } = namedManifest(reference);
+    const request = { manifestKey: key, manifestSha256: sha256, part: 'data', from: 0, bytesMax: 2 ** 20 } as const;
+    const answer = await new Promise((resolve) => world.installer.piece(request, resolve));
+    const file = await readObject(world.store, key.replace('manifest.json', 'data.rdb'));
+    expect(answer).toEqual({ bytes: Uint8Array.from(file), totalBytes: file.length });
   });
 
   test('from restore/ where nothing newer is in the store, or the store fails, or there is none', async () => {
@@ -340,12 +358,8 @@ describe('a snapshot that the log says is published', () => {
     const madeUp = (manifestKey: string, sha = 'ab'.repeat(32)): SnapshotReference => ({
       ...snapshot,
       reference: encodeReference({
-        index: snapshot.index,
-        term: 1,
         manifestKey,
         manifestSha256: sha,
-        digest: '0'.repeat(16),
-        timeMs: 1,
       }),
     });
     world.log.write(30);
