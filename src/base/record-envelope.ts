@@ -16,6 +16,8 @@ export const REFUSED_KIND = 8;
 export const SERVES_NOBODY = 0x80;
 /** Flag in a record's protocol byte: an id of HOLDFAST ONCE, with a byte for its length, precedes the payload. */
 export const HAS_ID = 0x80;
+/** Flag in a record's protocol byte: another shard sent it. It is bit 14 of the user's number. */
+export const OF_SHARD = 0x40;
 /**
  * Added to a record's number while, after the record, clients that waited for its data are served. If the node ends
  * then, one of their commands was the cause.
@@ -43,6 +45,10 @@ export function payloadAt(bytes: Uint8Array, start: number): number {
   return (bytes[start + 5]! & HAS_ID) === 0 ? behind : behind + 1 + bytes[behind]!;
 }
 
+/** Returns the user's number of the record at `start`. */
+export const userAt = (bytes: Uint8Array, start: number): number =>
+  ((bytes[start + 10]! | (bytes[start + 11]! << 8)) >>> 2) | ((bytes[start + 5]! & OF_SHARD) << 8);
+
 export const recordPayload = (record: Uint8Array): Uint8Array => record.subarray(payloadAt(record, 0));
 
 /** Description of a record for operators. */
@@ -61,7 +67,7 @@ export function describeRecord(record: Uint8Array): RecordDescription {
   const name = /^\*\d{1,9}\r\n\$\d{1,9}\r\n([\w.-]{1,32})\r/.exec(head)?.[1] ?? '?';
   return {
     command: record[4] === COMMAND ? name.toLowerCase() : 'exec',
-    user: (record[10]! | (record[11]! << 8)) >>> 2,
+    user: userAt(record, 0),
     bytes: record.length,
   };
 }

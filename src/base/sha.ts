@@ -1,5 +1,5 @@
 // SHA-1 and SHA-256. Both are functions of their argument alone, so replicated code may use them.
-import { hash } from 'node:crypto';
+import { createHmac, hash } from 'node:crypto';
 
 export const SHA1_BYTES = 20;
 
@@ -11,3 +11,6 @@ export const sha1Hex = (text: string): string => hash('sha1', Buffer.from(text, 
 
 /** Hashes a text with one character per byte. */
 export const sha256Hex = (text: string): string => hash('sha256', Buffer.from(text, 'latin1'));
+
+/** Returns the HMAC-SHA-256 of a text. */
+export const hmacHex = (key: string, text: string): string => createHmac('sha256', key).update(text).digest('hex');

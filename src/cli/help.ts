@@ -1,5 +1,6 @@
 // Help texts: the overview of all commands, and the details for `holdfast COMMAND --help`.
 import { VERSION } from '../node/version.ts';
+import { shardsHelp } from './shards/help.ts';
 
 const FILE = `FILE has the syntax of redis.conf. config/holdfast.conf describes every directive and its default.
 --directive value on the command line overrides FILE. --include PATH reads another file.`;
@@ -25,12 +26,14 @@ interface Command {
 
 const COMMANDS = {
   local: {
-    usage: ['[--nodes N] [--port P] [--dir D] [--tls] [--directive value ...]'],
+    usage: ['[--nodes N] [--shards S] [--port P] [--dir D] [--tls] [--directive value ...]'],
     summary: 'run a cluster on this machine, for trials and development',
     text: `Starts N nodes as separate processes, reports when they are ready, restarts a node that is killed or fails, and stops
 them all on Ctrl-C. The first start creates the data directories; later starts reuse them.
 
   --nodes N             1 to 7 nodes (3)
+  --shards S            S shards of N nodes each, with equal parts of the slots, for clients in cluster mode (none). A higher
+                        number at a later start adds shards without slots
   --port P              client ports P, P+1, … (6379); peer ports are 10000 higher; 0: any free ports
   --dir D               the data (./data): a directory for each node, and their snapshots
   --tls                 clients and nodes use TLS, with certificates from a CA that is created in D/tls
@@ -289,6 +292,7 @@ guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run
                         OTHER_PORT and OTHER_HOST the next one
   --report HISTORY      write report.html and run.sqlite for a run's history.jsonl, next to it`,
   },
+  shards: shardsHelp(TARGET),
   version: { usage: [''], summary: 'print the release', text: '' },
 } as const satisfies Record<string, Command>;
 

@@ -6,6 +6,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
+import { demandShards, LOCAL_SHARDS_MAX, planShards, shardName } from './embedded/local-shards.ts';
 import { planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
 
 const READY_MS_MAX = 60_000;
@@ -27,9 +28,11 @@ function wholeNumber(text: string | undefined, fallback: number, name: string, m
 export async function local(words: readonly string[]): Promise<void> {
   const args = [...words];
   const nodes = wholeNumber(takeOption(args, 'nodes'), 3, 'nodes', 1, 7);
-  const wanted = wholeNumber(takeOption(args, 'port'), 6379, 'port', 0, 65_535 - PEER_PORT_OFFSET - nodes);
+  const shards = wholeNumber(takeOption(args, 'shards'), 0, 'shards', 1, LOCAL_SHARDS_MAX);
+  const all = nodes * Math.max(shards, 1);
+  const wanted = wholeNumber(takeOption(args, 'port'), 6379, 'port', 0, 65_535 - PEER_PORT_OFFSET - all);
   const dir = path.resolve(takeOption(args, 'dir') ?? './data');
-  const port = wanted === 0 ? await freePorts(nodes) : wanted;
+  const port = wanted === 0 ? await freePorts(all) : wanted;
   const tls = takeFlag(args, 'tls') ? localTlsIn(dir) : undefined;
   const tlsPort = args.includes('--tls-port') ? Number(args[args.indexOf('--tls-port') + 1]) : port;
   const directives = [
@@ -43,10 +46,12 @@ export async function local(words: readonly string[]): Promise<void> {
     ...(tls === undefined || tlsPort !== port ? [] : ['--port', '0', '--tls-port', String(port)]),
     ...args,
   ];
-  const plans = planNodes({ dir, nodes, port, snapshots: true, directives });
+  const cluster = { dir, nodes, port, snapshots: true, directives };
+  demandShards(dir, shards);
+  const plans = shards === 0 ? planNodes(cluster) : planShards(cluster, shards, tlsPort);
   const httpPorts = plans.map(({ httpPort }) => httpPort).filter((one) => one !== 0);
   // Another program on a port could be taken for a node.
-  const busy = [...(await busyPorts(port, nodes)), ...(await takenOf(httpPorts))];
+  const busy = [...(await busyPorts(port, all)), ...(await takenOf(httpPorts))];
   if (busy.length > 0) {
     const which = busy.length === 1 ? `port ${busy[0]} is` : `ports ${busy.join(', ')} are`;
     throw new OperationalError(
@@ -55,7 +60,7 @@ export async function local(words: readonly string[]): Promise<void> {
         '(0: any free ports)',
     );
   }
-  makeDirectory(dir);
+  for (const { name } of plans) makeDirectory(path.dirname(path.join(dir, name)));
   if (tls !== undefined) makeLocalTls(dir, Date.now());
   const running = new LocalNodes();
   const started = plans.map((plan) => running.start(plan));
@@ -66,17 +71,28 @@ export async function local(words: readonly string[]): Promise<void> {
     process.stderr.write(`holdfast: not ready: ${late.join('; ')}; see the log above\n`);
     return;
   }
-  const addresses = plans.map((plan) => `127.0.0.1:${plan.port}`).join('  ');
+  const cli = shards === 0 ? 'redis-cli' : 'redis-cli -c';
   process.stdout.write(
-    `\nholdfast: ready. ${nodes === 1 ? 'One node' : `${nodes} nodes`}, any of which takes reads and writes:\n` +
-      `    ${addresses}\n` +
-      (tls === undefined ? `    redis-cli -p ${port}\n` : tlsHint(tls, tlsPort)) +
+    `\nholdfast: ready. ${nodesText(plans, shards)}` +
+      (tls === undefined ? `    ${cli} -p ${port}\n` : tlsHint(cli, tls, tlsPort)) +
       (httpPorts.length === 0
         ? ''
         : `The console for browsers is at http://127.0.0.1:${httpPorts[0]}\n` +
           `Metrics for Prometheus are at http://127.0.0.1:${httpPorts[0]}/metrics${httpPorts.length === 1 ? '' : ` and ports ${httpPorts.slice(1).join(', ')}`}.\n`) +
-      `Data are in ${dir}. Ctrl-C stops ${nodes === 1 ? 'it' : 'all'} cleanly.\n\n`,
+      `Data are in ${dir}. Ctrl-C stops ${all === 1 ? 'it' : 'all'} cleanly.\n\n`,
   );
+}
+
+function nodesText(plans: readonly NodePlan[], shards: number): string {
+  const addresses = plans.map((plan) => `127.0.0.1:${plan.port}`);
+  const nodes = plans.length / Math.max(shards, 1);
+  if (shards === 0)
+    return `${nodes === 1 ? 'One node' : `${nodes} nodes`}, any of which takes reads and writes:\n    ${addresses.join('  ')}\n`;
+  const lines = Array.from(
+    { length: shards },
+    (_, i) => `    ${shardName(i)}: ${addresses.slice(i * nodes, (i + 1) * nodes).join('  ')}\n`,
+  );
+  return `${shards === 1 ? 'One shard' : `${shards} shards`}, for clients in cluster mode:\n${lines.join('')}`;
 }
 
 /**
@@ -143,9 +159,9 @@ class LocalNodes {
 
 const quoted = (file: string): string => (/^[\w./-]+$/.test(file) ? file : `'${file.replaceAll("'", "'\\''")}'`);
 
-function tlsHint({ ca, clientCert, clientKey }: LocalTls, port: number): string {
+function tlsHint(cli: string, { ca, clientCert, clientKey }: LocalTls, port: number): string {
   return (
-    `    redis-cli -p ${port} --tls --cacert ${quoted(ca)}\n` +
+    `    ${cli} -p ${port} --tls --cacert ${quoted(ca)}\n` +
     `Clients trust ${ca}; the client certificate and key are ${clientCert} and ${clientKey}.\n`
   );
 }

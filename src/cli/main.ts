@@ -60,6 +60,9 @@ async function run(argv: readonly string[]): Promise<void> {
       await { addnode: addNode, members, movenode: moveNode, removenode: removeNode }[command](args);
       return;
     }
+    case 'shards':
+      await (await import('./shards/command.ts')).shardsCommand(args);
+      return;
     case 'snapshotter': {
       const { file, directives } = split(args);
       await (await import('../node/snapshotter-process.ts')).snapshotter(file, directives);

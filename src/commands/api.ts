@@ -10,7 +10,7 @@ import type { MemoryFigures } from './memory.ts';
 import type { Migration } from './migrate.ts';
 import type { PublishedRecord } from './publishing.ts';
 import type { ReplicaApi } from './replication.ts';
-import type { RoleApi, ShardApi } from './shard.ts';
+import type { OtherShardsApi, RoleApi, ShardApi } from './shard.ts';
 import type { CommandTable } from './table.ts';
 import type {
   CommandHistogram,
@@ -83,6 +83,8 @@ export interface SessionApi {
   readonly id: number;
   readonly info: ClientInfo;
   authenticated: boolean;
+  /** The client is a node of another shard. */
+  readonly isShard: boolean;
   name: string;
   db: number;
   /** Also changes the reply that is being written: HELLO answers in the new version. */
@@ -360,6 +362,8 @@ export interface ServerApi {
   readonly config: ConfigApi;
   readonly debug: DebugApi;
   readonly group: GroupApi;
+  /** Undefined unless this cluster is a shard. */
+  readonly otherShards: OtherShardsApi | undefined;
   readonly pause: PauseApi;
   readonly pubsub: PubSubApi;
   readonly replicas: ReplicaApi<SessionApi>;

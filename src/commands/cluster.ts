@@ -1,9 +1,9 @@
-// CLUSTER and ASKING, for clients in cluster mode: the members are one shard with all slots, and the leader is its
-// master. Every node accepts commands over several slots. Raft decides on leader and members, so nothing can be changed
-// here.
+// CLUSTER and ASKING, for clients in cluster mode. Each shard's leader is its master; a cluster without shards is one
+// shard with all slots. Raft decides on leader and members, and the logs on slots, so nothing can be changed here.
 //
 // What must hold: a client that asks while there is no leader gets the next one, since libraries ask only once, when a
 // connection breaks.
+import { slotCount, slotRangesText } from '../base/slot-ranges.ts';
 import type { Reply } from '../resp/reply.ts';
 import { replyHelp, replyUnknownSubcommand, integerOrReply } from './connection.ts';
 import type { CommandContext } from './context.ts';
@@ -36,7 +36,7 @@ const HELP = [
   'REPLICAS <node-id>',
   '    The replicas of the master.',
   'SHARDS',
-  '    The shard: its slots and its nodes.',
+  '    The shards: their slots and their nodes.',
   'SLOT-STATS (SLOTSRANGE <first> <last> | ORDERBY <metric> [LIMIT <count>] [ASC|DESC])',
   "    The keys of slots, and what this node's clients spend on them.",
   'SLOTS',
@@ -50,12 +50,13 @@ const inCluster =
     else context.reply.error(DISABLED);
   };
 
-const ofShard = (write: (reply: Reply, shard: Shard, argument: string) => void): Handler =>
+/** `write` gets this node's shard first. */
+const ofShards = (write: (reply: Reply, shards: readonly Shard[], argument: string) => void): Handler =>
   inCluster(({ args, server, session }) => {
     const argument = args.count > 2 ? args.latin1(2) : '';
     session.defer((finish) => {
-      server.shards.look(session, 'next', (shard) => {
-        write(session.deferredReply, shard, argument);
+      server.shards.lookAtAll(session, (shards) => {
+        write(session.deferredReply, shards, argument);
         finish();
       });
     });
@@ -63,41 +64,45 @@ const ofShard = (write: (reply: Reply, shard: Shard, argument: string) => void):
 
 const nodesOf = ({ master, replicas }: Shard): ShardNode[] => [master, ...replicas];
 
-function slots(reply: Reply, shard: Shard): void {
-  const serving = nodesOf(shard).filter((node) => node.isMaster || node.health === 'online');
-  reply.array(1);
-  reply.array(2 + serving.length);
-  reply.integer(0);
-  reply.integer(SLOTS - 1);
-  for (const { host, port, id } of serving) {
-    reply.array(4);
-    reply.bulkText(host);
-    reply.integer(port);
-    reply.bulkText(id);
-    reply.array(0);
+function slots(reply: Reply, all: readonly Shard[]): void {
+  const ranges = all.flatMap((shard) => shard.slots.map(([first, last]) => ({ first, last, shard })));
+  reply.array(ranges.length);
+  for (const { first, last, shard } of ranges.sort((a, b) => a.first - b.first)) {
+    const serving = nodesOf(shard).filter((node) => node.isMaster || node.health === 'online');
+    reply.array(2 + serving.length);
+    reply.integer(first);
+    reply.integer(last);
+    for (const { host, port, id } of serving) {
+      reply.array(4);
+      reply.bulkText(host);
+      reply.integer(port);
+      reply.bulkText(id);
+      reply.array(0);
+    }
   }
 }
 
-function shards(reply: Reply, shard: Shard): void {
-  reply.array(1);
-  reply.map(2);
-  reply.bulkText('slots');
-  reply.array(2);
-  reply.integer(0);
-  reply.integer(SLOTS - 1);
-  reply.bulkText('nodes');
-  const nodes = nodesOf(shard);
-  reply.array(nodes.length);
-  for (const { id, host, plainPort, tlsPort, isMaster, matchIndex, health } of nodes) {
-    replyFields(reply, [
-      ['id', id],
-      ...portsOf(plainPort, tlsPort),
-      ['ip', host],
-      ['endpoint', host],
-      ['role', isMaster ? 'master' : 'replica'],
-      ['replication-offset', Math.max(0, matchIndex)],
-      ['health', health],
-    ]);
+function shards(reply: Reply, all: readonly Shard[]): void {
+  reply.array(all.length);
+  for (const shard of all) {
+    reply.map(2);
+    reply.bulkText('slots');
+    reply.array(2 * shard.slots.length);
+    for (const slot of shard.slots.flat()) reply.integer(slot);
+    reply.bulkText('nodes');
+    const nodes = nodesOf(shard);
+    reply.array(nodes.length);
+    for (const { id, host, plainPort, tlsPort, isMaster, matchIndex, health } of nodes) {
+      replyFields(reply, [
+        ['id', id],
+        ...portsOf(plainPort, tlsPort),
+        ['ip', host],
+        ['endpoint', host],
+        ['role', isMaster ? 'master' : 'replica'],
+        ['replication-offset', Math.max(0, matchIndex)],
+        ['health', health],
+      ]);
+    }
   }
 }
 
@@ -107,28 +112,37 @@ const portsOf = (plain: number, tls: number): (readonly [string, number])[] => [
 ];
 
 /** Returns a line of CLUSTER NODES. */
-function nodeLine({ epoch, master }: Shard, { id, host, port, peerPort, isSelf, isMaster, health }: ShardNode): string {
+function nodeLine(shard: Shard, { id, host, port, peerPort, isSelf, isMaster, health }: ShardNode): string {
+  const { epoch, master } = shard;
   const flags = [
     ...(isSelf ? ['myself'] : []),
     isMaster ? 'master' : 'slave',
     ...(health === 'fail' ? ['fail'] : []),
   ].join(',');
   const link = health === 'fail' ? 'disconnected' : 'connected';
-  return `${id} ${host}:${port}@${peerPort} ${flags} ${isMaster ? '-' : master.id} 0 0 ${epoch} ${link}${isMaster ? ` 0-${SLOTS - 1}` : ''}`;
+  const owned = isMaster && shard.slots.length > 0 ? ` ${slotRangesText(shard.slots)}` : '';
+  return `${id} ${host}:${port}@${peerPort} ${flags} ${isMaster ? '-' : master.id} 0 0 ${epoch} ${link}${owned}`;
 }
 
-function info(reply: Reply, shard: Shard): void {
-  const [ok, failed] = shard.isLed ? [SLOTS, 0] : [0, SLOTS];
+function nodes(reply: Reply, all: readonly Shard[]): void {
+  reply.verbatim(all.flatMap((shard) => nodesOf(shard).map((node) => `${nodeLine(shard, node)}\n`)).join(''), 'txt');
+}
+
+/** The state stays ok while another shard is down: libraries would not use the rest otherwise. */
+function info(reply: Reply, all: readonly Shard[]): void {
+  const own = all[0]!;
+  const slotsIn = (some: readonly Shard[]): number => slotCount(some.flatMap((shard) => shard.slots));
+  const [assigned, ok] = [slotsIn(all), slotsIn(all.filter(({ isLed }) => isLed))];
   const fields: ReadonlyArray<readonly [string, string | number]> = [
-    ['cluster_state', shard.isLed ? 'ok' : 'fail'],
-    ['cluster_slots_assigned', SLOTS],
+    ['cluster_state', own.isLed && assigned === SLOTS ? 'ok' : 'fail'],
+    ['cluster_slots_assigned', assigned],
     ['cluster_slots_ok', ok],
     ['cluster_slots_pfail', 0],
-    ['cluster_slots_fail', failed],
-    ['cluster_known_nodes', 1 + shard.replicas.length],
-    ['cluster_size', 1],
-    ['cluster_current_epoch', shard.epoch],
-    ['cluster_my_epoch', shard.epoch],
+    ['cluster_slots_fail', assigned - ok],
+    ['cluster_known_nodes', all.flatMap(nodesOf).length],
+    ['cluster_size', all.filter((shard) => shard.slots.length > 0).length],
+    ['cluster_current_epoch', all.reduce((highest, { epoch }) => Math.max(highest, epoch), 0)],
+    ['cluster_my_epoch', own.epoch],
     ['cluster_stats_messages_sent', 0],
     ['cluster_stats_messages_received', 0],
     ['total_cluster_links_buffer_limit_exceeded', 0],
@@ -136,16 +150,19 @@ function info(reply: Reply, shard: Shard): void {
   reply.verbatim(fields.map(([name, value]) => `${name}:${value}\r\n`).join(''), 'txt');
 }
 
-function replicas(reply: Reply, shard: Shard, of: string): void {
-  const node = nodesOf(shard).find(({ id }) => id === of.toLowerCase());
-  if (node === undefined) return reply.error(`ERR Unknown node ${of.slice(0, 128)}`);
-  if (!node.isMaster) return reply.error('ERR The specified node is not a master');
+function replicas(reply: Reply, all: readonly Shard[], of: string): void {
+  const id = of.toLowerCase();
+  const shard = all.find((each) => nodesOf(each).some((node) => node.id === id));
+  if (shard === undefined) return reply.error(`ERR Unknown node ${of.slice(0, 128)}`);
+  if (shard.master.id !== id) return reply.error('ERR The specified node is not a master');
   reply.array(shard.replicas.length);
   for (const replica of shard.replicas) reply.bulkText(nodeLine(shard, replica));
 }
 
-function links(reply: Reply, shard: Shard): void {
-  const connected = nodesOf(shard).filter(({ isSelf, health }) => !isSelf && health !== 'fail');
+function links(reply: Reply, all: readonly Shard[]): void {
+  const connected = all
+    .flatMap((shard, i) => (i === 0 ? nodesOf(shard) : [shard.master]))
+    .filter(({ isSelf, health }) => !isSelf && health !== 'fail');
   reply.array(connected.length);
   for (const { id } of connected) {
     replyFields(reply, [
@@ -242,18 +259,19 @@ const changes = CHANGES.map(([name, arity, since, usage]) =>
     flags: changeFlags(name),
     since,
     summary: 'Refused: members come and go by HOLDFAST ADDNODE and REMOVENODE, the leadership by HOLDFAST TRANSFER',
-    handler: inCluster(({ reply }) =>
+    handler: inCluster(({ reply, server }) => {
+      const slotsAre = server.otherShards === undefined ? 'one shard has all slots' : 'holdfast shards moves slots';
       reply.error(
-        `ERR CLUSTER ${name.toUpperCase()} is not used by Holdfast: one shard has all slots; see HOLDFAST ADDNODE, REMOVENODE and TRANSFER`,
-      ),
-    ),
+        `ERR CLUSTER ${name.toUpperCase()} is not used by Holdfast: ${slotsAre}; see HOLDFAST ADDNODE, REMOVENODE and TRANSFER`,
+      );
+    }),
   }),
 );
 
 export const clusterCommands: readonly CommandSpec[] = [
   command('cluster', {
     arity: -2,
-    summary: 'The members as a Redis Cluster of one shard',
+    summary: 'The nodes as a Redis Cluster',
     complexity: 'Depends on subcommand.',
     handler: replyUnknownSubcommand,
     subcommands: [
@@ -297,7 +315,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         arity: 2,
         flags: ['stale'],
         summary: 'The state of the cluster',
-        handler: ofShard(info),
+        handler: ofShards(info),
       }),
       command('keyslot', {
         usage: 'key:string',
@@ -314,7 +332,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         summary: "This node's connections to the others",
         complexity: perNode,
-        handler: ofShard(links),
+        handler: ofShards(links),
       }),
       command('myid', {
         arity: 2,
@@ -337,14 +355,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['stale'],
         summary: 'The nodes, a line each',
         complexity: perNode,
-        handler: ofShard((reply, shard) =>
-          reply.verbatim(
-            nodesOf(shard)
-              .map((node) => `${nodeLine(shard, node)}\n`)
-              .join(''),
-            'txt',
-          ),
-        ),
+        handler: ofShards(nodes),
       }),
       command('replicas', {
         usage: 'node-id',
@@ -352,22 +363,22 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['admin', 'stale'],
         since: '5.0.0',
         summary: 'The replicas of the master',
-        handler: ofShard(replicas),
+        handler: ofShards(replicas),
       }),
       command('shards', {
         arity: 2,
         flags: ['stale'],
         since: '7.0.0',
-        summary: 'The shard: its slots and its nodes',
+        summary: 'The shards: their slots and their nodes',
         complexity: perNode,
-        handler: ofShard(shards),
+        handler: ofShards(shards),
       }),
       command('slaves', {
         usage: 'node-id',
         arity: 3,
         flags: ['admin', 'stale'],
         summary: 'The replicas of the master',
-        handler: ofShard(replicas),
+        handler: ofShards(replicas),
       }),
       command('slot-stats', {
         usage: '(SLOTSRANGE start-slot:int end-slot:int|ORDERBY metric [LIMIT limit:int] [ASC|DESC])',
@@ -385,7 +396,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         flags: ['stale'],
         summary: 'The slots, and who has them',
         complexity: perNode,
-        handler: ofShard(slots),
+        handler: ofShards(slots),
       }),
     ],
   }),
@@ -394,7 +405,7 @@ export const clusterCommands: readonly CommandSpec[] = [
     insideExec: 'queue',
     flags: ['fast'],
     categories: ['connection'],
-    summary: 'Taken for compatibility: no slot ever moves',
+    summary: 'Taken for compatibility: no node answers ASK',
     ahead: true,
     handler: inCluster(({ reply }) => reply.ok()),
   }),

@@ -8,6 +8,7 @@ import { MEMBERS_HELP, memberSubcommands } from './members.ts';
 import { onceCommand } from './once.ts';
 import type { ReadConsistency } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
+import { SHARDS_HELP, shardSubcommands } from './shard-commands.ts';
 import { snapshotSubcommands } from './snapshots.ts';
 import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 
@@ -37,6 +38,7 @@ const HELP = [
   'PUBLISH <index> <term> <manifest> <sha256> <digest>',
   '    Have the log record a snapshot (for the snapshotter).',
   ...MEMBERS_HELP.slice(2, 4),
+  ...SHARDS_HELP,
   'SNAPSHOTS',
   '    The published snapshot, and what the snapshotter does.',
   'SNAPSHOTTER <json>',
@@ -174,6 +176,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
       changesSubcommand,
       ...memberSubcommands,
       ...importSubcommands,
+      ...shardSubcommands,
       ...snapshotSubcommands,
       command('transfer', {
         usage: '[node]',

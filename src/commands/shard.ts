@@ -1,4 +1,5 @@
-// Members as clients of Redis Cluster and Redis Sentinel see them: one shard, with the leader as its master.
+// Members as clients of Redis Cluster and Redis Sentinel see them: a shard, with the leader as its master.
+import type { SlotRange } from '../base/slot-ranges.ts';
 
 export interface ShardNode {
   /** 40 hex digits: unique, and the same on every node. */
@@ -27,6 +28,7 @@ export interface Shard {
   readonly isLed: boolean;
   readonly master: ShardNode;
   readonly replicas: readonly ShardNode[];
+  readonly slots: readonly SlotRange[];
 }
 
 /** Values of `redis_mode` in INFO. */
@@ -52,4 +54,20 @@ export interface ShardApi {
    * wait for a leader. last: calls back at once, if need be with the last leader.
    */
   look(session: { readonly id: number }, leader: 'next' | 'last', done: (shard: Shard) => void): void;
+  /** Calls back with all shards, this one first, once those that are electing a leader have one, or after a long wait. */
+  lookAtAll(session: { readonly id: number }, done: (shards: readonly Shard[]) => void): void;
 }
+
+export interface OtherShardsApi {
+  readonly logins: {
+    challenge(session: object): string;
+    /** Returns the server's answer, or undefined if the proof is wrong. */
+    verify(session: object, nonce: string, proof: string): string | undefined;
+  };
+  /** Answers HOLDFAST SHARDASK. */
+  answer(topic: string, words: readonly Buffer[], session: number, done: (answer: TextOrError) => void): void;
+  /** Answers HOLDFAST SHARDS. */
+  describe(done: (answer: TextOrError) => void): void;
+}
+
+export type TextOrError = string | { readonly error: string };

@@ -1,10 +1,11 @@
 // Slots as in Redis Cluster: CRC-16 (XMODEM) of the key or of its hash tag, the non-empty part between the first { and
 // the next }. Hot in passes over all keys: indexes typed arrays directly.
+import { SLOTS } from '../base/slot-ranges.ts';
 import type { Args } from '../resp/args.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import { pushKeyPositions } from './table.ts';
 
-export const SLOTS = 16_384;
+export { SLOTS };
 
 const POLYNOMIAL = 0x1021;
 const TABLE = Uint16Array.from({ length: 256 }, (_, byte) => {

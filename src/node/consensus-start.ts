@@ -27,7 +27,7 @@ export function loggerOptionsOf(values: ConfigValues) {
     level: values.loglevel,
     format: values['log-format'],
     logfile: values.logfile,
-    node: values['node-id'],
+    node: values.shard === '' ? values['node-id'] : `${values.shard}/${values['node-id']}`,
   } as const;
 }
 

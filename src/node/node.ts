@@ -29,6 +29,7 @@ import { StallWatch, watchStalls } from '../platform/stall-watch.ts';
 import { PortEngineLink } from '../platform/thread-link.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { Config } from '../server/config/config.ts';
+import { shardsUseTls } from '../server/config/directives.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
@@ -44,6 +45,7 @@ import type { NodeTls } from './node-tls.ts';
 import { untilServing } from './opening.ts';
 import { tellReady } from './parent.ts';
 import { watchForRescue } from './rescue.ts';
+import { RespClient } from './resp-client.ts';
 import { SnapshotterChild } from './snapshotter-child.ts';
 import { SnapshotterDuty } from './snapshotter-duty.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter-members.ts';
@@ -279,6 +281,11 @@ export class Node {
       certifies: (host) => this.#tls?.certifies(host) === true,
       machineBytes: machineBytes(),
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
+      dialShard: (to, timeoutMs) =>
+        RespClient.connect(
+          { ...to, password: '', tls: shardsUseTls(config.values) ? () => this.#tls!.identity : undefined },
+          timeoutMs,
+        ),
       olderChanges: ready.servesLog ? new ChangesChild(this.#childArgs(ready), this.#logger).ask : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),
       onStopped: (reason) => this.#finish(reason),

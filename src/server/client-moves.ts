@@ -16,7 +16,7 @@ import type { ServerHost, SessionView } from './host.ts';
 import { ANSWER_MS_MAX } from './peer-questions.ts';
 import { push } from './pubsub/client-feeds.ts';
 import { SessionMode } from './sessions/session-modes.ts';
-import { addressOf } from './shard-view.ts';
+import { addressOf } from './shards/connection.ts';
 
 type Host = Pick<
   ServerHost,

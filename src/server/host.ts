@@ -41,6 +41,8 @@ import type { HeldBack } from './sessions/held-back.ts';
 import type { ReplyOrder } from './sessions/reply-order.ts';
 import type { HasModes } from './sessions/session-modes.ts';
 import type { QueuedCommands, Transaction } from './sessions/transaction.ts';
+import type { DialShard } from './shards/connection.ts';
+import type { OtherShards } from './shards/other-shards.ts';
 import type { Snapshots } from './snapshots.ts';
 
 export interface ServerOptions {
@@ -65,6 +67,8 @@ export interface ServerOptions {
   readonly tokens?: TokenVerifier;
   /** Runs MIGRATE and passes on its reply. A simulated node reaches no other servers. */
   readonly migrate?: (migration: Migration, done: (text: string) => void) => void;
+  /** Connects to a member of another shard. */
+  readonly dialShard?: DialShard;
   /** Finds changes from before the node's buffer. */
   readonly olderChanges?: OlderSource | undefined;
   /** A client asks for a clean stop. */
@@ -238,6 +242,7 @@ export interface ServerHost extends ServerApi {
   };
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
+  readonly otherShards: OtherShards | undefined;
   readonly moves: {
     /** Announces a handover of leadership. Returns the function that announces its end. */
     handingOver(): () => void;

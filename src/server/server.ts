@@ -56,6 +56,8 @@ import { LocalCommands } from './sessions/local-commands.ts';
 import { SessionMode } from './sessions/session-modes.ts';
 import { Session } from './sessions/session.ts';
 import { ShardView } from './shard-view.ts';
+import { makeOtherShards } from './shards/wiring.ts';
+import type { OtherShards } from './shards/other-shards.ts';
 import { Shutdown } from './shutdown.ts';
 import { Snapshots } from './snapshots.ts';
 
@@ -95,6 +97,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly shutdown: Shutdown;
   readonly group: ClusterStatus;
   readonly shards: ShardView;
+  readonly otherShards: OtherShards | undefined;
   readonly roles: Roles;
   readonly moves: ClientMoves;
   readonly snapshots: Snapshots;
@@ -131,6 +134,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.shutdown = new Shutdown(options);
     this.group = new ClusterStatus(this, options.members);
     this.shards = new ShardView(this);
+    this.otherShards = makeOtherShards(this);
     this.roles = new Roles(this);
     this.moves = new ClientMoves(this);
     this.snapshots = new Snapshots({
@@ -416,6 +420,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.blocked.compare(this.monotonicMs());
     this.blocked.reads.stateChanged();
     this.shards.stateChanged();
+    this.otherShards?.stateChanged();
     this.roles.stateChanged();
     for (const session of this.sessions.values()) this.resumeSoon(session);
     this.flush();
@@ -492,6 +497,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();
     this.group.cron(now);
     this.shards.cron(now);
+    this.otherShards?.cron(now);
     this.roles.cron();
     this.accounts.cron();
     this.#admission.cron(now);

@@ -9,25 +9,33 @@ import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import { sha1Hex } from '../base/sha.ts';
-import type { GroupMember, SessionApi } from '../commands/api.ts';
+import type { SessionApi } from '../commands/api.ts';
 import type { Shard, ShardNode, ShardApi } from '../commands/shard.ts';
-import { tlsPortOf } from './config/directives.ts';
 import type { ServerHost } from './host.ts';
+import { addressOf } from './shards/connection.ts';
+import { ownReport } from './shards/own-report.ts';
+import { endpointOf, seenAt, type ShardReport } from './shards/report.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'pubsub' | 'sessions'>;
+type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'otherShards' | 'pubsub' | 'sessions'>;
 
 interface Waiter {
   readonly deadlineMs: number;
+  readonly isReady: () => boolean;
   readonly tell: () => void;
 }
 
 /** Longest wait in election timeouts, as for reads and writes. */
 const WAIT_ELECTIONS = 4;
-const LOOPBACK = /^(127\.|::1$|localhost$)/;
+
+/**
+ * Hashes the cluster's id and the member's, which is never reused. The shard's name counts too, since single nodes on
+ * different machines may derive the same cluster id.
+ */
+const nodeIdOf = ({ name, clusterId }: Pick<ShardReport, 'name' | 'clusterId'>, member: number): string =>
+  sha1Hex(Buffer.from(`${name === '' ? '' : `${name}/`}${clusterId}/${member}`).toString('latin1'));
 
 export class ShardView implements ShardApi {
   readonly #server: Host;
-  readonly #ids = new Map<number, string>();
   #waiters: Waiter[] = [];
   /** Last known leader. */
   #leader: MemberAddress | undefined;
@@ -53,35 +61,55 @@ export class ShardView implements ShardApi {
     return this.idOf(0);
   }
 
-  /** Hashes the cluster's id and the member's, which is never reused. */
   idOf(member: number): string {
-    let id = this.#ids.get(member);
-    if (id === undefined) {
-      const text = Buffer.from(`${this.#server.options.clusterId}/${member}`);
-      this.#ids.set(member, (id = sha1Hex(text.toString('latin1'))));
-    }
-    return id;
+    const { clusterId, config } = this.#server.options;
+    return nodeIdOf({ name: config.values.shard, clusterId }, member);
   }
 
   look(session: SessionApi, leader: 'next' | 'last', done: (shard: Shard) => void): void {
-    const { engine, group, options, sessions } = this.#server;
+    const { engine, group, sessions } = this.#server;
     const socket = sessions.get(session.id)?.socket;
-    const tell = (): void =>
-      group.members((members) =>
-        done(this.#shardOf(members, socket, leader === 'last' ? this.#leader?.id : undefined)),
-      );
-    if (engine.leader !== 0 || leader === 'last') tell();
-    else
-      this.#waiters.push({
-        deadlineMs: this.#server.monotonicMs() + WAIT_ELECTIONS * options.config.values['election-timeout-ms'],
-        tell,
-      });
+    this.#when(
+      () => engine.leader !== 0 || leader === 'last',
+      () =>
+        group.members((members) => {
+          const report = ownReport(this.#server, members, addressOf(socket?.localAddr ?? '').port);
+          done(this.#shardOf(report, socket, leader === 'last' ? this.#leader?.id : undefined));
+        }),
+    );
+  }
+
+  lookAtAll(session: SessionApi, done: (shards: readonly Shard[]) => void): void {
+    const { otherShards: others, sessions } = this.#server;
+    if (others === undefined) return this.look(session, 'next', (own) => done([own]));
+    const socket = sessions.get(session.id)?.socket;
+    const shardOf = (report: ShardReport): Shard => {
+      const shard = { ...this.#shardOf(report, socket, undefined), slots: others.slotsOf(report.name) };
+      return others.isLed(report.name)
+        ? shard
+        : { ...shard, isLed: false, master: { ...shard.master, health: 'fail' } };
+    };
+    const tell = (own: Shard): void =>
+      done([{ ...own, slots: others.slotsOf(others.name) }, ...others.reports.map(shardOf)]);
+    void others.refreshBriefly().then(() =>
+      this.#when(
+        () => !others.isSeeking,
+        () => this.look(session, 'next', tell),
+      ),
+    );
+  }
+
+  /** Calls `tell` once `isReady`, or after a long wait. */
+  #when(isReady: () => boolean, tell: () => void): void {
+    if (isReady()) return tell();
+    const waitMs = WAIT_ELECTIONS * this.#server.options.config.values['election-timeout-ms'];
+    this.#waiters.push({ deadlineMs: this.#server.monotonicMs() + waitMs, isReady, tell });
   }
 
   stateChanged(): void {
     const { engine, group } = this.#server;
     if (engine.leader === 0) return;
-    this.#tell(() => true);
+    this.#tell(({ isReady }) => isReady());
     const leader = group.member(engine.leader);
     const before = this.#leader;
     if (leader === undefined || leader.id === before?.id) return;
@@ -102,7 +130,7 @@ export class ShardView implements ShardApi {
   }
 
   cron(nowMs: number): void {
-    if (this.#waiters.length > 0) this.#tell(({ deadlineMs }) => nowMs >= deadlineMs);
+    if (this.#waiters.length > 0) this.#tell(({ deadlineMs, isReady }) => nowMs >= deadlineMs || isReady());
   }
 
   #tell(isDue: (waiter: Waiter) => boolean): void {
@@ -111,65 +139,30 @@ export class ShardView implements ShardApi {
     for (const { tell } of due) tell();
   }
 
-  #portsOf(
-    { id, clientPort }: GroupMember,
-    isTls: boolean,
-    reachedPort: number,
-  ): Pick<ShardNode, 'port' | 'plainPort' | 'tlsPort'> {
-    const {
-      config: { values },
-      nodeId,
-    } = this.#server.options;
-    const known = clientPort === 0 && id === nodeId ? reachedPort : clientPort;
-    const tlsPort = tlsPortOf(values, known);
-    return { port: isTls ? tlsPort : known, plainPort: values.port === 0 && tlsPort > 0 ? 0 : known, tlsPort };
-  }
-
   /**
-   * Without a leader, `standIn` is the master, else this node, else any member: this one may have been removed and not
-   * have stopped yet.
+   * Without a leader, `standIn` is the master, else the reporter, else any member: the reporter may have been removed
+   * and not have stopped yet.
    */
-  #shardOf(members: readonly GroupMember[], socket: ClientSocket | undefined, standIn: number | undefined): Shard {
-    const { engine, options } = this.#server;
-    const master = [engine.leader, standIn, options.nodeId, members[0]?.id].find((id) =>
-      members.some((member) => member.id === id),
-    );
-    const reached = addressOf(socket?.localAddr ?? '');
+  #shardOf(report: ShardReport, socket: ClientSocket | undefined, standIn: number | undefined): Shard {
+    const { leader, members, reporter, term, slots } = seenAt(report, addressOf(socket?.localAddr ?? '').host);
+    const { options } = this.#server;
+    const master = [leader, standIn, reporter, members[0]?.id].find((id) => members.some((member) => member.id === id));
     const nodes = members.map((member): ShardNode => ({
-      ...this.#portsOf(member, socket?.isTls === true, reached.port),
-      id: this.idOf(member.id),
-      name: member.name,
-      host: LOOPBACK.test(member.host) && !LOOPBACK.test(reached.host) ? reached.host : member.host,
-      peerPort: member.peerPort,
-      isSelf: member.id === options.nodeId,
+      ...member,
+      id: nodeIdOf(report, member.id),
+      port: endpointOf(member, socket?.isTls === true).port,
+      isSelf: member.id === options.nodeId && report.name === options.config.values.shard,
       isMaster: member.id === master,
-      health: !member.connected ? 'fail' : member.role === 'voter' && !member.rejoining ? 'online' : 'loading',
-      silentMs: member.lagMs,
-      matchIndex: member.matchIndex,
     }));
     return {
-      epoch: engine.term,
-      isLed: master === engine.leader,
+      epoch: term,
+      isLed: master === leader,
       master: must(
         nodes.find(({ isMaster }) => isMaster),
         'a group must have members',
       ),
       replicas: nodes.filter(({ isMaster }) => !isMaster),
+      slots,
     };
   }
-}
-
-/** Reads "10.0.0.1:6379" or "[::1]:6379". A Unix socket gives this machine. */
-export function addressOf(text: string): { readonly host: string; readonly port: number } {
-  const colon = text.lastIndexOf(':');
-  const port = Number(text.slice(colon + 1));
-  return port > 0
-    ? {
-        host: text
-          .slice(0, colon)
-          .replace(/^\[(.*)\]$/, '$1')
-          .replace(/^::ffff:/, ''),
-        port,
-      }
-    : { host: '127.0.0.1', port: 0 };
 }

@@ -60,6 +60,7 @@ export const sessionCommands: readonly CommandSpec[] = [
 export class FakeSession implements SessionApi {
   readonly id: number;
   authenticated = true;
+  readonly isShard = false;
   name = '';
   db = 0;
   protocol: 2 | 3 = 2;
@@ -201,6 +202,7 @@ export class FakeServer implements ServerApi {
   readonly runId = 'a'.repeat(40);
   readonly startedAtMs = 0;
   requirePass = '';
+  readonly otherShards = undefined;
   readonly changes = { read: () => void this.calls.push('changes') };
   readonly tracking = new Tracking<FakeSession>({
     client: (id) => this.sessions.find((session) => session.id === id),
@@ -276,6 +278,7 @@ export class FakeServer implements ServerApi {
     const user = new User('default', 0, new UserState());
     return {
       userOf: () => user,
+      logInShard: () => undefined,
       logIn: (session, name, password) => {
         const isRight =
           name === 'default' &&
@@ -304,6 +307,8 @@ export class FakeServer implements ServerApi {
     clusterEnabled: false,
     ownId: '1'.repeat(40),
     shardId: '0'.repeat(40),
+    lookAtAll: (session: SessionApi, done: (shards: readonly Shard[]) => void): void =>
+      this.shards.look(session, 'next', (shard) => done([shard])),
     look: (_session: SessionApi, _leader: 'next' | 'last', done: (shard: Shard) => void): void => {
       const nodes = this.status.members.map((member, i): ShardNode => ({
         id: String(i + 1).repeat(40),
@@ -322,6 +327,7 @@ export class FakeServer implements ServerApi {
       done({
         epoch: this.status.term,
         isLed: true,
+        slots: [[0, 16383]],
         master: nodes.find(({ isMaster }) => isMaster)!,
         replicas: nodes.filter(({ isMaster }) => !isMaster),
       });

@@ -26,6 +26,9 @@ const V8_FLAGS_ALONE = ['--max-semi-space-size=4'];
 /** Configuration file with the `cluster-secret`, which everyone could read on the command line. */
 export const SECRET_FILE = 'secret.conf';
 
+/** Stands for the secret while a shard's configuration is checked, before its file is made. */
+const SECRET_TO_COME = ['--cluster-secret', '-'];
+
 export interface ClusterPlan {
   /** Contains a directory for each node. */
   readonly dir: string;
@@ -39,9 +42,12 @@ export interface ClusterPlan {
   readonly file?: string;
   /** Override `file`. */
   readonly directives: readonly string[];
+  /** For one of several shards: their common secret, and the number of nodes whose ports come before these. */
+  readonly among?: { readonly secretFile: string; readonly nodesBefore: number };
 }
 
 export interface NodePlan {
+  /** Path of the node's directory from the cluster's, or from that of all shards. */
   readonly name: string;
   readonly port: number;
   /** 0: none. */
@@ -55,11 +61,12 @@ export interface NodePlan {
 }
 
 /** Checks the configuration of all nodes before any is started. */
-export function planNodes({ dir, nodes, port, snapshots, peers: given, file, directives }: ClusterPlan): NodePlan[] {
+export function planNodes(plan: ClusterPlan): NodePlan[] {
+  const { dir, nodes, port, snapshots, peers: given, file, directives, among } = plan;
   const names = nodeNames(dir, nodes);
   const peers =
     given ?? names.map((name, i) => `${name}=127.0.0.1:${port + PEER_PORT_OFFSET + i}/${port + i}`).join(',');
-  const secretFile = path.join(dir, SECRET_FILE);
+  const secretFile = among?.secretFile ?? path.join(dir, SECRET_FILE);
   const clusterIds = new Map<string, string>();
   const plans = names.map((name, i): NodePlan => {
     const nodeDir = path.join(dir, name);
@@ -80,7 +87,7 @@ export function planNodes({ dir, nodes, port, snapshots, peers: given, file, dir
         : ['--snapshotter', 'no']),
       ...directives,
     ];
-    const { values } = loadConfig(nodeConfigFiles, file, words);
+    const { values } = loadConfig(nodeConfigFiles, file, among ? [...SECRET_TO_COME, ...words] : words);
     const known = nodeIn(nodeDir);
     const made = known === undefined ? readMeta(path.join(nodeDir, RestoreFile.folder))?.members?.length : known.nodes;
     if (made !== undefined && made !== nodes) {
@@ -94,11 +101,12 @@ export function planNodes({ dir, nodes, port, snapshots, peers: given, file, dir
     const clusterId = known?.clusterId ?? create?.clusterId ?? '';
     if (clusterId !== '') clusterIds.set(name, clusterId);
     // Nodes on one machine need different ports.
+    const place = (among?.nodesBefore ?? 0) + i;
     const sentinelPort = values['sentinel-port'];
-    if (sentinelPort !== 0) words.push('--sentinel-port', String(sentinelPort + i));
+    if (sentinelPort !== 0) words.push('--sentinel-port', String(sentinelPort + place));
     const tlsPort = values['tls-port'];
-    if (tlsPort !== 0) words.push('--tls-port', String(tlsPort + i));
-    const httpPort = values['http-port'] === 0 ? 0 : values['http-port'] + i;
+    if (tlsPort !== 0) words.push('--tls-port', String(tlsPort + place));
+    const httpPort = values['http-port'] === 0 ? 0 : values['http-port'] + place;
     if (httpPort !== 0) words.push('--http-port', String(httpPort));
     return {
       name,
@@ -121,14 +129,20 @@ export function planNodes({ dir, nodes, port, snapshots, peers: given, file, dir
   return plans;
 }
 
+function nodesIn(dir: string): string[] {
+  const isNode = (name: string): boolean =>
+    ['identity.json', RestoreFile.folder].some((file) => fs.existsSync(path.join(dir, name, file)));
+  return fs.existsSync(dir) ? fs.readdirSync(dir).filter(isNode).sort() : [];
+}
+
+export const holdsNodes = (dir: string): boolean => nodesIn(dir).length > 0;
+
 /**
  * Returns the names of the existing nodes if there are as many as wanted, since a restored cluster keeps its members'
  * names; otherwise n1 and so on.
  */
 export function nodeNames(dir: string, nodes: number): readonly string[] {
-  const isNode = (name: string): boolean =>
-    ['identity.json', RestoreFile.folder].some((file) => fs.existsSync(path.join(dir, name, file)));
-  const there = fs.existsSync(dir) ? fs.readdirSync(dir).filter(isNode).sort() : [];
+  const there = nodesIn(dir);
   return there.length === nodes ? there : Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
 }
 

@@ -53,6 +53,9 @@ function everything(password?: string): UserState {
   return state;
 }
 
+/** User of other shards' connections, which may do everything. Its number is beyond those of all other users. */
+export const SHARD_USER = new User('(shard)', USERS_MAX + 1, everything());
+
 export class Users {
   readonly default = new User(DEFAULT_USER, 0, everything());
   /** A rule has set the default user, which is machine state from then on. */
@@ -92,13 +95,13 @@ export class Users {
 
   /** Returns '?' if the user is gone. */
   nameOf(number: number): string {
-    return this.#byNumber.get(number)?.name ?? '?';
+    return number === SHARD_USER.number ? SHARD_USER.name : (this.#byNumber.get(number)?.name ?? '?');
   }
 
   /** Returns a record's user, or undefined if it may do everything. */
   restricted(number: number): User | undefined {
     const user = number === 0 ? this.default : (this.#byNumber.get(number) ?? NOBODY);
-    return user.isFree ? undefined : user;
+    return user.isFree || number === SHARD_USER.number ? undefined : user;
   }
 
   /** Applies all rules, or none and returns an error text. */

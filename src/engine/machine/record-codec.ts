@@ -5,7 +5,8 @@
 //   0     4   length of the whole record, envelope included
 //   4     1   kind (RecordKind); bit 7, set only by the members' refusal (src/base/record-envelope.ts): waiting clients
 //             are not served
-//   5     1   RESP protocol of the client, 2 or 3; bit 7, from machine version 5 on: the record has an id
+//   5     1   RESP protocol of the client, 2 or 3; bit 7, from machine version 5 on: the record has an id;
+//             bit 6, from version 6 on: bit 14 of the user's number, which is set only for another shard
 //   6     2   database number
 //   8     2   origin: raft id of the node whose client sent the record
 //  10     2   from machine version 3 on:
@@ -30,7 +31,15 @@
 // Valid: lengths add up exactly. The leader wrote them and the CRC covers them, so a fault here is a broken invariant.
 import { assert } from '../../base/assert.ts';
 import { arbitraryBytes } from '../../base/bytes.ts';
-import { HAS_ID, payloadAt, RECORD_HEADER_BYTES, REFUSED_KIND, SERVES_NOBODY } from '../../base/record-envelope.ts';
+import {
+  HAS_ID,
+  payloadAt,
+  RECORD_HEADER_BYTES,
+  REFUSED_KIND,
+  SERVES_NOBODY,
+  OF_SHARD,
+  userAt,
+} from '../../base/record-envelope.ts';
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
 
 export const NO_WATCH = Number.MAX_SAFE_INTEGER;
@@ -123,13 +132,13 @@ export class RecordView {
     );
     this.kind = (bytes[start + 4]! & ~SERVES_NOBODY) as RecordKind;
     this.servesNobody = (bytes[start + 4]! & SERVES_NOBODY) !== 0;
-    this.protocol = (bytes[start + 5]! & ~HAS_ID) === 3 ? 3 : 2;
+    this.protocol = (bytes[start + 5]! & 3) === 3 ? 3 : 2;
     this.hasId = (bytes[start + 5]! & HAS_ID) !== 0;
     this.db = bytes[start + 6]! | (bytes[start + 7]! << 8);
     this.node = bytes[start + 8]! | (bytes[start + 9]! << 8);
     this.isShortOfMemory = (bytes[start + 10]! & 1) !== 0;
     this.isShortOfReplicas = (bytes[start + 10]! & 2) !== 0;
-    this.user = (bytes[start + 10]! | (bytes[start + 11]! << 8)) >>> 2;
+    this.user = userAt(bytes, start);
     this.boot = readUint32(bytes, start + 12);
     this.session = readUint32(bytes, start + 16);
     this.sequence = readUint32(bytes, start + 20);
@@ -244,7 +253,7 @@ export class RecordBuilder {
     const at = (this.#recordStart = this.length);
     const bytes = this.bytes;
     bytes[at + 4] = kind;
-    bytes[at + 5] = protocol;
+    bytes[at + 5] = protocol | ((user >>> 8) & OF_SHARD);
     bytes[at + 6] = db;
     bytes[at + 7] = db >>> 8;
     bytes[at + 8] = origin.node;

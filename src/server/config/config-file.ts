@@ -340,6 +340,7 @@ export function loadConfig(files: ConfigFiles, file: string | undefined, args: r
     else loader.set(name, words, 'command line', { kind: 'command line' }, false);
   }
   const users = usersOf(loader, files);
+  if (loader.values.shard !== '' && !loader.sources.has('cluster-enabled')) loader.values['cluster-enabled'] = true;
   const diskBytes = loader.sources.has('log-disk-bytes-max')
     ? undefined
     : files.diskBytes?.(files.resolve('', loader.values.dir));

@@ -70,7 +70,7 @@ const done = <T>(value: T): Parsed<T> => ({ ok: true, value });
 type Codec<T> = Pick<Directive<T>, 'expected' | 'parse' | 'format'> &
   Partial<Pick<Directive<T>, 'lines' | 'multiple' | 'accumulates' | 'fixed'>>;
 
-function declare<T>(defaultValue: T, options: Options, codec: Codec<T>): Directive<T> {
+export function declare<T>(defaultValue: T, options: Options, codec: Codec<T>): Directive<T> {
   return {
     runtime: false,
     replicated: false,

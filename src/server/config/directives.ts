@@ -18,6 +18,7 @@ import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { changesDirectives } from './changes-directives.ts';
 import * as kinds from './config-kinds.ts';
 import type { BufferLimits, Directive, Peer } from './config-kinds.ts';
+import { shardDirectives } from './shard-directives.ts';
 import { shutdownDirectives } from './shutdown-directives.ts';
 import { tlsDirectives } from './tls-directives.ts';
 
@@ -640,6 +641,7 @@ const fixedTruths = {
 
 export const DIRECTIVES = {
   ...cluster,
+  ...shardDirectives,
   ...network,
   ...clients,
   ...storage,
@@ -692,6 +694,11 @@ export function tlsPortOf(values: Pick<ConfigValues, 'port' | 'tls-port'>, clien
   const { port, 'tls-port': tlsPort } = values;
   if (tlsPort === 0) return 0;
   return port === 0 ? clientPort : clientPort + tlsPort - port;
+}
+
+/** Returns whether nodes reach the members of other shards at their TLS ports. */
+export function shardsUseTls(values: Pick<ConfigValues, 'port' | 'tls-port' | 'tls-cluster'>): boolean {
+  return values['tls-port'] !== 0 && (values.port === 0 || values['tls-cluster'] === 'yes');
 }
 
 export function usesTls(values: Pick<ConfigValues, 'tls-port' | 'tls-cluster'>): boolean {

@@ -51,6 +51,7 @@ export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[
       httpPort,
     ), 'http-port', `${httpPort} is also port, tls-port, sentinel-port or peer-port`);
   for (const mistake of peerMistakes(values)) mistakes.push(mistake);
+  for (const mistake of shardMistakes(values)) mistakes.push(mistake);
   return mistakes;
 }
 
@@ -62,6 +63,21 @@ const logDiskBytesNeeded = (values: Readonly<ConfigValues>): number =>
 export function logDiskBytesOn(diskBytes: number, values: Readonly<ConfigValues>): number {
   const half = Math.floor(diskBytes / 2 / MiB) * MiB;
   return Math.max(logDiskBytesNeeded(values), Math.min(LOG_DISK_BYTES_DEFAULT, half));
+}
+
+function* shardMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {
+  if (values.shard === '') {
+    for (const directive of ['shard-seeds', 'shard-slots'] as const)
+      if (values[directive].length > 0) yield { directive, problem: "it needs the shard's name: set shard" };
+    return;
+  }
+  if (!values['cluster-enabled']) yield { directive: 'cluster-enabled', problem: 'a shard needs cluster mode' };
+  if (values['cluster-secret'] === '')
+    yield { directive: 'shard', problem: 'shards log in to each other by the cluster-secret: set the same on all' };
+  if (values.port === 0 && values['tls-port'] === 0)
+    yield { directive: 'shard', problem: 'other shards need a client port to connect to: set port or tls-port' };
+  else if (values['tls-cluster'] === 'yes' && values['tls-port'] === 0)
+    yield { directive: 'shard', problem: 'with tls-cluster yes, shards connect to each other by TLS: set tls-port' };
 }
 
 function* peerMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {

@@ -14,7 +14,7 @@ import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databa
 import type { Refused, Where } from '../../commands/acl/refusals.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
 import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
-import type { Users, UsersWatcher } from '../../commands/acl/users.ts';
+import { SHARD_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
 import { clientLine } from '../../commands/client.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -164,6 +164,20 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     return undefined;
   }
 
+  logInShard(session: SessionApi, isProven: boolean): void {
+    const connection = this.#server.sessions.get(session.id);
+    if (connection === undefined) return;
+    const { name: username } = SHARD_USER;
+    if (!isProven) {
+      this.#note(session, { reason: 'auth', context: 'toplevel', object: 'HOLDFAST SHARDLOGIN', username });
+      this.#auditor.tell(session, username, { event: 'login-failed', by: 'password', reason: 'wrong cluster-secret' });
+      return;
+    }
+    connection.account = SHARD_USER;
+    connection.authenticated = true;
+    this.#tokens.left(connection);
+  }
+
   #byPassword(name: string, password: string): Login | Refusal {
     const user = this.#users.find(name);
     if (user?.accepts(password) === true) return { user, endsMs: Infinity };
@@ -292,7 +306,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   replaced(): void {
     for (const session of this.#server.sessions.values())
-      if (session.account !== this.#users.default) this.#end(session);
+      if (session.account !== this.#users.default && !session.isShard) this.#end(session);
   }
 
   /** Ends a connection after the reply to the command that caused this. */

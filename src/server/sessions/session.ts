@@ -11,6 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { User } from '../../commands/acl/user.ts';
+import { SHARD_USER } from '../../commands/acl/users.ts';
 import type { ClientInfo, MaintenanceWish, ReadConsistency, ReplyMode, SessionApi } from '../../commands/api.ts';
 import { isOnceExec, ONCE_ID_AT, ONCE_WORDS, onceCommand } from '../../commands/once.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
@@ -111,6 +112,10 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.lastActiveMs = this.createdMs;
     this.account = server.engine.machine.users.default;
     this.authenticated = server.accounts.isOpen;
+  }
+
+  get isShard(): boolean {
+    return this.account === SHARD_USER;
   }
 
   newWriter(): ReplyWriter {

@@ -1,0 +1,44 @@
+// Sets of hash slots as ranges, and their text, as in CLUSTER NODES: "0-8191 9000".
+
+export const SLOTS = 16_384;
+
+/** Both ends belong to the range. */
+export type SlotRange = readonly [first: number, last: number];
+
+export const ALL_SLOTS: readonly SlotRange[] = [[0, SLOTS - 1]];
+
+/** Returns the slots that pass the test as ascending ranges that do not touch. */
+export function slotRangesWhere(test: (slot: number) => boolean): SlotRange[] {
+  const ranges: SlotRange[] = [];
+  for (let slot = 0; slot < SLOTS; slot++) {
+    if (!test(slot)) continue;
+    const first = slot;
+    while (slot + 1 < SLOTS && test(slot + 1)) slot++;
+    ranges.push([first, slot]);
+  }
+  return ranges;
+}
+
+/** Reads ranges between spaces or commas, in any order, and merges them. Returns undefined for a faulty one. */
+export function parseSlotRanges(text: string): SlotRange[] | undefined {
+  const isGiven = new Uint8Array(SLOTS);
+  for (const [word] of text.matchAll(/[^ ,]+/g)) {
+    const [, from, to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(word) ?? [];
+    const [first, last] = [Number(from), Number(to)];
+    if (!(first <= last && last < SLOTS)) return undefined;
+    isGiven.fill(1, first, last + 1);
+  }
+  return slotRangesWhere((slot) => isGiven[slot] === 1);
+}
+
+export const slotRangesText = (ranges: readonly SlotRange[]): string =>
+  ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join(' ');
+
+export const slotCount = (ranges: readonly SlotRange[]): number =>
+  ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
+
+/** Returns part `part`, from 0, of `parts` equal parts of all slots. */
+export const shareOfSlots = (part: number, parts: number): SlotRange => [
+  Math.round((SLOTS * part) / parts),
+  Math.round((SLOTS * (part + 1)) / parts) - 1,
+];

@@ -1,0 +1,17 @@
+// Runs `holdfast shards`.
+import { OperationalError } from '../../base/errors.ts';
+import { listShards } from './list.ts';
+
+const SUBCOMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<void>>> = {
+  list: listShards,
+};
+
+export function shardsCommand(args: readonly string[]): Promise<void> {
+  const [name = '--', ...rest] = args;
+  if (name.startsWith('--')) return listShards(args);
+  if (Object.hasOwn(SUBCOMMANDS, name)) return SUBCOMMANDS[name]!(rest);
+  throw new OperationalError(
+    'CONFIG',
+    `command line: shards has no subcommand '${name}'; it has ${Object.keys(SUBCOMMANDS).join(', ')}`,
+  );
+}

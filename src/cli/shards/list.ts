@@ -1,0 +1,57 @@
+// Runs `holdfast shards list`.
+import { slotCount, slotRangesText, slotRangesWhere, type SlotRange, SLOTS } from '../../base/slot-ranges.ts';
+import { takeFlag } from '../../platform/options.ts';
+import { print, sizeText, tableText } from '../../platform/terminal.ts';
+import { endpointText } from '../../server/config/shard-directives.ts';
+import { endpointOf, type ReportedMember, type ShardReport } from '../../server/shards/report.ts';
+import { askShards, takeOnlyTarget } from './reach.ts';
+
+const RANGES_SHOWN = 4;
+/** Looks at the slots before a fault counts: reports are of different moments, so a moving slot may be in none or two. */
+const LOOKS = 3;
+
+function briefly(ranges: readonly SlotRange[]): string {
+  const more = ranges.length - RANGES_SHOWN;
+  return `${slotRangesText(ranges.slice(0, RANGES_SHOWN))}${more > 0 ? ` and ${more} more ranges` : ''}`;
+}
+
+/** Returns what keeps some slots from being served, or served by one shard only. */
+export function shardProblems(reports: readonly ShardReport[]): string[] {
+  const owners = new Uint8Array(SLOTS);
+  for (const [first, last] of reports.flatMap(({ slots }) => slots))
+    for (let slot = first; slot <= last; slot++) owners[slot]!++;
+  const unowned = slotRangesWhere((slot) => owners[slot] === 0);
+  const contested = slotRangesWhere((slot) => owners[slot]! > 1);
+  return [
+    ...reports.filter(({ leader }) => leader === 0).map(({ name }) => `shard ${name} has no leader that answers`),
+    ...(unowned.length > 0 ? [`no shard has the slots ${briefly(unowned)}`] : []),
+    ...(contested.length > 0 ? [`several shards have the slots ${briefly(contested)}`] : []),
+  ];
+}
+
+function memberText(member: ReportedMember, leader: number): string {
+  const state =
+    member.id === leader ? ' (leader)' : { online: '', loading: ' (joining)', fail: ' (down)' }[member.health];
+  return `${member.name}=${endpointText(endpointOf(member, false))}${state}`;
+}
+
+export async function listShards(args: readonly string[]): Promise<void> {
+  const words = [...args];
+  const isJson = takeFlag(words, 'json');
+  const target = await takeOnlyTarget(words, 'list');
+  let shards = await askShards(target);
+  for (let look = 1; look < LOOKS && shardProblems(shards).length > 0; look++) shards = await askShards(target);
+  const problems = shardProblems(shards);
+  if (problems.length > 0) process.exitCode = 1;
+  if (isJson) return print(JSON.stringify({ problems, shards }));
+  const rows = shards.map(({ name, slots, keys, usedBytes, members, leader }) => [
+    name,
+    String(slotCount(slots)),
+    briefly(slots),
+    String(keys),
+    sizeText(usedBytes),
+    members.map((member) => memberText(member, leader)).join(', '),
+  ]);
+  print(tableText([['shard', 'slots', 'ranges', 'keys', 'memory', 'members'], ...rows]));
+  for (const problem of problems) print(`problem: ${problem}`);
+}

@@ -1,0 +1,40 @@
+// Makes this node's report of its own shard.
+import { ALL_SLOTS, type SlotRange } from '../../base/slot-ranges.ts';
+import type { GroupMember } from '../../commands/api.ts';
+import { tlsPortOf } from '../config/directives.ts';
+import type { ServerHost } from '../host.ts';
+import type { ShardReport } from './report.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'options'>;
+
+/** Returns the slots whose clients belong here. */
+export function ownSlots({ options }: Host): readonly SlotRange[] {
+  const { values } = options.config;
+  return values.shard === '' ? ALL_SLOTS : values['shard-slots'];
+}
+
+/** `ownPort` stands for a client port that the system chose. */
+export function ownReport(server: Host, members: readonly GroupMember[], ownPort = 0): ShardReport {
+  const { engine, options } = server;
+  const { values } = options.config;
+  const { machine } = engine;
+  return {
+    name: values.shard,
+    clusterId: options.clusterId,
+    reporter: options.nodeId,
+    leader: engine.leader,
+    term: engine.term,
+    index: machine.appliedIndex,
+    members: members.map((member) => {
+      const { id, name, host, role, clientPort, peerPort, matchIndex, connected, rejoining } = member;
+      const port = clientPort === 0 && id === options.nodeId ? ownPort : clientPort;
+      const tlsPort = tlsPortOf(values, port);
+      const plainPort = values.port === 0 && tlsPort > 0 ? 0 : port;
+      const health = !connected ? 'fail' : role === 'voter' && !rejoining ? 'online' : 'loading';
+      return { id, name, host, role, plainPort, tlsPort, peerPort, matchIndex, health, silentMs: member.lagMs };
+    }),
+    slots: ownSlots(server),
+    keys: machine.bootstrapped ? machine.keyspace.database(0).size : 0,
+    usedBytes: machine.bootstrapped ? machine.keyspace.usedBytes : 0,
+  };
+}

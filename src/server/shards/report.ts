@@ -1,0 +1,95 @@
+// Report: what a shard says of itself. Nodes exchange reports as JSON, keep them in their data directory, and show them
+// in HOLDFAST SHARDS. Readers ignore fields that they don't know.
+import { OperationalError } from '../../base/errors.ts';
+import { SLOTS, type SlotRange } from '../../base/slot-ranges.ts';
+import type { MemberRole } from '../../commands/api.ts';
+import type { ShardNode } from '../../commands/shard.ts';
+import { type Endpoint, SHARD_NAME } from '../config/shard-directives.ts';
+
+export interface ReportedMember extends Pick<
+  ShardNode,
+  'name' | 'host' | 'peerPort' | 'health' | 'matchIndex' | 'silentMs'
+> {
+  /** Raft id. */
+  readonly id: number;
+  readonly role: MemberRole;
+  /** Client ports; 0: none. */
+  readonly plainPort: number;
+  readonly tlsPort: number;
+}
+
+export interface ShardReport {
+  readonly name: string;
+  readonly clusterId: string;
+  /** Raft ids of the member that made the report, and of the leader that it knew; 0: none. */
+  readonly reporter: number;
+  readonly leader: number;
+  readonly term: number;
+  /** Applied index of the reporter. */
+  readonly index: number;
+  readonly members: readonly ReportedMember[];
+  /** Slots whose clients belong here. */
+  readonly slots: readonly SlotRange[];
+  readonly keys: number;
+  readonly usedBytes: number;
+}
+
+const LOOPBACK = /^(127\.|::1$|localhost$)/;
+
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+const isText = (value: unknown): value is string => typeof value === 'string';
+const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => Object(value) as Record<string, unknown>;
+
+function isMember(value: unknown): boolean {
+  const { id, name, host, role, health, plainPort, tlsPort, peerPort, matchIndex, silentMs } = fieldsOf(value);
+  return (
+    [id, plainPort, tlsPort, peerPort].every(isCount) &&
+    [name, host, role, health].every(isText) &&
+    [matchIndex, silentMs].every(Number.isFinite)
+  );
+}
+
+const isRange = (value: unknown): boolean =>
+  Array.isArray(value) && isCount(value[0]) && isCount(value[1]) && value[0] <= value[1] && value[1] < SLOTS;
+
+function isReport(value: unknown): value is ShardReport {
+  const { name, clusterId, reporter, leader, term, index, members, slots, keys, usedBytes } = fieldsOf(value);
+  return (
+    isText(name) &&
+    SHARD_NAME.test(name) &&
+    isText(clusterId) &&
+    [reporter, leader, term, index, keys, usedBytes].every(isCount) &&
+    Array.isArray(members) &&
+    members.length > 0 &&
+    members.every(isMember) &&
+    Array.isArray(slots) &&
+    slots.every(isRange)
+  );
+}
+
+/** Reads a list of reports. Throws if it is malformed; `from` names its source. */
+export function parseReports(json: string, from: string): ShardReport[] {
+  const fault = `${from} has no valid list of shards`;
+  let value: unknown;
+  try {
+    value = JSON.parse(json);
+  } catch (thrown) {
+    throw new OperationalError('PEER', fault, { cause: thrown });
+  }
+  if (Array.isArray(value) && value.every(isReport)) return value;
+  throw new OperationalError('PEER', fault);
+}
+
+/** Replaces loopback addresses in a report that came from `host`: those members run on that machine. */
+export function seenAt(report: ShardReport, host: string): ShardReport {
+  if (LOOPBACK.test(host)) return report;
+  return { ...report, members: report.members.map((one) => (LOOPBACK.test(one.host) ? { ...one, host } : one)) };
+}
+
+export const leaderOf = ({ leader, members }: ShardReport): ReportedMember | undefined =>
+  members.find(({ id }) => id === leader);
+
+export const endpointOf = ({ host, plainPort, tlsPort }: ReportedMember, isTls: boolean): Endpoint => ({
+  host,
+  port: isTls ? tlsPort : plainPort || tlsPort,
+});
