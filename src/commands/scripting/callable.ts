@@ -9,7 +9,7 @@ import { redisVersionInScripts } from '../redis-version.ts';
 import { waitAofInScript } from '../server-admin.ts';
 import type { CommandSpec, Handler } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
-import { goesThroughWhole } from './whole-values.ts';
+import { goesThroughWhole, padsString, runPadding } from './whole-values.ts';
 
 /** Reads that reply the same on every node. */
 const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
@@ -191,6 +191,7 @@ export class CallableCommands {
     if (spec.flags.includes('noscript')) return undefined;
     const follows = spec.class === 'write' || (spec.class === 'read' ? SAME_EVERYWHERE : ARGUMENTS_ONLY).has(name);
     if (!follows) return undefined;
+    if (padsString(spec)) return (context) => runPadding(context, spec.handler);
     return name === 'xread' || name === 'xreadgroup' ? withoutBlock(spec.handler) : spec.handler;
   }
 }

@@ -1,10 +1,10 @@
 // Steps of commands that read whole values or all keys but reply little. They are charged in advance, so that scripts
-// that repeat such a command end in time.
+// that repeat such a command end in time. Commands that pad a string are charged afterwards, by its growth.
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { comparisonAt, NEWER_COMMANDS_SINCE, setComparison } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { hasPolygon } from '../geo/search.ts';
-import type { CommandSpec } from '../spec.ts';
+import type { CommandSpec, Handler } from '../spec.ts';
 import { pushKeyPositions } from '../table.ts';
 
 const ELEMENT_STEPS = 20;
@@ -74,6 +74,21 @@ export function stepsThroughWhole(context: CommandContext, spec: CommandSpec): n
     if (key !== 0) steps += stepsThrough(context, key);
   });
   return Math.ceil(steps * searchFactor(context, spec.name));
+}
+
+/** Commands that pad a string with zeros up to an offset, so that a short call may write 512 MiB. */
+const PADDING: ReadonlySet<string> = new Set(['setbit', 'setrange', 'bitfield']);
+const PADDING_CHARGED_SINCE = 6;
+const PADDED_BYTES_PER_STEP = 4;
+
+export const padsString = ({ name }: CommandSpec): boolean => PADDING.has(name);
+
+/** Runs a command that pads its first key, and adds the steps for that to the context. */
+export function runPadding(context: CommandContext, handler: Handler): void {
+  const before = lengthAt(context, 1);
+  handler(context);
+  if (context.machineVersion >= PADDING_CHARGED_SINCE)
+    context.steps += Math.floor(Math.max(0, lengthAt(context, 1) - before) / PADDED_BYTES_PER_STEP);
 }
 
 function lengthAt(context: CommandContext, position: number): number {
