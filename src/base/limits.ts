@@ -115,6 +115,9 @@ export const WAITING_BYTES_MAX = 64 * MiB;
 export const SCRIPT_REPLY_BYTES_MAX = 512 * MiB;
 export const SCRIPT_ERROR_BYTES_MAX = 64 * KiB;
 
+/** Longest time that commands wait for a slot that is closed, because it moves or its shard was restored. */
+export const SLOT_WAIT_MS_MAX = 5000;
+
 /** Longest id of HOLDFAST ONCE; a record has one byte for its length. */
 export const ONCE_ID_BYTES_MAX = 255;
 /** Upper bound of once-reply-bytes-max; a kept reply has two bytes for its length. */

@@ -57,10 +57,13 @@ export interface RecordDescription {
   readonly command: string;
   readonly user: number;
   readonly bytes: number;
+  /** True for a step by which slots change their shard. Another shard may have acted on it, so it is never refused. */
+  readonly isHandover: boolean;
 }
 
 const COMMAND = 1;
 const NAME_BYTES_MAX = 64;
+const HANDOVER = /^\*\d{1,9}\r\n\$8\r\nholdfast\r\n\$8\r\nhandover\r/i;
 
 export function describeRecord(record: Uint8Array): RecordDescription {
   const head = new TextDecoder('latin1').decode(recordPayload(record).subarray(0, NAME_BYTES_MAX));
@@ -69,6 +72,7 @@ export function describeRecord(record: Uint8Array): RecordDescription {
     command: record[4] === COMMAND ? name.toLowerCase() : 'exec',
     user: userAt(record, 0),
     bytes: record.length,
+    isHandover: record[4] === COMMAND && HANDOVER.test(head),
   };
 }
 

@@ -17,8 +17,10 @@ import type { User } from './acl/user.ts';
 import type { Users } from './acl/users.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
+import { Ownership } from './ownership/state.ts';
 import { Publishing } from './publishing.ts';
 import type { Scripting } from './scripting.ts';
+import { NO_SLOT } from './slots.ts';
 
 /**
  * Most expired keys that one read, usually KEYS, has deleted. The others need no deletion before it runs again: the
@@ -78,6 +80,15 @@ export interface ApplyListener {
   missed(context: CommandContext, bytes: Uint8Array, start: number, end: number): void;
 }
 
+/** Ids of HOLDFAST ONCE, as a move of slots changes them. */
+export interface MovingIds {
+  forgetBefore(timeMs: number): void;
+  /** Refuses older ids from now on, since another shard has forgotten them. */
+  refuseBefore(timeMs: number): void;
+  /** Adds another shard's entries to the span with this number. Returns an error text if that is not possible. */
+  adopt(span: number, entries: Uint8Array): string | undefined;
+}
+
 export class CommandContext {
   readonly keyspace: Keyspace;
   readonly settings: ReplicatedSettings;
@@ -105,6 +116,11 @@ export class CommandContext {
   publishing = new Publishing();
   scripting: Scripting | undefined = undefined;
   users: Users | undefined = undefined;
+  ownership = new Ownership();
+  /** Slot of the keys of the running command or transaction, in a shard. Scripts may use no other. */
+  slot = NO_SLOT;
+  /** apply: ids of HOLDFAST ONCE. */
+  onceIds: MovingIds | undefined = undefined;
   /** User whose rights are checked; undefined if it may do everything. */
   user: User | undefined = undefined;
   /**

@@ -19,6 +19,8 @@ function handleFlushdb(context: CommandContext): void {
   if (fault !== undefined) return context.reply.error(fault);
   context.dirty += context.db.size;
   context.db.clear();
+  // Keys that were arriving from another shard are gone, and that shard still needs them.
+  context.ownership.refuseTaking();
   context.reply.ok();
 }
 
@@ -28,6 +30,7 @@ function handleFlushall(context: CommandContext): void {
   if (fault !== undefined) return reply.error(fault);
   for (let number = 0; number < keyspace.databases; number++) context.dirty += keyspace.database(number).size;
   keyspace.flushAll();
+  context.ownership.refuseTaking();
   reply.ok();
 }
 

@@ -6,6 +6,7 @@ import { Errors, wrongArity } from './errors.ts';
 import { importSubcommands } from './importing.ts';
 import { MEMBERS_HELP, memberSubcommands } from './members.ts';
 import { onceCommand } from './once.ts';
+import { OWNERSHIP_HELP, ownershipSubcommands } from './ownership/commands.ts';
 import type { ReadConsistency } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
 import { SHARDS_HELP, shardSubcommands } from './shard-commands.ts';
@@ -39,6 +40,7 @@ const HELP = [
   '    Have the log record a snapshot (for the snapshotter).',
   ...MEMBERS_HELP.slice(2, 4),
   ...SHARDS_HELP,
+  ...OWNERSHIP_HELP,
   'SNAPSHOTS',
   '    The published snapshot, and what the snapshotter does.',
   'SNAPSHOTTER <json>',
@@ -177,6 +179,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
       ...memberSubcommands,
       ...importSubcommands,
       ...shardSubcommands,
+      ...ownershipSubcommands,
       ...snapshotSubcommands,
       command('transfer', {
         usage: '[node]',

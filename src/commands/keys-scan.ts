@@ -13,6 +13,7 @@ import { integerClamped, NEWER_COMMANDS_SINCE } from './arguments.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import { globMatch, isMatchAll } from './glob.ts';
+import { isForeignKey } from './ownership/key-slots.ts';
 import { family, type CommandSpec } from './spec.ts';
 
 export const invalidCursor = 'ERR invalid cursor';
@@ -116,7 +117,7 @@ function handleKeys(context: CommandContext): void {
   let count = 0;
   for (let position = 0; position < db.size; position++) {
     const key = db.at(position);
-    if (!all && !nameMatches(context, key, 1)) continue;
+    if ((!all && !nameMatches(context, key, 1)) || isForeignKey(context, key)) continue;
     if (db.isExpired(key, nowMs)) {
       reportExpired(context, key);
       continue;
@@ -184,6 +185,7 @@ function handleScan(context: CommandContext): void {
   const visit = (position: number): void => {
     const key = db.at(position);
     if (options.pattern !== 0 && !nameMatches(context, key, options.pattern)) return;
+    if (isForeignKey(context, key)) return;
     if (db.isExpired(key, nowMs)) return reportExpired(context, key);
     if (options.type !== 0 && !args.is(options.type, keyspace.typeName(key).toUpperCase())) return;
     replyKeyName(context, key);
@@ -216,17 +218,19 @@ function randomKey(context: CommandContext): Handle {
   const { db, nowMs, random } = context;
   const { size } = db;
   if (size === 0) return 0;
+  const isLive = (key: Handle): boolean => !db.isExpired(key, nowMs) && !isForeignKey(context, key);
   for (let tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
     const key = db.at(random.below(size));
-    if (!db.isExpired(key, nowMs)) return key;
+    if (isLive(key)) return key;
   }
   // Nearly all keys have expired and wait for deletion: take the first live one from a random position on.
   const start = random.below(size);
   for (let step = 0; step < size; step++) {
     const key = db.at((start + step) % size);
-    if (!db.isExpired(key, nowMs)) return key;
+    if (isLive(key)) return key;
   }
-  for (let position = 0; position < size; position++) reportExpired(context, db.at(position));
+  for (let position = 0; position < size; position++)
+    if (db.isExpired(db.at(position), nowMs)) reportExpired(context, db.at(position));
   return 0;
 }
 

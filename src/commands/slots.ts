@@ -35,6 +35,10 @@ export function keySlot(bytes: Uint8Array, start: number, end: number): number {
   return crc % SLOTS;
 }
 
+/** Values in place of a slot, for a command without keys and for one whose keys lie in several slots. */
+export const NO_SLOT = -1;
+export const SEVERAL_SLOTS = -2;
+
 export const INVALID_SLOT = 'ERR Invalid or out of range slot';
 
 /** Returns the slot that argument `i` names, or undefined if it names none. */

@@ -33,6 +33,7 @@ import type { Expiry } from './expiry.ts';
 import type { ProcessFacts, TlsFacts } from './info/process-facts.ts';
 import type { CommandStat, Stats } from './info/stats.ts';
 import type { Usage } from './info/usage.ts';
+import type { ShardOptions } from './ownership/shard-options.ts';
 import type { PeerQuestions } from './peer-questions.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
@@ -71,6 +72,8 @@ export interface ServerOptions {
   readonly dialShard?: DialShard;
   /** Finds changes from before the node's buffer. */
   readonly olderChanges?: OlderSource | undefined;
+  /** Undefined for a group without shards. */
+  readonly shard?: ShardOptions | undefined;
   /** A client asks for a clean stop. */
   readonly onShutdown: () => void;
   /** Consensus has stopped; an empty reason means a clean stop. */
@@ -161,6 +164,19 @@ export interface CommandWatcher extends WatchApi {
   configured(): void;
 }
 
+/** Judges the slots of commands, in a shard. */
+export interface SlotJudge {
+  /** False for a group without shards, whose commands need no judgement. */
+  readonly isActive: boolean;
+  /** Returns the error for a slot that is not open here. Also called inside apply, so it must not throw. */
+  redirect: (slot: number, session: SessionView | undefined) => string;
+  refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined;
+  /** Returns whether a command without a refusal must wait, because its slot is closed. */
+  holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
+  /** Returns the error for a read that is about to run. */
+  readFault(session: SessionView, slot: number): string | undefined;
+}
+
 /** Server, as its parts see it. Each part picks the members that it needs. */
 export interface ServerHost extends ServerApi {
   readonly options: ServerOptions;
@@ -207,6 +223,7 @@ export interface ServerHost extends ServerApi {
     member(id: number): MemberAddress | undefined;
   };
   readonly snapshots: Snapshots;
+  readonly slots: SlotJudge;
   readonly pause: PauseApi & {
     readonly size: number;
     has(session: number): boolean;
@@ -219,6 +236,7 @@ export interface ServerHost extends ServerApi {
     readonly reads: {
       begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void;
       wake(session: number): void;
+      slotsChanged(): void;
     };
   };
   readonly changes: ChangesApi & {

@@ -37,6 +37,8 @@ import { buildInfo } from './info/info.ts';
 import { Stats } from './info/stats.ts';
 import { Maintenance } from './maintenance.ts';
 import { MemoryGate } from './memory-gate.ts';
+import { SlotGate } from './ownership/slot-gate.ts';
+import { SlotKeeper } from './ownership/slot-keeper.ts';
 import { PeerQuestions } from './peer-questions.ts';
 import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
@@ -98,6 +100,9 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly group: ClusterStatus;
   readonly shards: ShardView;
   readonly otherShards: OtherShards | undefined;
+  readonly slots: SlotGate;
+  /** Undefined for a group without shards. */
+  readonly slotKeeper: SlotKeeper | undefined;
   readonly roles: Roles;
   readonly moves: ClientMoves;
   readonly snapshots: Snapshots;
@@ -135,6 +140,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.group = new ClusterStatus(this, options.members);
     this.shards = new ShardView(this);
     this.otherShards = makeOtherShards(this);
+    this.slots = new SlotGate(this);
+    this.slotKeeper = options.shard && new SlotKeeper(this, options.shard);
     this.roles = new Roles(this);
     this.moves = new ClientMoves(this);
     this.snapshots = new Snapshots({
@@ -156,6 +163,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   attach(engine: Engine): void {
     this.#engine = engine;
     engine.machine.scripting.stats = this.stats;
+    engine.machine.redirect = (slot, session) => this.slots.redirect(slot, this.sessions.get(session));
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
@@ -194,6 +202,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   stop(): void {
     this.#stopped = true;
+    this.slotKeeper?.stop();
   }
 
   // --- clients (ClientEvents)
@@ -414,6 +423,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     if (machine.bootstrapped) machine.listener?.watch(machine.keyspace);
     guarded(() => this.pubsub.applied(), this.#faults.ofChanges);
     this.accounts.cron();
+    this.slots.applied();
+    this.slotKeeper?.look();
   }
 
   stateChanged(): void {
@@ -493,6 +504,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#maintenance!.cron(now);
     this.config.cron();
     this.pause.cron(now);
+    this.slots.cron(now);
+    this.slotKeeper?.look();
     if (this.engine.machine.bootstrapped) this.memoryPeak = Math.max(this.memoryPeak, this.keyspace.usedBytes);
     if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();
     this.group.cron(now);

@@ -434,4 +434,5 @@ export function beginNewCluster(machine: Machine): void {
   machine.configuration = undefined;
   machine.publishing.restore(undefined);
   machine.waiters.clear();
+  machine.ownership.restored(machine.timeMs);
 }

@@ -26,6 +26,7 @@ import { DATABASES_MAX } from '../base/limits.ts';
 import type { UsersRecord } from '../commands/acl/users.ts';
 import type { FunctionLibrary } from '../commands/function-libraries.ts';
 import type { ScriptRecord } from '../commands/known-scripts.ts';
+import { isOwnershipRecord, type OwnershipRecord } from '../commands/ownership/record.ts';
 import { publishedFrom, type PublishedRecord } from '../commands/publishing.ts';
 import type { ScriptingRecord } from '../commands/scripting.ts';
 import type { MachineState } from '../engine/machine/machine.ts';
@@ -208,6 +209,8 @@ interface Head {
     readonly forgottenBeforeMs: number;
     readonly spans: ReadonlyArray<{ readonly number: number; readonly length: number }>;
   };
+  /** Slots, if the cluster is a shard. */
+  readonly ownership?: OwnershipRecord;
   /** Members, if they ever changed. */
   readonly configuration?: ConfigurationAt;
   readonly machineVersion: number;
@@ -249,6 +252,7 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     ...(scripting.libraries.length === 0 ? {} : { libraries: scripting.libraries.map(toBase64) }),
     ...(users === undefined ? {} : { users: recoded(users, 'latin1', 'base64') }),
     ...(once === undefined ? {} : { once: { forgottenBeforeMs: once.forgottenBeforeMs, spans } }),
+    ...(state.ownership === undefined ? {} : { ownership: state.ownership }),
     ...(configuration === undefined ? {} : { configuration }),
     machineVersion,
     digest: { low: digest.low, high: digest.high },
@@ -294,6 +298,8 @@ function headFrom(head: Head, once: OnceRecord | undefined): SidecarHead {
     command: new Uint8Array(Buffer.from(waiter.command, 'base64')),
   }));
   if (!waiters.every(isWaiter)) throw sidecarFault('its list of blocked clients is damaged');
+  const { ownership } = head;
+  if (ownership !== undefined && !isOwnershipRecord(ownership)) throw sidecarFault('its list of slots is damaged');
   const scripting = scriptingFrom(head);
   const users = usersFrom(head.users);
   const state = {
@@ -310,6 +316,7 @@ function headFrom(head: Head, once: OnceRecord | undefined): SidecarHead {
     scripting,
     users,
     once,
+    ownership,
     configuration,
   };
   return { state, digest, rdbBytes, rdbChecksum };

@@ -25,6 +25,7 @@ import { Engine } from '../../src/engine/engine.ts';
 import { Machine, MACHINE_VERSION, type KeyspaceMemory } from '../../src/engine/machine/machine.ts';
 import { loadConfig } from '../../src/server/config/config-file.ts';
 import { Config } from '../../src/server/config/config.ts';
+import type { ShardOptions } from '../../src/server/ownership/shard-options.ts';
 import { Server } from '../../src/server/server.ts';
 import { MemoryFiles } from './memory-files.ts';
 
@@ -273,6 +274,7 @@ export class ManualNode {
       process: () => facts,
       audit: (event) => void this.audited.push(event),
       ...(ManualNode.tokens === undefined ? {} : { tokens: ManualNode.tokens }),
+      shard: ManualNode.shard,
       onShutdown: () => undefined,
       onStopped: () => undefined,
     });
@@ -333,6 +335,8 @@ export class ManualNode {
 
   /** Of nodes that are made next. */
   static tokens: TokenVerifier | undefined;
+  /** Shard of the nodes that are made next. */
+  static shard: ShardOptions | undefined;
   /** Theirs. */
   static moreCommands: readonly CommandSpec[] = [];
   /** What the nodes that are made next keep their data in. */

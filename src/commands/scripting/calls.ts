@@ -12,6 +12,7 @@ import { Errors } from '../errors.ts';
 import { namesOnlyWord } from '../keys-scan.ts';
 import { NAN_TEXT } from '../lua/numbers.ts';
 import { LuaTable, type LuaValue } from '../lua/values.ts';
+import { scriptSlotFault } from '../ownership/key-slots.ts';
 import type { CallStats } from '../scripting.ts';
 import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
@@ -80,6 +81,8 @@ export class ScriptCalls {
     context.touch = outer.touch;
     context.users = outer.users;
     context.user = outer.user;
+    context.ownership = outer.ownership;
+    context.slot = outer.slot;
     context.scripting = outer.scripting;
     context.expiredSeen = outer.expiredSeen;
     // Every node makes the reply of HOLDFAST ONCE.
@@ -101,6 +104,7 @@ export class ScriptCalls {
     outer.hits += context.hits;
     outer.misses += context.misses;
     outer.expiredSeen = context.expiredSeen;
+    outer.slot = context.slot;
     context.dirty = context.hits = context.misses = 0;
   }
 
@@ -187,7 +191,8 @@ export class ScriptCalls {
       const refused = refusalIn(context, this.#table, spec, 'lua');
       if (refused !== undefined) return refused;
     }
-    if (!callable.mayWrite) return undefined;
+    const elsewhere = context.ownership.isSharded ? scriptSlotFault(context, spec, this.#args) : undefined;
+    if (elsewhere !== undefined || !callable.mayWrite) return elsewhere;
     if (run.isReadOnly) return Refusal.readOnly;
     if (run.isShortOfReplicas && !run.hasWritten) return Errors.noReplicas;
     if (run.isShortOfMemory && !run.hasWritten && callable.needsMemory) return Errors.oom;

@@ -167,6 +167,13 @@ function orderOf(
   return isAlpha ? byText(context, elements, by, sign) : byNumber(context, elements, by, sign);
 }
 
+/** Returns the option whose pattern may name keys outside the slot. */
+function leavingOption({ by, gets }: Query, slot: number): string | undefined {
+  if (by?.staysIn(slot) === false) return 'BY';
+  for (let i = 0; i < gets.count; i++) if (!gets.at(i).staysIn(slot)) return 'GET';
+  return undefined;
+}
+
 function handle(context: CommandContext, mayStore: boolean): void {
   const { args, reply, keyspace } = context;
   const asked = parse(args, mayStore);
@@ -174,6 +181,11 @@ function handle(context: CommandContext, mayStore: boolean): void {
   const unnamed = asked.by?.hasPlace === true ? 'BY' : asked.gets.count > 0 ? 'GET' : undefined;
   if (unnamed !== undefined && !mayReadAll(context))
     return reply.error(`ERR ${unnamed} option of SORT denied due to insufficient ACL permissions.`);
+  const leaving = context.ownership.isSharded ? leavingOption(asked, context.slot) : undefined;
+  if (leaving !== undefined)
+    return reply.error(
+      `ERR ${leaving} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.`,
+    );
   const key = context.lookupRead(1);
   const type = key === 0 ? ValueType.list : keyspace.type(key);
   if (!SORTED.has(type)) return reply.error(Errors.wrongType);

@@ -3,10 +3,13 @@ import type { Args } from '../../resp/args.ts';
 import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
 import type { CommandContext } from '../context.ts';
 import { hashesOf } from '../hash/values.ts';
+import { keySlot } from '../slots.ts';
 import { stringsOf } from '../string/values.ts';
 
 const STAR = '*';
 const FIELD = '->';
+const OPEN = 0x7b;
+const CLOSE = 0x7d;
 
 export class Pattern {
   /** True for `GET #`. */
@@ -29,6 +32,14 @@ export class Pattern {
     this.#before = Buffer.from(text.slice(0, Math.max(star, 0)), 'latin1');
     this.#behind = Buffer.from(text.slice(star + 1, end), 'latin1');
     this.#field = Buffer.from(text.slice(end + FIELD.length), 'latin1');
+  }
+
+  /** Returns whether all keys that the pattern names lie in this slot: it has a hash tag before its `*`. */
+  staysIn(slot: number): boolean {
+    if (!this.hasPlace) return true;
+    const before = this.#before;
+    const open = before.indexOf(OPEN);
+    return open >= 0 && before.indexOf(CLOSE, open) > open + 1 && keySlot(before, 0, before.length) === slot;
   }
 
   /** Returns undefined if the key is missing or has another type. Valid until the next call. */

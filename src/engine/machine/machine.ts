@@ -22,8 +22,12 @@ import { Users, type UsersRecord } from '../../commands/acl/users.ts';
 import { valueTypes } from '../../commands/all.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
+import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
+import type { OwnershipRecord } from '../../commands/ownership/record.ts';
+import { Ownership } from '../../commands/ownership/state.ts';
 import { Publishing, type PublishedRecord, publishedText } from '../../commands/publishing.ts';
 import { Scripting, type ScriptingRecord } from '../../commands/scripting.ts';
+import { keySlot } from '../../commands/slots.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
@@ -39,6 +43,7 @@ import { OnceIds, type OnceRecord } from './once-ids.ts';
 import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { commandsAt, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
+import { endForeignWaits, recordSlotFault, type Redirect, slotOfWaiter } from './record-slots.ts';
 import { type Waiter, Waiters } from './waiters.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
@@ -81,6 +86,8 @@ export interface MachineState {
   readonly users: UsersRecord | undefined;
   /** Ids of HOLDFAST ONCE, if there ever were any. */
   readonly once: OnceRecord | undefined;
+  /** Slots of a shard; undefined for a group without shards. */
+  readonly ownership: OwnershipRecord | undefined;
   /** Newest configuration up to here, if any. Not in the digest, since apply does not depend on it. */
   readonly configuration: ConfigurationAt | undefined;
 }
@@ -94,8 +101,10 @@ export class Machine {
   readonly waiters = new Waiters();
   readonly scripting: Scripting;
   readonly users = new Users();
+  readonly ownership = new Ownership();
+  redirect: Redirect = () => NOT_SERVED;
   /** Ids of HOLDFAST ONCE. Replaced when the machine gets its hash key. */
-  once = new OnceRecords(new OnceIds(), this.users, new Uint8Array(HASH_KEY_BYTES));
+  once = new OnceRecords(new OnceIds(), this, new Uint8Array(HASH_KEY_BYTES));
   /** Keyspace, once the bootstrap entry is applied. */
   #keyspace: Keyspace | undefined;
   #context: CommandContext | undefined;
@@ -250,6 +259,7 @@ export class Machine {
       scripting: this.scripting.record,
       users: this.users.record,
       once: this.once.ids.record,
+      ownership: this.ownership.record,
       configuration: this.configuration,
     };
   }
@@ -272,7 +282,8 @@ export class Machine {
     for (const waiter of state.waiters) this.waiters.add(waiter);
     this.scripting.restore(state.scripting);
     this.users.restore(state.users);
-    this.once = new OnceRecords(ids, this.users, state.hashKey);
+    this.ownership.restore(state.ownership);
+    this.once = new OnceRecords(ids, this, state.hashKey);
     this.configuration = state.configuration;
     this.appliedIndex = state.index;
     this.appliedTerm = state.term;
@@ -303,7 +314,7 @@ export class Machine {
     if (this.#keyspace !== undefined) return;
     const { databases, hashKey, settings } = bootstrapFrom(entry);
     this.#begin(databases, hashKey, settings);
-    this.once = new OnceRecords(new OnceIds(), this.users, hashKey);
+    this.once = new OnceRecords(new OnceIds(), this, hashKey);
   }
 
   #begin(databases: number, hashKey: Uint8Array, settings: MachineState['settings'], filled?: Keyspace): void {
@@ -317,6 +328,7 @@ export class Machine {
     this.#context.publishing = this.publishing;
     this.#context.scripting = this.scripting;
     this.#context.users = this.users;
+    this.#context.ownership = this.ownership;
   }
 
   #applyRecords(entry: Uint8Array, index: number, sink: ApplySink, bytes: number): boolean {
@@ -335,6 +347,8 @@ export class Machine {
     context.debugFault = this.debugFault;
     this.listener?.watch(context.keyspace);
     context.machineVersion = this.version;
+    context.onceIds = this.once.ids;
+    const { ownership } = this;
     // Leaders up to 1eb260c could write an entry that claims one record more than it has: it ends with its bytes.
     for (; number < count && at < entry.length && at < stopAt; number++) {
       this.marker?.begins(index, number);
@@ -351,8 +365,11 @@ export class Machine {
       context.isShortOfReplicas = record.isShortOfReplicas;
       context.user = record.session === 0 ? undefined : this.users.restricted(record.user);
       context.random.reseed(index, term * 0x1_0000 + number);
+      const { changes } = ownership;
       try {
-        if (record.hasId) this.#applyOnce(context, record, index, sink);
+        const elsewhere = ownership.isSharded ? recordSlotFault(context, record, this.table, this.redirect) : undefined;
+        if (elsewhere !== undefined) context.reply.error(elsewhere);
+        else if (record.hasId) this.#applyOnce(context, record, index, sink);
         else this.#applyRecord(context, record, index, sink, writer !== undefined);
       } catch (thrown) {
         // Continuing would make this node's state differ from the others'.
@@ -370,6 +387,7 @@ export class Machine {
         context.reply.error(Errors.tooManyWait);
         waits = undefined;
       }
+      if (ownership.changes !== changes) endForeignWaits(this.waiters, ownership, sink, this.redirect);
       // Serve waiting clients before this reply is sent: its client's next read must see them served.
       if (this.waiters.hasReady) {
         this.marker?.begins(index, number + SERVING);
@@ -553,8 +571,10 @@ export class Machine {
       const writer = sink.beginWaiting(waiter);
       context.reply = writer ?? this.#nullReply;
       context.sessionId = writer === undefined ? 0 : waiter.session;
-      if (refuses) {
-        context.reply.error(Errors.waitRefused);
+      const slot = this.ownership.isSharded ? slotOfWaiter(waiter) : undefined;
+      const isClosed = slot !== undefined && !this.ownership.open.has(slot);
+      if (refuses || isClosed) {
+        context.reply.error(isClosed ? this.redirect(slot, context.sessionId) : Errors.waitRefused);
         if (writer !== undefined) sink.endWaiting(waiter);
         return undefined;
       }
@@ -624,10 +644,12 @@ interface State {
   readonly scripting: Scripting;
   readonly users: Users;
   readonly once: OnceRecords;
+  readonly ownership: Ownership;
 }
 
 /** Digest of a machine's whole state: the keyspace and everything beside it. */
-function stateDigest({ keyspace, settings, publishing, version, waiters, scripting, users, once }: State): Digest {
+function stateDigest(state: State): Digest {
+  const { keyspace, settings, publishing, version, waiters, scripting, users, once } = state;
   const { low, high } = keyspace.digest();
   let rest = 0x811c9dc5;
   const add = (text: string): void => {
@@ -642,11 +664,13 @@ function stateDigest({ keyspace, settings, publishing, version, waiters, scripti
   add(scripting.text);
   add(users.text);
   add(once.ids.text);
+  add(state.ownership.text);
   return { low: (low ^ rest) >>> 0, high: (high + (rest >>> 0)) >>> 0 };
 }
 
 interface WatchJudge {
   readonly keyspace: Keyspace;
+  readonly ownership: Ownership;
   readonly timeMs: number;
   readonly lastCheckpointIndex: number;
 }
@@ -663,7 +687,7 @@ function haveWatchedChanged(
   count: number,
   index: number,
 ): boolean {
-  const { keyspace, timeMs, lastCheckpointIndex } = judge;
+  const { keyspace, ownership, timeMs, lastCheckpointIndex } = judge;
   // Snapshots are cut at checkpoints and hold no versions: a watch from before a checkpoint can't be judged on every
   // node.
   let changed = watchedAt !== NO_WATCH && watchedAt < lastCheckpointIndex;
@@ -672,6 +696,8 @@ function haveWatchedChanged(
     const version = reader.uint53();
     const length = reader.uint32();
     const start = reader.skip(length);
+    // Another shard may have changed a key whose slot is not open here.
+    if (ownership.isSharded && !ownership.open.has(keySlot(record.bytes, start, start + length))) changed = true;
     const own = keyspace.version(db, record.bytes, start, start + length, timeMs);
     // A node that began from a snapshot does not know which entry before the last checkpoint changed a key.
     if (settledVersion(own, index, lastCheckpointIndex) !== settledVersion(version, index, lastCheckpointIndex))

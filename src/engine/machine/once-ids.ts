@@ -5,7 +5,7 @@
 // ever appended, and its index needs no deletion. An entry, little-endian:
 //    0   1   protocol that the reply's shape is for; 0: both. Not in the digest, since no change depends on it
 //    1  12   keyed hash of id and user
-//   13   4   keyed hash of command and database
+//   13   4   keyed hash of command and database; in a shard only bits 0 to 16, and above them the slot plus 1
 //   17   2   length of the reply; 0: it was too long to keep
 //   19   …   reply (src/resp/recorded-reply.ts)
 //
@@ -14,7 +14,10 @@
 // - Only log time forgets ids. Lack of room never does.
 // - `bytes` and the digest depend on the entries alone, not on the capacity of buffers.
 import { assert } from '../../base/assert.ts';
+import { ONCE_BYTES_MAX } from '../../base/limits.ts';
 import { readUint32, writeUint32 } from '../../base/uint.ts';
+import type { MovingIds } from '../../commands/context.ts';
+import type { SlotSet } from '../../commands/ownership/slot-set.ts';
 import { KeyedHash } from '../../store/memory/hash.ts';
 
 /** Part of the format: snapshots number the spans. */
@@ -28,6 +31,13 @@ const HEAD_BYTES = 19;
 const INDEX_BYTES = 8;
 const SLOTS_MIN = 8;
 const SUM_HASH = new KeyedHash(new Uint8Array(16));
+
+const SLOT_SHIFT = 17;
+export const COMMAND_BITS_IN_SHARD = 2 ** SLOT_SHIFT - 1;
+
+/** Puts a slot, or −1 for none, into the hash of a command. */
+export const withSlot = (command: number, slot: number): number =>
+  ((command & COMMAND_BITS_IN_SHARD) | ((slot + 1) << SLOT_SHIFT)) >>> 0;
 
 /** Hash of an id and its user: three unsigned words. */
 export type IdKey = Uint32Array;
@@ -120,7 +130,7 @@ class Span {
   }
 }
 
-export class OnceIds {
+export class OnceIds implements MovingIds {
   /** Spans by number. The range of once-retention bounds how many there are. */
   readonly #spans = new Map<number, Span>();
   #oldest = Infinity;
@@ -192,6 +202,55 @@ export class OnceIds {
       this.bytes -= span.charge;
       this.forgottenBeforeMs = Math.max(this.forgottenBeforeMs, endMs);
     }
+  }
+
+  refuseBefore(timeMs: number): void {
+    this.forgottenBeforeMs = Math.max(this.forgottenBeforeMs, timeMs);
+  }
+
+  adopt(number: number, entries: Uint8Array): string | undefined {
+    if (!areWholeEntries(entries)) return 'ERR the ids of HOLDFAST ONCE are damaged';
+    if (this.bytes + entries.length > ONCE_BYTES_MAX) return 'IDSFULL there is no room for the ids of these slots';
+    const key: IdKey = new Uint32Array(3);
+    for (let at = 0; at < entries.length; at = entryEnd(entries, at)) {
+      for (let i = 0; i < 3; i++) key[i] = readUint32(entries, at + KEY_AT + 4 * i);
+      const span = this.#spans.get(number) ?? this.#open(number, 0);
+      if (span.find(key) >= 0) continue;
+      const entry = entries.subarray(at, entryEnd(entries, at));
+      span.reserve(entry.length);
+      span.bytes.set(entry, span.length);
+      span.takeNext();
+      this.count++;
+      this.bytes += entry.length + INDEX_BYTES;
+    }
+    return undefined;
+  }
+
+  /**
+   * Copies the entries of these slots, for another shard to adopt. `examined` has the bytes of each span that earlier
+   * calls have gone through; this one goes through about `bytesMax` more.
+   */
+  entriesIn(
+    slots: SlotSet,
+    examined: Map<number, number>,
+    bytesMax: number,
+  ): { readonly spans: OnceRecord['spans']; readonly isAll: boolean } {
+    const spans: Array<OnceRecord['spans'][number]> = [];
+    let left = bytesMax;
+    for (const [number, { bytes, length }] of this.#spans) {
+      const from = examined.get(number) ?? 0;
+      const parts: Uint8Array[] = [];
+      let at = from;
+      for (; at < length && at - from < left; at = entryEnd(bytes, at)) {
+        const slot = (readUint32(bytes, at + COMMAND_AT) >>> SLOT_SHIFT) - 1;
+        if (slot >= 0 && slots.has(slot)) parts.push(bytes.subarray(at, entryEnd(bytes, at)));
+      }
+      examined.set(number, at);
+      left -= at - from;
+      if (parts.length > 0) spans.push({ number, entries: Buffer.concat(parts) });
+      if (at < length) return { spans, isAll: false };
+    }
+    return { spans, isAll: true };
   }
 
   get #wasUsed(): boolean {

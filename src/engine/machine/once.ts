@@ -6,13 +6,15 @@
 // - An id is remembered in the same record as its change, so no failover, snapshot or restore separates the two.
 // - A refusal that changed nothing is not remembered: the client may try again with the same id.
 // - Every node records the same reply, whether or not the client is there.
+// - In a shard an id names its slot, and has the same hashes as in every other shard: it moves with the slot.
 import type { CommandContext } from '../../commands/context.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import { idTimeMs } from '../../commands/once.ts';
+import type { Ownership } from '../../commands/ownership/state.ts';
 import { RecordedReply, replay } from '../../resp/recorded-reply.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { KeyedHash } from '../../store/memory/hash.ts';
-import type { IdKey, OnceIds, Remembered } from './once-ids.ts';
+import { HASH_KEY_BYTES, KeyedHash } from '../../store/memory/hash.ts';
+import { COMMAND_BITS_IN_SHARD, type IdKey, type OnceIds, type Remembered, withSlot } from './once-ids.ts';
 import { commandsAt, RecordKind, type RecordView } from './record-codec.ts';
 
 /** Errors with which apply refuses a command for a reason that may pass. */
@@ -28,20 +30,34 @@ const expired = (oldestMs: number): string =>
 const ahead = (nowMs: number): string =>
   `ERR the time in the id is more than once-retention ahead of the cluster's, which is ${nowMs} ms`;
 
+/** Hashes with different keys, one for each word of an IdKey. */
+type Hashes = readonly [KeyedHash, KeyedHash, KeyedHash];
+
+function hashesOf(hashKey: Uint8Array): Hashes {
+  const hashFor = (word: number): KeyedHash => new KeyedHash(hashKey.map((byte) => byte ^ word));
+  return [hashFor(1), hashFor(2), hashFor(3)];
+}
+
+const HASHES_OF_SHARDS = hashesOf(new Uint8Array(HASH_KEY_BYTES));
+
 export class OnceRecords {
   readonly ids: OnceIds;
   readonly #users: Users;
-  /** Hashes with different keys, one for each word of an IdKey. */
-  readonly #hashes: readonly [KeyedHash, KeyedHash, KeyedHash];
+  readonly #ownership: Ownership;
+  readonly #ownHashes: Hashes;
   readonly #key: IdKey = new Uint32Array(3);
   /** Made at first use, since it has a large buffer. */
   #recorded: RecordedReply | undefined;
 
-  constructor(ids: OnceIds, users: Users, hashKey: Uint8Array) {
+  constructor(ids: OnceIds, { users, ownership }: { users: Users; ownership: Ownership }, hashKey: Uint8Array) {
     this.ids = ids;
     this.#users = users;
-    const hashFor = (word: number): KeyedHash => new KeyedHash(hashKey.map((byte) => byte ^ word));
-    this.#hashes = [hashFor(1), hashFor(2), hashFor(3)];
+    this.#ownership = ownership;
+    this.#ownHashes = hashesOf(hashKey);
+  }
+
+  get #hashes(): Hashes {
+    return this.#ownership.isSharded ? HASHES_OF_SHARDS : this.#ownHashes;
   }
 
   /** Returns whether a record with this id is sure to change nothing, because an earlier one has run. */
@@ -61,7 +77,11 @@ export class OnceRecords {
     const key = this.#keyOf(record.user, bytes, idStart, idEnd);
     const command = this.#commandOf(record);
     const known = this.ids.find(timeMs, key);
-    if (known !== undefined) return replyAgain(reply, known, command, record.protocol);
+    const { isSharded } = this.#ownership;
+    if (known !== undefined) {
+      const isReused = ((known.command ^ command) & (isSharded ? COMMAND_BITS_IN_SHARD : -1)) !== 0;
+      return isReused ? reply.error(REUSED) : replyAgain(reply, known, record.protocol);
+    }
     if (timeMs > logTimeMs + retentionMs) return reply.error(ahead(logTimeMs));
     if (this.ids.bytes >= settings['once-bytes-max']) return reply.error(FULL);
 
@@ -77,7 +97,8 @@ export class OnceRecords {
         : recorded.errorText !== undefined && REFUSAL.test(recorded.errorText) && !context.hasScriptWritten;
     if (wasRefused) return;
     const protocol = recorded.dependsOnProtocol ? record.protocol : 0;
-    this.ids.add(timeMs, key, command, protocol, recorded.bytes, recorded.length);
+    const stored = isSharded ? withSlot(command, context.slot) : command;
+    this.ids.add(timeMs, key, stored, protocol, recorded.bytes, recorded.length);
   }
 
   /** Returns a key that is valid until the next call. */
@@ -97,9 +118,8 @@ export class OnceRecords {
   }
 }
 
-function replyAgain(reply: Reply, known: Remembered, command: number, protocol: 2 | 3): void {
-  if (known.command !== command) reply.error(REUSED);
-  else if (known.start === known.end) reply.error(TOO_LONG);
+function replyAgain(reply: Reply, known: Remembered, protocol: 2 | 3): void {
+  if (known.start === known.end) reply.error(TOO_LONG);
   else if (known.protocol !== 0 && known.protocol !== protocol) reply.error(otherProtocol(known.protocol));
   else if (!reply.isDropped) replay(known.bytes, known.start, known.end, reply);
 }

@@ -179,6 +179,7 @@ export class Consensus {
       send: (to, message) => {
         if (this.#peers.versionOf(to) >= HELD_MACHINE_VERSION) transport.send(to, encodeHeld(message), []);
       },
+      isHandover: (place) => this.#log.describe(place)?.isHandover === true,
       delivered: () => this.#delivered,
       released: () => this.#deliver(),
     });

@@ -99,6 +99,8 @@ export interface HeldRecordsOptions {
   /** Returns true when a member has left, or come back without its data, since this entry. */
   readonly hasLostMember: (since: number) => boolean;
   readonly send: (to: number, message: HeldMessage) => void;
+  /** Returns true when the record hands slots over to another shard or from one. */
+  readonly isHandover: (place: LogPlace) => boolean;
   /** Returns the last entry given to this node's engine. */
   readonly delivered: () => number;
   /** Called when the engine may be given more. */
@@ -439,6 +441,7 @@ export class HeldRecords {
   #refuse(place: LogPlace, byOperator: boolean): string {
     const { raft, refusals, clock, logger } = this.#options;
     if (refusals.of(place) !== undefined) return '';
+    if (this.#options.isHandover(place)) return 'a step of a move of slots is never refused';
     const wallMs = Math.max(0, Math.round(clock.wallMs()));
     const recent = refusals.all.filter(({ atMs }) => wallMs - atMs < HOUR_MS);
     if (!byOperator && recent.length >= REFUSALS_AN_HOUR_MAX)

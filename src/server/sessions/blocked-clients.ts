@@ -24,6 +24,7 @@ type Host = Pick<
   | 'options'
   | 'resumeSoon'
   | 'sessions'
+  | 'slots'
 >;
 
 const COMPARE_MS = 100;

@@ -7,6 +7,7 @@ import { LocalFault } from '../../base/assert.ts';
 import type { Timer } from '../../base/interfaces/clock.ts';
 import type { CommandContext, LocalWait } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
+import { keySlot } from '../../commands/slots.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
@@ -16,7 +17,7 @@ import type { SessionView, ServerHost } from '../host.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'failed' | 'flush' | 'guard' | 'keyspace' | 'local' | 'monotonicMs' | 'options' | 'resumeSoon'
+  'engine' | 'failed' | 'flush' | 'guard' | 'keyspace' | 'local' | 'monotonicMs' | 'options' | 'resumeSoon' | 'slots'
 >;
 
 /** Longest delay that a timer supports. */
@@ -85,7 +86,8 @@ export class BlockedReads implements KeyChanges {
   }
 
   #answer(read: BlockedRead, writer: () => Reply): boolean {
-    const { changed, db, end, session, wait } = read;
+    const { changed, db, session, wait } = read;
+    const end = read.end ?? this.#foreignFault(read);
     if (end === '') writer().nullArray();
     else if (end !== undefined) writer().error(end);
     if (end !== undefined) return true;
@@ -165,6 +167,22 @@ export class BlockedReads implements KeyChanges {
       return;
     this.#hear();
     for (const read of this.#all.values()) read.wait.keys.forEach((_, i) => this.#come(read, i));
+  }
+
+  /** Ends the reads of keys that this shard no longer has. */
+  slotsChanged(): void {
+    for (const read of this.#all.values()) {
+      const fault = this.#foreignFault(read);
+      if (fault !== undefined) this.#end(read, fault);
+    }
+  }
+
+  #foreignFault({ session, wait }: BlockedRead): string | undefined {
+    const { isSharded, owned } = this.#server.engine.machine.ownership;
+    if (!isSharded) return undefined;
+    const slots = wait.keys.map((key) => keySlot(Buffer.from(key, 'latin1'), 0, key.length));
+    const foreign = slots.find((slot) => !owned.has(slot));
+    return foreign === undefined ? undefined : this.#server.slots.redirect(foreign, session);
   }
 
   #hear(): void {

@@ -12,7 +12,7 @@ import { subscribedFault } from '../pubsub/client-feeds.ts';
 import type { Admission } from './admission.ts';
 import { SessionMode } from './session-modes.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'engine' | 'group' | 'memory' | 'options' | 'shards' | 'table'>;
+type Host = Pick<ServerHost, 'accounts' | 'engine' | 'group' | 'memory' | 'options' | 'shards' | 'slots' | 'table'>;
 
 export class CommandGate {
   readonly #server: Host;
@@ -25,7 +25,7 @@ export class CommandGate {
 
   /** Returns the error of a command that must not run. */
   refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined {
-    const { table } = this.#server;
+    const { slots, table } = this.#server;
     if ((session.modes & SessionMode.guest) !== 0 || spec?.group === 'holdfast') {
       const turnedAway = this.#admission.look(session, spec);
       if (turnedAway !== undefined) return turnedAway;
@@ -36,6 +36,7 @@ export class CommandGate {
       (session.authenticated && session.account.isFree ? undefined : this.#rightsRefusal(session, spec, args)) ??
       (session.modes === 0 && !session.transaction.active ? undefined : this.#modeRefusal(session, spec)) ??
       this.#nodeRefusal(spec, args) ??
+      (slots.isActive ? slots.refusal(session, spec, args) : undefined) ??
       (spec.class === 'read' ? undefined : this.#changeRefusal(session, spec, args))
     );
   }

@@ -6,6 +6,8 @@ import { refusalIn } from '../../commands/acl/refusals.ts';
 import { valueTypes } from '../../commands/all.ts';
 import type { ServerApi } from '../../commands/api.ts';
 import { CommandContext } from '../../commands/context.ts';
+import { slotOfKeys } from '../../commands/ownership/key-slots.ts';
+import { keySlot, NO_SLOT } from '../../commands/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
@@ -20,7 +22,7 @@ import type { QueuedCommands } from './transaction.ts';
 type Host = ServerApi &
   Pick<
     ServerHost,
-    'blocked' | 'engine' | 'expiry' | 'keyspace' | 'log' | 'options' | 'stats' | 'tracking' | 'watching'
+    'blocked' | 'engine' | 'expiry' | 'keyspace' | 'log' | 'options' | 'slots' | 'stats' | 'tracking' | 'watching'
   >;
 
 export class LocalCommands {
@@ -52,6 +54,7 @@ export class LocalCommands {
    */
   runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
+    if (context.ownership.isSharded && this.#isElsewhere(context, session, slotOfKeys(spec, args))) return false;
     const mark = markOf(reply);
     const told = this.#server.watching.monitors.mark;
     context.mayWait = true;
@@ -77,9 +80,12 @@ export class LocalCommands {
 
   runReadOnlyExec(session: SessionView, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
+    const { isSharded, open } = context.ownership;
+    if (isSharded && this.#isElsewhere(context, session, this.#slotOfQueue(queued))) return false;
     const mark = markOf(reply);
     const changed = queued.watched.some(
       ({ db: number, key, version }) =>
+        (isSharded && !open.has(keySlot(key, 0, key.length))) ||
         this.#server.keyspace.version(number, key, 0, key.length, context.nowMs) !== version,
     );
     if (changed || (queued.watched.length > 0 && queued.watchedAt < this.#server.engine.machine.lastCheckpointIndex)) {
@@ -110,6 +116,26 @@ export class LocalCommands {
       session.inExec = false;
     }
     return false;
+  }
+
+  /**
+   * Replies an error and returns true unless the slot is open. The state is the one that the read would see, so a
+   * linearizable read is never served after another shard has opened its slot.
+   */
+  #isElsewhere(context: CommandContext, session: SessionView, slot: number): boolean {
+    context.slot = slot;
+    const fault = this.#server.slots.readFault(session, slot);
+    if (fault !== undefined) context.reply.error(fault);
+    return fault !== undefined;
+  }
+
+  #slotOfQueue({ bytes, specs }: QueuedCommands): number {
+    const args = this.#readArgs;
+    let at = 0;
+    return specs.reduce((slot, spec) => {
+      at = parseMultibulk(args, bytes, at, bytes.length, 0x7fff_ffff, 0x7fff_ffff);
+      return slotOfKeys(spec, args, slot);
+    }, NO_SLOT);
   }
 
   runSession(session: SessionView, spec: CommandSpec, args: Args, reply: Reply): void {
@@ -156,6 +182,7 @@ export class LocalCommands {
         this.#expired.push(expiredKey(keyspace, database.number, key));
       };
       context.onGone = (database, key) => this.#server.expiry.meet(keyspace, database.number, key);
+      context.ownership = machine.ownership;
       this.#context = context;
     }
     context.mode = 'read';

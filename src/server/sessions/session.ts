@@ -255,6 +255,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     assert(spec !== undefined, 'an accepted command must be known');
     if (
       server.pause.holds(this, spec, args) ||
+      (server.slots.isActive && server.slots.holds(this, spec, args)) ||
       (spec.class !== 'read' && server.memory.holds(this, spec, args)) ||
       (spec.logsIn === true && server.accounts.holds(this, args))
     )
@@ -315,6 +316,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (refusal !== undefined)
       return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(spec, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
+    if (server.slots.isActive && server.slots.holds(this, spec, args)) return this.#stall(args, start, end);
     if (server.pause.holds(this, spec, args) || server.memory.holds(this, spec, args) || this.#holdsWrite())
       return this.#stall(args, start, end);
     this.#count(spec);

@@ -98,7 +98,7 @@ export class Transaction {
     }
     this.discard();
     // A client that follows MOVED must recognize it.
-    return text.startsWith('MOVED ')
+    return /^(?:MOVED|CROSSSLOT) /.test(text)
       ? text
       : `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`;
   }

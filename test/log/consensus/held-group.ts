@@ -69,6 +69,7 @@ export class Member {
       isRejoining: (id) => this.#group.member(id).isRejoining,
       hasLostMember: (since) => this.#group.lostMemberAt > since,
       send: (to, message) => void sent.push({ from: this.id, to, message }),
+      isHandover: () => this.#group.isHandover,
       delivered: () => this.delivered,
       released: silent,
     });
@@ -129,6 +130,8 @@ export class Group {
   leader = 1;
   term = 1;
   lostMemberAt = 0;
+  /** The fatal record is a step of a move of slots. */
+  isHandover = false;
   readonly members: readonly Member[];
   readonly #configuration: Configuration;
 

@@ -143,6 +143,16 @@ describe('a record that ended processes', () => {
   });
 });
 
+test('a step of a move of slots is refused neither by the members nor by an operator', () => {
+  const group = ended();
+  group.isHandover = true;
+  group.talk();
+  const { held } = group.member(1);
+  expect(held.refuseByOperator(FATAL)).toBeUndefined();
+  group.talk();
+  expect([group.refused, held.state.reason]).toEqual([[], 'a step of a move of slots is never refused']);
+});
+
 describe('an operator decides', () => {
   test.each<[string, RegExp, (group: Group) => void]>([
     ['a member can’t be asked', /n3 cannot be asked/, (group) => (group.member(3).isAway = true)],

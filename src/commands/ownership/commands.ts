@@ -1,0 +1,93 @@
+// Subcommands of HOLDFAST about the slots of a shard.
+import type { CommandContext } from '../context.ts';
+import { replyOutcome } from '../reply-forms.ts';
+import { family, type CommandSpec } from '../spec.ts';
+import { handover, nameAt, NO_SHARD, receive, slotsAt } from './steps.ts';
+
+export const SHARDS_SINCE = 6;
+
+export const OWNERSHIP_HELP = [
+  'SLOTS',
+  '    The slots of this shard and its part in moves, as JSON.',
+  'MOVESLOTS <shard> <slots>',
+  '    Give these slots, such as 0-99,200, to that shard.',
+  'MOVESLOTS CANCEL',
+  '    Keep the slots that have not left yet.',
+  'TAKESLOTS <slots>',
+  '    Take slots that no shard has, without keys.',
+  'HANDOVER <step> [<arg> ...]',
+  '    A step of a move (for shards).',
+  'RECEIVE <to> <from> <attempt> <step> <kind> [<arg> ...]',
+  '    Keys of slots that move (for shards).',
+];
+
+const INVALID_SLOTS = 'ERR slots are numbers from 0 to 16383 or ranges of them, such as 0-99,200';
+
+function slots({ ownership, reply }: CommandContext): void {
+  if (ownership.isSharded) reply.bulkText(JSON.stringify(ownership.record));
+  else reply.null();
+}
+
+function moveSlots({ args, ownership, reply }: CommandContext): void {
+  if (!ownership.isSharded) return reply.error(NO_SHARD);
+  if (args.count === 3 && args.is(2, 'CANCEL')) {
+    ownership.cancel();
+    return reply.ok();
+  }
+  if (args.count !== 4) return reply.error('ERR HOLDFAST MOVESLOTS takes a shard and slots, or CANCEL');
+  const [to, wanted] = [nameAt(args, 2), slotsAt(args, 3)];
+  if (to === undefined) return reply.error('ERR the name of a shard has up to 32 letters, digits, - and _');
+  replyOutcome(reply, wanted === undefined || wanted.isEmpty ? INVALID_SLOTS : ownership.order(to, wanted));
+}
+
+function takeSlots({ args, ownership, reply }: CommandContext): void {
+  if (!ownership.isSharded) return reply.error(NO_SHARD);
+  const wanted = slotsAt(args, 2);
+  replyOutcome(reply, wanted === undefined || wanted.isEmpty ? INVALID_SLOTS : ownership.claim(wanted));
+}
+
+const command = family({
+  group: 'holdfast',
+  flags: ['write', 'admin', 'noscript', 'no_multi'],
+  insideExec: 'refuse',
+  since: '0.1.0',
+  machineVersion: SHARDS_SINCE,
+});
+
+export const ownershipSubcommands: readonly CommandSpec[] = [
+  command('slots', {
+    arity: 2,
+    class: 'read',
+    flags: ['admin', 'noscript', 'no_multi'],
+    summary: 'The slots of this shard and its part in moves',
+    handler: slots,
+  }),
+  command('moveslots', {
+    usage: '(shard slots)|CANCEL',
+    arity: -3,
+    summary: 'Gives slots to another shard',
+    handler: moveSlots,
+  }),
+  command('takeslots', {
+    usage: 'slots',
+    arity: 3,
+    summary: 'Takes slots that no shard has',
+    handler: takeSlots,
+  }),
+  command('handover', {
+    usage: 'step [arg...]',
+    arity: -3,
+    // A full log must not keep slots closed.
+    essential: true,
+    summary: 'Logs a step of a move of slots',
+    handler: handover,
+  }),
+  command('receive', {
+    usage: 'to from attempt:int step:int kind [arg...]',
+    arity: -7,
+    flags: ['write', 'denyoom', 'admin', 'noscript', 'no_multi'],
+    summary: 'Stores keys of slots that move here',
+    complexity: 'O(N) where N is the size of the values',
+    handler: receive,
+  }),
+];

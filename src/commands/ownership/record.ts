@@ -1,0 +1,113 @@
+// Slot state of a shard as JSON: in the digest, in a snapshot's sidecar, and in the reply of HOLDFAST SLOTS. Sets of
+// slots are texts of ranges ("0-8191 9000"). Fields without a value are left out.
+import { SlotSet } from './slot-set.ts';
+
+export const SHARD_NAME = /^[A-Za-z0-9_-]{1,32}$/;
+
+/** Operator's order to give slots away. */
+export interface Move<Slots> {
+  readonly to: string;
+  /** Slots that have not left yet. */
+  readonly slots: Slots;
+}
+
+/** Attempt to give one batch of slots away. */
+export interface Giving<Slots> extends Move<Slots> {
+  readonly attempt: number;
+  /** Process that began the attempt. Only that process knows which keys were sent. */
+  readonly driver: string;
+  readonly isClosed: boolean;
+}
+
+/** Attempt of another shard that this one takes part in. */
+export interface Taking<Slots> {
+  readonly from: string;
+  readonly slots: Slots;
+  readonly attempt: number;
+  /** Number of the last step that was applied. */
+  readonly steps: number;
+}
+
+/** Own slots that stay closed until the other shards have said that they do not have them. */
+export interface Doubt<Slots> {
+  readonly slots: Slots;
+  /** Log time of their data. Of two shards that doubt the same slot, the later one keeps it. */
+  readonly sinceMs: number;
+}
+
+/** Foreign slots whose keys are still to be deleted. */
+export interface Strays<Slots> {
+  readonly slots: Slots;
+  /** Positions in the order of keys, from its start, that are still to be examined. */
+  readonly left: number;
+}
+
+/** Outcome of the newest attempt of one giver that has ended here. */
+export interface Verdict {
+  readonly attempt: number;
+  readonly isOpened: boolean;
+}
+
+export interface OwnershipRecord {
+  readonly name: string;
+  readonly owned: string;
+  /** Owned slots that are served. Follows from the other fields. */
+  readonly open: string;
+  readonly changes: number;
+  readonly lastAttempt: number;
+  readonly move?: Move<string> | undefined;
+  /** Reason why the last attempt failed. Without `move`, the move was given up for it. */
+  readonly fault?: string | undefined;
+  readonly giving?: Giving<string> | undefined;
+  readonly taking?: Taking<string> | undefined;
+  readonly doubt?: Doubt<string> | undefined;
+  readonly strays?: Strays<string> | undefined;
+  /** Slots that left, by the shard that got them. */
+  readonly given: ReadonlyArray<Move<string>>;
+  readonly verdicts: ReadonlyArray<Verdict & { readonly from: string }>;
+}
+
+type Shape = Readonly<Record<string, (value: unknown) => boolean>>;
+
+const isName = (value: unknown): boolean => typeof value === 'string' && SHARD_NAME.test(value);
+const isSlots = (value: unknown): boolean => typeof value === 'string' && SlotSet.parse(value) !== undefined;
+const isText = (value: unknown): boolean => typeof value === 'string';
+const isFlag = (value: unknown): boolean => typeof value === 'boolean';
+const isCount = Number.isSafeInteger;
+
+const fits = (value: unknown, shape: Shape): boolean =>
+  typeof value === 'object' &&
+  value !== null &&
+  Object.entries(shape).every(([field, isValid]) => isValid((value as Record<string, unknown>)[field]));
+const optional = (shape: Shape) => (value: unknown) => value === undefined || fits(value, shape);
+const listOf = (shape: Shape) => (value: unknown) => Array.isArray(value) && value.every((one) => fits(one, shape));
+
+const MOVE: Shape = { to: isName, slots: isSlots };
+const RECORD: Shape = {
+  name: isName,
+  owned: isSlots,
+  open: isSlots,
+  changes: isCount,
+  lastAttempt: isCount,
+  move: optional(MOVE),
+  fault: (value) => value === undefined || isText(value),
+  giving: optional({ ...MOVE, attempt: isCount, driver: isText, isClosed: isFlag }),
+  taking: optional({ from: isName, slots: isSlots, attempt: isCount, steps: isCount }),
+  doubt: optional({ slots: isSlots, sinceMs: isCount }),
+  strays: optional({ slots: isSlots, left: isCount }),
+  given: listOf(MOVE),
+  verdicts: listOf({ from: isName, attempt: isCount, isOpened: isFlag }),
+};
+
+export const isOwnershipRecord = (value: unknown): value is OwnershipRecord => fits(value, RECORD);
+
+/** Reads the reply of HOLDFAST SLOTS. Returns undefined for any other text. */
+export function parseOwnership(text: string): OwnershipRecord | undefined {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  return isOwnershipRecord(value) ? value : undefined;
+}

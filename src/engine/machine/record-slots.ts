@@ -1,0 +1,68 @@
+// Judges at apply whether a record's slot is open in this shard. The gate has judged before, but the slot may have
+// closed while the record was on its way.
+import { RECORD_BYTES_MAX } from '../../base/limits.ts';
+import type { CommandContext } from '../../commands/context.ts';
+import { CROSS_SLOT, slotOfKeys } from '../../commands/ownership/key-slots.ts';
+import type { Ownership } from '../../commands/ownership/state.ts';
+import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS } from '../../commands/slots.ts';
+import type { CommandTable } from '../../commands/table.ts';
+import { Args } from '../../resp/args.ts';
+import { parseMultibulk } from '../../resp/multibulk.ts';
+import { commandsAt, RecordKind, type RecordView } from './record-codec.ts';
+import type { Waiter, Waiters, WaitingSink } from './waiters.ts';
+
+/**
+ * Returns the error for a slot that is not open, for a session of this node. The text differs between nodes, so it only
+ * ever goes to the client.
+ */
+export type Redirect = (slot: number, session: number) => string;
+
+const OTHER_DATABASE = 'ERR a shard has only database 0: connect again';
+
+const args = new Args();
+const NO_BYTES = new Uint8Array(0);
+
+/** Sets `context.slot`. Returns an error text if the record must not run. */
+export function recordSlotFault(
+  context: CommandContext,
+  { bytes, db, end, kind, payload }: RecordView,
+  table: CommandTable,
+  redirect: Redirect,
+): string | undefined {
+  if (kind !== RecordKind.command && kind !== RecordKind.exec) return undefined;
+  let fault = db === 0 ? undefined : OTHER_DATABASE;
+  let slot = NO_SLOT;
+  for (let at = commandsAt(kind, bytes, payload, end); at < end;) {
+    at = parseMultibulk(args, bytes, at, end, 0x7fff_ffff, RECORD_BYTES_MAX);
+    if (at < 0) break;
+    const spec = table.lookup(args);
+    if (spec === undefined) continue;
+    fault ??= otherDatabaseFault(spec, args);
+    slot = slotOfKeys(spec, args, slot);
+  }
+  args.reset(NO_BYTES);
+  context.slot = slot;
+  if (fault !== undefined || slot === NO_SLOT) return fault;
+  if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
+  return context.ownership.open.has(slot) ? undefined : redirect(slot, context.sessionId);
+}
+
+/** Returns the slot of a waiting command's keys, or SEVERAL_SLOTS for one that waited before there were shards. */
+export function slotOfWaiter({ keys }: Waiter): number {
+  const [first, ...others] = keys.map(([, key]) => keySlot(Buffer.from(key, 'latin1'), 0, key.length));
+  return others.every((slot) => slot === first) ? first! : SEVERAL_SLOTS;
+}
+
+/** Ends the waits for keys that this shard does not have. Nothing was taken, so the clients may ask the new owner. */
+export function endForeignWaits(waiters: Waiters, { owned }: Ownership, sink: WaitingSink, redirect: Redirect): void {
+  for (const waiter of waiters) {
+    const slot = slotOfWaiter(waiter);
+    const fault = waiter.db !== 0 ? OTHER_DATABASE : slot === SEVERAL_SLOTS ? CROSS_SLOT : undefined;
+    if (fault === undefined && owned.has(slot)) continue;
+    waiters.remove(waiter);
+    const reply = sink.beginWaiting(waiter);
+    if (reply === undefined) continue;
+    reply.error(fault ?? redirect(slot, waiter.session));
+    sink.endWaiting(waiter);
+  }
+}

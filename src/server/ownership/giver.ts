@@ -1,0 +1,179 @@
+// Gives slots to another shard, one batch in each attempt: copies their keys while they are served, closes them, sends
+// the last changes, and has the receiver open them. docs/slot-moves.md has the steps and every point of a crash.
+//
+// What must hold:
+// - OPEN is sent only by the process that began the attempt, after it has applied CLOSE and the receiver has
+//   acknowledged all changes before it.
+// - An attempt with closed slots ends only by the receiver's verdict. Any leader may ask for it, by REFUSE.
+import { MiB } from '../../base/limits.ts';
+import type { Giving, Move } from '../../commands/ownership/record.ts';
+import type { SlotSet } from '../../commands/ownership/slot-set.ts';
+import type { Ownership } from '../../commands/ownership/state.ts';
+import { TIME_BEHIND } from '../../commands/ownership/steps.ts';
+import { type ErrandHost, type Errands, type Job, REST_MS } from './errands.ts';
+import type { Word } from './shard-options.ts';
+import { type CopyStep, type Failure, SlotCopy, STEP_SIZE, TOO_BUSY } from './slot-copy.ts';
+import type { SlotGate } from './slot-gate.ts';
+
+/** Data in a batch: the work that a failed attempt loses. */
+const BATCH_BYTES = 64 * MiB;
+/** Most batches for all slots of a shard, since each costs two passes over all keys. */
+const BATCHES_MAX = 64;
+/** Steps after the pass within which the changes must have caught up. */
+const CATCH_UP_STEPS_MAX = 64;
+/** Time for which a step is sent again. A failover of the receiver takes less. */
+const PATIENCE_MS = 3000;
+const RETRY_MS = 20;
+/** Errors that another attempt would get too. */
+const FINAL = /^-(?:ERR|OOM|IDSFULL|NOPERM|REFUSED) /;
+/** Errors after which the same step may succeed. */
+const PASSING = /^-(?!STALE )/;
+
+const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
+const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
+
+export class Giver {
+  readonly #server: ErrandHost & { readonly slots: SlotGate };
+  readonly #errands: Errands;
+  /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
+  #slotsMax = Infinity;
+  stepSize = STEP_SIZE;
+
+  constructor(server: ErrandHost & { readonly slots: SlotGate }, errands: Errands) {
+    this.#server = server;
+    this.#errands = errands;
+  }
+
+  get #ownership(): Ownership {
+    return this.#server.engine.machine.ownership;
+  }
+
+  /** Makes one attempt. */
+  *give(move: Move<SlotSet>): Job {
+    const { engine, slots: gate } = this.#server;
+    const driver = `${engine.origin.node}:${engine.origin.boot}`;
+    // Times keep the numbers rising even after this shard was restored to an earlier state.
+    const attempt = Math.max(this.#ownership.lastAttempt + 1, engine.logClock.nowMs());
+    yield* this.#errands.log('BEGIN', attempt, this.#batchOf(move.slots).text, driver);
+    const { giving } = this.#ownership;
+    if (giving?.attempt !== attempt || giving.driver !== driver) return;
+    const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize);
+    let failure: Failure | undefined;
+    try {
+      failure = yield* this.#handOver(giving, copy);
+    } finally {
+      copy.end();
+      gate.closing(undefined);
+    }
+    if (failure === TOO_BUSY) this.#slotsMax = Math.ceil(giving.slots.size / 2);
+    if (failure !== undefined) return yield* this.settle(giving, failure);
+    this.#slotsMax *= 2;
+    yield* this.#errands.log('END', attempt, 'opened', 'RETRY', '');
+    this.#server.log.info({ to: giving.to, slots: giving.slots.text }, 'slots have moved to another shard');
+  }
+
+  #batchOf(slots: SlotSet): SlotSet {
+    const { keyspace } = this.#server.engine.machine;
+    const share = Math.max(BATCH_BYTES / Math.max(1, keyspace.usedBytes), 1 / BATCHES_MAX);
+    return slots.first(Math.min(Math.ceil(share * this.#ownership.owned.size), this.#slotsMax));
+  }
+
+  /** Returns undefined once the receiver has opened the slots. */
+  *#handOver(giving: Giving<SlotSet>, copy: SlotCopy): Job<Failure | undefined> {
+    const { engine, slots: gate } = this.#server;
+    const { attempt, slots, to } = giving;
+    if (this.#errands.link.names()?.includes(to) === false) return { text: `no shard is named ${to}`, isFinal: true };
+    const address = [to, this.#ownership.name, attempt];
+    let steps = 0;
+    const send = (step: CopyStep): Job<Failure | undefined> => {
+      const words = ['RECEIVE', ...address, ++steps, ...step.words];
+      return this.#insist(giving, copy, () => words);
+    };
+    const failure =
+      (yield* this.#insist(giving, copy, () => [
+        'HANDOVER',
+        'TAKE',
+        ...address,
+        slots.text,
+        engine.logClock.nowMs(),
+      ])) ??
+      (yield* sendAll(() => copy.nextIds(), send)) ??
+      (yield* this.#catchUp(slots, copy, send)) ??
+      (yield* sendAll(() => copy.nextIds(), send));
+    if (failure !== undefined) return failure;
+
+    gate.closing(slots);
+    yield* this.#errands.log('CLOSE', attempt);
+    if (this.#ownership.giving?.attempt !== attempt || !this.#ownership.giving.isClosed) return NOT_CLOSED;
+    const lastFailure = (yield* sendAll(() => copy.nextKeys(), send)) ?? (yield* sendAll(() => copy.nextIds(), send));
+    if (lastFailure !== undefined) return lastFailure;
+    const open = [
+      'HANDOVER',
+      'OPEN',
+      ...address,
+      steps,
+      engine.machine.timeMs,
+      engine.machine.once.ids.forgottenBeforeMs,
+    ];
+    return yield* this.#insist(giving, copy, () => open);
+  }
+
+  /**
+   * Sends the keys until one step holds all that is left. Empty steps are sent too: the last one shows that the
+   * receiver has a majority just before the slots close.
+   */
+  *#catchUp(slots: SlotSet, copy: SlotCopy, send: Send): Job<Failure | undefined> {
+    for (let late = 0; late < CATCH_UP_STEPS_MAX; late += Number(copy.hasPassed)) {
+      const step = copy.nextKeys();
+      const failure = yield* send(step);
+      if (failure !== undefined || step.isLast) return failure;
+    }
+    // A single slot cannot be divided: its clients wait longer instead.
+    return slots.size > 1 ? TOO_BUSY : undefined;
+  }
+
+  /** Sends a step until the receiver has acknowledged it. Steps are numbered, so one may arrive twice. */
+  *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, words: () => readonly Word[]): Job<Failure | undefined> {
+    const untilMs = this.#server.monotonicMs() + PATIENCE_MS;
+    for (;;) {
+      const { giving, move } = this.#ownership;
+      if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
+      if (copy.failure !== undefined) return copy.failure;
+      const reply = yield this.#errands.ask(to, words());
+      if (reply === 'OK') return undefined;
+      const isFinal = FINAL.test(reply);
+      if (isFinal || !PASSING.test(reply) || this.#server.monotonicMs() >= untilMs)
+        return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
+      if (reply !== `-${TIME_BEHIND}`) yield this.#errands.sleep(RETRY_MS);
+    }
+  }
+
+  /** Ends an attempt whose outcome this node does not know. If its slots are closed, that needs the receiver. */
+  *settle({ attempt, slots, to }: Giving<SlotSet>, failure = INTERRUPTED): Job {
+    const { log } = this.#server;
+    let verdict = 'none';
+    for (let tries = 0; this.#ownership.giving?.attempt === attempt; tries++) {
+      const reply = yield this.#errands.ask(to, ['HANDOVER', 'REFUSE', to, this.#ownership.name, attempt]);
+      if (!reply.startsWith('-')) verdict = reply;
+      if (verdict !== 'none' || !this.#ownership.giving?.isClosed) break;
+      if (tries === 0)
+        log.warn({ to, slots: slots.text, error: reply.slice(1) }, 'slots stay closed until their receiver answers');
+      yield this.#errands.sleep(RETRY_MS);
+    }
+    const isNews = verdict !== 'opened' && this.#ownership.move !== undefined && failure.text !== this.#ownership.fault;
+    if (isNews) log.warn({ to, slots: slots.text, reason: failure.text }, 'an attempt to move slots has failed');
+    yield* this.#errands.log('END', attempt, verdict, failure.isFinal ? 'STOP' : 'RETRY', failure.text);
+    if (failure !== INTERRUPTED && verdict !== 'opened') yield this.#errands.sleep(REST_MS);
+  }
+}
+
+type Send = (step: CopyStep) => Job<Failure | undefined>;
+
+/** Sends the steps up to the last. An empty one in between is sent too, so that other work gets its turn. */
+function* sendAll(next: () => CopyStep, send: Send): Job<Failure | undefined> {
+  for (;;) {
+    const step = next();
+    const failure = step.isEmpty && step.isLast ? undefined : yield* send(step);
+    if (failure !== undefined || step.isLast) return failure;
+  }
+}

@@ -1,0 +1,22 @@
+// Name and first slots of a shard, and its way to the others.
+import type { SlotSet } from '../../commands/ownership/slot-set.ts';
+
+/** Word of a command; text is ASCII. */
+export type Word = string | number | Uint8Array;
+
+export interface ShardLink {
+  /** Returns the names of all other shards; undefined while they are not known yet. */
+  names(): readonly string[] | undefined;
+  /**
+   * Sends a command to a member of that shard. Calls back once, later and within a limit, with the text of the reply.
+   * An error begins with "-"; the command may then have been applied or not.
+   */
+  ask(shard: string, words: readonly Word[], done: (reply: string) => void): void;
+}
+
+export interface ShardOptions {
+  readonly name: string;
+  /** Slots that the shard takes if its log has no slot state yet. */
+  readonly firstSlots: SlotSet;
+  readonly link: ShardLink;
+}

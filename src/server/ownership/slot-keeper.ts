@@ -1,0 +1,101 @@
+// Does what the slot state asks of a shard's leader. It reads only the machine, so a new leader goes on wherever the
+// last one stopped.
+import { SHARDS_SINCE } from '../../commands/ownership/commands.ts';
+import { strandedKeysFault } from '../../commands/ownership/steps.ts';
+import { askOthers } from './doubts.ts';
+import { type ErrandHost, Errands, type Job, REST_MS } from './errands.ts';
+import { Giver } from './giver.ts';
+import type { ShardOptions } from './shard-options.ts';
+import type { SlotGate } from './slot-gate.ts';
+
+/** Silence of a giver after which its attempt is refused, so that its keys go and other givers get their turn. */
+const TAKING_IDLE_MS = 10_000;
+/** Interval between questions to the other shards while slots are doubted. */
+const DOUBT_MS = 100;
+/** Time after which a lasting doubt is logged. */
+const DOUBT_TOLD_MS = 5000;
+
+export class SlotKeeper {
+  readonly #server: ErrandHost & { readonly slots: SlotGate };
+  readonly #shard: ShardOptions;
+  /** Jobs that may wait for other shards, and jobs that other shards may wait for. */
+  readonly #outward: Errands;
+  readonly #inward: Errands;
+  readonly giver: Giver;
+  /** Progress of the attempt that this shard takes part in, and when it was first seen. */
+  #taking = { attempt: 0, steps: 0, seenMs: 0 };
+  #told = '';
+
+  constructor(server: ErrandHost & { readonly slots: SlotGate }, shard: ShardOptions) {
+    this.#server = server;
+    this.#shard = shard;
+    this.#outward = new Errands(server, shard.link, () => this.look());
+    this.#inward = new Errands(server, shard.link, () => this.look());
+    this.giver = new Giver(server, this.#outward);
+  }
+
+  stop(): void {
+    this.#outward.isStopped = this.#inward.isStopped = true;
+  }
+
+  /** Must be called after entries are applied, and regularly. */
+  look(): void {
+    const { engine } = this.#server;
+    const { ownership, timeMs, version } = engine.machine;
+    if (ownership.wantedTimeMs > timeMs) engine.logClock.observe(ownership.wantedTimeMs);
+    if (!engine.isLeader || engine.loading || version < SHARDS_SINCE) return;
+    const outward = this.#outward.isBusy ? undefined : this.#outwardJob();
+    if (outward !== undefined) this.#outward.start(outward);
+    const inward = this.#inward.isBusy ? undefined : this.#inwardJob();
+    if (inward !== undefined) this.#inward.start(inward);
+  }
+
+  #outwardJob(): Job | undefined {
+    const { isSharded, giving, doubt, move, strays } = this.#server.engine.machine.ownership;
+    if (!isSharded) return this.#becomeShard();
+    if (giving !== undefined) return this.giver.settle(giving);
+    if (doubt !== undefined) return this.#endDoubt();
+    // A sweep begins anew with every batch that leaves, so it goes first.
+    return move === undefined || strays !== undefined ? undefined : this.giver.give(move);
+  }
+
+  #inwardJob(): Job | undefined {
+    const { name, strays, taking } = this.#server.engine.machine.ownership;
+    if (strays !== undefined) return this.#inward.log('SWEEP');
+    if (taking === undefined) return undefined;
+    const { attempt, from, steps } = taking;
+    const nowMs = this.#server.monotonicMs();
+    if (attempt !== this.#taking.attempt || steps !== this.#taking.steps)
+      this.#taking = { attempt, steps, seenMs: nowMs };
+    return nowMs - this.#taking.seenMs < TAKING_IDLE_MS ? undefined : this.#inward.log('REFUSE', name, from, attempt);
+  }
+
+  *#becomeShard(): Job {
+    const { name, firstSlots } = this.#shard;
+    const reason = strandedKeysFault(this.#server.engine.machine, firstSlots)?.replace(/^ERR /, '');
+    if (reason === undefined) return yield* this.#outward.log('SHARD', name, firstSlots.text);
+    if (this.#isNews(reason))
+      this.#server.log.error({ shard: name, reason }, 'this cluster cannot become a shard, and serves no keys');
+    yield this.#outward.sleep(REST_MS);
+  }
+
+  *#endDoubt(): Job {
+    const { engine, log } = this.#server;
+    const { ownership } = engine.machine;
+    const startedMs = this.#server.monotonicMs();
+    while (ownership.doubt !== undefined && ownership.giving === undefined) {
+      const reason = yield* askOthers(ownership, this.#outward);
+      if (reason === undefined) continue;
+      if (this.#server.monotonicMs() - startedMs >= DOUBT_TOLD_MS && this.#isNews(reason))
+        log.warn({ reason }, 'slots stay closed until all other shards have answered');
+      yield this.#outward.sleep(DOUBT_MS);
+    }
+    if (ownership.doubt === undefined) log.info({ slots: ownership.owned.text }, 'no other shard has these slots');
+  }
+
+  #isNews(reason: string): boolean {
+    const isNews = reason !== this.#told;
+    this.#told = reason;
+    return isNews;
+  }
+}

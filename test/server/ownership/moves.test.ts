@@ -1,0 +1,306 @@
+// Moves of slots between shards, step by step. test/simulation/shards has the crashes.
+import { describe, expect, test } from 'vitest';
+import { RECORD_HEADER_BYTES, describeRecord } from '../../../src/base/record-envelope.ts';
+import { digestText } from '../../../src/engine/machine/machine.ts';
+import { commandFrame } from '../../../src/resp/frame.ts';
+import { beginNewCluster } from '../../../src/snapshots/restore.ts';
+import { ManualShards, reloaded, replies, slotOf } from './manual-shards.ts';
+
+const SLOT = slotOf('b');
+const MOVE = `HOLDFAST MOVESLOTS to ${SLOT}`;
+const pair = (): ManualShards => new ManualShards({ from: '0-8191', to: '8192-16383' });
+const ownerships = (shards: ManualShards): string[] =>
+  Array.from(shards.nodes.values(), ({ machine }) => machine.ownership.open.text);
+const KEPT = ['0-8191', '8192-16383'];
+const MOVED = [`0-${SLOT - 1} ${SLOT + 1}-8191`, `${SLOT} 8192-16383`];
+
+const VALUES = [
+  'SET {b}string value PX 900000',
+  'SETRANGE {b}long 300000 end',
+  'HSET {b}hash f 1 g 2',
+  'HPEXPIRE {b}hash 900000 FIELDS 1 f',
+  'RPUSH {b}list 1 2 3',
+  'SADD {b}set 1 x',
+  'ZADD {b}zset 1.5 m',
+  'XADD {b}stream 1-1 f v',
+  'XGROUP CREATE {b}stream group 0',
+  'XREADGROUP GROUP group reader STREAMS {b}stream >',
+  'XGROUP CREATE {b}empty group $ MKSTREAM',
+  'BF.ADD {b}filter x',
+];
+const NAMES = ['string', 'long', 'hash', 'list', 'set', 'zset', 'stream', 'empty', 'filter'].map(
+  (name) => `{b}${name}`,
+);
+const READS = NAMES.flatMap((name) => [`DUMP ${name}`, `PEXPIRETIME ${name}`]);
+
+test('values of every type arrive as they were, and leave the giver', () => {
+  const shards = pair();
+  for (const command of [...VALUES, 'SET c stays']) expect(String(shards.ask('from', command))).not.toMatch(/^-/);
+  const before = READS.map((read) => shards.ask('from', read));
+  expect(shards.ask('from', MOVE)).toBe('OK');
+  shards.runToEnd();
+  expect(ownerships(shards)).toEqual(MOVED);
+  expect(READS.map((read) => shards.ask('to', read))).toEqual(before);
+  expect([shards.ask('from', 'DBSIZE'), shards.ask('from', 'GET b')]).toEqual([1, `-MOVED ${SLOT} to`]);
+});
+
+test('changes during the copy arrive, and the keys of a slot show on one shard at a time', () => {
+  const shards = pair();
+  for (const name of ['changed', 'deleted', 'kept']) shards.ask('from', `SET {b}${name} 1`);
+  shards.ask('from', MOVE);
+  shards.runToStep('RECEIVE');
+  for (const command of ['INCR {b}changed', 'DEL {b}deleted', 'SET {b}new 3']) shards.ask('from', command);
+  shards.runToStep('OPEN');
+  expect(['KEYS *', 'RANDOMKEY', 'SCAN 0'].map((read) => shards.ask('to', read))).toEqual([[], null, ['0', []]]);
+  shards.runToEnd();
+  expect(shards.ask('to', 'MGET {b}changed {b}deleted {b}kept {b}new')).toEqual(['2', null, '1', '3']);
+});
+
+test('a snapshot at any step has the same state', () => {
+  const shards = pair();
+  shards.ask('from', 'SET b 1');
+  shards.ask('from', MOVE);
+  const digests = new Set<string>();
+  shards.runUntil(() => {
+    for (const { machine } of shards.nodes.values()) {
+      const copy = reloaded(machine);
+      expect([copy.ownership.record, copy.ownership.open.text]).toEqual([
+        machine.ownership.record,
+        machine.ownership.open.text,
+      ]);
+      digests.add(digestText(copy.digest()));
+    }
+    return shards.node('from').machine.ownership.givenTo(SLOT) !== undefined;
+  });
+  expect(digests.size).toBeGreaterThan(5);
+});
+
+test('clients that wait for a key or at the gate are sent to the receiver', () => {
+  const shards = pair();
+  const [popping, reading, writing] = [1, 2, 3].map(() => shards.node('from').connect());
+  popping!.send('BLPOP {b}list 0');
+  reading!.send('XREAD BLOCK 0 STREAMS {b}stream $');
+  shards.ask('from', MOVE);
+  shards.runToStep('OPEN');
+  writing!.send('SET b 1');
+  expect([popping!, reading!, writing!].flatMap(replies)).toEqual([]);
+  shards.runToEnd();
+  expect([popping!, reading!, writing!].flatMap(replies)).toEqual(Array(3).fill(`-MOVED ${SLOT} to`));
+  expect(shards.node('from').machine.waiters.size).toBe(0);
+});
+
+test('ids of ONCE go with their slot, and come back', () => {
+  const shards = pair();
+  const once = (name: string, key = 'b'): string => `HOLDFAST ONCE 1700000001000-${name} INCR ${key}`;
+  shards.ask('from', once('early'));
+  shards.ask('from', once('other', 'c'));
+  shards.ask('from', MOVE);
+  shards.runToStep('RECEIVE');
+  shards.ask('from', once('late'));
+  shards.runToEnd();
+  expect(shards.node('to').machine.once.ids.count).toBe(2);
+  expect(['early', 'late', 'new'].map((name) => shards.ask('to', once(name)))).toEqual([1, 2, 3]);
+  expect(shards.ask('to', once('early', '{b}other'))).toMatch(/^-IDREUSED/);
+  shards.ask('to', `HOLDFAST MOVESLOTS from ${SLOT}`);
+  shards.runToEnd();
+  expect(['early', 'late', 'new'].map((name) => shards.ask('from', once(name)))).toEqual([1, 2, 3]);
+});
+
+describe('clocks', () => {
+  test('a key that has expired on the giver is not alive on a receiver whose clock is behind', () => {
+    const shards = pair();
+    shards.node('from').clock.wallErrorMs = 1500;
+    shards.ask('from', 'SET b 1 PX 100');
+    shards.ask('from', MOVE);
+    shards.runToStep('RECEIVE');
+    shards.pass(200);
+    shards.ask('from', 'SET c 1');
+    shards.runUntil(() => shards.node('to').machine.ownership.open.has(SLOT));
+    expect(shards.ask('to', 'GET b')).toBe(null);
+  });
+
+  test.each(['from', 'to'])('no slot closes while the time of %s is far ahead', (name) => {
+    const shards = pair();
+    shards.node(name).clock.wallErrorMs = 60_000;
+    shards.ask('from', MOVE);
+    const { ownership } = shards.node('from').machine;
+    shards.runUntil(() => ownership.fault !== undefined);
+    expect([ownership.fault, ownership.changes]).toEqual([expect.stringContaining('check the clocks'), 1]);
+  });
+});
+
+describe('an attempt that fails', () => {
+  test.each(['from', 'to'])('is made again after a flush of %s', (name) => {
+    const shards = pair();
+    shards.ask('from', 'SET b 1');
+    shards.ask('from', MOVE);
+    shards.runUntil(() => shards.node('to').machine.ownership.taking?.steps === 1);
+    shards.ask(name, 'FLUSHALL');
+    shards.runToEnd();
+    expect([ownerships(shards), shards.ask('to', 'GET b')]).toEqual([MOVED, name === 'to' ? '1' : null]);
+  });
+
+  test('keeps its slots closed until the receiver has refused, and its late OPEN opens nothing', () => {
+    const shards = pair();
+    shards.ask('from', 'SET b 1');
+    shards.ask('from', MOVE);
+    const open = shards.runToStep('OPEN');
+    for (let seconds = 0; seconds < 8; seconds++) {
+      shards.sent.shift()?.done('-IOERR no answer');
+      shards.pass(1000);
+    }
+    expect(ownerships(shards)).toEqual([MOVED[0], KEPT[1]]);
+    shards.runUntil(() => shards.node('from').machine.ownership.open.has(SLOT));
+    shards.ask('from', 'SET b 2');
+    shards.runToStep('RECEIVE');
+    expect(shards.ask('to', open.words)).toMatch(/^-STALE/);
+    shards.runToEnd();
+    expect(shards.ask('to', 'GET b')).toBe('2');
+  });
+
+  test('ends as a success if only the reply to OPEN was lost', () => {
+    const shards = pair();
+    shards.ask('from', MOVE);
+    shards.runToStep('OPEN');
+    const open = shards.sent.shift()!;
+    shards.ask('to', open.words);
+    open.done('-IOERR no answer');
+    shards.runToEnd();
+    expect([ownerships(shards), shards.node('from').machine.ownership.fault]).toEqual([MOVED, undefined]);
+  });
+
+  test('ends the move if the receiver has no memory, and leaves no key there', () => {
+    const shards = pair();
+    shards.ask('from', 'SET b 1');
+    shards.ask('to', 'SET a 1');
+    shards.ask('to', 'CONFIG SET maxmemory 1');
+    shards.ask('from', MOVE);
+    shards.runToEnd();
+    expect(shards.node('from').machine.ownership.fault).toMatch(/^shard to: OOM/);
+    expect([ownerships(shards), shards.ask('to', 'DBSIZE')]).toEqual([KEPT, 1]);
+  });
+
+  test('is cleared away by a receiver that hears no more of it', () => {
+    const shards = pair();
+    shards.ask('from', 'SET b 1');
+    shards.ask('from', MOVE);
+    shards.runToStep('OPEN');
+    for (let seconds = 0; seconds < 12; seconds++) shards.pass(1000);
+    expect(shards.ask('to', 'DBSIZE')).toBe(0);
+  });
+});
+
+test('a move can be cancelled until its slots close', () => {
+  const shards = pair();
+  shards.ask('from', 'SET b 1');
+  shards.ask('from', MOVE);
+  shards.runToStep('RECEIVE');
+  expect(shards.ask('from', 'HOLDFAST MOVESLOTS CANCEL')).toBe('OK');
+  shards.runToEnd();
+  expect([ownerships(shards), shards.ask('to', 'DBSIZE')]).toEqual([KEPT, 0]);
+});
+
+test('faulty orders and steps get errors', () => {
+  const shards = pair();
+  const faults: ReadonlyArray<readonly [string, RegExp]> = [
+    ['MOVESLOTS to 9000', /does not have the slots 9000/],
+    ['MOVESLOTS from 1', /to itself/],
+    ['MOVESLOTS to 1-x', /slots are numbers/],
+    ['MOVESLOTS t/o 1', /name of a shard/],
+    ['MOVESLOTS to', /takes a shard and slots/],
+    ['TAKESLOTS 1', /has the slots 1 already/],
+    ['HANDOVER CLOSE 1', /only a shard's leader/],
+    ['HANDOVER REFUSE other to 1', /leads to shard from/],
+    ['HANDOVER OPEN from to 1 0 0 0', /^-STALE/],
+    ['HANDOVER TAKE from to x 1 1', /syntax/],
+    ['RECEIVE from to 1 1 KEYS 0 x', /^-STALE/],
+  ];
+  for (const [command, error] of faults) expect(shards.ask('from', `HOLDFAST ${command}`), command).toMatch(error);
+  for (const [i, step] of ['KEYS 0 damaged', 'KEYS 1 b x', 'KEYS 9 a', 'IDS 1 damaged', 'OTHER'].entries()) {
+    shards.pass(1);
+    expect(shards.ask('from', `HOLDFAST HANDOVER TAKE from to ${i + 1} 9000-16383 1700000001000`)).toBe('OK');
+    expect(shards.ask('from', `HOLDFAST RECEIVE from to ${i + 1} 1 ${step}`), step).toMatch(/^-ERR/);
+    expect(shards.node('from').machine.ownership.taking).toBeUndefined();
+  }
+  shards.ask('from', 'HOLDFAST MOVESLOTS nobody 1');
+  expect(shards.ask('from', MOVE)).toMatch(/^-BUSY/);
+  shards.runToEnd();
+  expect(shards.node('from').machine.ownership.fault).toBe('no shard is named nobody');
+});
+
+test('consensus recognizes the steps that it must never refuse', () => {
+  const header = new Uint8Array(RECORD_HEADER_BYTES).fill(1, 4, 5);
+  const isHandover = (text: string): boolean =>
+    describeRecord(Buffer.concat([header, commandFrame(text.split(' '))])).isHandover;
+  expect(['HOLDFAST HANDOVER OPEN', 'holdfast handover', 'HOLDFAST RECEIVE', 'SET a b'].map(isHandover)).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
+});
+
+describe('a restored shard', () => {
+  /** Returns a function that puts the shard back into its present state, as a restore does. */
+  function backUp(shards: ManualShards, name: string): () => void {
+    const node = shards.node(name);
+    const copy = reloaded(node.machine);
+    return () => {
+      beginNewCluster(copy);
+      copy.appliedIndex = node.machine.appliedIndex--;
+      node.machine.adopt(copy);
+      node.server.applied();
+    };
+  }
+
+  test('opens its slots only after asking, and gives up those that have moved', () => {
+    const shards = pair();
+    shards.ask('from', 'SET b old');
+    const restore = backUp(shards, 'from');
+    shards.ask('from', MOVE);
+    shards.runToEnd();
+    restore();
+    expect(ownerships(shards)[0]).toBe('');
+    shards.runToEnd();
+    expect([ownerships(shards), shards.ask('from', 'DBSIZE')]).toEqual([MOVED, 0]);
+  });
+
+  const STEPS = ['TAKE', 'RECEIVE', 'OPEN', 'end'];
+  test.each(STEPS.flatMap((from) => STEPS.map((to) => [from, to])))(
+    'giver back to %s, receiver back to %s: the slot is open once, with its key',
+    (fromStep, toStep) => {
+      const shards = pair();
+      shards.ask('from', 'SET b 1');
+      shards.ask('from', MOVE);
+      const restores = STEPS.flatMap((step) => {
+        if (step === 'end') shards.runToEnd();
+        else shards.runToStep(step);
+        return [
+          ...(step === fromStep ? [backUp(shards, 'from')] : []),
+          ...(step === toStep ? [backUp(shards, 'to')] : []),
+        ];
+      });
+      for (const restore of restores) restore();
+      shards.runToEnd();
+      if (fromStep === 'end' && toStep !== 'end') {
+        // Neither backup has the slot.
+        expect(ownerships(shards)).toEqual([MOVED[0], KEPT[1]]);
+        expect(shards.ask('to', `HOLDFAST TAKESLOTS ${SLOT}`)).toBe('OK');
+        shards.runToEnd();
+        return expect(ownerships(shards)).toEqual(MOVED);
+      }
+      const hasMoved = toStep === 'end';
+      expect([ownerships(shards), shards.ask(hasMoved ? 'to' : 'from', 'GET b')]).toEqual([
+        hasMoved ? MOVED : KEPT,
+        '1',
+      ]);
+    },
+  );
+
+  test('TAKESLOTS gets no slot that another shard has', () => {
+    const shards = pair();
+    expect(shards.ask('to', 'HOLDFAST TAKESLOTS 1-5')).toBe('OK');
+    shards.runToEnd();
+    expect(ownerships(shards)).toEqual(KEPT);
+  });
+});
