@@ -72,7 +72,7 @@ export interface ServerOptions {
   readonly dialShard?: DialShard;
   /** Finds changes from before the node's buffer. */
   readonly olderChanges?: OlderSource | undefined;
-  /** Undefined for a group without shards. */
+  /** Makes this node a shard's without the directives for that, as in the simulation. */
   readonly shard?: ShardOptions | undefined;
   /** A client asks for a clean stop. */
   readonly onShutdown: () => void;

@@ -58,6 +58,7 @@ import { LocalCommands } from './sessions/local-commands.ts';
 import { SessionMode } from './sessions/session-modes.ts';
 import { Session } from './sessions/session.ts';
 import { ShardView } from './shard-view.ts';
+import { redirectOf, shardOptionsOf } from './shards/slot-wiring.ts';
 import { makeOtherShards } from './shards/wiring.ts';
 import type { OtherShards } from './shards/other-shards.ts';
 import { Shutdown } from './shutdown.ts';
@@ -140,8 +141,14 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.group = new ClusterStatus(this, options.members);
     this.shards = new ShardView(this);
     this.otherShards = makeOtherShards(this);
-    this.slots = new SlotGate(this);
-    this.slotKeeper = options.shard && new SlotKeeper(this, options.shard);
+    const others = this.otherShards;
+    const shard = options.shard ?? (others && shardOptionsOf(this, others));
+    this.slots = new SlotGate(this, shard !== undefined);
+    this.slotKeeper = shard && new SlotKeeper(this, shard);
+    if (others !== undefined) {
+      this.slots.redirect = (slot, session) => redirectOf(this, others, slot, session);
+      this.slots.onChange = () => others.announce();
+    }
     this.roles = new Roles(this);
     this.moves = new ClientMoves(this);
     this.snapshots = new Snapshots({

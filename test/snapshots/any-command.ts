@@ -456,6 +456,11 @@ export const WRITES: Readonly<Record<string, Make>> = {
   swapdb: (at) => ['SWAPDB', at.random.below(3), at.random.below(3)],
   'function|flush': () => ['FUNCTION', 'FLUSH'],
   'holdfast|imported': () => ['HOLDFAST', 'IMPORTED'],
+  // A group without shards refuses these. test/server/ownership has the snapshots of shards.
+  'holdfast|handover': () => ['HOLDFAST', 'HANDOVER', 'REFUSE', 'a', 'b', 1],
+  'holdfast|moveslots': () => ['HOLDFAST', 'MOVESLOTS', 'b', 1],
+  'holdfast|receive': () => ['HOLDFAST', 'RECEIVE', 'a', 'b', 1, 1, 'IDS'],
+  'holdfast|takeslots': () => ['HOLDFAST', 'TAKESLOTS', 1],
   'holdfast|publish': ({ random, appliedIndex }) => [
     'HOLDFAST',
     'PUBLISH',
@@ -497,6 +502,7 @@ const SCANS = [
 
 export const READS: Readonly<Record<string, Make>> = {
   'acl|dryrun': (at) => ['ACL', 'DRYRUN', user(at), 'GET', 'a'],
+  'holdfast|slots': () => ['HOLDFAST', 'SLOTS'],
   'acl|getuser': (at) => ['ACL', 'GETUSER', user(at)],
   'acl|list': () => ['ACL', 'LIST'],
   'acl|users': () => ['ACL', 'USERS'],

@@ -1,9 +1,11 @@
 // Runs `holdfast shards`.
 import { OperationalError } from '../../base/errors.ts';
 import { listShards } from './list.ts';
+import { moveCommand } from './move.ts';
 
 const SUBCOMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<void>>> = {
   list: listShards,
+  move: moveCommand,
 };
 
 export function shardsCommand(args: readonly string[]): Promise<void> {

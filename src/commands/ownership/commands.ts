@@ -63,7 +63,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     handler: slots,
   }),
   command('moveslots', {
-    usage: '(shard slots)|CANCEL',
+    usage: '(shard slots|CANCEL)',
     arity: -3,
     summary: 'Gives slots to another shard',
     handler: moveSlots,

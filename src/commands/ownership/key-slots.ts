@@ -8,7 +8,8 @@ import type { CommandDeclaration } from '../declaration.ts';
 import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS } from '../slots.ts';
 import { pushKeyPositions } from '../table.ts';
 
-export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
+export const CROSS_SLOT =
+  "CROSSSLOT Keys in request don't hash to the same slot: give them one hash tag, such as {user1}:a and {user1}:b, or send them separately";
 export const NOT_SERVED = 'CLUSTERDOWN Hash slot not served';
 
 const SCRIPT_FOREIGN = 'ERR Script attempted to access a non local key in a cluster node';

@@ -2,7 +2,6 @@
 import { parseSlotRanges, slotRangesText, type SlotRange } from '../../base/slot-ranges.ts';
 import { declare, text } from './config-kinds.ts';
 
-export const SHARD_NAME = /^[A-Za-z0-9_-]{1,32}$/;
 const ADDRESS = /^(?:\[([0-9A-Fa-f:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/;
 
 export interface Endpoint {

@@ -10,7 +10,7 @@ import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ServerHost, SessionView, SlotJudge } from '../host.ts';
 
-type Host = Pick<ServerHost, 'blocked' | 'engine' | 'monotonicMs' | 'options' | 'resumeSoon' | 'sessions'>;
+type Host = Pick<ServerHost, 'blocked' | 'engine' | 'monotonicMs' | 'resumeSoon' | 'sessions'>;
 
 const CLOSED = 'CLUSTERDOWN this slot is closed until the shards agree who has it; the command was not applied';
 
@@ -29,9 +29,10 @@ export class SlotGate implements SlotJudge {
   /** Clients whose next command waits. Some may be gone. */
   readonly #waiting = new Set<number>();
 
-  constructor(server: Host) {
+  /** `isShard`: the configuration names a shard, even if the log does not yet. */
+  constructor(server: Host, isShard: boolean) {
     this.#server = server;
-    this.isActive = server.options.shard !== undefined;
+    this.isActive = isShard;
   }
 
   refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {

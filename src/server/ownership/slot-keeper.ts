@@ -44,6 +44,8 @@ export class SlotKeeper {
     const { ownership, timeMs, version } = engine.machine;
     if (ownership.wantedTimeMs > timeMs) engine.logClock.observe(ownership.wantedTimeMs);
     if (!engine.isLeader || engine.loading || version < SHARDS_SINCE) return;
+    if (ownership.isSharded && ownership.name !== this.#shard.name && this.#isNews(ownership.name))
+      this.#server.log.error({ shard: ownership.name }, 'the directive shard differs from the name in the log');
     const outward = this.#outward.isBusy ? undefined : this.#outwardJob();
     if (outward !== undefined) this.#outward.start(outward);
     const inward = this.#inward.isBusy ? undefined : this.#inwardJob();

@@ -8,8 +8,10 @@ import type { ShardReport } from './report.ts';
 type Host = Pick<ServerHost, 'engine' | 'options'>;
 
 /** Returns the slots whose clients belong here. */
-export function ownSlots({ options }: Host): readonly SlotRange[] {
+export function ownSlots({ engine, options }: Host): readonly SlotRange[] {
   const { values } = options.config;
+  const { isSharded, owned } = engine.machine.ownership;
+  if (isSharded) return owned.ranges;
   return values.shard === '' ? ALL_SLOTS : values['shard-slots'];
 }
 

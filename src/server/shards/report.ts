@@ -3,8 +3,9 @@
 import { OperationalError } from '../../base/errors.ts';
 import { SLOTS, type SlotRange } from '../../base/slot-ranges.ts';
 import type { MemberRole } from '../../commands/api.ts';
+import { SHARD_NAME } from '../../commands/ownership/record.ts';
 import type { ShardNode } from '../../commands/shard.ts';
-import { type Endpoint, SHARD_NAME } from '../config/shard-directives.ts';
+import type { Endpoint } from '../config/shard-directives.ts';
 
 export interface ReportedMember extends Pick<
   ShardNode,

@@ -1,0 +1,70 @@
+// Connects the slots in this shard's log to what is known of the other shards: redirects, and the way for moves.
+import { errorText } from '../../base/errors.ts';
+import { MiB } from '../../base/limits.ts';
+import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
+import { SlotSet } from '../../commands/ownership/slot-set.ts';
+import type { RespValue } from '../../resp/reply-parser.ts';
+import { tlsPortOf } from '../config/directives.ts';
+import type { ServerHost, SessionView } from '../host.ts';
+import type { ShardOptions } from '../ownership/shard-options.ts';
+import { addressOf, askNow, type Word } from './connection.ts';
+import type { OtherShards } from './other-shards.ts';
+
+/** Size of a command above which it gets a connection of its own, and the silence that is allowed there. */
+const SHARED_BYTES_MAX = 4 * MiB;
+const LARGE_SILENCE_MS = 60_000;
+
+export function shardOptionsOf({ options }: ServerHost, others: OtherShards): ShardOptions {
+  return {
+    name: others.name,
+    firstSlots: SlotSet.of(options.config.values['shard-slots']),
+    link: {
+      names: () => others.names(),
+      ask: (shard, words, done) =>
+        void send(others, shard, words).then(
+          (reply) => done(textOf(reply)),
+          (thrown) => done(`-IOERR ${errorText(thrown)}`),
+        ),
+    },
+  };
+}
+
+async function send(others: OtherShards, shard: string, words: readonly Word[]): Promise<RespValue> {
+  const bytes = words.reduce((sum: number, word) => sum + (typeof word === 'number' ? 0 : word.length), 0);
+  if (bytes <= SHARED_BYTES_MAX) return others.ask(shard, words);
+  const connection = await others.connect(shard);
+  try {
+    connection.limitSilence(LARGE_SILENCE_MS);
+    return await askNow(connection, words);
+  } finally {
+    connection.close();
+  }
+}
+
+function textOf(reply: RespValue): string {
+  if (reply.kind === 'bulk') return Buffer.from(reply.bytes).toString('utf8');
+  if (reply.kind === 'simple') return reply.text;
+  return reply.kind === 'error' ? `-${reply.text}` : '-TRYAGAIN the cluster is no shard yet';
+}
+
+/**
+ * Returns the error for a slot that is not open. If the slot is only closed, the client is sent to this shard's leader
+ * and waits at its gate: not every client library repeats a command after TRYAGAIN.
+ */
+export function redirectOf(
+  { engine, group, options }: ServerHost,
+  others: OtherShards,
+  slot: number,
+  session: SessionView | undefined,
+): string {
+  const { ownership } = engine.machine;
+  if (!ownership.owned.has(slot)) return others.redirect(slot, session?.socket, ownership.givenTo(slot));
+  if (session === undefined) return NOT_SERVED;
+  const { isTls, localAddr } = session.socket;
+  const leader = engine.isLeader ? undefined : group.member(engine.leader);
+  const { host, port } =
+    leader === undefined
+      ? addressOf(localAddr)
+      : { host: leader.host, port: isTls ? tlsPortOf(options.config.values, leader.clientPort) : leader.clientPort };
+  return port === 0 ? NOT_SERVED : `MOVED ${slot} ${host}:${port}`;
+}
