@@ -166,6 +166,7 @@ export async function portFacts(values: Readonly<ConfigValues>): Promise<PortFac
     ['port', values.port, bind],
     ['tls-port', values['tls-port'], bind],
     ['sentinel-port', values['sentinel-port'], bind],
+    ['memcached-port', values['memcached-port'], bind],
     ['peer-port', hasPeerPort ? peerPortOf(values) : 0, values['peer-bind']],
     ['http-port', values['http-port'], values['http-bind']],
   ];

@@ -30,6 +30,7 @@ import { blockingListCommands } from './list/blocking.ts';
 import { listCommands } from './list/commands.ts';
 import { listElementCommands } from './list/elements.ts';
 import { listType } from './list/type.ts';
+import { memcachedCommand } from './memcached/commands.ts';
 import { memoryCommands } from './memory.ts';
 import { migrateCommand } from './migrate.ts';
 import { moduleCommands } from './modules.ts';
@@ -110,6 +111,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...replicationCommands,
   ...sentinelCommands,
   ...holdfastCommands,
+  memcachedCommand,
   ...debugCommands,
   ...bitCommands,
   ...bitfieldCommands,

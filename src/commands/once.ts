@@ -51,6 +51,7 @@ export function onceFault(table: CommandTable, spec: CommandSpec, args: Args, is
 
 function whyNotTaken(table: CommandTable, spec: CommandSpec, args: Args, isQueued: boolean): string | undefined {
   if (spec.waitsWhen?.(args) ?? spec.flags.includes('blocking')) return 'it may block';
+  if (spec.group === 'memcached') return 'it is for clients of memcached-port';
   switch (spec.class) {
     case 'write':
       return spec.flags.includes('admin') || spec.forLog !== undefined ? 'it is for operators' : undefined;

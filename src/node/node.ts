@@ -363,7 +363,7 @@ export class Node {
       {
         bind: values.bind,
         port: values.port === 0 ? undefined : values.port,
-        ...(values['sentinel-port'] === 0 ? {} : { secondPort: values['sentinel-port'] }),
+        morePorts: [values['sentinel-port'], values['memcached-port']].filter((port) => port !== 0),
         ...(values.unixsocket === '' ? {} : { unixSocket: values.unixsocket }),
         ...(values.unixsocketperm === 0 ? {} : { unixSocketPermissions: values.unixsocketperm }),
         backlog: values['tcp-backlog'],

@@ -62,6 +62,23 @@ export interface DecoderLimits {
 
 export type DecodeResult = 'command' | 'incomplete' | 'error';
 
+/** Source of a session's commands: the decoder, or a translator from another protocol. */
+export type CommandSource = Pick<
+  RequestDecoder,
+  | 'authenticated'
+  | 'bufferedBytes'
+  | 'bulkBytesMax'
+  | 'commandEnd'
+  | 'commandStart'
+  | 'detach'
+  | 'error'
+  | 'errorKind'
+  | 'feed'
+  | 'giveAway'
+  | 'memoryBytes'
+  | 'next'
+>;
+
 /** States of the state machine. */
 const Stage = {
   /** Between commands; the carry is empty. */

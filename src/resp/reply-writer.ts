@@ -373,6 +373,14 @@ export class ReplyWriter implements Reply {
     }
   }
 
+  /** Writes a short text as it is, one byte for each char. */
+  rawText(text: string): void {
+    const chunk = this.#room(text.length);
+    const at = this.#at;
+    for (let i = 0; i < text.length; i++) chunk[at + i] = text.charCodeAt(i);
+    this.#at = at + text.length;
+  }
+
   #markIndex(mark: number): number {
     const high = Math.floor(mark / MARK_OFFSET);
     assert(Math.floor(high / MARK_INDEX) === this.#takes, 'a mark is used before the next take');

@@ -1,5 +1,6 @@
 // Keeps memory near `maxmemory`: judges writes that may need more, and has keys evicted. The leader chooses them by
-// reading the keyspace; a log record deletes them on every node.
+// reading the keyspace; a log record deletes them on every node. A second instance does the same for
+// `memcached-maxmemory`: it counts and evicts only the keys of one database.
 //
 // Invariants:
 // - Eviction keeps pace with the writes. A write waits while those under way, and those whose room is still being made,
@@ -10,10 +11,12 @@ import { copyBytes } from '../base/bytes.ts';
 import { BATCH_TARGET_BYTES, KiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
+import { isFlushKey } from '../commands/memcached/items.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
+import type { Config } from './config/config.ts';
 import { submitKeys, type NamedKey } from './info/key-records.ts';
 
 /** Limits in force at any time. */
@@ -22,7 +25,23 @@ export interface MemoryLimit {
   readonly maxmemory: number;
   readonly maxmemoryPolicy: string;
   readonly maxmemorySamples: number;
+  /** Database that the limit is for; undefined: all. */
+  readonly database?: number;
 }
+
+/** Returns the limit of memcached-database. Keys record either the time or the frequency of their use. */
+export const cacheLimit = (config: Config): MemoryLimit => ({
+  get maxmemory() {
+    return config.values['memcached-maxmemory'];
+  },
+  get maxmemoryPolicy() {
+    return config.maxmemoryPolicy.endsWith('lfu') ? 'allkeys-lfu' : 'allkeys-lru';
+  },
+  get maxmemorySamples() {
+    return config.maxmemorySamples;
+  },
+  database: config.values['memcached-database'],
+});
 
 interface Candidate {
   readonly db: Database;
@@ -75,14 +94,19 @@ export class Eviction {
     this.#clock = clock;
     this.#limit = limit;
     this.#onRoom = onRoom;
-    // The forwarding node has judged the write too, but perhaps by old figures.
-    engine.isOutOfMemory = () => this.isFull(0);
+  }
+
+  /** Returns whether the limit counts the keys of this database. */
+  covers(database: number): boolean {
+    return (this.#limit.database ?? database) === database;
   }
 
   /** Memory after the evictions under way. */
   get #heldBytes(): number {
-    const { usedBytes, pendingFreeBytes } = this.#engine.machine.keyspace;
-    return usedBytes - pendingFreeBytes - this.#leavingBytes;
+    const { keyspace } = this.#engine.machine;
+    const { database } = this.#limit;
+    if (database === undefined) return keyspace.usedBytes - keyspace.pendingFreeBytes - this.#leavingBytes;
+    return (database < keyspace.databases ? keyspace.database(database).keyBytes : 0) - this.#leavingBytes;
   }
 
   /**
@@ -138,8 +162,10 @@ export class Eviction {
 
   /** Returns whether freeing memory is urgent. */
   get isPressed(): boolean {
-    const { maxmemory: bytes } = this.#limit;
-    return this.#segmentsAreShort || (bytes > 0 && this.#engine.machine.keyspace.usedBytes > bytes);
+    const { maxmemory: bytes, database } = this.#limit;
+    return (
+      this.#segmentsAreShort || (bytes > 0 && database === undefined && this.#engine.machine.keyspace.usedBytes > bytes)
+    );
   }
 
   /** Evicts keys until there is room. Returns false if none can be evicted. */
@@ -217,13 +243,17 @@ export class Eviction {
     const { maxmemoryPolicy: policy, maxmemorySamples: samples } = this.#limit;
     const onlyVolatile = policy.startsWith('volatile');
     let total = 0;
-    for (let i = 0; i < keyspace.databases; i++) total += sizeOf(keyspace.database(i), onlyVolatile);
+    for (let i = 0; i < keyspace.databases; i++) total += this.#sizeOf(keyspace.database(i), onlyVolatile);
     if (total === 0) return undefined;
     const isRandom = policy.endsWith('random');
     const wanted = isRandom ? 1 : Math.max(samples, CANDIDATES_MAX - candidates.length);
     for (let looked = 0, misses = 0; looked < wanted && misses < MISSES_MAX;) {
       const { db, key } = this.#any(keyspace, onlyVolatile, this.#entropy.uint32() % total);
-      if (this.#leaving.has(key) || candidates.some((candidate) => candidate.key === key)) {
+      if (
+        this.#leaving.has(key) ||
+        isFlushKey(keyspace, key) ||
+        candidates.some((candidate) => candidate.key === key)
+      ) {
         misses++;
         continue;
       }
@@ -236,15 +266,16 @@ export class Eviction {
   #any(keyspace: Keyspace, onlyVolatile: boolean, place: number): { db: Database; key: Handle } {
     let position = place;
     let number = 0;
-    while (position >= sizeOf(keyspace.database(number), onlyVolatile))
-      position -= sizeOf(keyspace.database(number++), onlyVolatile);
+    while (position >= this.#sizeOf(keyspace.database(number), onlyVolatile))
+      position -= this.#sizeOf(keyspace.database(number++), onlyVolatile);
     const db = keyspace.database(number);
     return { db, key: onlyVolatile ? db.volatileAt(position) : db.at(position) };
   }
-}
 
-function sizeOf(db: Database, onlyVolatile: boolean): number {
-  return onlyVolatile ? db.volatileSize : db.size;
+  /** Returns how many keys of the database may be evicted. */
+  #sizeOf(db: Database, onlyVolatile: boolean): number {
+    return !this.covers(db.number) ? 0 : onlyVolatile ? db.volatileSize : db.size;
+  }
 }
 
 /** Keeps the best candidate last, and drops the worst if there are too many. */

@@ -22,8 +22,9 @@ import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { Args } from '../resp/args.ts';
-import type { RequestDecoder } from '../resp/decoder.ts';
+import type { CommandSource, RequestDecoder } from '../resp/decoder.ts';
 import type { ReplyPool } from '../resp/reply-pool.ts';
+import type { ReplySocket } from '../resp/reply-writer.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { OlderSource } from './changes/older-changes.ts';
@@ -87,7 +88,7 @@ export interface UsersLook {
 
 export interface SessionView extends SessionApi, HasModes {
   readonly socket: ClientSocket;
-  readonly decoder: RequestDecoder;
+  readonly decoder: CommandSource;
   readonly order: ReplyOrder;
   readonly transaction: Transaction;
   readonly createdMs: number;
@@ -257,6 +258,12 @@ export interface ServerHost extends ServerApi {
   readonly memory: {
     refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined;
     holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
+  };
+  readonly memcached: {
+    /** Returns whether the client came in by memcached-port. */
+    has(socket: ClientSocket): boolean;
+    /** Returns the translator for the session of such a client. */
+    connect(session: SessionView): (CommandSource & ReplySocket) | undefined;
   };
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;

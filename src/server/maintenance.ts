@@ -34,7 +34,7 @@ const DEFRAG_SLICES = 8;
 export class Maintenance {
   readonly #engine: Engine;
   readonly #expiry: Expiry;
-  readonly #eviction: Eviction;
+  readonly #evictions: readonly Eviction[];
   #lastCheckpointMs = 0;
   #checkpointing = false;
   #freeing = false;
@@ -49,14 +49,14 @@ export class Maintenance {
   constructor(
     engine: Engine,
     expiry: Expiry,
-    eviction: Eviction,
+    evictions: readonly Eviction[],
     clock: Clock,
     calls: () => number,
     wantsCheckpoint: () => boolean,
   ) {
     this.#engine = engine;
     this.#expiry = expiry;
-    this.#eviction = eviction;
+    this.#evictions = evictions;
     this.#clock = clock;
     this.#calls = calls;
     this.#wantsCheckpoint = wantsCheckpoint;
@@ -73,7 +73,7 @@ export class Maintenance {
     if (!this.#engine.isLeader || this.#engine.isSettling || this.#engine.congested) return;
     const { isFull } = this.#engine.logQuota;
     this.#expiry.look();
-    this.#eviction.look();
+    for (const eviction of this.#evictions) eviction.look();
     // A full log gets checkpoints too, since compaction needs a snapshot. The interval limits snapshotters that keep
     // asking.
     const isWanted = nowMs - this.#lastCheckpointMs >= WANTED_CHECKPOINT_MS && this.#wantsCheckpoint();
@@ -93,7 +93,7 @@ export class Maintenance {
     this.#freeing = more;
     if (!more) return;
     const goOn = (): void => this.#free();
-    const restMs = this.#eviction.isPressed ? FREE_REST_PRESSED_MS : FREE_REST_MS;
+    const restMs = this.#evictions.some(({ isPressed }) => isPressed) ? FREE_REST_PRESSED_MS : FREE_REST_MS;
     if (isBusy) this.#clock.after(restMs, goOn);
     // The end of the turn comes after the input that the sockets have delivered.
     else this.#clock.endOfTurn(goOn);

@@ -10,6 +10,7 @@ import type { Transaction } from './sessions/transaction.ts';
 
 export interface WritingSession {
   readonly transaction: Transaction;
+  readonly db: number;
 }
 
 interface Waiter<W> {
@@ -29,20 +30,25 @@ function growingBytes({ mayGrow, bytes }: Transaction, spec: CommandSpec, args: 
 
 export class MemoryGate<W extends WritingSession> {
   readonly #eviction: Eviction;
+  /** Judges the writes to memcached-database once more, by its own limit. */
+  readonly #cache: Eviction;
   readonly #resume: (writer: W) => void;
   #waiting: Waiter<W>[] = [];
 
-  constructor(eviction: Eviction, resume: (writer: W) => void) {
+  constructor(eviction: Eviction, cache: Eviction, resume: (writer: W) => void) {
     this.#eviction = eviction;
+    this.#cache = cache;
     this.#resume = resume;
   }
 
   /** Returns the error if memory is lacking. Queued commands are refused too, as in Redis. */
-  refusal({ transaction }: W, spec: CommandSpec, args: Args): string | undefined {
+  refusal({ transaction, db }: W, spec: CommandSpec, args: Args): string | undefined {
     const bytes = growingBytes(transaction, spec, args);
     if (bytes === 0) return undefined;
     if (this.#eviction.segmentsAreFull) return Errors.segmentsFull;
-    return this.#eviction.isFull(bytes) ? Errors.oom : undefined;
+    return this.#eviction.isFull(bytes) || (this.#cache.covers(db) && this.#cache.isFull(bytes))
+      ? Errors.oom
+      : undefined;
   }
 
   /** Returns whether the command must wait for `resume`. */
@@ -53,15 +59,19 @@ export class MemoryGate<W extends WritingSession> {
       spec.group === 'scripting' && spec.class === 'write'
         ? sizeOf(args)
         : growingBytes(writer.transaction, spec, args);
-    if (bytes === 0 || !this.#eviction.mustWait(bytes)) return false;
+    if (bytes === 0 || !this.#mustWait(writer, bytes)) return false;
     this.#waiting.push({ writer, bytes });
     return true;
+  }
+
+  #mustWait({ db }: W, bytes: number): boolean {
+    return this.#eviction.mustWait(bytes) || (this.#cache.covers(db) && this.#cache.mustWait(bytes));
   }
 
   open(): void {
     if (this.#waiting.length === 0) return;
     this.#waiting = this.#waiting.filter(({ writer, bytes }) => {
-      if (this.#eviction.mustWait(bytes)) return true;
+      if (this.#mustWait(writer, bytes)) return true;
       this.#resume(writer);
       return false;
     });

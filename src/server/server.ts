@@ -27,7 +27,7 @@ import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from '.
 import { ClientMoves } from './client-moves.ts';
 import { ChangeFeed } from './changes/feed.ts';
 import { RunningConfig } from './config/running-config.ts';
-import { Eviction } from './eviction.ts';
+import { cacheLimit, Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
 import type { SessionView, ServerHost, ServerOptions } from './host.ts';
 import { ClusterStatus } from './info/cluster-status.ts';
@@ -36,6 +36,7 @@ import { infoSource, memoryOf } from './info/info-source.ts';
 import { buildInfo } from './info/info.ts';
 import { Stats } from './info/stats.ts';
 import { Maintenance } from './maintenance.ts';
+import { MemcachedPort } from './memcached/port.ts';
 import { MemoryGate } from './memory-gate.ts';
 import { SlotGate } from './ownership/slot-gate.ts';
 import { SlotKeeper } from './ownership/slot-keeper.ts';
@@ -97,6 +98,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly clients: ClientList = new ClientList(this);
   readonly config: RunningConfig = new RunningConfig(this);
   readonly pause: ClientPause = new ClientPause(this);
+  readonly memcached: MemcachedPort = new MemcachedPort(this);
   readonly shutdown: Shutdown;
   readonly group: ClusterStatus;
   readonly shards: ShardView;
@@ -177,12 +179,18 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     engine.machine.listener = applyListener(this, this.#faults);
     this.accounts.attached();
     const eviction = new Eviction(engine, entropy, clock, config, () => this.flush());
+    const cache = new Eviction(engine, entropy, clock, cacheLimit(config), () => this.flush());
+    // The forwarding node has judged the write too, but perhaps by old figures, and only the leader evicts.
+    engine.isOutOfMemory = () => {
+      if (engine.isLeader) cache.look();
+      return eviction.isFull(0);
+    };
     this.expiry = new Expiry(engine, entropy, clock, () => config.values['active-expire-effort']);
-    this.memory = new MemoryGate(eviction, (session) => this.resumeSoon(session));
+    this.memory = new MemoryGate(eviction, cache, (session) => this.resumeSoon(session));
     this.#maintenance = new Maintenance(
       engine,
       this.expiry,
-      eviction,
+      [eviction, cache],
       clock,
       () => this.stats.commands,
       () => this.snapshots.wantsCheckpoint,
@@ -527,6 +535,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.tracking.trim();
     this.replicas.cron(now);
     this.changes.cron(now);
+    this.memcached.cron();
     this.watching.latency.took('aof-fsync-always', this.engine.timings.takeSlowestSyncMs());
     if (values.timeout > 0) {
       for (const session of this.sessions.values()) {

@@ -9,10 +9,12 @@
 import { assert } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Sums } from '../base/interfaces/byte-sums.ts';
+import { fitsItem, isItem, setTrailer, trailerOf } from '../commands/memcached/items.ts';
 import { BASE_REDIS_VERSION } from '../commands/redis-version.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
+import { ValueType } from '../store/keyspace/types.ts';
 import { settledVersion, VERSION_BUCKETS } from '../store/keyspace/versions.ts';
 import { RdbError } from '../store/rdb/error.ts';
 import { CHECKSUM_BYTES } from '../store/rdb/format.ts';
@@ -25,6 +27,7 @@ import { VarintReader, VarintWriter } from './varints.ts';
 /** Versions per log entry (store/keyspace/versions.ts). */
 const RECORDS = 0x1_0000;
 const KEYS_IN_A_STEP = 1024;
+const BYTES_IN_A_STEP = 1024 * 1024;
 
 export const AuxField = {
   index: 'holdfast-index',
@@ -39,6 +42,7 @@ export class SnapshotWriter {
   readonly #rdb: RdbWriter;
   readonly #enlarged = new KeyList();
   readonly #keyVersions = new KeyList();
+  readonly #items = new KeyList();
 
   /** `createdMs`: only noted in the file. */
   constructor(machine: Machine, createdMs: number) {
@@ -86,12 +90,17 @@ export class SnapshotWriter {
       enlarged: this.#enlarged.bytes,
       keyVersions: this.#keyVersions.bytes,
       absentVersions: this.#absentVersions(),
+      items: this.#items.bytes,
     });
   }
 
   #note(database: Database, position: number, h: Handle): void {
     const { keyspace } = this.#machine;
     if (keyspace.isEnlarged(h)) this.#enlarged.add(database.number, position);
+    if (isItem(keyspace, h)) {
+      const { flags, cas, marks } = trailerOf(keyspace, h, true);
+      this.#items.add(database.number, position, flags, cas, marks);
+    }
     const version = this.#recent(keyspace.keyVersion(h));
     if (version !== 0) this.#keyVersions.add(database.number, position, ...this.#numbersOf(version)); // at most 2: index and record
   }
@@ -195,6 +204,7 @@ export class SnapshotRestore {
     }
     this.#expectPair(report);
     yield* this.#restoreEncodings();
+    yield* this.#restoreItems();
     yield* this.#restoreKeyVersions();
     this.#restoreAbsentVersions();
     const own = digestText(machine.digest());
@@ -245,6 +255,22 @@ export class SnapshotRestore {
     for (let keys = 1; list.next(); keys++) {
       keyspace.enlarge(keyspace.database(list.database), this.#keyAt(list.database, list.position));
       if (keys % KEYS_IN_A_STEP === 0) yield;
+    }
+  }
+
+  *#restoreItems(): Generator<void, void> {
+    const { keyspace } = this.#machine;
+    const list = new KeyListReader(this.#sidecar.items, 3);
+    for (let keys = 1, bytes = 0; list.next(); keys++) {
+      const [flags = 0, cas = 0, marks = 0] = list.numbers;
+      const h = this.#keyAt(list.database, list.position);
+      if (keyspace.type(h) !== ValueType.string || !fitsItem(keyspace, h))
+        throw sidecarFault('it has flags for a key that cannot have any');
+      bytes += keyspace.memoryUsage(h);
+      setTrailer(keyspace, keyspace.database(list.database), h, { flags, cas, marks });
+      if (keys % KEYS_IN_A_STEP !== 0 && bytes < BYTES_IN_A_STEP) continue;
+      bytes = 0;
+      yield;
     }
   }
 

@@ -10,6 +10,8 @@
 //            key versions     keys changed after the last checkpoint, each with two numbers: entries after the
 //                             checkpoint, record number
 //            absent versions  buckets changed after it: bucket number, entries after the checkpoint, record number
+//    …   …   if the head has `hasItems`, a fourth section: keys stored by memcached's clients, each with three numbers:
+//            flags, cas, marks (src/store/keyspace/item.ts)
 //    …   …   the entries of HOLDFAST ONCE (src/engine/machine/once-ids.ts), span after span, as the head lists them
 //   end−8  8  CRC-64 of all bytes before it
 // A key is its position in the dense order, minus that of the section's previous key: at least 1, since the first of a
@@ -115,11 +117,14 @@ export interface Sidecar extends SidecarHead {
   readonly enlarged: Uint8Array;
   readonly keyVersions: Uint8Array;
   readonly absentVersions: Uint8Array;
+  readonly items: Uint8Array;
 }
 
 export function encodeSidecar(sidecar: Sidecar): Uint8Array<ArrayBuffer> {
-  const head = Buffer.from(JSON.stringify(headOf(sidecar)), 'utf8');
+  const hasItems = sidecar.items.length > 0;
+  const head = Buffer.from(JSON.stringify({ ...headOf(sidecar), ...(hasItems ? { hasItems } : {}) }), 'utf8');
   const sections = [sidecar.enlarged, sidecar.keyVersions, sidecar.absentVersions];
+  if (hasItems) sections.push(sidecar.items);
   const spans = sidecar.state.once?.spans ?? [];
   const onceBytes = spans.reduce((sum, { entries }) => sum + entries.length, 0);
   const size =
@@ -169,7 +174,8 @@ export function decodeSidecar(bytes: Uint8Array): Sidecar {
     return bytes.subarray(start, at);
   };
   const sections = { enlarged: section(), keyVersions: section(), absentVersions: section() };
-  return { ...headFrom(head, onceFrom(head, bytes.subarray(at, end))), ...sections };
+  const items = head.hasItems === true ? section() : new Uint8Array(0);
+  return { ...headFrom(head, onceFrom(head, bytes.subarray(at, end))), ...sections, items };
 }
 
 /** Returns the ids of HOLDFAST ONCE, which are all of `bytes`. */
@@ -217,6 +223,8 @@ interface Head {
   readonly digest: Digest;
   readonly rdbBytes: number;
   readonly rdbChecksum: string;
+  /** Set if the section of items follows the others. */
+  readonly hasItems?: true;
 }
 
 function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {

@@ -106,8 +106,11 @@ describe.skipIf(missing !== undefined)(
       [redis, valkey] = await Promise.all([describedByServer(REDIS_8), describedByServer(VALKEY_9)]);
     });
 
-    /** Modules and Redis Sentinel are not installed, HOLDFAST is ours, and maintenance is of Redis's hosted servers. */
-    const shared = [...ours.keys()].filter((name) => !/^(bf\.|holdfast|sentinel|client\|maint_)/.test(name));
+    /**
+     * Modules and Redis Sentinel are not installed, HOLDFAST and MEMCACHED are ours, and maintenance is of Redis's
+     * hosted servers.
+     */
+    const shared = [...ours.keys()].filter((name) => !/^(bf\.|holdfast|memcached|sentinel|client\|maint_)/.test(name));
 
     test('every command has the same arguments, but for the listed differences', () => {
       const expected = new Map(

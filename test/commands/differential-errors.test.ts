@@ -1942,7 +1942,7 @@ describe.skipIf(oracleMissing !== undefined)(title, () => {
       parseReply((await server.wire([['command', 'list']]))[0]!) as string[];
     const theirs = new Set(await names(oracle));
     const own = (await names(node.connect())).filter((name) => !theirs.has(name));
-    expect(own.filter((name) => !/^(commandlog|holdfast|hotkeys|sentinel)\|/.test(name)).sort()).toEqual(
+    expect(own.filter((name) => !/^(commandlog|holdfast|hotkeys|memcached|sentinel)\|/.test(name)).sort()).toEqual(
       [...NOT_IN_REDIS.keys()].sort(),
     );
   });

@@ -23,6 +23,7 @@ export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
   ...['commandlog', 'client|capa', 'script|show'].map((name) => [name, 'of Valkey 9.1'] as const),
   ...['xackdel', 'xcfgset', 'xdelex', 'xidmprecord', 'xnack'].map((name) => [name, 'of Redis 8.2 to 8.8'] as const),
   ['holdfast', 'ours'],
+  ['memcached', 'ours'],
   ['sentinel', 'of redis-sentinel'],
 ]);
 

@@ -94,7 +94,7 @@ describe('the usages in the table', () => {
         ({ spec }) =>
           spec.class !== 'session' &&
           spec.keys.first + (spec.keysCountedAt ?? 0) > 0 &&
-          !['scripting', 'pubsub'].includes(spec.group),
+          !['scripting', 'pubsub', 'memcached'].includes(spec.group),
       )
       .flatMap(({ spec: { group }, calls }) => calls.map((words) => ({ group, words })))
       .filter(({ group, words }) => {

@@ -244,7 +244,7 @@ test('the commands of the feed give another node the same data, after any writes
   // Two nodes have two clocks, so deadlines are left to the tests of replicas, whose commands these are.
   const isTimeless = (words: readonly Word[]): boolean =>
     !words.some((word) =>
-      /expire|^p?setex$|^(ex|px)(at)?$|^restore|^xclaim|^xautoclaim|^xreadgroup/i.test(String(word)),
+      /expire|^p?setex$|^(ex|px)(at)?$|^[TN]\d+$|^restore|^xclaim|^xautoclaim|^xreadgroup/i.test(String(word)),
     );
   const names = Object.keys(WRITES).filter(
     (name) => !/^(acl|holdfast|debug|function|script|eval|fcall|b[lrz])/.test(name),

@@ -100,7 +100,7 @@ type Forward = Extract<EngineMessage, { type: 'forward' }>;
 
 export class ManualSocket implements ClientSocket {
   readonly remoteAddr = '127.0.0.1:50000';
-  readonly localAddr = '127.0.0.1:6379';
+  readonly localAddr: string;
   readonly fd = 8;
   readonly isUnix = false;
   readonly isLoopback = true;
@@ -115,7 +115,8 @@ export class ManualSocket implements ClientSocket {
   readonly #node: ManualNode;
   #waiting: { bytes: number; done: () => void }[] = [];
 
-  constructor(id: number, node: ManualNode) {
+  constructor(id: number, node: ManualNode, port = 6379) {
+    this.localAddr = `127.0.0.1:${port}`;
     this.id = id;
     this.#node = node;
     node.server.connected(this);
@@ -367,8 +368,8 @@ export class ManualNode {
     return node;
   }
 
-  connect(): ManualSocket {
-    return new ManualSocket(++this.#connections, this);
+  connect(port?: number): ManualSocket {
+    return new ManualSocket(++this.#connections, this, port);
   }
 
   tell(message: ConsensusMessage): void {

@@ -75,6 +75,7 @@ const many = <T>(at: Situation, max: number, make: (at: Situation) => T[]): T[] 
   Array.from({ length: at.random.between(1, max) }, () => make(at)).flat();
 const maybe = ({ random }: Situation, ...words: Word[]): Word[] => (random.chance(0.4) ? words : []);
 const soonMs = ({ random }: Situation): number => random.pick([1, 50, 500, 5000, 1e6]);
+const exptime = ({ random }: Situation): string => random.pick(['T0', 'T1', 'T1000', 'T-1']);
 const lex = ({ random }: Situation): [string, string] =>
   random.pick([
     ['-', '+'],
@@ -455,6 +456,20 @@ export const WRITES: Readonly<Record<string, Make>> = {
   flushdb: (at) => ['FLUSHDB', ...maybe(at, 'SYNC')],
   swapdb: (at) => ['SWAPDB', at.random.below(3), at.random.below(3)],
   'function|flush': () => ['FUNCTION', 'FLUSH'],
+  'memcached|store': (at) => [
+    'MEMCACHED',
+    'STORE',
+    s(at),
+    text(at),
+    ...maybe(at, at.random.pick(['ME', 'MR', 'MA', 'MP'])),
+    ...maybe(at, 'F4294967295'),
+    ...maybe(at, exptime(at)),
+  ],
+  'memcached|count': (at) => ['MEMCACHED', 'COUNT', s(at), at.random.pick(['MI', 'MD']), ...maybe(at, 'N0', 'J7')],
+  'memcached|fetch': (at) => ['MEMCACHED', 'FETCH', s(at), 'v', 'c', exptime(at), ...maybe(at, 'W', 'R2000')],
+  'memcached|vivify': (at) => ['MEMCACHED', 'VIVIFY', s(at), 'c', 'W', 'N1000', 't'],
+  'memcached|remove': (at) => ['MEMCACHED', 'REMOVE', s(at), ...maybe(at, 'I'), ...maybe(at, exptime(at))],
+  'memcached|flush': () => ['MEMCACHED', 'FLUSH', 100_000],
   'holdfast|imported': () => ['HOLDFAST', 'IMPORTED'],
   // A group without shards refuses these. test/server/ownership has the snapshots of shards.
   'holdfast|handover': () => ['HOLDFAST', 'HANDOVER', 'REFUSE', 'a', 'b', 1],
@@ -501,6 +516,7 @@ const SCANS = [
 ] as const;
 
 export const READS: Readonly<Record<string, Make>> = {
+  'memcached|read': (at) => ['MEMCACHED', 'READ', s(at), 'v', 'c'],
   'acl|dryrun': (at) => ['ACL', 'DRYRUN', user(at), 'GET', 'a'],
   'holdfast|slots': () => ['HOLDFAST', 'SLOTS'],
   'acl|getuser': (at) => ['ACL', 'GETUSER', user(at)],

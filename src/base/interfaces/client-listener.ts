@@ -69,8 +69,8 @@ export interface ClientListenerOptions {
   readonly unixSocketPermissions?: number;
   /** tcp-backlog */
   readonly backlog: number;
-  /** Second port for the same clients; used for TLS if `port` is undefined and there is a TLS port. */
-  readonly secondPort?: number;
+  /** Further ports for clients; used for TLS if `port` is undefined and there is a TLS port. */
+  readonly morePorts?: readonly number[];
   /** tcp-keepalive; 0: off. */
   readonly keepAliveSeconds: number;
   /**

@@ -102,10 +102,8 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
     if (clusterId !== '') clusterIds.set(name, clusterId);
     // Nodes on one machine need different ports.
     const place = (among?.nodesBefore ?? 0) + i;
-    const sentinelPort = values['sentinel-port'];
-    if (sentinelPort !== 0) words.push('--sentinel-port', String(sentinelPort + place));
-    const tlsPort = values['tls-port'];
-    if (tlsPort !== 0) words.push('--tls-port', String(tlsPort + place));
+    for (const directive of ['sentinel-port', 'memcached-port', 'tls-port'] as const)
+      if (values[directive] !== 0) words.push(`--${directive}`, String(values[directive] + place));
     const httpPort = values['http-port'] === 0 ? 0 : values['http-port'] + place;
     if (httpPort !== 0) words.push('--http-port', String(httpPort));
     return {

@@ -1,6 +1,7 @@
 // Reads strings by their key's handle. The database writes them (store/keyspace/database.ts), since their bytes are in
 // the key's record.
 import type { Database } from '../../store/keyspace/database.ts';
+import { ITEM_TRAILER_BYTES } from '../../store/keyspace/item.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { EMBSTR_BYTES_MAX } from '../../store/keyspace/string-encoding.ts';
@@ -15,6 +16,8 @@ const INT_TEXT_BYTES = 24;
 const SHARED_INTEGERS = 10_000;
 const INT_32 = 0x8000_0000;
 const NOTHING = new Uint8Array(0);
+
+const trailerBytes = (encoding: Encoding): number => (encoding === Encoding.item ? ITEM_TRAILER_BYTES : 0);
 
 export class Strings implements TypeValues {
   readonly partsOfElement = 1;
@@ -31,7 +34,8 @@ export class Strings implements TypeValues {
 
   length(h: Handle): number {
     const { records } = this.#internals;
-    if (records.encoding(h) !== Encoding.int) return records.length(h);
+    const encoding = records.encoding(h);
+    if (encoding !== Encoding.int) return records.length(h) - trailerBytes(encoding);
     return INT_TEXT_BYTES - records.integer(h).format(this.#text, INT_TEXT_BYTES);
   }
 
@@ -39,7 +43,8 @@ export class Strings implements TypeValues {
   span(h: Handle): ByteSpan {
     const { records } = this.#internals;
     const span = this.#span;
-    if (records.encoding(h) === Encoding.int) {
+    const encoding = records.encoding(h);
+    if (encoding === Encoding.int) {
       span.bytes = this.#text;
       span.start = records.integer(h).format(this.#text, INT_TEXT_BYTES);
       span.end = INT_TEXT_BYTES;
@@ -48,7 +53,7 @@ export class Strings implements TypeValues {
     records.locate(h);
     span.bytes = records.valueBytes;
     span.start = records.valueAt;
-    span.end = records.valueAt + records.length(h);
+    span.end = records.valueAt + records.length(h) - trailerBytes(encoding);
     return span;
   }
 
@@ -75,7 +80,7 @@ export class Strings implements TypeValues {
       return true;
     }
     records.locate(h);
-    return this.#parsed.parse(records.valueBytes, records.valueAt, records.valueAt + records.length(h));
+    return this.#parsed.parse(records.valueBytes, records.valueAt, records.valueAt + this.length(h));
   }
 
   encodingName(h: Handle): string {

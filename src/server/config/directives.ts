@@ -18,6 +18,7 @@ import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { changesDirectives } from './changes-directives.ts';
 import * as kinds from './config-kinds.ts';
 import type { BufferLimits, Directive, Peer } from './config-kinds.ts';
+import { memcachedDirectives } from './memcached-directives.ts';
 import { shardDirectives } from './shard-directives.ts';
 import { shutdownDirectives } from './shutdown-directives.ts';
 import { tlsDirectives } from './tls-directives.ts';
@@ -186,6 +187,7 @@ const clients = {
     docs: 'Seconds of silence before such a replica is disconnected.',
   }),
   ...changesDirectives,
+  ...memcachedDirectives,
   'maxmemory-clients': memoryOrPercent({
     group: 'clients',
     runtime: true,

@@ -52,6 +52,7 @@ export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[
     ), 'http-port', `${httpPort} is also port, tls-port, sentinel-port or peer-port`);
   for (const mistake of peerMistakes(values)) mistakes.push(mistake);
   for (const mistake of shardMistakes(values)) mistakes.push(mistake);
+  for (const mistake of memcachedMistakes(values)) mistakes.push(mistake);
   return mistakes;
 }
 
@@ -78,6 +79,27 @@ function* shardMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake>
     yield { directive: 'shard', problem: 'other shards need a client port to connect to: set port or tls-port' };
   else if (values['tls-cluster'] === 'yes' && values['tls-port'] === 0)
     yield { directive: 'shard', problem: 'with tls-cluster yes, shards connect to each other by TLS: set tls-port' };
+}
+
+function* memcachedMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {
+  const { 'memcached-port': port, 'memcached-database': database, databases } = values;
+  if (port === 0) return;
+  const others = [values.port, values['tls-port'], values['sentinel-port'], values['http-port'], peerPortOf(values)];
+  if (others.includes(port))
+    yield {
+      directive: 'memcached-port',
+      problem: `${port} is also port, tls-port, sentinel-port, http-port or peer-port`,
+    };
+  if (database >= databases)
+    yield {
+      directive: 'memcached-database',
+      problem: `${database} does not exist: expected less than databases (${databases})`,
+    };
+  if (values.shard !== '')
+    yield {
+      directive: 'memcached-port',
+      problem: "a shard has none: memcached's clients cannot follow a slot to another shard",
+    };
 }
 
 function* peerMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {

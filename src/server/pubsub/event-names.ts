@@ -148,6 +148,17 @@ const onlyNew: Rule = (tell, _args, keys) => {
 const expire = either('g', 'expire');
 const del = either('g', 'del');
 
+/** Publishes the events of a value that a memcached client has stored. An exptime in the past deletes the key. */
+const storeItem =
+  (event: string): Rule =>
+  (tell, args, keys) => {
+    either('$', event)(tell, args, keys);
+    for (const key of keys) if (event === 'set' && key.hasDeadline && !key.isGone) tell('g', 'expire', key);
+  };
+
+const touchItem: Rule = (tell, args, keys) =>
+  either('g', keys[0]?.hasDeadline === true ? 'expire' : 'persist')(tell, args, keys);
+
 /** Rules by command name; for a subcommand its own word. */
 export const EVENT_RULES: Readonly<Record<string, Rule>> = {
   set: set((args) => parseStringOptions(args, 3, 'set') && stringOptions.expireAt !== 0),
@@ -268,6 +279,14 @@ export const EVENT_RULES: Readonly<Record<string, Rule>> = {
   'bf.madd': onlyNew,
   'bf.insert': onlyNew,
   'bf.loadchunk': onlyNew,
+
+  // Subcommands of MEMCACHED.
+  store: storeItem('set'),
+  count: storeItem('incrby'),
+  vivify: (tell, args, keys) => (keys[0]?.isNew === true ? storeItem('set') : touchItem)(tell, args, keys),
+  fetch: touchItem,
+  remove: touchItem,
+  flush: nothing,
 
   del,
   unlink: del,

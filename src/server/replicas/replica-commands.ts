@@ -85,11 +85,11 @@ const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(star
 
 const isBloomFilter = (keyspace: Keyspace, h: Handle): boolean => h !== 0 && keyspace.type(h) === ValueType.bloom;
 
-/** Returns SET for the current value. */
-function setString({ args, keyspace }: CommandContext, h: Handle, keepsDeadline: boolean): Words {
+/** Returns SET for the current value. `key` is the position of the key, here and in `deadline`. */
+function setString({ args, keyspace }: CommandContext, h: Handle, keepsDeadline: boolean, key = 1): Words {
   const { bytes, start, end } = stringsOf(keyspace).span(h);
   const deadlineMs = keyspace.expiryMs(h);
-  const words = ['SET', args.view(1), bytes.subarray(start, end)];
+  const words = ['SET', args.view(key), bytes.subarray(start, end)];
   if (keepsDeadline) return [...words, 'KEEPTTL'];
   return deadlineMs === NO_EXPIRY ? words : [...words, 'PXAT', deadlineMs];
 }
@@ -99,9 +99,9 @@ function hasWord(args: Args, word: string, from: number): boolean {
   return false;
 }
 
-function deadline({ args, keyspace }: CommandContext, h: Handle): Words {
+function deadline({ args, keyspace }: CommandContext, h: Handle, key = 1): Words {
   const deadlineMs = keyspace.expiryMs(h);
-  return deadlineMs === NO_EXPIRY ? ['PERSIST', args.view(1)] : ['PEXPIREAT', args.view(1), deadlineMs];
+  return deadlineMs === NO_EXPIRY ? ['PERSIST', args.view(key)] : ['PEXPIREAT', args.view(key), deadlineMs];
 }
 
 /** Makes the deadline absolute. Undefined if replicas may not know the payload. */
@@ -124,10 +124,14 @@ function setField({ args, keyspace }: CommandContext, h: Handle): Words | undefi
   return ['HSET', args.view(1), args.view(2), bytes.subarray(start, end)];
 }
 
-/**
- * Returns a command that states the outcome for `h`, which is argument 1 and the only changed key; undefined without a
- * rule.
- */
+/** States the value or deadline that a memcached client has set. Flags and cas have no command. */
+function ofMemcached(context: CommandContext, h: Handle): Words | undefined {
+  const { args } = context;
+  if (args.is(1, 'FLUSH')) return undefined;
+  return args.is(1, 'FETCH') || args.is(1, 'REMOVE') ? deadline(context, h, 2) : setString(context, h, false, 2);
+}
+
+/** Returns a command that states the outcome for `h`, the only changed key; undefined without a rule. */
 function outcome(context: CommandContext, name: string, h: Handle): Words | undefined {
   const { args } = context;
   switch (name) {
@@ -150,6 +154,8 @@ function outcome(context: CommandContext, name: string, h: Handle): Words | unde
       return deadline(context, h);
     case 'restore':
       return restored(context, h);
+    case 'memcached':
+      return ofMemcached(context, h);
     case 'hsetnx':
       return ['HSET', ...wordsOf(args, 1)];
     case 'hincrby':

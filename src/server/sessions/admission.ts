@@ -14,7 +14,7 @@ import type { Args } from '../../resp/args.ts';
 import type { SessionView, ServerHost } from '../host.ts';
 import { SessionMode } from './session-modes.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'log' | 'monotonicMs' | 'options' | 'sessions' | 'stats'>;
+type Host = Pick<ServerHost, 'accounts' | 'log' | 'memcached' | 'monotonicMs' | 'options' | 'sessions' | 'stats'>;
 
 /**
  * Connections that may count as the snapshotter's. A snapshotter has two to each member, and each member may have one
@@ -70,7 +70,7 @@ export class Admission {
 
   #refuse(socket: ClientSocket, text: string): void {
     this.#server.stats.rejectedConnections++;
-    const bytes = new TextEncoder().encode(`-${text}\r\n`);
+    const bytes = new TextEncoder().encode(`${this.#server.memcached.has(socket) ? 'SERVER_ERROR ' : '-'}${text}\r\n`);
     socket.writeShort(bytes, bytes.length);
     socket.end();
   }

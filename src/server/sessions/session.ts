@@ -18,10 +18,10 @@ import type { CommandSpec } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { type RecordBuilder, RecordKind } from '../../engine/machine/record-codec.ts';
 import { Args } from '../../resp/args.ts';
-import { LARGE_COMMAND_BYTES, type RequestDecoder } from '../../resp/decoder.ts';
+import { type CommandSource, LARGE_COMMAND_BYTES } from '../../resp/decoder.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
 import { NullReply } from '../../resp/null-reply.ts';
-import { ReplyWriter } from '../../resp/reply-writer.ts';
+import { type ReplySocket, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost, UsersLook } from '../host.ts';
 import { clientInfo } from './client-info.ts';
@@ -47,7 +47,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   readonly id: number;
   readonly socket: ClientSocket;
   readonly writer: ReplyWriter;
-  readonly decoder: RequestDecoder;
+  readonly decoder: CommandSource;
+  /** Receiver of the replies: the socket, or the translator for a memcached client. */
+  readonly #output: ReplySocket;
   readonly #server: ServerHost;
   #args = new Args();
   readonly createdMs: number;
@@ -107,7 +109,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.id = id;
     this.socket = socket;
     this.writer = this.newWriter();
-    this.decoder = server.newDecoder();
+    const translator = server.memcached.connect(this);
+    this.decoder = translator ?? server.newDecoder();
+    this.#output = translator ?? socket;
     this.createdMs = server.monotonicMs();
     this.lastActiveMs = this.createdMs;
     this.account = server.engine.machine.users.default;
@@ -570,7 +574,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (this.writer.pendingBytes > 0) {
       const bytes = this.writer.pendingBytes;
       this.#server.stats.countWrite(bytes);
-      this.writer.sendTo(this.socket);
+      this.writer.sendTo(this.#output);
       if (this.socket.bufferedBytes > 0) this.#server.clientMemory.grew(bytes);
       if (this.#server.clientMemory.closesForOutput(this)) return;
       this.#balanceInput();

@@ -81,10 +81,14 @@ export function parseReports(json: string, from: string): ShardReport[] {
   throw new OperationalError('PEER', fault);
 }
 
+/** Returns the host of a member whose group was reached at `reached`. A loopback address means that machine. */
+export const hostSeenAt = (host: string, reached: string): string =>
+  LOOPBACK.test(host) && !LOOPBACK.test(reached) ? reached : host;
+
 /** Replaces loopback addresses in a report that came from `host`: those members run on that machine. */
 export function seenAt(report: ShardReport, host: string): ShardReport {
   if (LOOPBACK.test(host)) return report;
-  return { ...report, members: report.members.map((one) => (LOOPBACK.test(one.host) ? { ...one, host } : one)) };
+  return { ...report, members: report.members.map((one) => ({ ...one, host: hostSeenAt(one.host, host) })) };
 }
 
 export const leaderOf = ({ leader, members }: ShardReport): ReportedMember | undefined =>

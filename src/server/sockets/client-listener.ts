@@ -115,11 +115,11 @@ class NodeClientListener implements ClientListener {
   }
 
   async #bindAll(): Promise<void> {
-    const { port, secondPort, unixSocket } = this.#options;
+    const { port, morePorts = [], unixSocket } = this.#options;
     try {
       if (port !== undefined) this.#port = await this.#bindPort(port);
       if (this.#ways.tls !== undefined) this.#tlsPort = await this.#bindPort(this.#ways.tls.port, this.#acceptor);
-      if (secondPort !== undefined) await this.#bindPort(secondPort, port === undefined ? this.#acceptor : undefined);
+      for (const other of morePorts) await this.#bindPort(other, port === undefined ? this.#acceptor : undefined);
       if (unixSocket !== undefined) await this.#bindUnix(unixSocket);
     } catch (thrown) {
       await this.close();

@@ -2,11 +2,14 @@
 //
 // A raw string that grows in place keeps its handle; any other change may return another one. Value bytes passed in
 // must not lie in a segment.
+import { assert } from '../../base/assert.ts';
+import { arbitraryBytes } from '../../base/bytes.ts';
 import { BULK_BYTES_DEFAULT, MiB } from '../../base/limits.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
 import { copyInto } from '../memory/bytes.ts';
 import { Int64 } from '../memory/integer.ts';
 import { DIGEST_CHUNK_BYTES, digestChunks } from './digest.ts';
+import { ITEM_BYTES_MAX, ITEM_TRAILER_BYTES, type ItemTrailer, writeTrailer } from './item.ts';
 import { assertExpiry, assertKey, KeyTable } from './key-table.ts';
 import { INLINE_VALUE_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
 import { stringEncoding } from './string-encoding.ts';
@@ -20,6 +23,8 @@ const SPARE_BYTES_MAX = 1 * MiB;
 const BIG_ROOM_BYTES_MAX = BULK_BYTES_DEFAULT;
 /** Size of `#text`, which an int's text fills from the end. */
 const INT_TEXT_BYTES = 24;
+/** Room in which a short item is put together. */
+const shortItem = new Uint8Array(INLINE_VALUE_BYTES_MAX * 4);
 
 export class Database extends KeyTable {
   readonly #int = new Int64();
@@ -82,6 +87,37 @@ export class Database extends KeyTable {
     return this.#put(key, kStart, kEnd, Encoding.raw, value, vStart, vEnd, expiryMs);
   }
 
+  /** Creates or overwrites an item (item.ts). The value may lie in a segment. */
+  setItem(
+    key: Uint8Array,
+    kStart: number,
+    kEnd: number,
+    value: Uint8Array,
+    vStart: number,
+    vEnd: number,
+    trailer: ItemTrailer,
+    expiryMs: number,
+  ): Handle {
+    assert(vEnd - vStart <= ITEM_BYTES_MAX, () => `an item of ${vEnd - vStart} bytes is within ${ITEM_BYTES_MAX}`);
+    const length = vEnd - vStart + ITEM_TRAILER_BYTES;
+    const item = length <= shortItem.length ? shortItem : arbitraryBytes(length);
+    item.set(value.subarray(vStart, vEnd));
+    writeTrailer(item, vEnd - vStart, trailer);
+    return this.#put(key, kStart, kEnd, Encoding.item, item, 0, length, expiryMs);
+  }
+
+  /** Changes an item's trailer. Redis's clients can't see it, so the key keeps its version and no listener hears. */
+  replaceTrailer(h: Handle, trailer: ItemTrailer): void {
+    const { records } = this.internals;
+    const at = records.length(h) - ITEM_TRAILER_BYTES;
+    const firstChunk = Math.floor(at / DIGEST_CHUNK_BYTES);
+    const chunks = digestChunks(records.length(h));
+    this.subtractPart(h, firstChunk, chunks);
+    records.locate(h);
+    writeTrailer(records.valueBytes, records.valueAt + at, trailer);
+    this.addPart(h, firstChunk, chunks);
+  }
+
   /** Visits the positions of keys in the order of their table: see `LinearHashTable.scan`. */
   scan(from: number, count: number, visit?: (position: number) => void): number {
     return this.internals.dictionary.scan(this.keys, 0, from, count, visit);
@@ -115,6 +151,7 @@ export class Database extends KeyTable {
   /** Appends to a string, which becomes raw. */
   append(h: Handle, value: Uint8Array, vStart: number, vEnd: number): Handle {
     const { records } = this.internals;
+    this.#dropTrailer(h);
     const length = this.#stringLength(h);
     const nextLength = length + vEnd - vStart;
     const firstChunk = firstChanged(length, length, nextLength);
@@ -134,6 +171,7 @@ export class Database extends KeyTable {
   setRange(h: Handle, offset: number, value: Uint8Array, vStart: number, vEnd: number): Handle {
     if (vEnd === vStart) return h;
     const { records } = this.internals;
+    this.#dropTrailer(h);
     const length = this.#stringLength(h);
     const end = offset + vEnd - vStart;
     const nextLength = Math.max(length, end);
@@ -335,6 +373,16 @@ export class Database extends KeyTable {
     }
     records.writeMeta(next, ValueType.string, Encoding.raw, isExternal, records.clock(next), nextLength);
     return next;
+  }
+
+  /** Makes an item a raw string, before a change in place. */
+  #dropTrailer(h: Handle): void {
+    const { records } = this.internals;
+    if (records.encoding(h) !== Encoding.item) return;
+    this.subtract(h);
+    const length = records.length(h) - ITEM_TRAILER_BYTES;
+    records.writeMeta(h, ValueType.string, Encoding.raw, records.isExternal(h), records.clock(h), length);
+    this.add(h);
   }
 
   #stringLength(h: Handle): number {

@@ -18,6 +18,8 @@ export const Encoding = {
   quicklist: 6,
   skiplist: 7,
   stream: 8,
+  /** String with a trailer (item.ts). */
+  item: 9,
 } as const;
 export type Encoding = (typeof Encoding)[keyof typeof Encoding];
 
@@ -33,7 +35,7 @@ const ENCODING_NAMES = Object.keys(Encoding) as readonly (keyof typeof Encoding)
 
 /** Returns the name for OBJECT ENCODING. */
 export function encodingName(encoding: Encoding): string {
-  return ENCODING_NAMES[encoding] ?? 'unknown';
+  return encoding === Encoding.item ? 'raw' : (ENCODING_NAMES[encoding] ?? 'unknown');
 }
 
 /** Range of bytes. Producers reuse the object: read it before the next call or change. */

@@ -48,7 +48,7 @@ const EXTREMES: readonly string[] = [
 ];
 
 const CALLS: readonly Make[] = Object.entries(WRITES)
-  .filter(([name]) => !/^(eval|evalsha|fcall|function|script|holdfast|flush|swapdb)/.test(name))
+  .filter(([name]) => !/^(eval|evalsha|fcall|function|script|holdfast|memcached|flush|swapdb)/.test(name))
   .map(([, make]) => make);
 
 /** Makes the log's entries. */

@@ -5,7 +5,7 @@ import { RARE, WRITES, type Make, type Situation } from '../../snapshots/any-com
 /** Matches the commands on hash field TTLs and Bloom filters, which redis-server 7.0 lacks. Scripts call them too. */
 const OF_LATER_REDIS = /\b(BF|H(GET|SET)EX|HGETDEL|HP?(EXPIRE|EXPIREAT|PERSIST))\b/i;
 const makes: readonly Make[] = Object.entries(WRITES)
-  .filter(([name]) => !/^(holdfast|acl)/.test(name))
+  .filter(([name]) => !/^(holdfast|acl|memcached)/.test(name))
   .map(([, make]) => make);
 const rare = new Set([...RARE].map((name) => WRITES[name]));
 

@@ -21,7 +21,7 @@ export type Grammar = ReadonlyMap<string, { readonly group: string; readonly par
  * connection, name files or other hosts, or delete the data.
  */
 const LEFT_OUT =
-  /^(pfselftest|shutdown|debug|migrate|replicaof|slaveof|sync|psync|replconf|monitor|multi|exec|discard|flushall|flushdb|swapdb|save|bgsave|bgrewriteaof|wait|waitaof|sentinel\|.*|holdfast\|.*|module\|.*|cluster\|(meet|failover|forget|replicate|reset)|client\|(reply|pause|kill)|config\|rewrite|acl\|(load|save)|script\|(debug|kill)|function\|kill)$/;
+  /^(pfselftest|shutdown|debug|migrate|replicaof|slaveof|sync|psync|replconf|monitor|multi|exec|discard|flushall|flushdb|swapdb|save|bgsave|bgrewriteaof|wait|waitaof|sentinel\|.*|holdfast\|.*|memcached\|.*|module\|.*|cluster\|(meet|failover|forget|replicate|reset)|client\|(reply|pause|kill)|config\|rewrite|acl\|(load|save)|script\|(debug|kill)|function\|kill)$/;
 
 const TEXTS: Readonly<Record<string, (length: number) => string>> = {
   equal: (length) => 'x'.repeat(length),

@@ -147,7 +147,7 @@ async function write(client: RespClient, part: 'beforeSnapshot' | 'afterSnapshot
 /** Sends every kind of write, some in transactions. The older build refuses those that it does not know. */
 async function writeAnything(client: RespClient, random: Prng, rare: boolean): Promise<void> {
   const names = Object.keys(WRITES).filter(
-    (name) => name !== 'holdfast|publish' && !BLOCKING.test(name) && !name.startsWith('acl'),
+    (name) => name !== 'holdfast|publish' && !BLOCKING.test(name) && !/^(acl|memcached)/.test(name),
   );
   for (let i = 0; i < ANY_COMMANDS; i++) {
     const call = (): Command => {

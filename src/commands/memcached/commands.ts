@@ -1,0 +1,323 @@
+// MEMCACHED: the commands that requests on memcached-port become (src/server/memcached). Each is about one key, and
+// follows memcached 1.6.18. options.ts has their options, outcomes.ts their replies.
+//
+// What must hold: a record has at most one of these commands, since a cas names a record. So they run neither in
+// transactions nor in scripts.
+import type { Handle } from '../../store/keyspace/database.ts';
+import { ITEM_BYTES_MAX, ItemMark, type ItemTrailer } from '../../store/keyspace/item.ts';
+import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
+import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
+import type { CommandContext } from '../context.ts';
+import { Errors } from '../errors.ts';
+import { family, NO_KEYS, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
+import { isString, stringsOf } from '../string/values.ts';
+import { delayFlush, fitsItem, isItem, newCas, setTrailer, trailerOf } from './items.ts';
+import {
+  deadlineOf,
+  letterAt,
+  NUMBER_BYTES_MAX,
+  numberAt,
+  Options,
+  parseUnsigned,
+  SECONDS_MAX,
+  secondsLeft,
+} from './options.ts';
+import { CREATED, ITEM_FIELDS, Status, WINS } from './outcomes.ts';
+
+const KEY = 2;
+const VALUE = 3;
+const NO_BYTES = new Uint8Array(0);
+
+const HELP = [
+  'READ, FETCH, VIVIFY, STORE, COUNT, REMOVE, FLUSH, NOOP',
+  '    Requests of clients on memcached-port. Applications do not send them here.',
+];
+
+/** Returns a handler that first reads the options behind the key, or from argument `first` on. */
+const withOptions =
+  (allowed: string, run: (context: CommandContext, options: Options) => void, first = KEY + 1): Handler =>
+  (context) => {
+    const options = Options.of(context.args, first, allowed);
+    if (options === undefined) context.reply.error(Errors.syntax);
+    else run(context, options);
+  };
+
+const isPast = ({ nowMs }: CommandContext, deadlineMs: number): boolean =>
+  deadlineMs !== NO_EXPIRY && deadlineMs <= nowMs;
+
+/** Returns the seconds since the key's last access on this node. Call it before the lookup, which is one. */
+function idleSeconds({ args, db, keyspace }: CommandContext, { wantsIdle }: Options): number {
+  const h = wantsIdle && keyspace.policy === 'lru' ? db.find(args.bytes, args.start(KEY), args.end(KEY)) : 0;
+  return h === 0 ? 0 : Math.floor(keyspace.idleMs(h) / 1000);
+}
+
+function replyItem(
+  { keyspace, reply }: CommandContext,
+  h: Handle,
+  { flags, cas, marks }: ItemTrailer,
+  seconds: number,
+  idle: number,
+  wantsValue: boolean,
+): void {
+  const { bytes, start, end } = stringsOf(keyspace).span(h);
+  reply.array(ITEM_FIELDS);
+  reply.integer(marks);
+  reply.integer(flags);
+  reply.integer(cas);
+  reply.integer(seconds);
+  reply.integer(end - start);
+  reply.integer(idle);
+  reply.bulk(bytes, start, wantsValue ? end : start);
+}
+
+function read(context: CommandContext, options: Options): void {
+  const { keyspace, nowMs, reply } = context;
+  const idle = idleSeconds(context, options);
+  const h = options.isPeek ? context.lookupPeek(KEY) : context.lookupRead(KEY);
+  if (h === 0 || keyspace.type(h) !== ValueType.string) return reply.simple(Status.notFound);
+  const seconds = secondsLeft(keyspace.expiryMs(h), nowMs);
+  replyItem(context, h, trailerOf(keyspace, h, options.wantsCas), seconds, idle, options.wantsValue);
+}
+
+interface Lifetime {
+  readonly deadlineMs: number;
+  /** Seconds left where the option t stands. */
+  readonly seconds: number;
+  /** Fewer seconds are left than the option R names. */
+  readonly endsSoon: boolean;
+}
+
+/** Applies the options T, N, R and t in their order, as memcached does. `h` is 0 for a key that is created. */
+function lifetimeOf({ args, keyspace, nowMs }: CommandContext, h: Handle): Lifetime {
+  let deadlineMs = h === 0 ? NO_EXPIRY : keyspace.expiryMs(h);
+  let seconds = -1;
+  let endsSoon = false;
+  for (let i = KEY + 1; i < args.count; i++) {
+    const letter = letterAt(args, i);
+    if (letter === 'T' || (letter === 'N' && h === 0)) deadlineMs = deadlineOf(numberAt(args, i), nowMs);
+    else if (letter === 't') seconds = secondsLeft(deadlineMs, nowMs);
+    else if (letter === 'R' && deadlineMs !== NO_EXPIRY)
+      endsSoon = secondsLeft(deadlineMs, nowMs) < secondsLeft(deadlineOf(numberAt(args, i), nowMs), nowMs);
+  }
+  return { deadlineMs, seconds, endsSoon };
+}
+
+/** Stores bytes[start, end) under the command's key with a new cas. Returns the key's handle. */
+function put(
+  context: CommandContext,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  { flags, marks }: Omit<ItemTrailer, 'cas'>,
+  deadlineMs: number,
+): Handle {
+  const { args, db, keyspace } = context;
+  const trailer = { flags, cas: newCas(keyspace, context.entryIndex), marks };
+  context.dirty++;
+  return db.setItem(args.bytes, args.start(KEY), args.end(KEY), bytes, start, end, trailer, deadlineMs);
+}
+
+/** Sets the key's deadline, or deletes the key if that has passed. */
+function expireAt(context: CommandContext, h: Handle, deadlineMs: number): void {
+  if (isPast(context, deadlineMs)) context.db.remove(h);
+  else if (deadlineMs !== context.keyspace.expiryMs(h)) context.db.setExpiry(h, deadlineMs);
+  else return;
+  context.dirty++;
+}
+
+function fetch(context: CommandContext, options: Options): void {
+  const { db, keyspace, reply } = context;
+  const idle = idleSeconds(context, options);
+  const found = context.lookupWrite(KEY);
+  if (found === 0 ? !options.creates : keyspace.type(found) !== ValueType.string) return reply.simple(Status.notFound);
+  const { deadlineMs, seconds, endsSoon } = lifetimeOf(context, found);
+  let h = found === 0 ? put(context, NO_BYTES, 0, 0, { flags: 0, marks: 0 }, deadlineMs) : found;
+  const { flags, cas, marks } = trailerOf(keyspace, h, options.wantsCas || endsSoon);
+  const isOutdated = found === 0 || endsSoon || (marks & ItemMark.stale) !== 0;
+  const wins = options.mayWin && isOutdated && (marks & ItemMark.won) === 0 && fitsItem(keyspace, h);
+  replyItem(context, h, { flags, cas, marks: marks | (wins ? WINS : 0) }, seconds, idle, options.wantsValue);
+  const after = marks | (wins ? ItemMark.won : 0) | (options.isPeek ? 0 : ItemMark.fetched);
+  // An ordinary string stays one unless it needs the mark of a winner.
+  if (after !== marks && (wins || isItem(keyspace, h))) h = setTrailer(keyspace, db, h, { flags, cas, marks: after });
+  expireAt(context, h, deadlineMs);
+}
+
+/** Modes: Set, add (E), Replace, Append, Prepend, and Compare with the option C. */
+const STORE_MODES = ['', 'S', 'E', 'R', 'A', 'P', 'C'];
+
+function store(context: CommandContext, options: Options): void {
+  const { args, keyspace, nowMs, reply } = context;
+  const { mode, flags, cas = 0 } = options;
+  if (!STORE_MODES.includes(mode)) return reply.error(Errors.syntax);
+  if (args.length(VALUE) > ITEM_BYTES_MAX) return reply.error(`ERR an item has at most ${ITEM_BYTES_MAX} bytes`);
+  const h = context.lookupWrite(KEY);
+  let deadlineMs = deadlineOf(options.exptime ?? 0, nowMs);
+  let marks = 0;
+  if (mode === 'E') {
+    if (h !== 0) return reply.simple(Status.notStored);
+  } else if (mode !== '' && mode !== 'S') {
+    if (h === 0) return reply.simple(mode === 'C' ? Status.notFound : Status.notStored);
+    if (!isString(context, h)) return;
+    const old = trailerOf(keyspace, h, cas !== 0);
+    const matches = cas !== 0 && cas === old.cas;
+    if (mode === 'A' || mode === 'P')
+      return matches || cas === 0 ? extend(context, h, old.flags, mode) : reply.simple(Status.exists);
+    if (mode === 'C' && !matches) {
+      if (!options.invalidates || cas === 0 || cas > old.cas) return reply.simple(Status.exists);
+      deadlineMs = keyspace.expiryMs(h);
+      marks = ItemMark.stale | (old.marks & ItemMark.won);
+    }
+  }
+  if (!isPast(context, deadlineMs))
+    put(context, args.bytes, args.start(VALUE), args.end(VALUE), { flags, marks }, deadlineMs);
+  else if (h !== 0) expireAt(context, h, deadlineMs);
+  reply.integer(newCas(keyspace, context.entryIndex));
+}
+
+function extend(context: CommandContext, h: Handle, flags: number, mode: 'A' | 'P'): void {
+  const { args, keyspace, reply } = context;
+  const { bytes, start, end } = stringsOf(keyspace).span(h);
+  if (end - start + args.length(VALUE) > ITEM_BYTES_MAX) return reply.simple(Status.notStored);
+  const old = bytes.subarray(start, end);
+  const joined = Buffer.concat(mode === 'A' ? [old, args.view(VALUE)] : [args.view(VALUE), old]);
+  put(context, joined, 0, joined.length, { flags, marks: 0 }, keyspace.expiryMs(h));
+  reply.integer(newCas(keyspace, context.entryIndex));
+}
+
+function counterIn({ keyspace }: CommandContext, h: Handle): bigint | undefined {
+  const { bytes, start, end } = stringsOf(keyspace).span(h);
+  const head = Buffer.from(bytes.buffer, bytes.byteOffset + start, Math.min(end - start, NUMBER_BYTES_MAX));
+  // The number must end within the head of a longer value.
+  return parseUnsigned(head.toString('latin1') + (end - start > NUMBER_BYTES_MAX ? '…' : ''));
+}
+
+/** Modes: Increment, which wraps at 2^64, and Decrement, which stops at 0. */
+function count(context: CommandContext, { mode, cas = 0, creates, delta, initial }: Options): void {
+  const { keyspace, reply } = context;
+  if (mode !== 'I' && mode !== 'D') return reply.error(Errors.syntax);
+  const found = context.lookupWrite(KEY);
+  let value = initial;
+  let flags = 0;
+  if (found !== 0) {
+    if (!isString(context, found)) return;
+    const old = trailerOf(keyspace, found, cas !== 0);
+    if (cas !== 0 && cas !== old.cas && stringsOf(keyspace).length(found) > 0) return reply.simple(Status.exists);
+    const before = counterIn(context, found);
+    if (before === undefined) return reply.simple(Status.notNumber);
+    value = mode === 'I' ? BigInt.asUintN(64, before + delta) : before > delta ? before - delta : 0n;
+    flags = old.flags;
+  } else if (!creates) return reply.simple(Status.notFound);
+  const { deadlineMs, seconds } = lifetimeOf(context, found);
+  const text = Buffer.from(String(value), 'latin1');
+  const h = put(context, text, 0, text.length, { flags, marks: 0 }, deadlineMs);
+  replyItem(context, h, { ...trailerOf(keyspace, h, true), marks: found === 0 ? CREATED : 0 }, seconds, 0, true);
+  expireAt(context, h, deadlineMs);
+}
+
+function remove(context: CommandContext, { cas, exptime, invalidates }: Options): void {
+  const { db, keyspace, nowMs, reply } = context;
+  const h = context.lookupWrite(KEY);
+  if (h === 0) return reply.simple(Status.notFound);
+  if ((cas !== undefined || invalidates) && !isString(context, h)) return;
+  if (cas !== undefined && cas !== trailerOf(keyspace, h, true).cas) return reply.simple(Status.exists);
+  context.dirty++;
+  if (invalidates && fitsItem(keyspace, h)) {
+    const { flags, marks } = trailerOf(keyspace, h, false);
+    const stale = ItemMark.stale | (marks & ItemMark.fetched);
+    const marked = setTrailer(keyspace, db, h, { flags, cas: newCas(keyspace, context.entryIndex), marks: stale });
+    if (exptime !== undefined) expireAt(context, marked, deadlineOf(exptime, nowMs));
+  } else db.remove(h);
+  reply.ok();
+}
+
+function flush(context: CommandContext): void {
+  const { args, db, nowMs, reply } = context;
+  const exptime = args.integer(2);
+  if (!(exptime > 0 && exptime <= SECONDS_MAX)) return reply.error(Errors.outOfRange);
+  delayFlush(db, deadlineOf(exptime, nowMs));
+  context.dirty++;
+  reply.ok();
+}
+
+const ALONE: readonly CommandFlag[] = ['noscript', 'no_multi'];
+const shared = { group: 'memcached', since: '0.1.0', machineVersion: 6 };
+const command = family({
+  ...shared,
+  usage: 'key [option...]',
+  arity: -3,
+  insideExec: 'refuse',
+  categories: ['string'],
+  keys: { first: KEY, last: KEY, step: 1 },
+});
+
+export const memcachedCommand: CommandSpec = family(shared)('memcached', {
+  arity: -2,
+  summary: 'Requests of memcached clients',
+  complexity: 'Depends on subcommand.',
+  handler: replyUnknownSubcommand,
+  subcommands: [
+    command('read', {
+      flags: ['readonly', 'fast', ...ALONE],
+      keyFlags: ['RO', 'access'],
+      summary: 'Returns a string with its flags and cas',
+      handler: withOptions('vclu', read),
+    }),
+    command('fetch', {
+      flags: ['write', 'fast', ...ALONE],
+      keyFlags: ['RW', 'access', 'update'],
+      summary: 'Returns a string with its flags and cas, and changes its deadline or marks',
+      handler: withOptions('vclutTRW', fetch),
+    }),
+    command('vivify', {
+      flags: ['write', 'denyoom', 'fast', ...ALONE],
+      keyFlags: ['RW', 'access', 'update'],
+      summary: 'Does what FETCH does, and creates a missing key',
+      handler: withOptions('vclutTRWN', fetch),
+    }),
+    command('store', {
+      usage: 'key value [option...]',
+      arity: -4,
+      flags: ['write', 'denyoom', ...ALONE],
+      keyFlags: ['RW', 'update'],
+      summary: 'Stores a string with flags',
+      handler: withOptions('MFTCI', store, VALUE + 1),
+    }),
+    command('count', {
+      flags: ['write', 'denyoom', 'fast', ...ALONE],
+      keyFlags: ['RW', 'access', 'update'],
+      summary: 'Changes an unsigned counter',
+      handler: withOptions('MDJCNTt', count),
+    }),
+    command('remove', {
+      flags: ['write', 'fast', ...ALONE],
+      categories: ['keyspace'],
+      keyFlags: ['RM', 'delete'],
+      summary: 'Deletes a key, or marks it stale',
+      handler: withOptions('CIT', remove),
+    }),
+    command('flush', {
+      usage: 'exptime:int',
+      arity: 3,
+      flags: ['write', ...ALONE],
+      categories: ['keyspace', 'dangerous'],
+      keys: NO_KEYS,
+      summary: 'Has the database emptied later',
+      handler: flush,
+    }),
+    family(shared)('noop', {
+      arity: 2,
+      flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'skip_monitor'],
+      categories: ['connection'],
+      ahead: true,
+      summary: 'Keeps the place of a reply that needs no data',
+      handler: ({ reply }) => reply.ok(),
+    }),
+    family(shared)('help', {
+      arity: 2,
+      flags: ['noscript', 'loading', 'stale'],
+      summary: 'The subcommands of MEMCACHED',
+      handler: ({ reply }) => replyHelp(reply, 'memcached', HELP),
+    }),
+  ],
+});
