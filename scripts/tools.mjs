@@ -1,4 +1,4 @@
-// Installs the tools that some tests need: redis-server, redis-benchmark and lua5.1 (oracles), redis-cli, tcl,
+// Installs the tools that some tests need: redis-server, memcached and lua5.1 (oracles), redis-cli, tcl,
 // python3-redis, python3-swift (an S3 server), and libraries of other languages for test/programs. They come from
 // Debian, if this process may install packages. A test whose tool is missing reports that it was skipped.
 import { spawnSync } from 'node:child_process';
@@ -39,6 +39,24 @@ const LIBRARIES = [
   { name: 'redis-lua', package: 'lua-redis', check: ['lua5.1', ['-e', 'require "redis"']] },
 ];
 
+/** memcached and its clients are installed separately too. pylibmc and php-memcached need SASL's PLAIN. */
+const MEMCACHED = [
+  { name: 'memcached', package: 'memcached', check: ['memcached', ['--version']] },
+  { name: 'pymemcache', package: 'python3-pymemcache', check: ['/usr/bin/python3', ['-c', 'import pymemcache']] },
+  { name: 'python-memcached', package: 'python3-memcache', check: ['/usr/bin/python3', ['-c', 'import memcache']] },
+  {
+    name: 'pylibmc',
+    package: 'python3-pylibmc libsasl2-modules',
+    check: ['/usr/bin/python3', ['-c', 'import pylibmc']],
+  },
+  {
+    name: 'php-memcached',
+    package: 'php-memcached php-cli libsasl2-modules',
+    check: ['php', ['-r', 'exit(extension_loaded("memcached") ? 0 : 1);']],
+  },
+  { name: 'Dalli', package: 'ruby-dalli', check: ['ruby', ['-e', 'require "dalli"']] },
+];
+
 const works = ([command, args]) => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 
 let hasUpdated = false;
@@ -46,7 +64,14 @@ let hasUpdated = false;
 export function ensureTools() {
   ensure(TOOLS);
   ensure(LIBRARIES);
+  ensure(MEMCACHED);
   ensureNewerServers();
+}
+
+/** Installs memcached without its clients. Returns whether it is there. */
+export function ensureMemcached() {
+  ensure(MEMCACHED.slice(0, 1));
+  return works(MEMCACHED[0].check);
 }
 
 function ensure(tools) {
@@ -64,14 +89,15 @@ function ensure(tools) {
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive', RUNLEVEL: '1' };
   if (!hasUpdated) spawnSync('apt-get', ['update'], { stdio: 'ignore', env });
   hasUpdated = true;
-  // The package would start a server on 6379; a policy-rc.d that answers 101 prevents that.
+  // These packages would start their servers; a policy-rc.d that answers 101 prevents that.
   const result = spawnSync(
     'apt-get',
     ['install', '-y', '--no-install-recommends', ...missing.flatMap((tool) => tool.package.split(' '))],
     { stdio: 'ignore', env },
   );
-  if (missing.some(({ name }) => name === 'redis-server'))
-    spawnSync('sh', ['-c', 'systemctl stop redis-server || service redis-server stop'], { stdio: 'ignore' });
+  for (const { name } of missing)
+    if (name === 'redis-server' || name === 'memcached')
+      spawnSync('sh', ['-c', `systemctl stop ${name} || service ${name} stop`], { stdio: 'ignore' });
   const still = tools.filter(({ check }) => !works(check)).map(({ name }) => name);
   if (result.status !== 0 || still.length > 0) {
     console.error(`holdfast: could not install ${still.join(', ')}: the tests that need them are skipped`);
