@@ -17,6 +17,7 @@ import { benchKey } from './key.mjs';
 import { benchLatency } from './latency.mjs';
 import { benchLeaderboard } from './leaderboard.mjs';
 import { benchLong } from './long.mjs';
+import { benchMemcached } from './memcached.mjs';
 import { benchMemory } from './memory.mjs';
 import { Workplace } from './lib/lone.mjs';
 import { parseOptions, USAGE, UsageError } from './lib/options.mjs';
@@ -40,6 +41,7 @@ const RUN = {
   encryption: benchEncryption,
   tls: benchTls,
   once: benchOnce,
+  memcached: benchMemcached,
   watching: benchWatching,
   changes: benchChanges,
   memory: benchMemory,

@@ -34,6 +34,7 @@ export const twelveDigits = (number) => String(number).padStart(12, '0');
  * Runs a closed loop until `requests` operations are done or `stop.asked` is true.
  * `first(random)` returns an operation's command as RESP. The optional `second(n)` returns the command that follows
  * from its integer reply. `onDone(startMs, endMs)` is called for each round trip of `pipeline` operations.
+ * `replyEnd` finds the end of a reply in another protocol than RESP.
  */
 export async function closedLoop({
   port,
@@ -44,6 +45,7 @@ export async function closedLoop({
   first,
   second,
   onDone,
+  replyEnd,
   seed = 1,
 }) {
   const connections = await Promise.all(Array.from({ length: clients }, () => Connection.open(port)));
@@ -56,6 +58,7 @@ export async function closedLoop({
         (connection, number) =>
           new Promise((resolve, reject) => {
             connection.onFailure = reject;
+            if (replyEnd !== undefined) connection.replyEnd = replyEnd;
             const random = new Random(seed * 7919 + number + 1);
             run(connection, random, resolve, reject);
           }),

@@ -12,6 +12,7 @@ export const BENCHES = [
   'encryption',
   'tls',
   'once',
+  'memcached',
   'watching',
   'changes',
   'memory',

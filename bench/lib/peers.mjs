@@ -16,6 +16,8 @@ const GOODBYE_MS_MAX = 10_000;
 
 /** Where peers with TLS answer over it; without it they do too, for what the benches ask. */
 export const TLS_PORT_OFFSET = 1;
+/** Distance from a peer's port to its memcached-port. */
+export const MEMCACHED_PORT_OFFSET = 3;
 
 const SYNC_ALWAYS = ['--appendonly', 'yes', '--appendfsync', 'always'];
 /** Settings of a primary and its replicas. They are frozen while other peers are measured, and must not time out. */
@@ -57,6 +59,9 @@ function encrypted(port, dir, dist, extra) {
     keys,
   )(port, path.join(dir, 'data'), dist, extra);
 }
+
+const withMemcachedPort = (nodes) => (port, dir, dist, extra) =>
+  holdfast(nodes, '--memcached-port', String(port + MEMCACHED_PORT_OFFSET))(port, dir, dist, extra);
 
 const KINDS = {
   redis: { title: 'redis-server, nothing on disk', offset: 0, nodes: 0, command: (port, dir) => redis(port, dir, []) },
@@ -135,6 +140,13 @@ const KINDS = {
       holdfast(1, ...showCertificate(dir, port + TLS_PORT_OFFSET))(port, path.join(dir, 'data'), dist, extra),
   },
   'holdfast-3': { title: 'Holdfast, three nodes (leader)', offset: 20, nodes: 3, command: holdfast(3) },
+  'holdfast-1-memcached': { title: 'Holdfast, one node', offset: 16, nodes: 1, command: withMemcachedPort(1) },
+  'holdfast-3-memcached': {
+    title: 'Holdfast, three nodes (leader)',
+    offset: 33,
+    nodes: 3,
+    command: withMemcachedPort(3),
+  },
   'holdfast-1-base': { title: 'The base build, one node', offset: 25, nodes: 1, isBase: true, command: holdfast(1) },
   'holdfast-3-base': { title: 'The base build, three nodes', offset: 30, nodes: 3, isBase: true, command: holdfast(3) },
 };
@@ -147,6 +159,8 @@ export const ENCRYPTED_PEER = 'holdfast-1-encrypted';
 export const UNWATCHED_PEER = 'holdfast-1-unwatched';
 /** For the bench of TLS. */
 export const TLS_PEERS = ['redis-tls', 'holdfast-1-tls'];
+/** For the bench beside memcached. */
+export const MEMCACHED_PEERS = ['holdfast-1-memcached', 'holdfast-3-memcached'];
 /** For all others. */
 export const PEER_NAMES = ['redis', 'redis-aof-always', 'holdfast-1', 'holdfast-3'];
 /** Today's releases, for the benches throughput and cost. */

@@ -71,6 +71,8 @@ export function parseReply(bytes, at = 0) {
 export class Connection {
   #socket;
   #rest = undefined;
+  /** Finds the end of a reply; another protocol replaces it. */
+  replyEnd = replyEnd;
   /** Called for each whole reply with (bytes, start); the bytes are valid during the call only. */
   onReply = () => {};
   /** Called once if the connection fails, or a reply is an error. */
@@ -105,7 +107,7 @@ export class Connection {
     const bytes = this.#rest === undefined ? chunk : Buffer.concat([this.#rest, chunk]);
     let at = 0;
     while (at < bytes.length) {
-      const end = replyEnd(bytes, at);
+      const end = this.replyEnd(bytes, at);
       if (end < 0) break;
       if (bytes[at] === MINUS) {
         this.onFailure(parseReply(bytes, at));
