@@ -16,6 +16,7 @@ import { benchJoin } from './join.mjs';
 import { benchKey } from './key.mjs';
 import { benchLatency } from './latency.mjs';
 import { benchLeaderboard } from './leaderboard.mjs';
+import { benchLogOnly } from './log-only.mjs';
 import { benchLong } from './long.mjs';
 import { benchMemcached } from './memcached.mjs';
 import { benchMemory } from './memory.mjs';
@@ -42,6 +43,7 @@ const RUN = {
   tls: benchTls,
   once: benchOnce,
   memcached: benchMemcached,
+  'log-only': benchLogOnly,
   watching: benchWatching,
   changes: benchChanges,
   memory: benchMemory,

@@ -32,7 +32,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "A client's command crashed the nodes that applied it and was refused; the log of {{ $labels.instance }} names it. Please report it" }
       - alert: HoldfastFollowerMissing
-        expr: redis_connected_slaves + 1 < ignoring (role) holdfast_raft_members{role="voter"} and holdfast_raft_leader == 1
+        expr: holdfast_raft_members_connected < ignoring (role) holdfast_raft_members{role="voter"} and holdfast_raft_leader == 1
         for: 2m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} is the leader, and only {{ $value }} members are connected, itself included" }

@@ -274,15 +274,19 @@ export class App {
   stateOf(member) {
     const isUp = member['name'] === this.status?.node || Number(member['connected']) === 1;
     const catchesUp = member['role'] === 'learner' || member['role'] === 'rejoining';
+    const hasData = Number(member['data']) !== 0;
     return {
       isUp,
+      hasData,
       text: !isUp
         ? 'does not answer'
         : member['name'] === this.status?.leader
           ? 'leads'
           : catchesUp
             ? 'catching up'
-            : 'follows',
+            : hasData
+              ? 'follows'
+              : 'keeps the log only',
     };
   }
 
@@ -297,7 +301,9 @@ export class App {
 
   #isLost() {
     this.#lostMs ||= Date.now();
-    const others = (this.status?.members ?? []).filter((member) => member['name'] !== this.who.node);
+    const others = (this.status?.members ?? []).filter(
+      (member) => member['name'] !== this.who.node && this.stateOf(member).hasData,
+    );
     document.body.classList.add('lost');
     this.#banner.hidden = false;
     put(

@@ -30,7 +30,7 @@ export function members(app) {
         all.map((/** @type {any} */ one) => {
           const name = String(one.name);
           const isLeader = name === status?.leader;
-          const { isUp, text } = app.stateOf(one);
+          const { isUp, hasData, text } = app.stateOf(one);
           const missing = last - Number(one['match-index']);
           // Only the leader knows the lag. It reports 0 for a member that has not answered yet.
           const behind =
@@ -42,7 +42,7 @@ export function members(app) {
             behind,
             h(
               'div.actions',
-              !leads || isLeader || !isUp || one.role === 'learner'
+              !leads || isLeader || !isUp || !hasData || one.role === 'learner'
                 ? null
                 : h(
                     'button.small',

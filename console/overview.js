@@ -253,10 +253,11 @@ function showNodes(place, app) {
     status.members.map((member) => {
       const isHere = member['name'] === status.node;
       const leads = member['name'] === status.leader;
-      const { isUp, text } = app.stateOf(member);
+      const { isUp, hasData, text } = app.stateOf(member);
       return h(
         isHere ? 'a.node.here' : 'a.node',
-        { href: isHere ? '#members' : app.consoleOf(member) },
+        // A member with the log only has no console.
+        { href: isHere || !hasData ? '#members' : app.consoleOf(member) },
         h(`i.dot.${isUp ? 'good' : 'bad'}`),
         h('span', h('b', member['name']), h('small', `${member['host']}:${member['client-port']}`)),
         h(leads ? 'em.leads' : 'em', isHere ? `${text} · this node` : text),

@@ -147,6 +147,12 @@ const KINDS = {
     nodes: 3,
     command: withMemcachedPort(3),
   },
+  'holdfast-2-log': {
+    title: 'Holdfast, two nodes and one with the log only',
+    offset: 17,
+    nodes: 3,
+    command: holdfast(3, '--log-only', '1'),
+  },
   'holdfast-1-base': { title: 'The base build, one node', offset: 25, nodes: 1, isBase: true, command: holdfast(1) },
   'holdfast-3-base': { title: 'The base build, three nodes', offset: 30, nodes: 3, isBase: true, command: holdfast(3) },
 };
@@ -157,6 +163,8 @@ export const IO_THREAD_PEERS = ['holdfast-1-io-2', 'holdfast-1-io-4'];
 export const ENCRYPTED_PEER = 'holdfast-1-encrypted';
 /** For the bench of what the HTTP port costs. */
 export const UNWATCHED_PEER = 'holdfast-1-unwatched';
+/** For the bench of a member with the log only. */
+export const LOG_ONLY_PEER = 'holdfast-2-log';
 /** For the bench of TLS. */
 export const TLS_PEERS = ['redis-tls', 'holdfast-1-tls'];
 /** For the bench beside memcached. */
@@ -409,14 +417,14 @@ function kill(pid, signal) {
   }
 }
 
-/** True once the server on this port answers a read (of a Holdfast node: has a leader and has caught up). */
+/** True once the server on this port answers a read (of a Holdfast node: has a leader and has caught up, or has no data). */
 async function answers(port) {
   let client;
   try {
     client = await Client.open(port);
     return typeof (await Promise.race([client.call('DBSIZE'), pause(2000)])) === 'number';
-  } catch {
-    return false;
+  } catch (error) {
+    return error.message.includes('LOGONLY');
   } finally {
     client?.close();
   }

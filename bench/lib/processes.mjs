@@ -5,12 +5,17 @@ import path from 'node:path';
 const TICKS_PER_SECOND = 100;
 const TMPFS = 0x01021994;
 
-/** Resident bytes of a process. */
-export function residentBytes(pid) {
-  const match = /^VmRSS:\s+(\d+) kB$/m.exec(fs.readFileSync(`/proc/${pid}/status`, 'utf8'));
-  if (match === null) throw new Error(`process ${pid} has no VmRSS`);
+function statusBytes(pid, field) {
+  const match = new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(fs.readFileSync(`/proc/${pid}/status`, 'utf8'));
+  if (match === null) throw new Error(`process ${pid} has no ${field}`);
   return Number(match[1]) * 1024;
 }
+
+/** Resident bytes of a process. */
+export const residentBytes = (pid) => statusBytes(pid, 'VmRSS');
+
+/** Most resident bytes since the start of a process. */
+export const peakResidentBytes = (pid) => statusBytes(pid, 'VmHWM');
 
 /** Returns the fields of /proc/PID/stat from the third on. The second, the command name, may contain spaces. */
 function statOf(pid) {

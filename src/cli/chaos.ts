@@ -16,7 +16,7 @@ import { RunDatabase } from './chaos/run-database.ts';
 import { RunSummarizer } from './chaos/run-summary.ts';
 import { ChaosRun, WORKLOAD_NAMES, type RunOptions } from './chaos/run.ts';
 import { Target, type TargetCommands } from './chaos/target.ts';
-import { SECRET_FILE } from './embedded/nodes.ts';
+import { logOnlyMax, SECRET_FILE } from './embedded/nodes.ts';
 
 const UNITS = { '': 1000, s: 1000, m: 60_000, h: 3_600_000 } as const;
 const SEED_MAX = 2 ** 32 - 1;
@@ -101,6 +101,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const named = takeOption(args, 'workloads');
   const dir = takeOption(args, 'dir') ?? './chaos';
   const target = targetOf(args, faults, givenNodes);
+  const logOnly = numberOf('log-only', takeOption(args, 'log-only') ?? '0', 0, logOnlyMax(nodeCount));
   // A target may be a redis-server, which has no HOLDFAST ONCE.
   const workloads = listOf('workloads', named, WORKLOAD_NAMES).filter(
     (name) => name !== 'once' || target === undefined || named !== undefined,
@@ -114,7 +115,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const folder = makeFolder(dir, seed);
   const nodes =
     target === undefined
-      ? await ChaosNodes.start(folder, nodeCount, args)
+      ? await ChaosNodes.start(folder, nodeCount, args, logOnly)
       : await Target.of(target.addresses, target.commands);
   const stop = (): void => void nodes.end().then(() => process.exit(1));
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);

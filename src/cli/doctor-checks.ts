@@ -1,6 +1,7 @@
 // Judges the facts that `holdfast doctor` has collected. A problem keeps a node from starting or working, now or later;
 // a note is worth knowing and may be intended.
 import { DESCRIPTORS_KEPT, LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
+import { DATA_VOTERS_MIN } from '../log/consensus/membership-changes.ts';
 import { otherOwner } from '../log/disk/data-dir.ts';
 import { clusterSecretWarning } from '../log/peers/tcp-peers.ts';
 import { ENDS_SOON_DAYS } from '../node/node-tls.ts';
@@ -84,6 +85,7 @@ export function findingsOf(facts: Facts): Finding[] {
     processors,
     ports,
     members,
+    copies,
     objectStore,
     certificates,
     tokens,
@@ -154,6 +156,7 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
     const clusterId = values['cluster-id'];
     const fault = otherOwner(dir, identity, {
       nodeName: values['node-id'],
+      hasData: values['member-data'],
       ...(clusterId === '' ? {} : { clusterId }),
     });
     if (fault !== undefined) found.push(problem(check, fault));
@@ -239,7 +242,8 @@ function diskSpace({ values, directory, configuredStore, store }: Facts): Findin
   const snapshot = isShared ? (store?.newestSnapshotBytes ?? 0) : 0;
   // Growth of the log while snapshots are made, as in docs/performance.md.
   const usual = 3 * values['snapshot-log-bytes'] + values['log-keep-bytes'] + 2 * LOG_DISK_BYTES_MIN;
-  const needed = configuredStore === undefined ? LOG_DISK_BYTES_MIN : Math.min(limit === 0 ? Infinity : limit, usual);
+  const hasSnapshots = configuredStore !== undefined || !values['member-data'];
+  const needed = !hasSnapshots ? LOG_DISK_BYTES_MIN : Math.min(limit === 0 ? Infinity : limit, usual);
   const room = freeBytes + logBytes;
   const free = `${sizeText(freeBytes)} are free`;
   if (room < needed)
@@ -323,6 +327,7 @@ function clock({ system, members }: Facts): Finding[] {
 
 function clients({ values, system, running }: Facts): Finding[] {
   const check = 'open files';
+  if (!values['member-data']) return [];
   const wanted = values.maxclients;
   const advice =
     `to allow more, raise the limit on open files to ${wanted + DESCRIPTORS_KEPT}: LimitNOFILE= in the systemd ` +
@@ -356,6 +361,7 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
   const most = Math.floor((system.memoryBytes - besides) / copies / MiB);
   if (most <= 0)
     return [problem(check, `${there}, and ${whose} need ${sizeText(besides)} without any data; add memory`)];
+  if (!values['member-data']) return [ok(check, `${there}, enough for a member with the log only`)];
   const used = typeof running === 'string' ? 0 : running.usedBytes;
   // Maxmemory belongs to the cluster, so a running node knows the value in force.
   const limit = typeof running === 'string' ? values.maxmemory : running.maxMemoryBytes;
@@ -421,10 +427,10 @@ function kernel({ system }: Facts): Finding[] {
   return orOk(found, check, known.join(', ') || "the kernel's settings cannot be read here");
 }
 
-function processors({ system: { cpus } }: Facts): Finding[] {
+function processors({ values, system: { cpus } }: Facts): Finding[] {
   const text = `${Number(cpus.toFixed(2))} for this node`;
   return [
-    cpus < CPUS_NEEDED
+    cpus < CPUS_NEEDED && values['member-data']
       ? note(
           'CPU',
           `${text}, but it can use two: one for clients and data, one for the log and the snapshotter; add a ` +
@@ -512,8 +518,27 @@ function members({ release, running, directory: { holder, identity, logBytes }, 
   );
 }
 
-function objectStore({ configuredStore, store }: Facts): Finding[] {
+/** Counts the copies of the data, if a member has the log only. A member that does not answer counts as a copy. */
+function copies({ values, members: others }: Facts): Finding[] {
+  const check = 'copies';
+  const logOnly = [
+    ...(values['member-data'] ? [] : [values['node-id']]),
+    ...others.filter(({ answer }) => typeof answer !== 'string' && !answer.hasData).map(({ name }) => name),
+  ];
+  // A node that has yet to join knows no members.
+  if (logOnly.length === 0 || others.length === 0) return [];
+  const count = others.length + 1 - logOnly.length;
+  const text = `members with data: ${count}; with the log only: ${logOnly.join(', ')}`;
+  return [
+    count < DATA_VOTERS_MIN
+      ? problem(check, `${text}; add a member with data, so that clients are still served when one fails`)
+      : ok(check, text),
+  ];
+}
+
+function objectStore({ values, configuredStore, store }: Facts): Finding[] {
   const check = 'object store';
+  if (!values['member-data']) return [ok(check, 'a member with the log only uses none')];
   if (configuredStore === undefined || store === undefined)
     return [
       note(

@@ -22,6 +22,7 @@ import { DirectoryStore } from '../snapshots/stores/directory-store.ts';
 import { EncryptedStore } from '../snapshots/stores/encrypted-store.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
 import { isWritable } from './doctor-machine.ts';
+import { infoOf } from './live-server.ts';
 import { fieldsOf, membersAt } from './members-command.ts';
 
 const ANSWER_MS = 2000;
@@ -30,6 +31,8 @@ const STORE_MS = 6000;
 export interface NodeAnswer {
   readonly name: string;
   readonly clusterId: string;
+  /** False for a member with the log only. */
+  readonly hasData: boolean;
   readonly release: string;
   readonly nodeVersion: string;
   readonly pid: number;
@@ -84,31 +87,48 @@ async function askNode(address: RespAddress): Promise<NodeAnswer | string> {
 }
 
 async function answerOf(client: RespClient): Promise<NodeAnswer> {
-  const status = fieldsOf(await client.ask('HOLDFAST', 'STATUS'));
-  const info = new Map(
-    (await client.askText('INFO'))
-      .split('\r\n')
-      .map((line) => [line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 1)]),
-  );
-  const members = await membersAt(client);
   const beforeMs = Date.now();
-  const time = await client.ask('TIME');
+  const timeUs = Number((await infoOf(client, 'server')).get('server_time_usec'));
   const afterMs = Date.now();
-  const [seconds = 0, micros = 0] = time.kind === 'array' ? time.items.map((item) => Number(textOf(item))) : [];
+  const info = await infoOf(client, 'default');
+  const hasData = info.get('member_data') !== 'no';
   const number = (name: string): number => Number(info.get(name) ?? 0);
   return {
-    name: textOf(status.get('node')!),
-    clusterId: textOf(status.get('cluster')!),
+    ...(hasData ? await placeOf(client) : logOnlyPlaceOf(info)),
+    hasData,
     release: info.get('holdfast_version') ?? '',
     nodeVersion: info.get('node_version') ?? '',
     pid: number('process_id'),
     clientsMax: number('maxclients'),
     usedBytes: number('used_memory'),
     maxMemoryBytes: number('maxmemory'),
-    aheadMs: seconds * 1000 + micros / 1000 - (beforeMs + afterMs) / 2,
+    aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,
     aheadErrorMs: (afterMs - beforeMs) / 2 + 1,
-    members,
   };
+}
+
+type Place = Pick<NodeAnswer, 'clusterId' | 'members' | 'name'>;
+
+async function placeOf(client: RespClient): Promise<Place> {
+  const status = fieldsOf(await client.ask('HOLDFAST', 'STATUS'));
+  return {
+    name: textOf(status.get('node')!),
+    clusterId: textOf(status.get('cluster')!),
+    members: await membersAt(client),
+  };
+}
+
+/** Reads the same from INFO, which is all that a member with the log only answers. */
+function logOnlyPlaceOf(info: ReadonlyMap<string, string>): Place {
+  const members = [...info]
+    .filter(([field]) => /^raft_member\d+$/.test(field))
+    .map(([, text]): MemberAddress => {
+      const fields = new URLSearchParams(text.replaceAll(',', '&'));
+      const number = (field: string): number => Number(fields.get(field));
+      const [name, host] = [fields.get('name') ?? '', fields.get('host') ?? ''];
+      return { id: number('id'), name, host, peerPort: number('peer_port'), clientPort: number('port') };
+    });
+  return { name: info.get('raft_node_id') ?? '', clusterId: info.get('raft_cluster_id') ?? '', members };
 }
 
 /** Asks the members except this node: those in `known`, or else in the configuration. `clusterId`: '' if unknown. */

@@ -9,7 +9,8 @@ import { tokenKeysOf } from '../node/token-keys.ts';
 import { VERSION } from '../node/version.ts';
 import { takeFlag } from '../platform/options.ts';
 import { tableText } from '../platform/terminal.ts';
-import { loadConfig, type LoadedConfig } from '../server/config/config-file.ts';
+import type { LoadedConfig } from '../server/config/config-file.ts';
+import { loadConfig } from '../server/config/load-config.ts';
 import { usesTls } from '../server/config/directives.ts';
 import { findingsOf, type Facts, type Finding } from './doctor-checks.ts';
 import { directoryFacts, keyFacts, syncTimes, systemFacts } from './doctor-machine.ts';
@@ -67,7 +68,7 @@ async function factsOf(loaded: LoadedConfig): Promise<Facts> {
     clusterId === undefined ? !isNew : id === clusterId,
   );
   const isRunning = typeof running !== 'string';
-  const configuredStore = nodeStoreOf(loaded);
+  const configuredStore = values['member-data'] ? nodeStoreOf(loaded) : undefined;
   const known = isRunning
     ? running.members
     : (identity?.members ?? []).flatMap(({ id, name, host, port, clientPort }) =>

@@ -26,12 +26,13 @@ interface Command {
 
 const COMMANDS = {
   local: {
-    usage: ['[--nodes N] [--shards S] [--port P] [--dir D] [--tls] [--directive value ...]'],
+    usage: ['[--nodes N] [--log-only N] [--shards S] [--port P] [--dir D] [--tls] [--directive value ...]'],
     summary: 'run a cluster on this machine, for trials and development',
     text: `Starts N nodes as separate processes, reports when they are ready, restarts a node that is killed or fails, and stops
 them all on Ctrl-C. The first start creates the data directories; later starts reuse them.
 
   --nodes N             1 to 7 nodes (3)
+  --log-only N          the last N nodes have the log only, and no data; fewer than half of all (0)
   --shards S            S shards of N nodes each, with equal parts of the slots, for clients in cluster mode (none). A higher
                         number at a later start adds shards without slots
   --port P              client ports P, P+1, … (6379); peer ports are 10000 higher; 0: any free ports
@@ -114,7 +115,8 @@ The member keeps its data directory and its vote. This is not needed when only t
     usage: ['NAME --to HOST:PORT [--force] [--user U] [--askpass] [--tls ...]'],
     summary: 'remove a member from the cluster',
     text: `${TARGET}
-  --force               remove it even while a new member is catching up, and the cluster would tolerate one failure less
+  --force               remove it even while a new member is catching up, and the cluster would tolerate one failure less;
+                        or if a single member with data would be left beside one with the log only
 
 The removed node stops by itself.`,
   },
@@ -269,7 +271,7 @@ ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
   },
   chaos: {
     usage: [
-      '[--duration 60s] [--nodes N] [--seed N] [--faults LIST] [--workloads LIST] [--dir D] [--directive value ...]',
+      '[--duration 60s] [--nodes N] [--log-only N] [--seed N] [--faults LIST] [--workloads LIST] [--dir D] [--directive value ...]',
       '--target HOST:PORT,... [--start COMMAND --stop COMMAND] [--duration 60s] [--seed N] [--workloads LIST] [--dir D]',
       '--report HISTORY',
     ],
@@ -279,9 +281,10 @@ guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run
 
   --duration T          how long to inject faults: 90, 90s, 30m, 2h (60s)
   --nodes N             1 to 7 nodes (3)
+  --log-only N          the last N nodes have the log only, and no data; fewer than half of all (0)
   --seed N              selects the faults and commands (a random seed, which is printed)
   --faults LIST         any of kill, kill-leader, kill-all, pause, restart, transfer, isolate, one-way, ring, slow, lossy,
-                        replace, wipe, disk-fails, disk-slow, clock, fatal-command; none: no faults (all)
+                        replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; none: no faults (all)
   --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry,
                         changes (all)
   --dir D               where to create the run's folder, with the history and the nodes' logs (./chaos)

@@ -8,7 +8,7 @@ import { nodeConfigFiles } from '../node/config-files.ts';
 import { newDirectoryOf } from '../node/new-directory.ts';
 import { parseAddress } from '../node/resp-client.ts';
 import { nodeLogin, tlsOf } from '../node/snapshotter-members.ts';
-import { loadConfig } from '../server/config/config-file.ts';
+import { loadConfig } from '../server/config/load-config.ts';
 import { peerPortOf, type ConfigValues } from '../server/config/directives.ts';
 import { askCluster, type KnownMember } from './members-command.ts';
 
@@ -66,7 +66,7 @@ export async function join(
     path.resolve(values.dir),
     clusterId,
     members,
-    self,
+    { ...self, hasData: values['member-data'] },
     rejoin ? 'holdfast init --rejoin yes' : undefined,
   );
 }
@@ -83,6 +83,7 @@ export function joinWith(
     clusterId,
     nodeName: self.name,
     nodeId: self.id,
+    hasData: self.hasData,
     members: members.map(({ id, name, host, peerPort, clientPort }) => ({
       id,
       name,

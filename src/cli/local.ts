@@ -7,7 +7,7 @@ import { takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
 import { demandShards, LOCAL_SHARDS_MAX, planShards, shardName } from './embedded/local-shards.ts';
-import { planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
+import { logOnlyMax, planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
 
 const READY_MS_MAX = 60_000;
 /** Pause before a restart, to see how the others go on. */
@@ -28,6 +28,7 @@ function wholeNumber(text: string | undefined, fallback: number, name: string, m
 export async function local(words: readonly string[]): Promise<void> {
   const args = [...words];
   const nodes = wholeNumber(takeOption(args, 'nodes'), 3, 'nodes', 1, 7);
+  const logOnly = wholeNumber(takeOption(args, 'log-only'), 0, 'log-only', 0, logOnlyMax(nodes));
   const shards = wholeNumber(takeOption(args, 'shards'), 0, 'shards', 1, LOCAL_SHARDS_MAX);
   const all = nodes * Math.max(shards, 1);
   const wanted = wholeNumber(takeOption(args, 'port'), 6379, 'port', 0, 65_535 - PEER_PORT_OFFSET - all);
@@ -46,7 +47,7 @@ export async function local(words: readonly string[]): Promise<void> {
     ...(tls === undefined || tlsPort !== port ? [] : ['--port', '0', '--tls-port', String(port)]),
     ...args,
   ];
-  const cluster = { dir, nodes, port, snapshots: true, directives };
+  const cluster = { dir, nodes, logOnly, port, snapshots: true, directives };
   demandShards(dir, shards);
   const plans = shards === 0 ? planNodes(cluster) : planShards(cluster, shards, tlsPort);
   const httpPorts = plans.map(({ httpPort }) => httpPort).filter((one) => one !== 0);
@@ -73,7 +74,10 @@ export async function local(words: readonly string[]): Promise<void> {
   }
   const cli = shards === 0 ? 'redis-cli' : 'redis-cli -c';
   process.stdout.write(
-    `\nholdfast: ready. ${nodesText(plans, shards)}` +
+    `\nholdfast: ready. ${nodesText(
+      plans.filter(({ hasData }) => hasData),
+      shards,
+    )}` +
       (tls === undefined ? `    ${cli} -p ${port}\n` : tlsHint(cli, tls, tlsPort)) +
       (httpPorts.length === 0
         ? ''

@@ -14,6 +14,8 @@ export interface KnownMember extends MemberAddress {
   readonly incarnation: string;
   readonly matchIndex: number;
   readonly connected: boolean;
+  /** False for a member with the log only. */
+  readonly hasData: boolean;
 }
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
@@ -42,6 +44,8 @@ function memberFrom(reply: RespValue): KnownMember {
     incarnation: text('directory'),
     matchIndex: Number(text('match-index')),
     connected: text('connected') === '1',
+    // Earlier releases have no such field.
+    hasData: text('data') !== '0',
   };
 }
 
@@ -68,10 +72,10 @@ async function tlsPortAt(client: RespClient, clientPort: number): Promise<number
   return tlsPortOf({ port: own('port'), 'tls-port': own('tls-port') }, clientPort);
 }
 
-/** Returns all members' client addresses, first the named one, to which `client` is connected. */
+/** Returns the client addresses of all members with data, first the named one, to which `client` is connected. */
 export async function clientAddresses(named: RespAddress, client: RespClient): Promise<readonly RespAddress[]> {
   const all: RespAddress[] = [];
-  for (const member of await membersAt(client)) all.push(await addressOf(member, named, client));
+  for (const member of await membersAt(client)) if (member.hasData) all.push(await addressOf(member, named, client));
   return [named, ...all.filter(({ host, port }) => port !== named.port || host !== named.host)];
 }
 
@@ -111,7 +115,7 @@ export async function members(args: readonly string[]): Promise<void> {
     const leader = fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('leader');
     const rows = (await membersAt(client)).map((member) => [
       member.name,
-      member.role,
+      member.hasData ? member.role : `${member.role}, log only`,
       `${member.host}:${member.peerPort}/${member.clientPort}`,
       String(member.matchIndex),
       member.connected ? 'connected' : 'not connected',

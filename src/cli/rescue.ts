@@ -7,7 +7,7 @@ import { identityPath } from '../log/disk/identity-file.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { requestRescue, RESCUE_USER } from '../node/rescue.ts';
 import { split } from '../platform/options.ts';
-import { loadConfig } from '../server/config/config-file.ts';
+import { loadConfig } from '../server/config/load-config.ts';
 import { clientPortOf } from '../server/config/directives.ts';
 
 const PATIENCE_MS = 30_000;

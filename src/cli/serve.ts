@@ -1,12 +1,13 @@
 // Runs `holdfast serve`: one node in this process. Loads the engine's code while the consensus thread opens the log.
 import { setFlagsFromString } from 'node:v8';
-import { Access } from '../node/access.ts';
+import { OperationalError } from '../base/errors.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { ConsensusThread } from '../node/consensus-start.ts';
+import type { NodeTls } from '../node/node-tls.ts';
 import { followParent } from '../node/parent.ts';
 import { NodeClock } from '../platform/node-clock.ts';
-import { hasOwnStore, loadConfig, type LoadedConfig } from '../server/config/config-file.ts';
-import { clientPortOf, usesTls } from '../server/config/directives.ts';
+import { hasOwnStore, readConfig, type LoadedConfig } from '../server/config/config-file.ts';
+import { clientPortOf, usesTls, type ConfigValues } from '../server/config/directives.ts';
 import { freePorts } from './embedded/free-ports.ts';
 
 /**
@@ -19,6 +20,8 @@ const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
  * Entries live longer with peers, so there is more to collect: this trades a few tens of MiB for some percent of CPU.
  */
 const V8_FLAGS_AMONG_PEERS = ['--heap-growing-percent=500'];
+/** Flags for a member with the log only: a small young generation frees the buffers of passing entries early. */
+const V8_FLAGS_LOG_ONLY = ['--semi-space-growth-factor=1', '--heap-growing-percent=30'];
 
 /** Returns which snapshotters may follow the log: any, one on this machine, or none. */
 function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {
@@ -26,10 +29,36 @@ function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {
   return hasOwnStore(loaded) && loaded.values.snapshotter ? 'here' : 'none';
 }
 
+/** Returns the values if they are sound and say `member-data no`. Such a member has no users, so none are read. */
+function logOnlyValues(file: string | undefined, words: readonly string[]): ConfigValues | undefined {
+  try {
+    const { values } = readConfig(nodeConfigFiles, file, words, () => []);
+    return values['member-data'] ? undefined : values;
+  } catch (thrown) {
+    // The caller's loadConfig reports these mistakes, together with those of the users.
+    if (thrown instanceof OperationalError) return undefined;
+    throw thrown;
+  }
+}
+
+async function tlsOf(values: ConfigValues): Promise<NodeTls | undefined> {
+  return usesTls(values) ? new (await import('../node/node-tls.ts')).NodeTls(values, new NodeClock()) : undefined;
+}
+
 /** Ends the process when the node stops. */
 export async function serve(file: string | undefined, directives: readonly string[]): Promise<void> {
   const parent = followParent();
   const words = [...directives];
+  const logOnly = logOnlyValues(file, words);
+  if (logOnly !== undefined) {
+    for (const flag of [...V8_FLAGS, ...V8_FLAGS_LOG_ONLY]) setFlagsFromString(flag);
+    const { serveLogOnly } = await import('../node/log-only/node.ts');
+    return serveLogOnly(logOnly, await tlsOf(logOnly), parent?.create);
+  }
+  const [{ loadConfig }, { Access }] = await Promise.all([
+    import('../server/config/load-config.ts'),
+    import('../node/access.ts'),
+  ]);
   let loaded = loadConfig(nodeConfigFiles, file, words);
   if (clientPortOf(loaded.values) === 0 && loaded.values.unixsocket === '') {
     // Everything is derived from the words, even the snapshotter's configuration.
@@ -40,9 +69,7 @@ export async function serve(file: string | undefined, directives: readonly strin
     setFlagsFromString(flag);
   // Check the files before starting anything that would have to be stopped again.
   const access = new Access(loaded.values, new NodeClock());
-  const tls = usesTls(loaded.values)
-    ? new (await import('../node/node-tls.ts')).NodeTls(loaded.values, new NodeClock())
-    : undefined;
+  const tls = await tlsOf(loaded.values);
   const consensus = new ConsensusThread(loaded.values, observersOf(loaded), tls?.forPeers(), parent?.create);
   const { Node } = await import('../node/node.ts');
   await new Node(loaded, [...(file === undefined ? [] : [file]), ...words], consensus, access, tls).start();

@@ -7,7 +7,7 @@ import { nodeConfigFiles } from '../node/config-files.ts';
 import { parseAddress, type RespAddress } from '../node/resp-client.ts';
 import { ownClientAddress } from '../node/snapshotter-members.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
-import { loadConfig } from '../server/config/config-file.ts';
+import { loadConfig } from '../server/config/load-config.ts';
 import { takeSecret } from './password.ts';
 
 /** Same variable as redis-cli's. */

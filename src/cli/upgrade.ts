@@ -26,6 +26,7 @@ interface View {
 interface Process {
   readonly runId: string;
   readonly release: string;
+  readonly hasData: boolean;
 }
 
 export async function upgrade(args: readonly string[]): Promise<void> {
@@ -70,7 +71,10 @@ class Rolling {
   async run(): Promise<void> {
     const first = await this.#until('a leader', () => this.#view());
     demandWhole(first);
-    const order = [...first.members.map(({ name }) => name).filter((name) => name !== first.leader), first.leader];
+    // Members with the log only come first: they may not know the login, and then nothing is restarted.
+    const followers = first.members.filter(({ name }) => name !== first.leader);
+    followers.sort((a, b) => Number(a.hasData) - Number(b.hasData));
+    const order = [...followers.map(({ name }) => name), first.leader];
     const rows = [['node', 'release before', 'release']];
     for (const name of order) {
       try {
@@ -106,7 +110,7 @@ class Rolling {
       const member = (await this.#view())?.members.find((one) => one.name === name);
       return member !== undefined && member.connected && member.role === 'voter' && member.matchIndex >= commitIndex;
     });
-    await this.#until(`${name} to serve`, () => hasApplied(address, commitIndex));
+    if (after.hasData) await this.#until(`${name} to serve`, () => hasApplied(address, commitIndex));
     return [name, before.release, after.release];
   }
 
@@ -181,7 +185,11 @@ class Rolling {
 const processAt = (address: RespAddress): Promise<Process> =>
   RespClient.during(address, ASK_MS_MAX, async (client) => {
     const info = await infoOf(client, 'server');
-    return { runId: info.get('run_id') ?? '', release: info.get('holdfast_version') ?? '' };
+    return {
+      runId: info.get('run_id') ?? '',
+      release: info.get('holdfast_version') ?? '',
+      hasData: info.get('member_data') !== 'no',
+    };
   });
 
 /** A node may have entries in its log that it has not applied. */

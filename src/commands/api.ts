@@ -256,6 +256,8 @@ export interface RaftMemberStatus {
   readonly rejoining: boolean;
   readonly connected: boolean;
   readonly lagMs: number;
+  /** False for a member with the log only: no client may be sent there. */
+  readonly hasData: boolean;
 }
 
 export interface SnapshotApi {

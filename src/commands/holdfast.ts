@@ -120,6 +120,7 @@ function status({ reply, server }: CommandContext): void {
       ['match-index', member.matchIndex],
       ['connected', member.connected],
       ['lag-ms', Math.round(member.lagMs)],
+      ['data', member.hasData],
     ]);
   }
 }

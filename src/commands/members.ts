@@ -16,7 +16,7 @@ export const MEMBERS_HELP = [
   'MOVENODE <node> <host>:<peer port>[/<client port>]',
   '    Tell all where a member is from now on.',
   'REMOVENODE <node> [FORCE]',
-  '    Have a member leave; it stops by itself. FORCE: also while a new member learns and the rest could bear one failure less.',
+  '    Have a member leave; it stops by itself. FORCE: also while a new member learns and the rest could bear one failure less, or if a single member with data is left.',
   'REFUSE <entry> <record>',
   '    Take a command out of the log that ends every node that applies it, where the members cannot decide it; INFO raft names it.',
   'MEMBERS',
@@ -90,6 +90,7 @@ function members(context: CommandContext): void {
           ['match-index', member.matchIndex],
           ['lag-ms', Math.round(member.lagMs)],
           ['connected', member.connected],
+          ['data', member.hasData],
         ]);
       }
       finish();

@@ -26,9 +26,9 @@ export interface SnapshotInstaller {
   piece(request: PieceRequest, done: (answer: PieceAnswer) => void): void;
   /**
    * Looks repeatedly for the snapshot that `wanted` returns; calls `done` with the first that this node could start
-   * from.
+   * from, and with whether it is in a configured object store.
    */
-  confirm(wanted: () => SnapshotReference, done: (found: SnapshotReference) => void): void;
+  confirm(wanted: () => SnapshotReference, done: (found: SnapshotReference, isInStore: boolean) => void): void;
 }
 
 export class SnapshotInstall {
@@ -124,9 +124,9 @@ export class SnapshotInstall {
     if (this.#installer === undefined) return;
     this.#confirming = true;
     const wanted = (): SnapshotReference => this.#published ?? newest;
-    this.#installer.confirm(wanted, (snapshot) => {
+    this.#installer.confirm(wanted, (snapshot, isInStore) => {
       this.#confirming = false;
-      this.#link.send({ type: 'published', snapshot });
+      this.#link.send({ type: 'published', snapshot, isInStore });
       if (wanted() !== snapshot) this.#confirm(wanted());
     });
   }

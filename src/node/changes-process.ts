@@ -10,7 +10,7 @@ import { PinoLogger } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
 import { dieFirstWithoutMemory, spareBytes } from '../platform/spare-memory.ts';
-import { loadConfig } from '../server/config/config-file.ts';
+import { loadConfig } from '../server/config/load-config.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
 import type { FromChangesProcess, ToChangesProcess } from './changes-child.ts';
 import { nodeConfigFiles } from './config-files.ts';

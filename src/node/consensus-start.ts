@@ -8,6 +8,7 @@ import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { clientPortOf, peerPortOf, type ConfigValues } from '../server/config/directives.ts';
+import type { ConsensusSettings } from './consensus-setup.ts';
 import type { ConsensusThreadData, ConsensusThreadMessage } from './consensus-thread.ts';
 
 export type ConsensusReady = Extract<ConsensusThreadMessage, { type: 'ready' }>;
@@ -52,9 +53,13 @@ export class ConsensusThread {
     this.link = port1;
     const worker = new Worker(threadEntry('consensus-thread'), {
       workerData: {
-        ...threadData(values, observers, this.cell, port2),
+        ...consensusSettingsOf(values, observers, create),
+        stallResolutionMs: values['stall-resolution-ms'],
+        recordSecondsMax: values['record-seconds-max'],
+        cell: this.cell,
+        link: port2,
+        logger: loggerOptionsOf(values),
         tls: tls && { isOptional: tls.isOptional, identity: tls.identity() },
-        create,
       } satisfies ConsensusThreadData,
       transferList: [port2],
       ...(values.peers.length === 0 ? { resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB_ALONE } } : {}),
@@ -102,15 +107,16 @@ export class ConsensusThread {
   }
 }
 
-function threadData(
+export function consensusSettingsOf(
   values: ConfigValues,
-  observers: ConsensusThreadData['observers'],
-  cell: SharedArrayBuffer,
-  link: MessagePort,
-): Omit<ConsensusThreadData, 'create' | 'tls'> {
+  observers: ConsensusSettings['observers'],
+  create: DataDirInit | undefined,
+): ConsensusSettings {
   return {
     dir: path.resolve(values.dir),
+    create,
     nodeName: values['node-id'],
+    hasData: values['member-data'],
     clusterId: values['cluster-id'],
     clusterSecret: values['cluster-secret'],
     peers: values.peers,
@@ -120,9 +126,7 @@ function threadData(
     peerPort: peerPortOf(values),
     observers,
     heartbeatMs: values['heartbeat-interval-ms'],
-    stallResolutionMs: values['stall-resolution-ms'],
     electionMs: values['election-timeout-ms'],
-    recordSecondsMax: values['record-seconds-max'],
     leaseDriftMs: values['lease-drift-ms'],
     readConsistency: values['read-consistency'],
     logKeepBytes: values['log-keep-bytes'],
@@ -131,8 +135,5 @@ function threadData(
     keyFile: values['object-store-key-file'],
     encryptsDisk: values['disk-encryption'],
     failpoints: values.failpoint,
-    cell,
-    link,
-    logger: loggerOptionsOf(values),
   };
 }

@@ -5,13 +5,11 @@ import type { LoadedConfig } from '../server/config/config-file.ts';
 import { metricsSource, whyNotReady } from '../server/info/metrics-source.ts';
 import { metricsText } from '../server/info/metrics.ts';
 import type { Server } from '../server/server.ts';
-import { HttpPort, type HttpPage } from '../server/sockets/http-port.ts';
+import { HttpPort, METRICS_TYPE, textPage, type HttpPage } from '../server/sockets/http-port.ts';
 import { makeConsole } from './console.ts';
 import { nodeStoreOf } from './store-options.ts';
 
 const METRICS_EVERY_MS = 1000;
-const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
-const TEXT = 'text/plain; charset=utf-8';
 
 /** Returns the port; undefined if none is configured. */
 export async function openHttpPort(
@@ -40,14 +38,12 @@ export async function openHttpPort(
         return metrics;
       },
     ],
-    ['/health', () => ({ status: 200, type: TEXT, body: 'ok\n' })],
+    ['/health', () => textPage(200, 'ok')],
     [
       '/ready',
       () => {
         const reason = isStopping() ? 'this node is stopping' : whyNotReady(server);
-        return reason === undefined
-          ? { status: 200, type: TEXT, body: 'ready\n' }
-          : { status: 503, type: TEXT, body: `${reason}\n` };
+        return reason === undefined ? textPage(200, 'ready') : textPage(503, reason);
       },
     ],
   ]);

@@ -16,7 +16,15 @@ export function newDirectoryOf(values: Readonly<ConfigValues>): DataDirInit {
   const restored = restoredMeta(path.resolve(values.dir), values['cluster-id']);
   const members = restored?.members === undefined ? membersOf(values) : restoredMembers(values, restored.members);
   const self = members.find((member) => member.name === values['node-id'])!;
+  if (!values['member-data'] && members.length === 1) {
+    throw new OperationalError(
+      'CONFIG',
+      'member-data: a member with the log only cannot be a cluster by itself; name the other members in peers, or ' +
+        'join a cluster with holdfast init --join',
+    );
+  }
   return {
+    hasData: values['member-data'],
     clusterId:
       restored?.clusterId ??
       (values['cluster-id'] || (members.length > 1 ? derivedClusterId(members) : randomBytes(8).toString('hex'))),

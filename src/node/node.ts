@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { LocalFault } from '../base/assert.ts';
-import { errorText, OperationalError } from '../base/errors.ts';
+import { OperationalError } from '../base/errors.ts';
 import type { ClientListener } from '../base/interfaces/client-listener.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { REPLICATED_SETTING_NAMES } from '../base/replicated-settings.ts';
@@ -39,7 +39,9 @@ import type { Access } from './access.ts';
 import { ChangesChild } from './changes-child.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
+import { die } from './die.ts';
 import { openHttpPort } from './http-pages.ts';
+import { listenerOptionsOf, tlsWayOf } from './listening.ts';
 import { migrate } from './migration.ts';
 import type { NodeTls } from './node-tls.ts';
 import { untilServing } from './opening.ts';
@@ -361,19 +363,12 @@ export class Node {
     const { values } = this.#loaded;
     return createClientListener(
       {
-        bind: values.bind,
-        port: values.port === 0 ? undefined : values.port,
+        ...listenerOptionsOf(values),
         morePorts: [values['sentinel-port'], values['memcached-port']].filter((port) => port !== 0),
-        ...(values.unixsocket === '' ? {} : { unixSocket: values.unixsocket }),
-        ...(values.unixsocketperm === 0 ? {} : { unixSocketPermissions: values.unixsocketperm }),
-        backlog: values['tcp-backlog'],
-        keepAliveSeconds: values['tcp-keepalive'],
       },
       server,
       {
-        ...(this.#tls === undefined || values['tls-port'] === 0
-          ? {}
-          : { tls: { port: values['tls-port'], identity: () => this.#tls!.identity } }),
+        ...tlsWayOf(values, this.#tls),
         ioThreads: {
           count: values['io-threads'] === 1 ? 0 : values['io-threads'],
           start: (workerData) => new Worker(threadEntry('io-thread'), { workerData }),
@@ -455,12 +450,6 @@ function processFacts(): ProcessFacts {
     executable: process.execPath,
     nodeVersion: process.version,
   };
-}
-
-function die(logger: Logger, reason: string, error?: Error): never {
-  logger.error({ reason, ...(error === undefined ? {} : { error }) }, 'this node is exiting');
-  process.stderr.write(`holdfast: ${errorText(reason)}\n`);
-  process.exit(1);
 }
 
 /**

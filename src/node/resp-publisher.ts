@@ -82,7 +82,10 @@ export class RespPublisher implements Publisher {
     let last: unknown;
     for (const { publishing } of [...this.#members.values()]) {
       try {
-        return await publishing.ask(words);
+        const reply = await publishing.ask(words);
+        const error = errorOf(reply);
+        if (error?.startsWith('LOGONLY ') !== true) return reply;
+        last ??= new OperationalError('PEER', error);
       } catch (thrown) {
         last = thrown;
       }

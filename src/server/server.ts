@@ -422,7 +422,9 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   peersMet(others: readonly MemberVersion[]): void {
-    const engines = others.filter(({ machineVersion }) => machineVersion >= PEER_ENGINES_SINCE).map(({ id }) => id);
+    const engines = others
+      .filter(({ machineVersion, hasData }) => machineVersion >= PEER_ENGINES_SINCE && hasData !== false)
+      .map(({ id }) => id);
     this.pubsub.connected(engines);
     this.questions.connected(engines);
     this.changes.peersMet();

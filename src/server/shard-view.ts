@@ -3,6 +3,7 @@
 //
 // Invariants:
 // - The master is the leader. An answer that needs the next one waits as long as a write would.
+// - Members with the log only are left out.
 // - The state of the others is current: a client that is sent to a dead node would wait for it.
 // - Members with loopback addresses run on this machine, so others reach them where they reached this node.
 import { must } from '../base/assert.ts';

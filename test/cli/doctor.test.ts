@@ -27,6 +27,7 @@ const identity: DataDirIdentity = {
 const answer: NodeAnswer = {
   name: 'n1',
   clusterId: 'c1',
+  hasData: true,
   release: '1.2.0',
   nodeVersion: 'v24.1.0',
   pid: 77,

@@ -12,7 +12,7 @@ import { CommandTable } from '../../src/commands/table.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { Machine } from '../../src/engine/machine/machine.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
-import { loadConfig } from '../../src/server/config/config-file.ts';
+import { loadConfig } from '../../src/server/config/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
 import { Server } from '../../src/server/server.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
@@ -63,6 +63,7 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
         connected: true,
         ready: true,
         silentMs: 0,
+        hasData: true,
       } as const;
       const status = {
         firstIndex: 1,

@@ -260,6 +260,8 @@ describe('HOLDFAST', () => {
       1,
       'connected',
       1,
+      'data',
+      1,
     ]);
   });
 

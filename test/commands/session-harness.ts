@@ -173,6 +173,7 @@ const THREE: RaftStatus = {
       rejoining: false,
       connected: true,
       lagMs: 0,
+      hasData: true,
     },
     {
       name: 'n2',
@@ -183,6 +184,7 @@ const THREE: RaftStatus = {
       rejoining: false,
       connected: true,
       lagMs: 1.4,
+      hasData: true,
     },
     {
       name: 'n3',
@@ -193,6 +195,7 @@ const THREE: RaftStatus = {
       rejoining: false,
       connected: false,
       lagMs: 9000,
+      hasData: true,
     },
   ],
 };

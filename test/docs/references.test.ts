@@ -133,6 +133,7 @@ describe('what the documentation names is there', () => {
       'ttl',
       'db',
       'escaped',
+      'log-only',
       'audit',
       'duration',
       'follow',

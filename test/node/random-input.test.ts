@@ -23,7 +23,7 @@ import { headFields } from '../../src/log/peers/feed-messages.ts';
 import { Handshake } from '../../src/log/peers/peer-handshake.ts';
 import { KeyFileFault, readTokenKeys } from '../../src/node/token-key-file.ts';
 import { TokenKeys } from '../../src/node/token-keys.ts';
-import { loadConfig } from '../../src/server/config/config-file.ts';
+import { loadConfig } from '../../src/server/config/load-config.ts';
 import { defaultValues } from '../../src/server/config/directives.ts';
 import { StepClock } from '../engine/step-clock.ts';
 import { MemoryFiles } from '../server/memory-files.ts';

@@ -23,7 +23,7 @@ import { CommandTable } from '../../src/commands/table.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { Machine, MACHINE_VERSION, type KeyspaceMemory } from '../../src/engine/machine/machine.ts';
-import { loadConfig } from '../../src/server/config/config-file.ts';
+import { loadConfig } from '../../src/server/config/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
 import type { ShardOptions } from '../../src/server/ownership/shard-options.ts';
 import { Server } from '../../src/server/server.ts';
@@ -322,7 +322,8 @@ export class ManualNode {
         restore: ({ index }, done) => void this.restores.push({ index, done }),
         piece: (_request, done) => done({ absent: 'it has none' }),
         loaded: () => undefined,
-        confirm: (wanted, done) => void this.confirms.push({ wanted, find: (snapshot = wanted()) => done(snapshot) }),
+        confirm: (wanted, done) =>
+          void this.confirms.push({ wanted, find: (snapshot = wanted()) => done(snapshot, true) }),
       },
     });
     this.server.attach(this.engine);
@@ -465,6 +466,7 @@ export class ManualNode {
       connected,
       ready: connected,
       silentMs: connected ? 1 : 60_000,
+      hasData: true,
     }));
     const log = { bytes: 0, bytesMax: 0, isFull: false, heldBy: 0, heldAt: 0, heldEntries: 0, heldBytes: 0 };
     const held = { at: heldAt, isHolding, reason: '', refused: 0 };

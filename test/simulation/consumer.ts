@@ -127,7 +127,7 @@ export class Consumer {
       void scheduler.after(delayMs, () => number === this.#calls && this.#call());
     again(PATIENCE_MS);
     const { life } = prng.pick(nodes);
-    if (life === undefined) return again(20);
+    if (life?.node.hasData !== true) return again(20);
     const parser = new ReplyParser();
     const socket = socketOf(SOCKET_IDS_FROM + number, life, (bytes) => {
       parser.feed(bytes);

@@ -174,7 +174,7 @@ export class Faults {
       if (node.disk.failNext) node.crash();
       node.disk.mend();
       // A node that is stopping cleanly finishes its stop; the simulator restarts it.
-      if (node.life === undefined) node.start();
+      if (node.life === undefined) node.bringBack();
     }
   }
 

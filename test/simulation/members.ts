@@ -109,7 +109,7 @@ export class MemberWork {
 
   #ask(): void {
     const prng = this.#prng;
-    const lives = this.#sim.nodes.flatMap(({ life }) => (life === undefined || life.stopping ? [] : [life]));
+    const lives = this.#sim.nodes.flatMap(({ life }) => (life?.serves === true ? [life] : []));
     const leader = lives.find((life) => life.cell.current.selfIsLeader) ?? lives[0];
     if (leader === undefined) return;
     const { voters, members } = this.configuration;
@@ -120,7 +120,7 @@ export class MemberWork {
       this.#change(leader, { kind: 'add', name, host: name, peerPort: 16379, clientPort: 6379 });
     } else if (voters.length > this.#votersMin) {
       const member = prng.chance(0.3) ? members.find(({ id }) => id === leader.node.id) : prng.pick([...members]);
-      if (member === undefined) return;
+      if (member === undefined || !this.#sim.logOnly.mayRemove(member.id)) return;
       this.counts['removals asked']++;
       this.#change(leader, { kind: 'remove', name: member.name, isForced: true });
     }

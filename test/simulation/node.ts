@@ -2,6 +2,7 @@
 // process, with the real consensus, engine, machine and server on two simulated threads.
 import { must } from '../../src/base/assert.ts';
 import type { MemberAddress } from '../../src/base/configuration.ts';
+import { incarnationFrom } from '../../src/base/incarnation.ts';
 import type { ApplyMarker } from '../../src/base/interfaces/apply-marks.ts';
 import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
 import type { ConsensusLink } from '../../src/base/interfaces/link.ts';
@@ -15,9 +16,11 @@ import { Engine } from '../../src/engine/engine.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../src/engine/machine/machine.ts';
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/held-records.ts';
+import { LogOnlyEngine } from '../../src/log/consensus/log-only-engine.ts';
 import { ApplyMarks, EngineMarks, nameCurrent, type MarksStore } from '../../src/log/disk/apply-marks.ts';
 import { seedConfiguration } from '../../src/log/raft/membership.ts';
-import { loadConfig, type ConfigFiles } from '../../src/server/config/config-file.ts';
+import type { ConfigFiles } from '../../src/server/config/config-file.ts';
+import { loadConfig } from '../../src/server/config/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
 import { Server } from '../../src/server/server.ts';
 import type { NodeTime } from './clock.ts';
@@ -54,6 +57,8 @@ export class SimNode {
   readonly disk: SimDisk;
   readonly bugs: NodeBugs;
   readonly prng: Prng;
+  /** False for a member with the log only. */
+  readonly hasData: boolean;
   incarnation: string;
   /** In the data directory: survives a crash. */
   rejoining = false;
@@ -61,6 +66,7 @@ export class SimNode {
   marks = new Uint8Array(0);
   /** Number of times that the machine has booted. */
   #boots = 1;
+  #isKeptDown = false;
   /** For a node added later: the members that it was told of when it was created. */
   readonly joined: readonly MemberAddress[] | undefined;
   life: Life | undefined;
@@ -83,6 +89,7 @@ export class SimNode {
     this.disk = disk;
     this.bugs = bugs;
     this.prng = new Prng(sim.seed, 1000 + id);
+    this.hasData = sim.logOnly.hasData(id);
     this.incarnation = this.newIncarnation();
     disk.onCut = (baseIndex) => sim.snapshots.cut(id, baseIndex);
     disk.onPoint = (what) => sim.faults.point(this, what);
@@ -91,11 +98,11 @@ export class SimNode {
   newIncarnation(): string {
     let text = '';
     for (let i = 0; i < 4; i++) text += this.prng.uint32().toString(16).padStart(8, '0');
-    return text;
+    return incarnationFrom(text, this.hasData);
   }
 
   start(): void {
-    if (this.life !== undefined) return;
+    if (this.life !== undefined || this.#isKeptDown) return;
     this.lives++;
     this.sim.note(
       `node ${this.id} starts (life ${this.lives}${this.rejoining ? ', rejoining' : ''}, log from ${this.disk.durable.base.index} to ${this.disk.durable.lastIndex})`,
@@ -113,6 +120,17 @@ export class SimNode {
     life.kill();
     this.disk.crash(this.prng);
     this.#boots++;
+  }
+
+  /** Crashes the node; nothing starts it before `bringBack`. */
+  keepDown(): void {
+    this.#isKeptDown = true;
+    this.crash();
+  }
+
+  bringBack(): void {
+    this.#isKeptDown = false;
+    this.start();
   }
 
   /** Id of the kernel's boot. */
@@ -173,6 +191,8 @@ export class Life {
       throw new Violation('checkpoint', `node ${this.node.id} has digest ${own} at ${index}, the leader ${leader}`);
     },
   };
+  /** Present on a member with the log only, whose engine and server then never start. */
+  readonly #standIn: LogOnlyEngine | undefined;
   readonly marks: ApplyMarks;
   readonly #marksStore: MarksStore;
   /** Called once the current record has been applied. */
@@ -204,6 +224,7 @@ export class Life {
       const was = before;
       before = now;
       checker.published(this, now, was);
+      sim.logOnly.published(node, now, was);
       if (now.selfIsLeader !== was.selfIsLeader || now.term !== was.term) {
         sim.trace(
           `n${node.id} ${now.selfIsLeader ? 'LEADS' : 'follows'} term ${now.term} (leader ${now.leaderId}, commit ${now.commit})`,
@@ -233,6 +254,9 @@ export class Life {
     };
     this.marks = new ApplyMarks(this.#marksStore, node.marks, node.boot, store.lastIndex);
     this.engineThread.endsBy = (thrown) => sim.fatal.caught(this, thrown);
+    this.#standIn = node.hasData
+      ? undefined
+      : new LogOnlyEngine({ clock: this.consensusThread.clock, logger, onStopped: (reason) => this.#stopped(reason) });
     this.consensus = new Consensus({
       id: node.id,
       incarnation,
@@ -240,11 +264,11 @@ export class Life {
       configuration,
       logger,
       store,
-      marks: this.marks,
+      marks: node.hasData ? this.marks : undefined,
       logKeepBytes: keepBytes,
       logKeepBytesMax: keepBytesMax,
       transport: this.transport,
-      link: node.bugs.link?.(link.consensus) ?? link.consensus,
+      link: this.#standIn ?? node.bugs.link?.(link.consensus) ?? link.consensus,
       // Overwrite a discarded buffer, so that any later use of it shows.
       discard: (bytes) => bytes.fill(0xdd),
       clock: this.consensusThread.clock,
@@ -310,15 +334,7 @@ export class Life {
       }),
       olderChanges: sim.consumer.olderChangesOf(this),
       onShutdown: () => undefined,
-      onStopped: (reason) => {
-        if (reason !== '' && !sim.members.stopped(node))
-          throw new Violation('stopped', `node ${node.id} stopped itself: ${reason}`);
-        this.stopping = true;
-        this.engine.stop();
-        this.server.stop();
-        this.server.flush();
-        this.engineThread.post(5, () => node.ended(this));
-      },
+      onStopped: (reason) => this.#stopped(reason),
     });
     const cellReader = this.cell.reader();
     this.engine = new Engine({
@@ -342,12 +358,30 @@ export class Life {
       pace: this.#pace(),
       installer: sim.snapshots.installer(this),
     });
-    this.server.attach(this.engine);
+    if (node.hasData) this.server.attach(this.engine);
+  }
+
+  #stopped(reason: string): void {
+    const { node } = this;
+    if (reason !== '' && !node.sim.members.stopped(node))
+      throw new Violation('stopped', `node ${node.id} stopped itself: ${reason}`);
+    this.stopping = true;
+    if (node.hasData) {
+      this.engine.stop();
+      this.server.stop();
+      this.server.flush();
+    }
+    this.engineThread.post(5, () => node.ended(this));
+  }
+
+  /** True if clients may connect. */
+  get serves(): boolean {
+    return this.node.hasData && !this.stopping;
   }
 
   start(): void {
     if (this.number > 1) this.engineThread.stall(this.node.sim.faults.loadingMs(this.node));
-    this.engineThread.post(0, () => this.engine.start());
+    if (this.node.hasData) this.engineThread.post(0, () => this.engine.start());
     this.consensusThread.post(this.node.prng.unit() * 5, () => this.consensus.start());
   }
 
@@ -361,7 +395,8 @@ export class Life {
   shutdown(): void {
     if (this.stopping) return;
     this.stopping = true;
-    this.engineThread.post(0, () => this.engine.gracefulStop.begin());
+    if (this.#standIn === undefined) this.engineThread.post(0, () => this.engine.gracefulStop.begin());
+    else this.consensusThread.post(0, () => this.#standIn?.stop());
   }
 
   #machine(): Machine {

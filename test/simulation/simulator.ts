@@ -16,6 +16,7 @@ import { Consumer } from './consumer.ts';
 import { SimDisk, type DiskBugs } from './disk.ts';
 import { FatalRecords } from './fatal-records.ts';
 import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
+import { LogOnlyMembers, type LogOnlyProfile } from './log-only.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { SimNode, type NodeBugs } from './node.ts';
@@ -77,6 +78,10 @@ export interface RunOptions {
   readonly fatalRecords?: boolean;
   /** Whether a client follows the feed of changes. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly consumer?: boolean;
+  /** Members with the log only; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
+  readonly logOnly?: LogOnlyProfile | false;
+  /** Called before the run, to schedule faults and checks of a test's own. */
+  readonly script?: (sim: Simulator) => void;
   /** Numbers of the faults to skip. The other faults are unchanged. */
   readonly without?: readonly number[];
   /** Mean time from fault to fault. */
@@ -137,6 +142,7 @@ export class Simulator {
   readonly workload: Workload;
   readonly snapshots: Snapshots;
   readonly members: MemberWork;
+  readonly logOnly: LogOnlyMembers;
   readonly fatal: FatalRecords;
   readonly consumer: Consumer;
   readonly events = new Trace();
@@ -193,6 +199,7 @@ export class Simulator {
       { ...networkProfile(prng), ...options.network },
       (by, node, reason) => this.trace(`n${by} refuses n${node}: ${reason}`),
     );
+    this.logOnly = new LogOnlyMembers(this, ids, options.logOnly ?? (bugs === undefined ? undefined : false));
     this.#makeNode = (id, joined) => {
       // Two clocks may drift apart by leaseDriftMs in the longest promise, 13 ticks of 20 ms: 10 of 260.
       const draws = joined === undefined ? prng : new Prng(seed, 3000 + id);
@@ -244,6 +251,7 @@ export class Simulator {
       },
       new Prng(seed, 4),
     );
+    options.script?.(this);
   }
 
   /** Creates a node that is to join, after a delay for the operator. */
@@ -259,6 +267,11 @@ export class Simulator {
   /** The nodes that are current members. */
   get #present(): SimNode[] {
     return this.nodes.filter((node) => this.members.isMember(node.id));
+  }
+
+  /** The current members that have data. */
+  get #serving(): SimNode[] {
+    return this.#present.filter((node) => node.hasData);
   }
 
   trace(text: string): void {
@@ -305,6 +318,7 @@ export class Simulator {
         ...this.judged,
         ...this.snapshots.counts,
         ...(this.members.enabled ? this.members.counts : {}),
+        ...(this.logOnly.enabled ? this.logOnly.counts : {}),
         ...(this.consumer.enabled ? this.consumer.counts : {}),
         ...(this.fatal.enabled ? this.fatal.counts : {}),
       },
@@ -322,7 +336,7 @@ export class Simulator {
     const { faults } = this;
     this.note(
       `seed ${this.seed}: ${this.nodes.length} nodes, ${JSON.stringify(this.options)}, faults ${faults.enabled.join(' ')}, settings ${JSON.stringify(this.settings)}, ` +
-        `members ${this.members.enabled ? 'come and go' : 'stay'}, snapshots ${this.snapshots.enabled ? JSON.stringify(this.snapshots.profile) : 'off'}, network ${JSON.stringify(this.network.profile)}, workload ${JSON.stringify(this.workload.profile)}`,
+        `log only ${JSON.stringify(this.logOnly.profile)}, members ${this.members.enabled ? 'come and go' : 'stay'}, snapshots ${this.snapshots.enabled ? JSON.stringify(this.snapshots.profile) : 'off'}, network ${JSON.stringify(this.network.profile)}, workload ${JSON.stringify(this.workload.profile)}`,
     );
     this.network.start(this.nodes.map((node) => node.id));
     for (const node of this.nodes) node.start();
@@ -391,7 +405,7 @@ export class Simulator {
     this.#await('all nodes have applied everything', HEAL_LIMIT_MS, () =>
       this.#present.every((node) => this.#isCurrent(node)),
     );
-    for (const node of this.#present) {
+    for (const node of this.#serving) {
       const digest = digestText(node.life!.machine.digest());
       if (digest !== this.history.digest)
         throw new Violation('convergence', `node ${node.id} ends with ${digest}, the log gives ${this.history.digest}`);
@@ -409,15 +423,15 @@ export class Simulator {
     }
   }
 
-  #isCurrent(node: SimNode): boolean {
-    return node.life?.machine.appliedIndex === this.checker.committed.length;
+  #isCurrent({ life, hasData }: SimNode): boolean {
+    return (hasData ? life?.machine.appliedIndex : life?.consensus.raft.commit) === this.checker.committed.length;
   }
 
   /** Requires every node to accept a write, and then to read all data. */
   #everyNodeServes(): void {
     for (const client of this.workload.clients) client.calm = true;
     const client = this.workload.clients[0]!;
-    for (const node of this.#present) {
+    for (const node of this.#serving) {
       const isRefused = ({ reply }: Operation): boolean => typeof reply === 'string' && reply.startsWith('-');
       const answered = (what: string, ask: () => Operation | undefined): void => {
         let operation: Operation | undefined;

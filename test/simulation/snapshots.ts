@@ -150,6 +150,7 @@ export class Snapshots {
   /** Checks that the entries compacted from a log are covered by a stored and published snapshot. */
   cut(node: number, baseIndex: number): void {
     this.counts.cuts++;
+    this.#sim.logOnly.cut(node, baseIndex);
     if (baseIndex <= this.#coveredIndex || this.#bugs.withoutCutChecks === true) return;
     throw new Violation(
       'cut',
@@ -158,7 +159,7 @@ export class Snapshots {
   }
 
   #lives(): Life[] {
-    return this.#sim.nodes.flatMap(({ life }) => (life?.engineThread.alive !== true || life.stopping ? [] : [life]));
+    return this.#sim.nodes.flatMap(({ life }) => (life?.engineThread.alive !== true || !life.serves ? [] : [life]));
   }
 
   installer(life: Life): SnapshotInstaller | undefined {
@@ -178,7 +179,7 @@ export class Snapshots {
               this.#bugs.blindTrust === true ||
               (!this.#prng.chance(0.2) && !this.#isOut && this.#named(snapshot) !== undefined)
             )
-              done(snapshot);
+              done(snapshot, this.#sim.logOnly.sharesStore);
             else look();
           });
         };

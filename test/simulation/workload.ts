@@ -148,7 +148,7 @@ export class Client {
   /** Connects to `life`, or to any node that is up. */
   connect(wanted?: Life): void {
     const { sim } = this.workload;
-    const lives = sim.nodes.flatMap((node) => (node.life === undefined || node.life.stopping ? [] : [node.life]));
+    const lives = sim.nodes.flatMap((node) => (node.life?.serves === true ? [node.life] : []));
     const life = wanted ?? (lives.length === 0 ? undefined : this.#prng.pick(lives));
     if (life === undefined) {
       this.#reconnectLater(50);

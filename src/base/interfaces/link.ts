@@ -57,8 +57,11 @@ export type EngineMessage =
   /** Says whether this node could serve clients as soon as it led. Sent when it first could, then at each change. */
   | { readonly type: 'readiness'; readonly isReady: boolean }
   | { readonly type: 'transfer'; readonly id: number; readonly target: number }
-  /** Reports that a record publishing this snapshot was applied: the log may be cut up to there. */
-  | { readonly type: 'published'; readonly snapshot: SnapshotReference }
+  /**
+   * Reports that a record publishing this snapshot was applied: the log may be cut up to there. `isInStore`: this node
+   * found it in a configured object store, and not only on its own disk.
+   */
+  | { readonly type: 'published'; readonly snapshot: SnapshotReference; readonly isInStore?: boolean }
   /**
    * Reports that the engine has restored a snapshot: the one that `restore` asked for, or the one that this node starts
    * from. Answered by `installed`. `snapshot` names it if followers can be given it too.
@@ -98,7 +101,7 @@ export type MemberChange =
       readonly peerPort: number;
       readonly clientPort: number;
     }
-  /** isForced: removes the member even while its replacement still learns. */
+  /** isForced: removes the member even while its replacement still learns, or if one member with data is left. */
   | { readonly kind: 'remove'; readonly name: string; readonly isForced?: boolean };
 
 /** Committed entry for the engine: its bytes, or the number of the engine's own proposal that has them. */
@@ -132,6 +135,8 @@ export interface MemberState extends MemberAddress {
   readonly connected: boolean;
   /** True if the member could serve clients if it led. */
   readonly ready: boolean;
+  /** False for a member with the log only. */
+  readonly hasData: boolean;
   /** Milliseconds since the last message from it; −1 if there was none. */
   readonly silentMs: number;
 }
@@ -141,6 +146,8 @@ export interface MemberVersion {
   readonly name: string;
   /** Newest machine version of the member's build; 0 while it is not connected. */
   readonly machineVersion: number;
+  /** False for a member with the log only: it has no engine. */
+  readonly hasData?: boolean;
 }
 
 /** Size of this node's log on disk, and what keeps it from being cut. */

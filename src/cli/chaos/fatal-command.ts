@@ -52,7 +52,7 @@ export async function writeFatalCommand(nodes: ChaosNodes, kind: string): Promis
 
 async function untilPast(nodes: ChaosNodes, before: number): Promise<void> {
   for (const untilMs = performance.now() + DECISION_MS_MAX; performance.now() < untilMs; await pause(LOOK_MS)) {
-    const all = await Promise.all(nodes.members.map(heldAt));
+    const all = await Promise.all(nodes.serving.map(heldAt));
     if (all.every((held) => held !== undefined && held.at === '' && held.refused > before)) return;
     // After some refusals within an hour, the members leave the next to an operator.
     const stuck = all.find((held) => held?.reason.includes('within an hour'));

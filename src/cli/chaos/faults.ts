@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Prng } from '../../base/prng.ts';
 import { writeFatalCommand } from './fatal-command.ts';
+import { leaveLogAhead } from './log-only-faults.ts';
 import { replaceMember, wipeMember } from './member-faults.ts';
 import type { Trouble } from './network.ts';
 import type { Changed, ChaosNodes, Cluster } from './nodes.ts';
@@ -177,6 +178,12 @@ export const FAULTS = {
   async 'fatal-command'(nodes, random, begins) {
     begins(all(nodes));
     await writeFatalCommand(nodes, random.pick(['THROW', 'THROW', 'LOOP']));
+  },
+  async 'log-ahead'(nodes, _random, begins) {
+    const leader = await nodes.leader();
+    if (leader === undefined || nodes.serving.length === nodes.members.length) return;
+    begins([leader]);
+    await leaveLogAhead(nodes, leader);
   },
   'disk-fails': (nodes, random, begins) =>
     runChanged(nodes, random, begins, {

@@ -14,7 +14,7 @@ const ASK_MS = 100;
 export class NotDone extends Error {}
 
 /** Repeats the check until it succeeds. The last error explains a failure. */
-async function until(what: string, isSo: () => Promise<boolean>): Promise<void> {
+export async function until(what: string, isSo: () => Promise<boolean>): Promise<void> {
   const endMs = performance.now() + DONE_MS_MAX;
   let reason = '';
   for (;;) {
@@ -41,10 +41,14 @@ async function known(
 /** Repeats the request until the change is done: an answer may be lost, or another change under way. */
 async function change(nodes: ChaosNodes, node: number, isMember: boolean): Promise<void> {
   const name = nodes.nameOf(node);
+  // Beside a member with the log only, a single member with data may be left for a moment.
+  const force = nodes.serving.length < nodes.members.length ? ['FORCE'] : [];
   await until(`${name} ${isMember ? 'to be added' : 'to be removed'}`, async () => {
     if ((await known(nodes)).members.some((member) => member.name === name) === isMember) return true;
     await nodes.askLeader(
-      ...(isMember ? ['HOLDFAST', 'ADDNODE', name, nodes.addresses[node]!] : ['HOLDFAST', 'REMOVENODE', name]),
+      ...(isMember
+        ? ['HOLDFAST', 'ADDNODE', name, nodes.addresses[node]!]
+        : ['HOLDFAST', 'REMOVENODE', name, ...force]),
     );
     return false;
   });
@@ -61,7 +65,8 @@ async function join(nodes: ChaosNodes, node: number, rejoinReason?: string): Pro
   const { clusterId, members } = found!;
   const self = members.find(({ name }) => name === nodeName)!;
   nodes.network.identify(node, self.id);
-  return joinWith(nodes.dirOf(node), clusterId, members, self, rejoinReason).incarnation;
+  return joinWith(nodes.dirOf(node), clusterId, members, { ...self, hasData: nodes.hasData(node) }, rejoinReason)
+    .incarnation;
 }
 
 async function votes(nodes: ChaosNodes, node: number, incarnation: string): Promise<void> {

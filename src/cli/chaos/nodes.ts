@@ -23,6 +23,8 @@ export interface Changed {
 
 export interface Cluster {
   readonly members: readonly Member[];
+  /** Members that take clients: the first ones. The others have the log only. */
+  readonly serving: readonly Member[];
   /** Nodes' directories in the run's folder. */
   readonly names: readonly string[];
   nameOf(node: number): string;
@@ -35,6 +37,7 @@ export interface Cluster {
 
 export class ChaosNodes implements Cluster {
   readonly members: readonly Member[];
+  readonly serving: readonly Member[];
   readonly network: Network;
   /** Addresses of the nodes for each other: host, peer port and client port. */
   readonly addresses: readonly string[];
@@ -48,10 +51,11 @@ export class ChaosNodes implements Cluster {
     this.network = network;
     this.#plans = plans;
     this.members = plans.map(({ port }) => ({ host: HOST, port }));
+    this.serving = this.members.filter((_, node) => this.hasData(node));
   }
 
   /** Resolves when all nodes serve. */
-  static async start(dir: string, count: number, directives: readonly string[]): Promise<ChaosNodes> {
+  static async start(dir: string, count: number, directives: readonly string[], logOnly = 0): Promise<ChaosNodes> {
     const port = await freePorts(count);
     const network = new Network();
     const addresses: string[] = [];
@@ -63,6 +67,7 @@ export class ChaosNodes implements Cluster {
     const plans = planNodes({
       dir,
       nodes: count,
+      logOnly,
       port,
       snapshots: false,
       peers: addresses.map((address, i) => `n${i + 1}=${address}`).join(','),
@@ -99,6 +104,10 @@ export class ChaosNodes implements Cluster {
 
   nameOf(node: number): string {
     return must(this.#plans[node]).name;
+  }
+
+  hasData(node: number): boolean {
+    return must(this.#plans[node]).hasData;
   }
 
   dirOf(node: number): string {

@@ -82,7 +82,7 @@ export class ChaosRun implements Notes {
     const { seed, workloads: names } = this.#options;
     const workloads: readonly Workload[] = names.map((name) => WORKLOADS[name](this));
     let gaveUp = false;
-    const witness = new ChaosClient(0, this.#nodes.members, new Prng(seed, 0), () => gaveUp);
+    const witness = new ChaosClient(0, this.#nodes.serving, new Prng(seed, 0), () => gaveUp);
     for (const workload of workloads) await workload.prepare?.(witness);
     const clients = Array.from({ length: CLIENTS }, (_, i) => this.#client(i + 1, workloads));
     // A client's error stops the faults, and is thrown at the end.
@@ -116,7 +116,7 @@ export class ChaosRun implements Notes {
 
   async #client(id: number, workloads: readonly Workload[]): Promise<void> {
     const random = new Prng(this.#options.seed, id);
-    const client = new ChaosClient(id, this.#nodes.members, random, () => this.#isOver);
+    const client = new ChaosClient(id, this.#nodes.serving, random, () => this.#isOver);
     while (!this.#isOver) {
       await random.pick(workloads).act(client, random);
       await pause(random.below(THINK_MS_MAX));

@@ -20,6 +20,7 @@ async function ask(member: Member, ...words: readonly string[]): Promise<string>
 
 export class Target implements Cluster {
   readonly members: readonly Member[];
+  readonly serving: readonly Member[];
   /** The cluster has no directories here. */
   readonly names: readonly string[] = [];
   readonly #commands: TargetCommands | undefined;
@@ -28,6 +29,7 @@ export class Target implements Cluster {
 
   private constructor(members: readonly Member[], commands: TargetCommands | undefined) {
     this.members = members;
+    this.serving = members;
     this.#commands = commands;
   }
 

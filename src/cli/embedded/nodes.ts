@@ -9,7 +9,7 @@ import type { DataDirIdentity } from '../../log/disk/identity-file.ts';
 import { nodeConfigFiles } from '../../node/config-files.ts';
 import { newDirectoryOf } from '../../node/new-directory.ts';
 import { MAIN, PARENT_VARIABLE, READY, type Upbringing } from '../../node/parent.ts';
-import { loadConfig } from '../../server/config/config-file.ts';
+import { loadConfig } from '../../server/config/load-config.ts';
 import { readMeta } from '../../snapshots/install/snapshot-files.ts';
 import { RestoreFile } from '../../snapshots/restore-files.ts';
 import { PEER_PORT_OFFSET } from './free-ports.ts';
@@ -33,6 +33,8 @@ export interface ClusterPlan {
   /** Contains a directory for each node. */
   readonly dir: string;
   readonly nodes: number;
+  /** Number of nodes, the last ones, that have the log only. */
+  readonly logOnly?: number;
   /** Port of the first node; the others have the next ones. */
   readonly port: number;
   /** Snapshots are stored beside the nodes' directories. */
@@ -55,14 +57,18 @@ export interface NodePlan {
   /** Arguments of `holdfast serve`. */
   readonly args: readonly string[];
   readonly isAlone: boolean;
+  readonly hasData: boolean;
   readonly secretFile: string;
   /** Data for a new directory; undefined if the directory exists. */
   readonly create: DataDirInit | undefined;
 }
 
+/** Returns how many nodes may have the log only, so that each majority has a node with data. */
+export const logOnlyMax = (nodes: number): number => (nodes - 1) >> 1;
+
 /** Checks the configuration of all nodes before any is started. */
 export function planNodes(plan: ClusterPlan): NodePlan[] {
-  const { dir, nodes, port, snapshots, peers: given, file, directives, among } = plan;
+  const { dir, nodes, logOnly = 0, port, snapshots, peers: given, file, directives, among } = plan;
   const names = nodeNames(dir, nodes);
   const peers =
     given ?? names.map((name, i) => `${name}=127.0.0.1:${port + PEER_PORT_OFFSET + i}/${port + i}`).join(',');
@@ -85,6 +91,7 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
       ...(snapshots
         ? ['--object-store', path.join(dir, 'objects'), '--snapshotter', i === 0 ? 'yes' : 'no']
         : ['--snapshotter', 'no']),
+      ...(i < nodes - logOnly ? [] : ['--member-data', 'no']),
       ...directives,
     ];
     const { values } = loadConfig(nodeConfigFiles, file, among ? [...SECRET_TO_COME, ...words] : words);
@@ -112,6 +119,7 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
       httpPort,
       args: [...(file === undefined ? [] : [file]), '--include', secretFile, ...words],
       isAlone: nodes === 1,
+      hasData: values['member-data'],
       secretFile,
       create,
     };

@@ -11,6 +11,7 @@ import { assert, isLocalFault, LocalFault } from '../../base/assert.ts';
 import { decodeConfiguration, type ConfigurationAt } from '../../base/configuration.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryMachineVersion, entryRecordCount } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
+import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { LogPlace } from '../../base/log-place.ts';
 import { Prng } from '../../base/prng.ts';
@@ -52,8 +53,7 @@ const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
 /** First machine version in which a node's own transaction is a step (src/server/links/steps.ts). */
 const STEPS_SINCE = 6;
 
-/** Newest version that this build can run; an entry that needs a later one stops the node. */
-export const MACHINE_VERSION = 6;
+export { MACHINE_VERSION };
 
 export interface MachineReport {
   /** Reports a handler that threw: a bug, the same on every node. */

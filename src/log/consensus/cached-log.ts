@@ -26,6 +26,7 @@ export class CachedLog implements RaftStorage {
   readonly #store: LogStore;
   readonly #company: () => Company;
   readonly #discard: (bytes: Uint8Array) => void;
+  readonly #leadsRarely: boolean;
   readonly refusals: Refusals;
   /**
    * Entries [#cache[#head].index, lastIndex]. Slots before #head are undefined, so that evicted entries can be freed.
@@ -38,8 +39,12 @@ export class CachedLog implements RaftStorage {
   /** Index up to which others may hold entries. */
   #sharedIndex = 0;
 
-  /** Calls `company` at each append. `discard` recycles an entry's memory at once. */
-  constructor(store: LogStore, company: () => Company, discard: (bytes: Uint8Array) => void) {
+  /**
+   * Calls `company` at each append. `discard` recycles an entry's memory at once. `leadsRarely`: the cache is small, since
+   * it serves no followers.
+   */
+  constructor(store: LogStore, company: () => Company, discard: (bytes: Uint8Array) => void, leadsRarely = false) {
+    this.#leadsRarely = leadsRarely;
     this.#store = store;
     this.#company = company;
     this.#discard = discard;
@@ -189,7 +194,7 @@ export class CachedLog implements RaftStorage {
   }
 
   #evict(): void {
-    const bytesMax = this.#company().isSingleVoter ? LOG_CACHE_ALONE_BYTES : LOG_CACHE_BYTES;
+    const bytesMax = this.#leadsRarely || this.#company().isSingleVoter ? LOG_CACHE_ALONE_BYTES : LOG_CACHE_BYTES;
     while (this.#cacheBytes > bytesMax && this.#cache.length - this.#head > 1) {
       const { index, kind, bytes } = must(this.#cache[this.#head]);
       this.#cacheBytes -= bytes.length;

@@ -10,6 +10,7 @@ import { must } from '../../base/assert.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
 import { EntryKind, entryRecordCount, entryTimeMs } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
+import { isLogOnly } from '../../base/incarnation.ts';
 import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
 import type { CommittedEntry, EngineMessage, HeldState, ConsensusLink } from '../../base/interfaces/link.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
@@ -28,6 +29,7 @@ import { LeaderNotifier } from './leader-notifier.ts';
 import { LeadershipTransfer } from './leadership-transfer.ts';
 import { LogFeedServer } from './log-feed.ts';
 import { LogMaintenance } from './log-maintenance.ts';
+import { encodeLogStart } from './log-start.ts';
 import { MemberNews } from './member-news.ts';
 import { MembershipChanges } from './membership-changes.ts';
 import { PeerAdmission } from './peer-admission.ts';
@@ -69,6 +71,7 @@ export class Consensus {
   readonly #departures: Departures;
   #delivered: number;
   #unappliedBytes = 0;
+  readonly #unappliedBytesMax: number;
   #commit = 0;
   /** Appends handed to the store and not completed; #heldMessages wait for the last of them. */
   #appendsInFlight = 0;
@@ -86,9 +89,11 @@ export class Consensus {
 
   constructor(options: ConsensusOptions) {
     this.#options = options;
-    this.#log = new CachedLog(options.store, () => this.#raft, options.discard);
+    const hasData = !isLogOnly(options.incarnation);
+    this.#unappliedBytesMax = hasData ? APPLY_WINDOW_BYTES : COMMITTED_MESSAGE_BYTES_MAX;
+    this.#log = new CachedLog(options.store, () => this.#raft, options.discard, !hasData);
     this.#delivered = options.store.base.index;
-    this.#raft = new RaftNode(raftConfig(options, this.#log));
+    this.#raft = new RaftNode(raftConfig(options, this.#log, (node) => this.#peers.hasData(node)));
     this.#log.refusals.settledIndex = () => Math.min(this.#raft.commit, this.#raft.persistedIndex);
     this.#departures = new Departures(options.store, this.#raft.configuration);
     this.#memberNews = new MemberNews({ localAddress: (member) => member, ...options, raft: this.#raft });
@@ -110,6 +115,8 @@ export class Consensus {
       raft: this.#raft,
       isConnected,
       memberName: (node) => this.#peers.name(node),
+      persist: (meta) => this.#append([], undefined, meta, undefined),
+      delivered: () => this.#delivered,
     });
     this.#changes = new MembershipChanges({
       id,
@@ -136,6 +143,7 @@ export class Consensus {
             commit: () => this.#committedForOthers,
             leadership: () => ({ leads: this.#raft.role === 'leader', hasLeader: this.#raft.leader !== 0 }),
             isHalted: () => this.#halted,
+            hasData,
           });
     this.#held = options.marks === undefined ? undefined : this.#makeHeld(options.marks);
     this.#handover = new LeadershipTransfer({
@@ -201,6 +209,7 @@ export class Consensus {
       refused: (nodeId, reason) => this.#guard(() => this.#peers.refused(nodeId, reason)),
     });
     this.#memberNews.start();
+    this.#maintenance.start();
     if (!this.#log.refusals.isEmpty) this.#tellRefused();
     this.#publish();
     this.#drain();
@@ -282,7 +291,7 @@ export class Consensus {
         this.#reads.ask(message.id, this.#now());
         return;
       case 'published':
-        this.#maintenance.published(message.snapshot);
+        this.#maintenance.published({ ...message.snapshot, isInStore: message.isInStore === true });
         return;
       case 'piece':
         this.#feed?.pieceRead(message.id, message.answer);
@@ -365,6 +374,9 @@ export class Consensus {
         return;
       case 'held':
         this.#held?.receive(from, decoded.message);
+        return;
+      case 'snapshot':
+        this.#maintenance.told(from, decoded.snapshot);
         return;
     }
   }
@@ -530,8 +542,15 @@ export class Consensus {
     if (message.type === MessageType.snapshot) this.#peers.tellMembers(message.to);
     // The follower's read waits until the commit index reaches it.
     if (message.type === MessageType.readIndexResponse) this.#raft.tellCommit(message.to);
-    const filled = message.type === MessageType.readIndexResponse ? { ...message, timeMs: this.#logTimeMs() } : message;
+    const filled = this.#filled(message);
     this.#options.transport.send(message.to, encodeRaftHead(filled), raftBody(filled));
+  }
+
+  /** Adds to a message what the Raft core does not know. */
+  #filled(message: Message): Message {
+    if (message.type === MessageType.readIndexResponse) return { ...message, timeMs: this.#logTimeMs() };
+    if (message.type !== MessageType.snapshot || this.#raft.hasData(message.to)) return message;
+    return { ...message, reference: encodeLogStart(this.#raft, message.index, message.reference) };
   }
 
   /** Returns the leader's time for judging expiry: never behind the log. */
@@ -548,7 +567,7 @@ export class Consensus {
       Number.isFinite(lease) && lease > 0 ? lease : 0,
       term,
       this.#commit,
-      this.#isAway ? 0 : leader,
+      this.#isAway || !this.#raft.hasData(leader) ? 0 : leader,
       leading && isServing,
     );
   }
@@ -581,7 +600,7 @@ export class Consensus {
   /** Hands committed entries to the engine, as far as its window allows and not beyond a held record. */
   #deliver(): void {
     const to = Math.min(this.#commit, this.#held?.deliverTo ?? Infinity);
-    while (!this.#raft.loading && this.#delivered < to && this.#unappliedBytes < APPLY_WINDOW_BYTES) {
+    while (!this.#raft.loading && this.#delivered < to && this.#unappliedBytes < this.#unappliedBytesMax) {
       const from = this.#delivered + 1;
       const entries = this.#log.look(from, to, COMMITTED_MESSAGE_BYTES_MAX);
       const out: CommittedEntry[] = [];

@@ -34,7 +34,8 @@ export class Departures {
   appended({ index, kind, bytes }: Entry): Iterable<readonly [string, Uint8Array]> {
     const configuration = decodeConfiguration(kind, bytes);
     const gone = configuration === undefined ? this.#gone : goneOf(configuration);
-    if (gone <= this.#gone && decodeIncarnationChange(bytes)?.op !== 'replace') return [];
+    const change = decodeIncarnationChange(bytes);
+    if (gone <= this.#gone && (change?.op !== 'replace' || change.wasLogOnly === true)) return [];
     this.#gone = Math.max(gone, this.#gone);
     this.#index = Math.max(index, this.#index);
     return [[DEPARTURES, new TextEncoder().encode(JSON.stringify([this.#gone, this.#index]))]];

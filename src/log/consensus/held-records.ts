@@ -15,6 +15,7 @@
 //   later one ends it.
 // - A leader decides only once an entry of its own term is committed and every refusal in its log is settled: it then
 //   knows what an earlier leader decided.
+// - Members with the log only apply nothing: they are not asked, and count nowhere above.
 // - A node that holds at an entry gives its engine nothing from that entry on.
 import type { LogBase } from '../../base/log-base.ts';
 import { firstOf, isSamePlace, type LogPlace } from '../../base/log-place.ts';
@@ -83,7 +84,10 @@ interface Report extends LogPlace {
 
 export interface HeldRecordsOptions {
   readonly id: number;
-  readonly raft: Pick<RaftNode, 'role' | 'leader' | 'term' | 'committedInTerm' | 'configuration' | 'propose'>;
+  readonly raft: Pick<
+    RaftNode,
+    'role' | 'leader' | 'term' | 'committedInTerm' | 'configuration' | 'propose' | 'hasData'
+  >;
   readonly marks: ApplyHistory;
   readonly refusals: Refusals;
   readonly clock: Clock;
@@ -194,13 +198,21 @@ export class HeldRecords {
 
   /** Record that ended this node's process and at which it holds. */
   get #ended(): (LogPlace & { readonly mayBeKnown: boolean }) | undefined {
-    const { marks, raft } = this.#options;
+    const { marks } = this.#options;
     const { ended } = marks;
     if (ended === undefined || this.#isRefused(ended)) return undefined;
     const isRetried = ended.index === marks.retriedIndex;
     // A single node has no other member to ask, so it tries twice.
-    const deathsMin = !isRetried && raft.configuration.members.length === 1 ? 2 : 1;
+    const deathsMin = !isRetried && this.#others.length === 0 ? 2 : 1;
     return ended.deaths >= deathsMin ? ended : undefined;
+  }
+
+  /** Other members that apply the log. */
+  get #others(): number[] {
+    const { raft, id } = this.#options;
+    return raft.configuration.members.flatMap((member) =>
+      member.id !== id && raft.hasData(member.id) ? [member.id] : [],
+    );
   }
 
   #update(): void {
@@ -301,8 +313,8 @@ export class HeldRecords {
 
   /** Decides, while this node leads, on the first record at which any member holds. */
   #lead(nowMs: number): void {
-    const { raft, id, refusals } = this.#options;
-    const others = raft.configuration.members.flatMap((member) => (member.id === id ? [] : [member.id]));
+    const { raft, refusals } = this.#options;
+    const others = this.#others;
     for (const reports of [this.#reports, this.#holding]) {
       for (const [from, { atMs }] of reports)
         if (nowMs - atMs > FRESH_MS || !others.includes(from)) reports.delete(from);

@@ -5,17 +5,19 @@
 // `admit`:
 // - removed member: refused, in words that it recognizes (saysRemoved);
 // - build that cannot run the log's machine version: refused;
+// - build that does not know members with the log only, if this is one: refused;
 // - pinned incarnation, or one that an entry in our log names: admitted;
 // - other incarnation that asks to rejoin: admitted, but muted (its votes and acknowledgements don't count) until the
 //   log names it;
 // - other incarnation: refused, with instructions.
-// Entry payload (kind membership): JSON {op: 'pin' | 'replace', node, incarnation}. `replace` counts from its commit.
-// One step is safe because the replaced node is muted: the entry commits without it, so a quorum of the others holds
-// everything that was ever committed (docs/consistency.md).
+// Entry payload (kind membership): JSON {op: 'pin' | 'replace', node, incarnation, wasLogOnly?}. `replace` counts from its
+// commit. One step is safe because the replaced node is muted: the entry commits without it, so a quorum of the others
+// holds everything that was ever committed (docs/consistency.md).
 // A node that was away during a replacement refuses the new incarnation, even as its leader, and after a snapshot it
 // never sees the entry. So peers tell it what their committed membership entries say: when they connect, before they
 // send it a snapshot, and when it asks for a pre-vote (`known`, `attested`).
 import { EntryKind, ENTRY_HEADER_BYTES, entryIndex, makeEntry } from '../../base/entry.ts';
+import { isLogOnly } from '../../base/incarnation.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
@@ -24,7 +26,12 @@ export interface IncarnationChange {
   readonly op: 'pin' | 'replace';
   readonly node: number;
   readonly incarnation: string;
+  /** True if the replaced directory had the log only: no knowledge of applied records is lost with it. */
+  readonly wasLogOnly?: boolean;
 }
+
+/** First machine version whose builds know members with the log only. */
+const LOG_ONLY_SINCE = 6;
 
 export type Admission =
   { readonly admit: true; readonly muted: boolean } | { readonly admit: false; readonly reason: string };
@@ -102,6 +109,12 @@ export class Incarnations {
     return this.#pins.get(node);
   }
 
+  /** Returns true if the member is known to have the log only, and no entry in our log may give it data. */
+  isLogOnly(node: number): boolean {
+    const pin = this.pin(node);
+    return isLogOnly(pin) && isLogOnly(this.logged(node) ?? pin);
+  }
+
   admit(peer: PeerIdentity, logVersion: number): Admission {
     const name = this.#addresses.find(peer.nodeId)?.name ?? `with id ${peer.nodeId}`;
     if (this.#addresses.standing(peer.nodeId) === 'removed') {
@@ -111,6 +124,12 @@ export class Incarnations {
       return {
         admit: false,
         reason: `the log of this cluster needs machine version ${logVersion}, and node ${name} runs ${peer.machineVersion}: upgrade ${name} to the release of the other members`,
+      };
+    }
+    if (isLogOnly(this.#self.incarnation) && peer.machineVersion < LOG_ONLY_SINCE) {
+      return {
+        admit: false,
+        reason: `a member with the log only needs machine version ${LOG_ONLY_SINCE} on all members, and node ${name} runs ${peer.machineVersion}: upgrade ${name}`,
       };
     }
     if (peer.rejoining) return { admit: true, muted: true };
@@ -218,8 +237,8 @@ export function encodeIncarnationChange(change: IncarnationChange): Uint8Array {
 
 export function decodeIncarnationChange(entry: Uint8Array): IncarnationChange | undefined {
   const parsed = JSON.parse(decoder.decode(entry.subarray(ENTRY_HEADER_BYTES))) as Partial<IncarnationChange>;
-  const { op, node, incarnation } = parsed;
+  const { op, node, incarnation, wasLogOnly } = parsed;
   if ((op !== 'pin' && op !== 'replace') || typeof node !== 'number' || typeof incarnation !== 'string')
     return undefined;
-  return { op, node, incarnation };
+  return { op, node, incarnation, ...(wasLogOnly === true ? { wasLogOnly } : {}) };
 }

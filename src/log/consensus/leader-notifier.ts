@@ -1,5 +1,5 @@
-// News for the engine about the leader, each change once. What must hold: a leader that this node can't reach counts as
-// none, so writes wait instead of being refused.
+// News for the engine about the leader, each change once. What must hold: a leader that this node can't reach, or that
+// has no data, counts as none. So writes wait instead of being refused, and no client is sent there.
 import type { ConsensusLink, RaftRole } from '../../base/interfaces/link.ts';
 import type { RaftNode } from '../raft/raft.ts';
 
@@ -29,7 +29,7 @@ export class LeaderNotifier {
     const { id, raft, link, isConnected, isAway } = this.#options;
     const { term, leader } = raft;
     const role = isAway() ? 'follower' : raft.role;
-    const reachable = !isAway() && (leader === id || isConnected(leader)) ? leader : 0;
+    const reachable = !isAway() && (leader === id || isConnected(leader)) && raft.hasData(leader) ? leader : 0;
     const told = this.#told;
     if (told.role === role && told.term === term && told.leader === reachable) return;
     this.#told = { role, term, leader: reachable };

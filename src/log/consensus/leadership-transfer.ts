@@ -30,7 +30,9 @@ export class LeadershipTransfer {
     const isReady = (peer: PeerStatus): boolean => peer.state === 'replicate' && raft.isReady(peer.id);
     const peers = raft
       .status()
-      .peers.filter((peer) => peer.voter && isConnected(peer.id) && !peer.muted && peer.id !== id);
+      .peers.filter(
+        (peer) => peer.voter && isConnected(peer.id) && !peer.muted && peer.id !== id && raft.hasData(peer.id),
+      );
     peers.sort((a, b) => Number(isReady(b)) - Number(isReady(a)) || b.match - a.match);
     return peers[0]?.id ?? 0;
   }
@@ -45,7 +47,10 @@ export class LeadershipTransfer {
     if (raft.role !== 'leader') {
       done('this node is not the leader');
     } else if (target() === 0) {
-      done('no other member is connected');
+      const hasLogOnly = raft.configuration.voters.some((voter) => !raft.hasData(voter));
+      done(`no other member ${hasLogOnly ? 'with data ' : ''}is connected`);
+    } else if (!raft.hasData(target())) {
+      done('that member has the log only, and cannot serve as the leader');
     } else {
       this.#await(
         () => raft.role !== 'leader' || !raft.isReady(id) || raft.isReady(target()),

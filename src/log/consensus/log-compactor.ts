@@ -26,6 +26,8 @@ export interface LogCompactorOptions {
   readonly keepBytesMax: number;
   /** Returns the limit of the log on disk, 0 for none. */
   readonly diskBytesMax: () => number;
+  /** Returns the member with data whose snapshot a member with the log only waits for; 0: none. */
+  readonly laggard?: () => number;
 }
 
 export const LOG_KEEP_BYTES = 64 * MiB;
@@ -109,7 +111,7 @@ export class LogCompactor {
     const { id, has } = this.#need(this.#followers());
     const heldAt = Math.max(Math.min(snapshot, has), log.base.index);
     return {
-      heldBy: has < snapshot ? id : 0,
+      heldBy: has < snapshot ? id : (this.#options.laggard?.() ?? 0),
       heldAt,
       heldEntries: log.lastIndex - heldAt,
       heldBytes: log.behind(heldAt),
@@ -131,7 +133,14 @@ export class LogCompactor {
       lastIndex: log.lastIndex,
       snapshot: this.#published?.index ?? 'none',
     };
-    if (this.#starting.has(id) && has < (this.#published?.index ?? 0)) {
+    const laggard = this.#options.laggard?.() ?? 0;
+    if (laggard !== 0) {
+      logger.warn(
+        { ...fields, member: memberName(laggard) },
+        'the log is growing: a member with data lacks the newest snapshot, and no object store is shared; bring it ' +
+          'back, or remove it',
+      );
+    } else if (this.#starting.has(id) && has < (this.#published?.index ?? 0)) {
       logger.warn(
         { ...fields, follower: memberName(id), has },
         'the log is growing: a follower that is loading a snapshot needs the entries after it',

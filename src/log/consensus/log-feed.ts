@@ -41,6 +41,8 @@ export interface LogFeedOptions {
   readonly leadership: () => { readonly leads: boolean; readonly hasLeader: boolean };
   /** Returns true once nothing may be read or sent any more. */
   readonly isHalted: () => boolean;
+  /** False on a member with the log only: it can't know that an entry can be applied, so it serves no observer. */
+  readonly hasData?: boolean;
 }
 
 interface Fetch {
@@ -70,7 +72,10 @@ export class LogFeedServer {
   /** Registers with the transport, which must not have started yet. */
   start(): void {
     this.#options.observers.observe({
-      admit: () => (this.#options.isHalted() ? 'this node is stopping' : undefined),
+      admit: () => {
+        if (this.#options.hasData === false) return 'this member has the log only';
+        return this.#options.isHalted() ? 'this node is stopping' : undefined;
+      },
       fetch: (observer, from) => {
         this.#fetches.set(observer, { from, askedMs: this.#now(), notBeforeMs: this.#notBeforeMs.get(observer) ?? 0 });
         this.#schedule();

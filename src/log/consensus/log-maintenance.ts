@@ -1,35 +1,57 @@
-// Upkeep of the log: cuts it (log-compactor.ts) and watches its size (log-limit.ts).
+// Upkeep of the log: cuts it (log-compactor.ts) and watches its size (log-limit.ts). Members with data report their
+// snapshots to members with the log only, which cut their logs by these reports (snapshot-holders.ts).
+import { isLogOnly } from '../../base/incarnation.ts';
 import type { LogState } from '../../base/interfaces/link.ts';
+import { quorumOf } from '../raft/membership.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { SnapshotOffer } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
 import { LOG_KEEP_BYTES, LOG_KEEP_BYTES_MAX, LogCompactor } from './log-compactor.ts';
 import { LogLimit } from './log-limit.ts';
+import { encodeSnapshotHead } from './peer-message.ts';
+import { SnapshotHolders, type HeldSnapshot } from './snapshot-holders.ts';
+
+/** Ticks between reports of this node's snapshot: one may get lost, and the receiver forgets them when it restarts. */
+const TICKS_BETWEEN_REPORTS = 10;
 
 export interface LogMaintenanceHost {
   readonly log: CachedLog;
   readonly raft: RaftNode;
   readonly isConnected: (node: number) => boolean;
   readonly memberName: (node: number) => string;
+  /** Writes these values beside the log. */
+  readonly persist: (meta: ReadonlyMap<string, Uint8Array>) => void;
+  /** Returns the last committed entry that consensus has read. */
+  readonly delivered: () => number;
 }
 
 export class LogMaintenance {
   readonly #compactor: LogCompactor;
   readonly #limit: LogLimit;
+  readonly #transport: ConsensusOptions['transport'];
+  readonly #host: LogMaintenanceHost;
+  /** Present on a member with the log only. */
+  readonly #holders: SnapshotHolders | undefined;
+  /** Newest snapshot of this node, if it has data. */
+  #own: HeldSnapshot | undefined;
+  #ticks = 0;
 
-  constructor(
-    options: Pick<ConsensusOptions, 'link' | 'logger' | 'logKeepBytes' | 'logKeepBytesMax' | 'logDiskBytesMax'>,
-    host: LogMaintenanceHost,
-  ) {
-    const { link, logger } = options;
-    const { log, raft, memberName } = host;
+  constructor(options: ConsensusOptions, host: LogMaintenanceHost) {
+    const { link, logger, store } = options;
+    const { log, raft, memberName, persist } = host;
+    this.#transport = options.transport;
+    this.#host = host;
+    const holders = (): number[] =>
+      [...new Set(quorumOf(raft.configuration).flat())].filter((voter) => raft.hasData(voter));
+    this.#holders = isLogOnly(options.incarnation) ? new SnapshotHolders({ store, holders, persist }) : undefined;
     this.#compactor = new LogCompactor({
       ...host,
       logger,
       keepBytes: options.logKeepBytes ?? LOG_KEEP_BYTES,
       keepBytesMax: options.logKeepBytesMax ?? LOG_KEEP_BYTES_MAX,
       diskBytesMax: () => this.#limit.bytesMax,
+      laggard: () => this.#holders?.laggard ?? 0,
     });
     this.#limit = new LogLimit({
       link,
@@ -42,9 +64,38 @@ export class LogMaintenance {
     });
   }
 
-  /** Handles a published snapshot whose record is applied here and which this node has found. */
-  published(offer: SnapshotOffer): void {
-    this.#compactor.published(offer);
+  /** Offers the snapshot that a member with the log only chose before its restart. */
+  start(): void {
+    const { raft } = this.#host;
+    const chosen = this.#holders?.chosen;
+    if (chosen === undefined || raft.entryTerm(chosen.index) !== chosen.term) return;
+    // The commit index on disk may be older than the snapshot.
+    raft.restored({ index: chosen.index, term: chosen.term, timeMs: 0 });
+    raft.offerSnapshot(chosen);
+  }
+
+  /** Handles a published snapshot that this node has found, or after which its log was begun anew. */
+  published(snapshot: HeldSnapshot): void {
+    if (this.#holders === undefined) this.#own = snapshot;
+    else this.#holders.choose(snapshot);
+    this.#compactor.published(snapshot);
+  }
+
+  /** Handles another member's report of its snapshot. */
+  told(from: number, snapshot: HeldSnapshot): void {
+    const delivered = this.#host.delivered();
+    this.#holders?.told(from, snapshot, delivered);
+    const chosen = this.#holders?.chosen;
+    if (chosen !== undefined && chosen.index <= delivered) this.#compactor.published(chosen);
+  }
+
+  #report(): void {
+    const { raft } = this.#host;
+    const own = this.#own;
+    // After a crash this node asks for the entries that its disk lacks, even if it had applied them.
+    if (own === undefined || own.index > raft.persistedIndex) return;
+    for (const { id } of raft.configuration.members)
+      if (!raft.hasData(id)) this.#transport.send(id, encodeSnapshotHead(own), [own.reference]);
   }
 
   /** Handles a snapshot that this node has loaded. */
@@ -63,5 +114,6 @@ export class LogMaintenance {
   tick(): void {
     this.#compactor.tick();
     this.#limit.look();
+    if (++this.#ticks % TICKS_BETWEEN_REPORTS === 0) this.#report();
   }
 }

@@ -13,6 +13,9 @@ import type { ConfigurationChange, PeerStatus } from '../raft/types.ts';
 /** Most members of a cluster. More voters make each write wait for more disks, and the group no safer. */
 export const MEMBERS_MAX = 9;
 
+/** Fewest voters with data beside a member with the log only: it keeps no cluster serving without one of them. */
+export const DATA_VOTERS_MIN = 2;
+
 export interface ChangesOptions {
   readonly id: number;
   readonly raft: RaftNode;
@@ -129,6 +132,17 @@ export class MembershipChanges {
         `without ${name} there would be no majority: of the other members only ` +
         `${live.map((one) => this.#name(one)).join(', ') || 'none'} can be reached`
       );
+    }
+    if (voters.includes(member.id) && raft.hasData(member.id)) {
+      if (!live.some((one) => raft.hasData(one))) return `without ${name} no member with data could be reached`;
+      const hasLogOnly = [...voters, ...learners].some((one) => !raft.hasData(one));
+      const left = change.voters.filter((one) => raft.hasData(one));
+      if (hasLogOnly && left.length < DATA_VOTERS_MIN && isForced !== true) {
+        return (
+          `without ${name} only ${left.map((one) => this.#name(one)).join(', ')} would have the data: add another ` +
+          'member with data first, or force the removal'
+        );
+      }
     }
     const [learner] = change.learners;
     if (learner !== undefined && isForced !== true && this.#spare(change.voters) < this.#spare(voters)) {

@@ -4,6 +4,7 @@
 //
 // What must hold: nothing that a peer says is used before its data directory is pinned on disk (`isPinning`).
 import { least } from '../../base/extremes.ts';
+import { isLogOnly } from '../../base/incarnation.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import {
@@ -21,8 +22,9 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { PeerIdentity, Transport } from '../../base/interfaces/transport.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { Entry } from '../raft/types.ts';
-import { encodeIncarnationChange, Incarnations } from './incarnations.ts';
+import { encodeIncarnationChange, Incarnations, type IncarnationChange } from './incarnations.ts';
 import type { MemberNews } from './member-news.ts';
+import { DATA_VOTERS_MIN } from './membership-changes.ts';
 import { ClockWatch } from './peer-clocks.ts';
 import { encodeMember, encodeSelfReport, type MemberWord, type SelfReport } from './peer-message.ts';
 
@@ -95,10 +97,20 @@ export class PeerAdmission {
     this.clocks = new ClockWatch({ ...options, raft: host.raft });
     this.#incarnations = new Incarnations(options, host.memberNews.addresses, options.store);
     host.raft.setReady(options.id, false);
+    // A member with the log only must not leave elections to members that it has not heard from.
+    if (isLogOnly(options.incarnation))
+      for (const { id } of host.raft.configuration.members) host.raft.setReady(id, false);
   }
 
   isConnected(node: number): boolean {
     return this.#connected.has(node);
+  }
+
+  /** Returns false for a member with the log only. One that this node has never heard of counts as having data. */
+  hasData(node: number): boolean {
+    const present =
+      node === this.#options.id ? this.#incarnations.ownIncarnation : this.#connected.get(node)?.incarnation;
+    return !(present === undefined ? this.#incarnations.isLogOnly(node) : isLogOnly(present));
   }
 
   /** Returns the newest machine version that this member's build runs; 0 while it is not connected. */
@@ -155,6 +167,7 @@ export class PeerAdmission {
           rejoining: this.#rejoining,
           connected: true,
           ready: this.#isReady,
+          hasData: this.hasData(self),
           silentMs: 0,
         };
       const peer = peers.find(({ id: other }) => other === member.id);
@@ -168,6 +181,7 @@ export class PeerAdmission {
         rejoining: (peer?.muted ?? false) || this.#connected.get(member.id)?.rejoining === true,
         connected: this.isConnected(member.id),
         ready: raft.isReady(member.id),
+        hasData: this.hasData(member.id),
         silentMs: this.silentMs(member.id),
       };
     });
@@ -228,7 +242,8 @@ export class PeerAdmission {
     const { id } = this.#options;
     const { voters } = raft.configuration;
     const there = voters.filter((voter) => voter === id || (this.isConnected(voter) && !this.isPinning(voter)));
-    if (least(voters) === id && 2 * there.length > voters.length) raft.campaign();
+    if (least(voters.filter((voter) => this.hasData(voter))) === id && 2 * there.length > voters.length)
+      raft.campaign();
   }
 
   roleChanged(): void {
@@ -248,6 +263,7 @@ export class PeerAdmission {
       id,
       name,
       machineVersion: this.#connected.get(id)?.machineVersion ?? 0,
+      hasData: this.hasData(id),
     }));
     const text = JSON.stringify(others);
     if (text === this.#versionsTold) return;
@@ -288,9 +304,21 @@ export class PeerAdmission {
   /** Returns why this peer is refused. undefined lets it in; `welcome` must follow. */
   refusal(peer: PeerIdentity): string | undefined {
     const admission = this.#incarnations.admit(peer, this.logVersion);
-    if (admission.admit) return undefined;
-    this.logRefusal(peer.nodeId, admission.reason, true);
-    return admission.reason;
+    const reason = admission.admit ? this.#dataLoss(peer) : admission.reason;
+    if (reason !== undefined) this.logRefusal(peer.nodeId, reason, true);
+    return reason;
+  }
+
+  /** Returns why a member that had data may not rejoin with the log only, or undefined. */
+  #dataLoss({ nodeId, incarnation, rejoining }: PeerIdentity): string | undefined {
+    const before = this.#incarnations.pin(nodeId);
+    if (!rejoining || !isLogOnly(incarnation) || before === undefined || isLogOnly(before)) return undefined;
+    const left = this.#host.raft.configuration.voters.filter((id) => id !== nodeId && this.hasData(id));
+    if (left.length >= DATA_VOTERS_MIN) return undefined;
+    return (
+      `node ${this.name(nodeId)} had data and comes back with the log only, which would leave fewer than ` +
+      `${DATA_VOTERS_MIN} members with data: let it rejoin with member-data yes, or remove it with --force and add it again`
+    );
   }
 
   refused(nodeId: number, reason: string): void {
@@ -410,14 +438,15 @@ export class PeerAdmission {
       if (!this.#changesProposed.has(peer.nodeId) || logged !== peer.incarnation) {
         this.#host.raft.mute(peer.nodeId);
         this.#host.raft.resetProgress(peer.nodeId);
-        this.#proposeMembership({ op: 'replace', node: peer.nodeId, incarnation: peer.incarnation });
+        const before = this.#incarnations.isLogOnly(peer.nodeId) ? { wasLogOnly: true } : {};
+        this.#proposeMembership({ op: 'replace', node: peer.nodeId, incarnation: peer.incarnation, ...before });
       }
     } else if (logged === undefined && !this.#changesProposed.has(peer.nodeId)) {
       this.#proposeMembership({ op: 'pin', node: peer.nodeId, incarnation: peer.incarnation });
     }
   }
 
-  #proposeMembership(change: { op: 'pin' | 'replace'; node: number; incarnation: string }): void {
+  #proposeMembership(change: IncarnationChange): void {
     const result = this.#host.raft.propose(encodeIncarnationChange(change), this.#now());
     if (!result.ok) return;
     this.#changesProposed.add(change.node);

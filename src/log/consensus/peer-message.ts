@@ -18,6 +18,8 @@
 //                                next two, only to machine version 4 or later
 //  [12, 2, round, index, record, promises]   the leader asks for the standing
 //  [12, 3, round, index, record, retries]    the leader says that the entry is to be applied
+//  [13, index, term, isInStore]  newest snapshot from which the sender could start (snapshot-holders.ts); body: one part,
+//                                its reference; only to members with the log only
 import { Packr } from 'msgpackr';
 import { copyBytes } from '../../base/bytes.ts';
 import { isCount } from '../../base/checks.ts';
@@ -30,6 +32,7 @@ import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';
 import { isStanding, type HeldMessage } from './held-records.ts';
+import type { HeldSnapshot } from './snapshot-holders.ts';
 
 export type PeerMessage =
   | { readonly kind: 'raft'; readonly message: Message }
@@ -44,6 +47,7 @@ export type PeerMessage =
   | { readonly kind: 'engine'; readonly message: ConsensusMessage }
   | { readonly kind: 'configuration'; readonly at: ConfigurationAt }
   | { readonly kind: 'held'; readonly message: HeldMessage }
+  | { readonly kind: 'snapshot'; readonly snapshot: HeldSnapshot }
   | SelfReport
   | MemberWord;
 
@@ -106,6 +110,10 @@ export function encodeMember(node: number, incarnation: string, index: number): 
 
 export function encodeSelfReport(wallMs: number, isReady: boolean): Uint8Array {
   return packr.pack([10, wallMs, isReady]);
+}
+
+export function encodeSnapshotHead({ index, term, isInStore }: HeldSnapshot): Uint8Array {
+  return packr.pack([13, index, term, isInStore]);
 }
 
 export function encodeHeld(message: HeldMessage): Uint8Array {
@@ -181,6 +189,13 @@ export function decodePeerMessage(
       const message = decodeHeld(list);
       return message === undefined ? 'held-record message is malformed' : { kind: 'held', message };
     }
+    case 13: {
+      const [, index, term, isInStore] = list;
+      const [reference] = body;
+      if (!isCount(index) || !isCount(term) || typeof isInStore !== 'boolean' || reference === undefined)
+        return 'snapshot message is malformed';
+      return { kind: 'snapshot', snapshot: { index, term, isInStore, reference: copyBytes(reference) } };
+    }
     case 11:
       return body.length === 1
         ? { kind: 'engine', message: { type: 'from-engine', from, payload: body[0]! } }
@@ -190,7 +205,8 @@ export function decodePeerMessage(
   }
 }
 
-function parsedJson(text: unknown): unknown {
+/** Returns undefined for anything but a JSON text. */
+export function parsedJson(text: unknown): unknown {
   try {
     return typeof text === 'string' ? JSON.parse(text) : undefined;
   } catch {

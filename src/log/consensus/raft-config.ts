@@ -1,6 +1,7 @@
 // Configuration of the Raft core: the driver's options, the limits, and the configurations in the log store.
 import { configurationsOf, type Configuration, type ConfigurationAt } from '../../base/configuration.ts';
 import { OperationalError } from '../../base/errors.ts';
+import { isLogOnly } from '../../base/incarnation.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import {
   APPEND_MESSAGE_BYTES_MAX,
@@ -14,7 +15,7 @@ import type { ConsensusOptions } from './consensus-options.ts';
 import { replayBase } from './held-records.ts';
 import { CONFIGURATIONS } from './member-news.ts';
 
-export function raftConfig(options: ConsensusOptions, log: CachedLog): RaftConfig {
+export function raftConfig(options: ConsensusOptions, log: CachedLog, hasData: (id: number) => boolean): RaftConfig {
   const { id, store, electionTicks, heartbeatTicks, tickMs, leaseDriftMs, readConsistency, rejoining, random } =
     options;
   return {
@@ -33,7 +34,8 @@ export function raftConfig(options: ConsensusOptions, log: CachedLog): RaftConfi
     holdsCommit: true,
     restarted: store.hardState.term > 0 || store.lastIndex > 0,
     rejoining,
-    loading: replayBase(options.marks, store) > 0,
+    loading: !isLogOnly(options.incarnation) && replayBase(options.marks, store) > 0,
+    hasData,
     random,
   };
 }

@@ -17,6 +17,7 @@ import * as crypto from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { OperationalError, errorText } from '../../base/errors.ts';
+import { incarnationFrom, isLogOnly } from '../../base/incarnation.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import { syncPath } from '../../platform/fsync.ts';
 import { lockDirectory } from './directory-lock.ts';
@@ -42,6 +43,8 @@ export type DataDirInit = Pick<
   'clusterId' | 'nodeName' | 'nodeId' | 'members' | 'bootstrap' | 'joined'
 > & {
   readonly incarnation?: string;
+  /** False for a member with the log only; the directory keeps that for life. */
+  readonly hasData?: boolean;
   /** Last entry of the snapshot in restore/, after which the log begins. */
   readonly logBase?: LogBase;
 };
@@ -51,7 +54,9 @@ export type DataDirPatch = Partial<Pick<DataDirIdentity, 'members' | 'joined' | 
 /** Step before which a callback runs; a test throws there to simulate a crash. */
 export type DataDirStep = 'identity' | 'move' | 'create' | 'done';
 
-const makeIncarnation = (): string => crypto.randomBytes(16).toString('hex');
+const makeIncarnation = (hasData: boolean): string => incarnationFrom(crypto.randomBytes(16).toString('hex'), hasData);
+
+const nextIncarnation = ({ incarnation }: DataDirIdentity): string => makeIncarnation(!isLogOnly(incarnation));
 
 /** Creates `path` and its parents, and makes their directory entries durable. */
 function makeDirectory(path: string): void {
@@ -69,7 +74,7 @@ export function initDataDir(dir: string, init: DataDirInit): DataDirIdentity {
     clusterId: init.clusterId,
     nodeName: init.nodeName,
     nodeId: init.nodeId,
-    incarnation: init.incarnation ?? makeIncarnation(),
+    incarnation: init.incarnation ?? makeIncarnation(init.hasData ?? true),
     members: init.members,
     ...(init.joined === true ? { joined: true } : {}),
     rejoining: null,
@@ -141,18 +146,27 @@ export class DataDir {
 export interface ExpectedOwner {
   readonly nodeName?: string;
   readonly clusterId?: string;
+  /** Value of the directive member-data. */
+  readonly hasData?: boolean;
 }
 
-/** Returns the error if the directory belongs to another node or cluster. */
+/** Returns the error if the directory belongs to another node or cluster, or to the other kind of member. */
 export function otherOwner(
   dir: string,
   identity: DataDirIdentity,
-  { nodeName, clusterId }: ExpectedOwner,
+  { nodeName, clusterId, hasData }: ExpectedOwner,
 ): string | undefined {
   if (nodeName !== undefined && nodeName !== identity.nodeName)
     return `${dir} belongs to node ${identity.nodeName}, not ${nodeName}; check the path in the configuration`;
   if (clusterId !== undefined && clusterId !== identity.clusterId)
     return `${dir} belongs to cluster ${identity.clusterId}, not ${clusterId}; check the path in the configuration`;
+  if (hasData === isLogOnly(identity.incarnation)) {
+    const made = hasData ? 'no' : 'yes';
+    return (
+      `${dir} was made with member-data ${made}, which cannot change in place; set member-data ${made}, or let the ` +
+      'node rejoin: while the other members run, empty the directory and run holdfast init --rejoin yes'
+    );
+  }
   return undefined;
 }
 
@@ -195,7 +209,12 @@ export function setDamagedLogAside(
   for (let n = 2; fs.existsSync(join(dataDir.path, settingAside)); n++) settingAside = `${base}-${n}`;
   before('identity');
   const { logIncarnation: _, ...identity } = dataDir.identity;
-  dataDir.replaceIdentity({ ...identity, incarnation: makeIncarnation(), rejoining: { since, reason }, settingAside });
+  dataDir.replaceIdentity({
+    ...identity,
+    incarnation: nextIncarnation(identity),
+    rejoining: { since, reason },
+    settingAside,
+  });
   finishSettingAside(dataDir, before);
 }
 
@@ -205,7 +224,7 @@ export function setDamagedLogAside(
  */
 export function rejoinWithLog(dataDir: DataDir, reason: string): string {
   const { identity } = dataDir;
-  const incarnation = makeIncarnation();
+  const incarnation = nextIncarnation(identity);
   const rejoining = { since: new Date().toISOString(), reason };
   dataDir.replaceIdentity({ ...identity, incarnation, logIncarnation: logIdentityOf(identity).incarnation, rejoining });
   return incarnation;

@@ -57,6 +57,8 @@ export class RaftCore {
   readonly unready = new Set<NodeId>();
   /** Election timeouts that this node, not being ready, has let pass for others. */
   timeoutsLeft = 0;
+  /** Members that are not expected to win an election: the last leader, and candidates refused since for their logs. */
+  readonly unlikely = new Set<NodeId>();
 
   /**
    * Ticks since the role began, a leader was heard or a vote was given; on a leader, since the last check of the
@@ -143,6 +145,10 @@ export class RaftCore {
     return this.configurations.isVoter(id);
   }
 
+  hasData(id: NodeId): boolean {
+    return this.config.hasData?.(id) ?? true;
+  }
+
   /** Appends entries, replacing everything from the first of them on. Configurations are in force at once. */
   append(entries: readonly Entry[]): void {
     this.log.append(entries);
@@ -183,6 +189,10 @@ export class RaftCore {
   setLeader(leader: NodeId): void {
     if (leader === this.leader) return;
     this.leader = leader;
+    if (leader !== 0) {
+      this.unlikely.clear();
+      this.unlikely.add(leader);
+    }
     for (const context of this.forwarded.takeAll()) this.readFailures.push(context);
   }
 

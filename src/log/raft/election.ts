@@ -2,11 +2,18 @@
 import type { RaftCore } from './core.ts';
 import { voteResult } from './quorum.ts';
 import { becomeLeader } from './replication.ts';
-import type { Message } from './types.ts';
+import type { Message, NodeId } from './types.ts';
 import { MessageType } from './types.ts';
 
 /** Election timeouts that a node which is not ready lets pass for ready ones. */
 const TIMEOUTS_LEFT_MAX = 2;
+/** Election timeouts that a member with the log only lets pass: members with data come first, ready or not. */
+const LOG_ONLY_TIMEOUTS_LEFT_MAX = 6;
+
+function timeoutsLeftMax(core: RaftCore): number {
+  if (!core.hasData(core.id)) return LOG_ONLY_TIMEOUTS_LEFT_MAX;
+  return core.unready.has(core.id) ? TIMEOUTS_LEFT_MAX : 0;
+}
 
 export function tickElection(core: RaftCore): void {
   core.electionElapsed++;
@@ -14,7 +21,7 @@ export function tickElection(core: RaftCore): void {
   if (core.ticksSinceLeader < core.config.electionTicks) core.ticksSinceLeader++;
   if (core.electionElapsed < core.electionTimeout) return;
   core.electionElapsed = 0;
-  if (core.unready.has(core.id) && core.timeoutsLeft < TIMEOUTS_LEFT_MAX) core.timeoutsLeft++;
+  if (core.timeoutsLeft < timeoutsLeftMax(core)) core.timeoutsLeft++;
   else campaign(core, false);
 }
 
@@ -73,8 +80,7 @@ export function handleVoteRequest(core: RaftCore, m: Message): void {
   const free = core.vote === m.from || (core.vote === 0 && core.leader === 0) || (isPreVote && m.term > core.term);
   const isUpToDate = core.log.isUpToDate(m.index, m.logTerm);
   const granted = m.term >= core.term && free && isUpToDate;
-  // Letting timeouts pass for a candidate that lacks entries would be in vain.
-  if (!isUpToDate) core.timeoutsLeft = TIMEOUTS_LEFT_MAX;
+  if (!isUpToDate) stopWaitingFor(core, m.from);
   const response = isPreVote ? MessageType.preVoteResponse : MessageType.voteResponse;
   if (!granted) {
     core.send(response, m.from, { reject: true });
@@ -84,6 +90,21 @@ export function handleVoteRequest(core: RaftCore, m: Message): void {
   if (isPreVote) return;
   core.electionElapsed = 0;
   core.vote = m.from;
+}
+
+/**
+ * Lets no more timeouts pass for a candidate that lacks entries. A member with the log only campaigns at its next tick,
+ * once no member with data is left that could win.
+ */
+function stopWaitingFor(core: RaftCore, candidate: NodeId): void {
+  if (core.hasData(core.id)) {
+    core.timeoutsLeft = TIMEOUTS_LEFT_MAX;
+    return;
+  }
+  core.unlikely.add(candidate);
+  if (core.others.some((id) => core.isVoter(id) && !core.unready.has(id) && !core.unlikely.has(id))) return;
+  core.timeoutsLeft = LOG_ONLY_TIMEOUTS_LEFT_MAX;
+  core.electionElapsed = core.electionTimeout;
 }
 
 export function handleVoteResponse(core: RaftCore, m: Message): void {

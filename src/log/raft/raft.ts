@@ -16,6 +16,7 @@
 // - Numbers of rounds and reads replace etcd's opaque contexts.
 // - A configuration is in force from its append on, as in the thesis (etcd: from its application), and the leader
 //   always ends a joint one at once.
+// - A member with the log only campaigns last, and hands over as soon as it can (election.ts, transfer.ts).
 import { assert } from '../../base/assert.ts';
 import type { Configuration, ConfigurationAt } from '../../base/configuration.ts';
 import { ENTRY_HEADER_BYTES } from '../../base/entry.ts';
@@ -264,6 +265,11 @@ export class RaftNode {
 
   isReady(id: NodeId): boolean {
     return !this.#core.unready.has(id);
+  }
+
+  /** Returns false for a member with the log only. */
+  hasData(id: NodeId): boolean {
+    return this.#core.hasData(id);
   }
 
   /**

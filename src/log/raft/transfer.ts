@@ -1,17 +1,23 @@
 // Leadership transfer (Raft thesis 3.10): bring the target up to date, then tell it to campaign at once. Ready members
 // are better targets than those that could not serve clients yet.
 //
-// What must hold: a leader that has not been ready in its term hands over once another member is.
+// What must hold:
+// - A leader that has not been ready in its term hands over once another member is.
+// - A member with the log only is never a target. As leader it hands over once a voter with data has its whole log.
 import type { RaftCore } from './core.ts';
 import type { Leadership } from './leadership.ts';
 import type { NodeId } from './types.ts';
 import { MessageType } from './types.ts';
 
+/** Election timeouts after which a leader with the log only gives up if it can send entries to no voter with data. */
+const FRUITLESS_ELECTIONS = 10;
+
 /**
- * Replaces any other transfer under way. Returns false when `to` can't take over: a learner, or a voter on its way out.
+ * Replaces any other transfer under way. Returns false when `to` can't take over: a learner, a voter on its way out, or
+ * a member without data.
  */
 export function beginTransfer(core: RaftCore, leadership: Leadership, to: NodeId): boolean {
-  if (!leadership.progress.has(to) || core.isMuted(to)) return false;
+  if (!leadership.progress.has(to) || core.isMuted(to) || !core.hasData(to)) return false;
   if (!core.configurations.current.configuration.voters.includes(to)) return false;
   if (leadership.transferee === to) return true;
   leadership.transferee = to;
@@ -31,17 +37,20 @@ export function handOverWhenReady(core: RaftCore, leadership: Leadership): void 
   core.send(MessageType.timeoutNow, to);
 }
 
-/**
- * Returns the best next leader among the voters that have the log up to `indexMin`: ready ones first, then the longest
- * log. 0: there is none.
- */
+/** Returns the best next leader among the voters that have the log up to `indexMin`; 0: there is none. */
 export function bestSuccessor(core: RaftCore, leadership: Leadership, indexMin: number): NodeId {
+  return successorsOf(core, leadership, indexMin)[0] ?? 0;
+}
+
+/** Returns the voters with data that have the log up to `indexMin`: ready ones first, then the longest log. */
+function successorsOf(core: RaftCore, leadership: Leadership, indexMin: number): NodeId[] {
   const successors = core.configurations.current.configuration.voters.flatMap((id) => {
     const match = leadership.progress.get(id)?.match ?? -1;
-    return match < indexMin || core.isMuted(id) ? [] : [{ id, match, isReady: isReady(core, leadership, id) }];
+    if (match < indexMin || core.isMuted(id) || !core.hasData(id)) return [];
+    return [{ id, match, isReady: isReady(core, leadership, id) }];
   });
   successors.sort((a, b) => Number(b.isReady) - Number(a.isReady) || b.match - a.match);
-  return successors[0]?.id ?? 0;
+  return successors.map(({ id }) => id);
 }
 
 /** Returns true if the member could serve clients as soon as it led: it has its state and keeps up with the log. */
@@ -54,6 +63,7 @@ export function isReady(core: RaftCore, leadership: Leadership, id: NodeId): boo
  * since proposals are refused meanwhile and this node may become ready itself.
  */
 export function tickReadiness(core: RaftCore, leadership: Leadership): void {
+  if (!core.hasData(core.id)) return;
   if (!core.unready.has(core.id)) leadership.wasReady = true;
   if (leadership.wasReady || leadership.transferee !== 0) return;
   leadership.unreadyTicks++;
@@ -61,6 +71,20 @@ export function tickReadiness(core: RaftCore, leadership: Leadership): void {
   leadership.unreadyTicks = 0;
   const successor = bestSuccessor(core, leadership, 0);
   if (successor !== 0 && isReady(core, leadership, successor)) beginTransfer(core, leadership, successor);
+}
+
+/**
+ * Hands over as a leader with the log only. Successors take turns, since one that still loads its data ignores the
+ * request. Returns false when this leader should step down: another one may have older entries that a voter needs.
+ */
+export function tickLogOnly(core: RaftCore, leadership: Leadership): boolean {
+  if (core.hasData(core.id) || leadership.transferee !== 0) return true;
+  const successors = successorsOf(core, leadership, core.log.lastIndex);
+  const successor = successors[leadership.handovers % successors.length];
+  if (successor !== undefined && beginTransfer(core, leadership, successor)) leadership.handovers++;
+  const isFeeding = successorsOf(core, leadership, 0).some((id) => leadership.progress.get(id)?.state === 'replicate');
+  leadership.unreadyTicks = isFeeding ? 0 : leadership.unreadyTicks + 1;
+  return leadership.unreadyTicks < FRUITLESS_ELECTIONS * core.config.electionTicks;
 }
 
 /** Gives up a transfer that takes longer than an election timeout. */

@@ -21,7 +21,7 @@ import {
 } from './directives.ts';
 import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
 import { logDiskBytesOn, relationMistakes } from './relations.ts';
-import { firstRulesOf, type GivenUser, readUserFile, readUsers } from './user-lines.ts';
+import type { GivenUser } from './user-lines.ts';
 
 /** File access for the server. `read` and `replace` throw the system's errors. */
 export interface ConfigFiles {
@@ -330,8 +330,20 @@ function commandLineDirectives(args: readonly string[], mistakes: string[]): str
   return directives;
 }
 
-/** Throws OperationalError CONFIG with all mistakes, one a line. */
-export function loadConfig(files: ConfigFiles, file: string | undefined, args: readonly string[]): LoadedConfig {
+/** Returns the users as lines for the log, and adds their mistakes to `mistakes`. */
+export type UsersReader = (read: {
+  readonly values: Readonly<ConfigValues>;
+  readonly users: readonly GivenUser[];
+  readonly mistakes: string[];
+}) => readonly string[];
+
+/** Reads the configuration as loadConfig does (load-config.ts), but leaves the users to the caller. */
+export function readConfig(
+  files: ConfigFiles,
+  file: string | undefined,
+  args: readonly string[],
+  usersOf: UsersReader,
+): LoadedConfig {
   const loader = new Loader(files);
   const path = file === undefined ? undefined : files.resolve('', file);
   if (path !== undefined) loader.readFile(path, 'command line', []);
@@ -339,7 +351,7 @@ export function loadConfig(files: ConfigFiles, file: string | undefined, args: r
     if (name.toLowerCase() === 'include') loader.include(words, '', 'command line', []);
     else loader.set(name, words, 'command line', { kind: 'command line' }, false);
   }
-  const users = usersOf(loader, files);
+  const users = usersOf(loader);
   if (loader.values.shard !== '' && !loader.sources.has('cluster-enabled')) loader.values['cluster-enabled'] = true;
   const diskBytes = loader.sources.has('log-disk-bytes-max')
     ? undefined
@@ -353,21 +365,6 @@ export function loadConfig(files: ConfigFiles, file: string | undefined, args: r
   }
   failWith(loader.mistakes);
   return { values: loader.values, sources: loader.sources, file: path, passedOver: [...loader.passedOver], users };
-}
-
-function usersOf({ mistakes, users, values }: Loader, files: ConfigFiles): readonly string[] {
-  const { aclfile } = values;
-  if (aclfile !== '' && users.length > 0)
-    mistakes.push(`${users[0]!.where}: user: users must be defined here or in the aclfile, not in both`);
-  const firstRules = firstRulesOf(values);
-  try {
-    const read = aclfile === '' ? readUsers(users, firstRules) : readUserFile(aclfile, files.read(aclfile), firstRules);
-    for (const mistake of read.mistakes) mistakes.push(mistake);
-    return read.lines;
-  } catch (thrown) {
-    mistakes.push(`aclfile: ${aclfile}: ${errorText(thrown)}`);
-    return [];
-  }
 }
 
 function failWith(mistakes: readonly string[]): void {

@@ -19,6 +19,7 @@ import { changesDirectives } from './changes-directives.ts';
 import * as kinds from './config-kinds.ts';
 import type { BufferLimits, Directive, Peer } from './config-kinds.ts';
 import { memcachedDirectives } from './memcached-directives.ts';
+import { memberDirectives } from './member-directives.ts';
 import { shardDirectives } from './shard-directives.ts';
 import { shutdownDirectives } from './shutdown-directives.ts';
 import { tlsDirectives } from './tls-directives.ts';
@@ -553,6 +554,7 @@ const cluster = {
     sensitive: true,
     docs: 'Secret with which the nodes authenticate each other. The same on every node.',
   }),
+  ...memberDirectives,
   'read-consistency': oneOf('lease', ['lease', 'quorum'], {
     group: 'cluster',
     docs:

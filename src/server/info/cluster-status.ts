@@ -66,11 +66,11 @@ export class ClusterStatus {
     return this.#members.find((member) => member.id === id);
   }
 
-  /** Returns the other members, the leader first. */
+  /** Returns the other members with data, the leader first. */
   get others(): MemberAddress[] {
     const { engine, options } = this.#server;
     return this.#members
-      .filter(({ id }) => id !== options.nodeId)
+      .filter(({ id }) => id !== options.nodeId && !this.#states.some((state) => state.id === id && !state.hasData))
       .sort((a, b) => Number(b.id === engine.leader) - Number(a.id === engine.leader));
   }
 
@@ -102,6 +102,7 @@ export class ClusterStatus {
           rejoining: state?.rejoining ?? false,
           connected: state?.connected ?? false,
           lagMs: state?.silentMs ?? -1,
+          hasData: state?.hasData ?? true,
         };
       }),
     };

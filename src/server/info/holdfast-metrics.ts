@@ -1,7 +1,7 @@
 // Writes the metrics that only Holdfast has: Raft, the log, snapshots, the archive, and where time is spent. Names and
 // units follow Prometheus's conventions.
 import { GiB } from '../../base/limits.ts';
-import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
+import { writeBuildInfo, writeConsensusMetrics } from './consensus-metrics.ts';
 import type { InfoSource } from './info-source.ts';
 import type { CommandLatency, MetricsSource } from './metrics-source.ts';
 import { histogramSamples, type MetricsText, type Sample } from './metrics-text.ts';
@@ -14,9 +14,12 @@ const flag = (value: boolean): number => (value ? 1 : 0);
 export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): void {
   const { info, busySeconds, notReady } = source;
   const { server, memory, stats } = info;
-  text.family('holdfast_build_info', 'gauge', 'Versions of the running build', [
-    { labels: { version: server.holdfastVersion, node_version: server.nodeVersion, node: info.raft.nodeId }, value: 1 },
-  ]);
+  const { raft, persistence } = info;
+  writeBuildInfo(
+    text,
+    { version: server.holdfastVersion, node_version: server.nodeVersion, node: raft.nodeId },
+    server.tls,
+  );
   text.one('holdfast_ready', 'gauge', '1 if this node serves reads and writes', flag(notReady === undefined));
   text.one(
     'holdfast_engine_busy_seconds_total',
@@ -34,14 +37,16 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
     { labels: { thread: 'engine' }, value: stats.engineStallMsMax / 1000 },
     { labels: { thread: 'consensus' }, value: stats.consensusStallMsMax / 1000 },
   ]);
-  text.one(
-    'holdfast_tls_certificate_left_seconds',
-    'gauge',
-    'Time until the TLS certificate of the client port expires',
-    server.tls?.expiresInSeconds,
-  );
+  writeConsensusMetrics(text, {
+    ...raft,
+    knowsLeader: raft.leaderId !== '',
+    rejoining: raft.rejoining.length,
+    hasData: true,
+    isLogWritable: persistence.logWritable,
+    log: persistence.log,
+  });
   writeRaft(text, info);
-  writeLog(text, info);
+  writeSnapshots(text, info);
   text.family(
     'holdfast_write_duration_seconds',
     'summary',
@@ -57,10 +62,6 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
 }
 
 function writeRaft(text: MetricsText, { raft }: InfoSource): void {
-  text.one('holdfast_raft_leader', 'gauge', '1 if this node is the leader', flag(raft.state === 'leader'));
-  text.one('holdfast_raft_leader_known', 'gauge', '1 if this node knows the leader', flag(raft.leaderId !== ''));
-  text.one('holdfast_raft_term', 'gauge', 'Raft term; it rises with each election', raft.term);
-  text.one('holdfast_raft_commit_index', 'gauge', 'Index of the last committed log entry', raft.commitIndex);
   text.one(
     'holdfast_raft_applied_index',
     'gauge',
@@ -72,16 +73,6 @@ function writeRaft(text: MetricsText, { raft }: InfoSource): void {
     'gauge',
     'Log entries that are committed but not yet applied on this node',
     Math.max(0, raft.commitIndex - raft.appliedIndex),
-  );
-  text.family('holdfast_raft_members', 'gauge', 'Members, by role', [
-    { labels: { role: 'voter' }, value: raft.voters },
-    { labels: { role: 'learner' }, value: raft.learners },
-  ]);
-  text.one(
-    'holdfast_raft_members_rejoining',
-    'gauge',
-    'Members that lost their log and have not rejoined yet',
-    raft.rejoining.length,
   );
   text.one(
     'holdfast_clock_ahead_seconds',
@@ -104,19 +95,9 @@ function writeRaft(text: MetricsText, { raft }: InfoSource): void {
   text.one('holdfast_once_ids', 'gauge', 'Ids that HOLDFAST ONCE remembers', raft.once.count);
   text.one('holdfast_once_bytes', 'gauge', 'Bytes of those ids that count towards once-bytes-max', raft.once.bytes);
   text.one('holdfast_machine_version', 'gauge', 'Machine version of the log', raft.machineVersion);
-  text.one('holdfast_machine_version_max', 'gauge', 'Highest machine version that this build can run', MACHINE_VERSION);
 }
 
-function writeLog(text: MetricsText, { persistence: { log, logWritable, snapshots }, server }: InfoSource): void {
-  text.one('holdfast_log_writable', 'gauge', "1 if this node's log can be written", flag(logWritable));
-  text.one('holdfast_log_bytes', 'gauge', "Size of this node's log on disk", log.bytes);
-  text.one('holdfast_log_limit_bytes', 'gauge', 'log-disk-bytes-max; 0: no limit', log.bytesMax);
-  text.one(
-    'holdfast_log_full',
-    'gauge',
-    '1 if the log is at its limit: as leader this node refuses writes',
-    flag(log.isFull),
-  );
+function writeSnapshots(text: MetricsText, { persistence: { snapshots }, server }: InfoSource): void {
   text.one(
     'holdfast_snapshot_index',
     'gauge',

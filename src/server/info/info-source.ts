@@ -156,6 +156,10 @@ export interface InfoRaft {
   readonly replicas: readonly InfoReplica[];
   /** Members that lost their log or a part of it and have not rejoined yet. */
   readonly rejoining: readonly string[];
+  /** Number of members that this node reaches, itself included. */
+  readonly connected: number;
+  /** Names of the members with the log only. */
+  readonly logOnly: readonly string[];
 }
 
 export interface InfoCommandStat {
@@ -349,7 +353,7 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
     once: engine.machine.once.ids,
     waitsFor: engine.logVersion.waitsFor().map(({ name }) => name),
     replicas: raft.members
-      .filter((member) => member.name !== raft.nodeName)
+      .filter((member) => member.name !== raft.nodeName && member.hasData)
       .map((m) => ({
         host: m.host,
         port: m.clientPort,
@@ -358,6 +362,8 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
         matchIndex: m.matchIndex,
         lagMs: m.lagMs,
       })),
+    connected: raft.members.filter((m) => m.connected || m.name === raft.nodeName).length,
+    logOnly: raft.members.filter((m) => !m.hasData).map((m) => m.name),
     rejoining: raft.members.filter((m) => m.rejoining).map((m) => m.name),
   };
 }

@@ -51,6 +51,7 @@ function serverSection({ server }: InfoSource): Field[] {
     ['io_threads_active', server.ioThreads > 1 ? 1 : 0],
     ['holdfast_version', server.holdfastVersion],
     ['node_version', server.nodeVersion],
+    ['member_data', 'yes'],
     ...tlsFields(server),
   ];
 }
@@ -294,8 +295,10 @@ function raftSection({ raft }: InfoSource): Field[] {
     ['raft_log_bytes', raft.log.bytes],
     ['raft_voters', raft.voters],
     ['raft_learners', raft.learners],
+    ['raft_members_connected', raft.connected],
     ['raft_members_changing', raft.changing ? 1 : 0],
     ['raft_members_rejoining', raft.rejoining.map(safeName).join(',')],
+    ['raft_members_log_only', raft.logOnly.map(safeName).join(',')],
     ['raft_held_at', raft.held.at === undefined ? '' : `${raft.held.at.index} ${raft.held.at.record}`],
     ['raft_held_command', safeName(raft.heldCommand)],
     ['raft_held_reason', raft.held.reason],

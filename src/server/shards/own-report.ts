@@ -15,7 +15,7 @@ export function ownSlots({ engine, options }: Host): readonly SlotRange[] {
   return values.shard === '' ? ALL_SLOTS : values['shard-slots'];
 }
 
-/** `ownPort` stands for a client port that the system chose. */
+/** Leaves out members with the log only, which take no clients. `ownPort` stands for a client port that the system chose. */
 export function ownReport(server: Host, members: readonly GroupMember[], ownPort = 0): ShardReport {
   const { engine, options } = server;
   const { values } = options.config;
@@ -27,14 +27,16 @@ export function ownReport(server: Host, members: readonly GroupMember[], ownPort
     leader: engine.leader,
     term: engine.term,
     index: machine.appliedIndex,
-    members: members.map((member) => {
-      const { id, name, host, role, clientPort, peerPort, matchIndex, connected, rejoining } = member;
-      const port = clientPort === 0 && id === options.nodeId ? ownPort : clientPort;
-      const tlsPort = tlsPortOf(values, port);
-      const plainPort = values.port === 0 && tlsPort > 0 ? 0 : port;
-      const health = !connected ? 'fail' : role === 'voter' && !rejoining ? 'online' : 'loading';
-      return { id, name, host, role, plainPort, tlsPort, peerPort, matchIndex, health, silentMs: member.lagMs };
-    }),
+    members: members
+      .filter(({ hasData }) => hasData)
+      .map((member) => {
+        const { id, name, host, role, clientPort, peerPort, matchIndex, connected, rejoining } = member;
+        const port = clientPort === 0 && id === options.nodeId ? ownPort : clientPort;
+        const tlsPort = tlsPortOf(values, port);
+        const plainPort = values.port === 0 && tlsPort > 0 ? 0 : port;
+        const health = !connected ? 'fail' : role === 'voter' && !rejoining ? 'online' : 'loading';
+        return { id, name, host, role, plainPort, tlsPort, peerPort, matchIndex, health, silentMs: member.lagMs };
+      }),
     slots: ownSlots(server),
     keys: machine.bootstrapped ? machine.keyspace.database(0).size : 0,
     usedBytes: machine.bootstrapped ? machine.keyspace.usedBytes : 0,

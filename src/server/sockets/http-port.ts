@@ -38,6 +38,13 @@ export interface HttpPortOptions {
 }
 
 const TEXT = 'text/plain; charset=utf-8';
+export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
+
+export const textPage = (status: HttpPage['status'], line: string): HttpPage => ({
+  status,
+  type: TEXT,
+  body: `${line}\n`,
+});
 
 export class HttpPort {
   readonly #options: HttpPortOptions;

@@ -58,6 +58,11 @@ export class GivenSnapshots {
     return snapshot;
   }
 
+  isInStore({ reference }: SnapshotReference): boolean {
+    const given = this.#known.get(decodeReference(reference)?.sha256 ?? '');
+    return given !== undefined && 'store' in given.place;
+  }
+
   /** Rejects if the place lacks bytes that it should have. */
   async piece({ manifestKey, manifestSha256, part, from, bytesMax }: PieceRequest): Promise<PieceAnswer> {
     if (manifestKey === NEWEST_SNAPSHOT.manifestKey) return this.#newest();

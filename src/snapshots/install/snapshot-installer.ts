@@ -163,7 +163,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     this.#named(snapshot).then(done, (thrown: unknown) => done(errorText(thrown)));
   }
 
-  confirm(wanted: () => SnapshotReference, done: (found: SnapshotReference) => void): void {
+  confirm(wanted: () => SnapshotReference, done: (found: SnapshotReference, isInStore: boolean) => void): void {
     const { openStore, logger, clock } = this.#options;
     if (openStore === undefined && !this.#fetched.canFetch) {
       // Only a warning, since peers may be added.
@@ -177,7 +177,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       const snapshot = wanted();
       const reason = await this.#missing(snapshot, failures);
       if (reason === undefined) {
-        done(snapshot);
+        done(snapshot, this.#options.isOwnStore !== true && this.#given.isInStore(snapshot));
         return;
       }
       const seconds = backoffMs(failures) / 1000;

@@ -114,6 +114,10 @@ class GroupRaft {
     return this.#group.term;
   }
 
+  hasData(id: number): boolean {
+    return !this.#group.logOnly.includes(id);
+  }
+
   propose(bytes: Uint8Array): ReturnType<Group['propose']> {
     return this.#group.propose(bytes);
   }
@@ -135,7 +139,10 @@ export class Group {
   readonly members: readonly Member[];
   readonly #configuration: Configuration;
 
-  constructor(count: number) {
+  readonly logOnly: readonly number[];
+
+  constructor(count: number, logOnly: readonly number[] = []) {
+    this.logOnly = logOnly;
     const ids = Array.from({ length: count }, (_, i) => i + 1);
     this.#configuration = initialConfiguration(
       ids.map((id) => ({ id, name: `n${id}`, host: 'h', peerPort: id, clientPort: id })),

@@ -249,3 +249,31 @@ test('a refusal that the log loses again refuses nothing', () => {
   // Its promise still holds, until the next leader decides.
   expect(held.deliverTo).toBe(49);
 });
+
+describe('beside a member with the log only', () => {
+  test('the members with data refuse a record, even while that member is away', () => {
+    const group = new Group(3, [3]);
+    group.member(3).isAway = true;
+    for (const member of group.members.slice(0, 2)) member.endsAt(FATAL);
+    group.talk();
+    expect(group.refused).toEqual(['50 1']);
+  });
+
+  test('it does not stand in for a member with data that is away', () => {
+    const group = new Group(3, [3]);
+    group.member(2).isAway = true;
+    group.member(1).endsAt(FATAL);
+    group.talk();
+    expect([group.refused, group.member(1).held.state.reason]).toEqual([[], 'n2 cannot be asked']);
+  });
+
+  test('the only member with data tries a record twice', () => {
+    const group = new Group(2, [2]);
+    group.member(1).endsAt(FATAL);
+    group.talk();
+    expect(group.refused).toEqual([]);
+    group.member(1).endsAt(FATAL);
+    group.talk();
+    expect(group.refused).toEqual(['50 1']);
+  });
+});

@@ -1,8 +1,10 @@
 // Who is known with which data directory, and how a node hears of it that never sees the membership entry: it lies in
 // what a snapshot stands for.
 import { describe, expect, test } from 'vitest';
-import { sealEntry } from '../../../src/base/entry.ts';
+import { EntryKind, sealEntry } from '../../../src/base/entry.ts';
+import { incarnationFrom } from '../../../src/base/incarnation.ts';
 import type { PeerIdentity } from '../../../src/base/interfaces/transport.ts';
+import { Departures } from '../../../src/log/consensus/departures.ts';
 import {
   encodeIncarnationChange,
   Incarnations,
@@ -127,4 +129,36 @@ test('whoever connects is told what committed entries say of the members', () =>
   expect(sent.map(({ to, head }) => ({ to, message: decodePeerMessage(1, to, head, []) }))).toEqual([
     { to: 3, message: { kind: 'member', node: 2, incarnation: NEW, index: 30 } },
   ]);
+});
+
+describe('a member with the log only', () => {
+  const LOG_ONLY = incarnationFrom(OLD, false);
+
+  test('refuses builds that would take it for a member with data', () => {
+    const own = new Incarnations({ id: 1, incarnation: LOG_ONLY }, BOOK, new Disk().store());
+    expect(own.admit({ ...identity(2, NEW), machineVersion: 5 }, 1)).toEqual({
+      admit: false,
+      reason: expect.stringMatching(/needs machine version 6 on all members, and node n2 runs 5/) as string,
+    });
+    expect(own.admit({ ...identity(2, NEW), machineVersion: 6 }, 1).admit).toBe(true);
+  });
+
+  test('counts as having data from the moment that an entry may give it some', () => {
+    const known = new Disk().membership();
+    expect(known.isLogOnly(2)).toBe(false);
+    known.pinned(2, LOG_ONLY);
+    expect(known.isLogOnly(2)).toBe(true);
+    known.appended(entry(2, NEW, 5));
+    expect(known.isLogOnly(2)).toBe(false);
+  });
+
+  test('loses no knowledge of applied records with its disk', () => {
+    const departures = new Departures({ meta: () => undefined, lastIndex: 0 }, BOOK.newest.configuration);
+    const replace = (index: number, wasLogOnly: boolean): boolean => {
+      const bytes = encodeIncarnationChange({ op: 'replace', node: 2, incarnation: LOG_ONLY, wasLogOnly });
+      departures.appended({ index, term: 1, kind: EntryKind.membership, bytes });
+      return departures.since(1);
+    };
+    expect([replace(5, true), replace(6, false)]).toEqual([false, true]);
+  });
 });

@@ -27,6 +27,7 @@ class Leader {
   committedConfiguration: ConfigurationAt = { index: 0, configuration: this.configuration };
   readonly matches = new Map<number, number>();
   readonly away = new Set<number>();
+  readonly logOnly = new Set<number>();
   readonly proposed: ConfigurationChange[] = [];
   readonly answers: (readonly [number, string | undefined])[] = [];
   nowMs = 0;
@@ -49,6 +50,10 @@ class Leader {
 
   get configurationSettled(): boolean {
     return this.index <= this.commit && this.configuration.outgoing.length === 0;
+  }
+
+  hasData(id: number): boolean {
+    return !this.logOnly.has(id);
   }
 
   entryTerm(): number {
@@ -95,9 +100,9 @@ class Leader {
     return this.answers[before]?.[1];
   }
 
-  remove(name: string): string | undefined {
+  remove(name: string, isForced = false): string | undefined {
     const before = this.answers.length;
-    this.changes.request(7, { kind: 'remove', name });
+    this.changes.request(7, { kind: 'remove', name, isForced });
     return this.answers[before]?.[1];
   }
 
@@ -242,5 +247,30 @@ describe('a member goes', () => {
     leader.role = 'follower';
     leader.changes.settle();
     expect(leader.answers).toEqual([[7, expect.stringMatching(/its outcome is unknown/)]]);
+  });
+});
+
+describe('beside a member with the log only', () => {
+  function leaderOf(count: number, logOnly: readonly number[]): Leader {
+    const leader = new Leader();
+    leader.configuration = initialConfiguration(Array.from({ length: count }, (_, i) => address(i + 1)));
+    for (const id of logOnly) leader.logOnly.add(id);
+    return leader;
+  }
+
+  test('a single member with data is left only by force', () => {
+    const leader = leaderOf(3, [3]);
+    expect(leader.remove('n2')).toMatch(/only n1 would have the data/);
+    expect(leader.remove('n2', true)).toBeUndefined();
+    expect(leaderOf(3, [3]).remove('n3')).toBeUndefined();
+    expect(leaderOf(4, [3]).remove('n2')).toBeUndefined();
+    expect(leaderOf(2, []).remove('n2')).toBeUndefined();
+  });
+
+  test('the last one that can be reached stays, even against force', () => {
+    expect(leaderOf(2, [2]).remove('n1', true)).toMatch(/no member with data could be reached/);
+    const leader = leaderOf(4, [3, 4]);
+    leader.away.add(2);
+    expect(leader.remove('n1', true)).toMatch(/no member with data could be reached/);
   });
 });

@@ -3,12 +3,12 @@ import { OperationalError } from '../../../src/base/errors.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import {
   editDistance,
-  loadConfig,
   nearestDirective,
   quoteWord,
   splitWords,
   type LoadedConfig,
 } from '../../../src/server/config/config-file.ts';
+import { loadConfig } from '../../../src/server/config/load-config.ts';
 import { Config } from '../../../src/server/config/config.ts';
 import { MemoryFiles } from '../memory-files.ts';
 

@@ -102,7 +102,7 @@ test('promtool reads it, and has nothing to say of our own names', (context) => 
 });
 
 test('the dashboard and the alerts ask for metrics that are there', () => {
-  const sources = ['redis-metrics', 'holdfast-metrics']
+  const sources = ['redis-metrics', 'holdfast-metrics', 'consensus-metrics']
     .map((file) => fs.readFileSync(path.join(root, `src/server/info/${file}.ts`), 'utf8'))
     .join('\n');
   const declared = new Set(
@@ -133,7 +133,7 @@ const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, 
   HoldfastRecordRefused: { series: { holdfast_refused_records: '0 1x9' }, at: '5m' },
   HoldfastFollowerMissing: {
     series: {
-      redis_connected_slaves: '1x9',
+      holdfast_raft_members_connected: '2x9',
       'holdfast_raft_members{role="voter"}': '3x9',
       holdfast_raft_leader: '1x9',
     },
@@ -171,7 +171,9 @@ test('each alert fires when it should, and none for a node that is well', (conte
     `${name.replace(/\}?$/, name.includes('{') ? ',' : '{')}job="holdfast",instance="a:1"}`;
   const healthy = metricsOf(busyNode())
     .split('\n')
-    .filter((line) => line !== '' && !line.startsWith('#') && !/_(bucket|sum|count)\{|NaN|connected_slaves/.test(line));
+    .filter(
+      (line) => line !== '' && !line.startsWith('#') && !/_(bucket|sum|count)\{|NaN|members_connected/.test(line),
+    );
   const tests = [
     ...Object.entries(FIRES).map(([alertname, { series, at }]) => ({
       name: alertname,
@@ -190,7 +192,7 @@ test('each alert fires when it should, and none for a node that is well', (conte
       interval: '1m',
       input_series: [
         { series: 'up{job="holdfast",instance="a:1"}', values: '1x90' },
-        { series: seriesOf('redis_connected_slaves'), values: '2x90' },
+        { series: seriesOf('holdfast_raft_members_connected'), values: '3x90' },
         ...healthy.map((line) => {
           const at = line.lastIndexOf(' ');
           return { series: seriesOf(line.slice(0, at)), values: `${line.slice(at + 1)}x90` };

@@ -1,0 +1,17 @@
+// Incarnation: the id of a data directory, 32 hex digits. It is random, but begins with a mark if the directory belongs
+// to a member with the log only (`member-data no`).
+//
+// Handshake, pins and log carry incarnations already, so all members know each other's kind from the first contact on.
+// A member can change its kind only by rejoining with a new directory, which the others must agree to.
+
+/** The letters "logonly" in hex. */
+const LOG_ONLY_MARK = '6c6f676f6e6c79';
+
+/** Makes an incarnation from 32 random hex digits. */
+export function incarnationFrom(randomHex: string, hasData: boolean): string {
+  return hasData ? randomHex : LOG_ONLY_MARK + randomHex.slice(LOG_ONLY_MARK.length);
+}
+
+export function isLogOnly(incarnation: string | undefined): boolean {
+  return incarnation?.startsWith(LOG_ONLY_MARK) === true;
+}

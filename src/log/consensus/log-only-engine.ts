@@ -1,0 +1,95 @@
+// Stand-in for the engine on a member with the log only: it answers consensus on the same thread, and applies nothing.
+//
+// What must hold:
+// - It never reports readiness, and proposes no entry.
+// - It answers in order, at the end of the turn, never from inside a call of consensus.
+import { entryMachineVersion } from '../../base/entry.ts';
+import { greatest } from '../../base/extremes.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type {
+  CommittedEntry,
+  ConsensusLink,
+  ConsensusMessage,
+  EngineMessage,
+  LogFailure,
+  SnapshotReference,
+} from '../../base/interfaces/link.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import { decodeLogStart } from './log-start.ts';
+
+export type ConsensusStatus = Extract<ConsensusMessage, { type: 'status' }>;
+type RaftState = Omit<Extract<ConsensusMessage, { type: 'state' }>, 'type'>;
+
+export interface LogOnlyEngineOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Called when consensus has stopped; the reason is empty after a clean stop. */
+  readonly onStopped: (reason: string) => void;
+}
+
+export class LogOnlyEngine implements ConsensusLink {
+  readonly #options: LogOnlyEngineOptions;
+  #toConsensus: (message: EngineMessage) => void = () => undefined;
+  readonly #outbox: EngineMessage[] = [];
+  readonly #statusWaiters: ((status: ConsensusStatus) => void)[] = [];
+  state: RaftState = { role: 'follower', leader: 0, term: 0 };
+  logFailure: LogFailure | undefined;
+  /** Highest machine version among the entries that this process has seen committed. */
+  logVersion = 1;
+
+  constructor(options: LogOnlyEngineOptions) {
+    this.#options = options;
+  }
+
+  onMessage(handler: (message: EngineMessage) => void): void {
+    this.#toConsensus = handler;
+  }
+
+  send(message: ConsensusMessage): void {
+    if (message.type === 'committed') this.#pass(message.entries);
+    else if (message.type === 'state') this.state = message;
+    else if (message.type === 'restore') this.#skipTo(message.snapshot);
+    else if (message.type === 'status') this.#statusWaiters.shift()?.(message);
+    else if (message.type === 'log-failed') this.logFailure = message;
+    else if (message.type === 'log-mended') this.logFailure = undefined;
+    else if (message.type === 'stopped') this.#options.onStopped(message.reason);
+  }
+
+  status(done: (status: ConsensusStatus) => void): void {
+    this.#statusWaiters.push(done);
+    this.#tell({ type: 'status', id: 0 });
+  }
+
+  stop(): void {
+    this.#tell({ type: 'shutdown' });
+  }
+
+  #tell(message: EngineMessage): void {
+    if (this.#outbox.push(message) > 1) return;
+    this.#options.clock.endOfTurn(() => {
+      for (const next of this.#outbox.splice(0)) this.#toConsensus(next);
+    });
+  }
+
+  #pass(entries: readonly CommittedEntry[]): void {
+    const version = greatest(entries.map(({ bytes }) => entryMachineVersion(bytes)));
+    if (version > this.logVersion) {
+      this.logVersion = version;
+      this.#tell({ type: 'log-version', version });
+    }
+    const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0);
+    this.#tell({ type: 'applied', index: entries.at(-1)?.index ?? 0, bytes });
+  }
+
+  /** Begins the log anew after the leader's snapshot, without fetching it. */
+  #skipTo({ index, term, reference }: SnapshotReference): void {
+    const start = decodeLogStart(reference);
+    if (start === undefined) return this.#tell({ type: 'restore-failed', index });
+    this.#options.logger.info(
+      { index },
+      "too far behind for the leader's log: this log begins anew after its snapshot",
+    );
+    this.#tell({ type: 'restored', base: { index, term, timeMs: start.timeMs }, configuration: start.configuration });
+    this.#tell({ type: 'published', snapshot: { index, term, reference: start.reference } });
+  }
+}

@@ -1,0 +1,125 @@
+// Client port of a member with the log only: answers INFO, PING, AUTH and QUIT, and refuses every other command.
+//
+// What must hold:
+// - Clients cost little memory: they are few, their commands are short, and one that does not read is disconnected.
+// - Users are data, so only the logins in this node's own configuration count.
+import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import { KiB } from '../../base/limits.ts';
+import { sha256Hex } from '../../base/sha.ts';
+import { Args } from '../../resp/args.ts';
+import { RequestDecoder } from '../../resp/decoder.ts';
+import type { ConfigValues } from '../../server/config/directives.ts';
+
+export const INFO_CLIENTS_MAX = 64;
+/** Most bytes of a client's unread commands, and of its unsent replies. */
+export const INFO_BUFFER_BYTES_MAX = 128 * KiB;
+const ARGUMENTS_MAX = 1024;
+
+export interface InfoPortOptions {
+  readonly values: Pick<ConfigValues, 'masterauth' | 'masteruser' | 'protected-mode' | 'requirepass'>;
+  readonly logger: Logger;
+  /** Returns the text of these sections, named in lower case. */
+  readonly info: (sections: readonly string[]) => string;
+  /** Returns the error for other commands. */
+  readonly refusal: () => string;
+}
+
+interface Client {
+  readonly decoder: RequestDecoder;
+  isLoggedIn: boolean;
+}
+
+/** Hashes a login, so that the time of a comparison tells nothing about the password. */
+const loginHash = (user: string, password: string): string => sha256Hex(JSON.stringify([user, password]));
+const latin1 = (text: string): string => Buffer.from(text).toString('latin1');
+
+export class InfoPort implements ClientEvents {
+  readonly #options: InfoPortOptions;
+  readonly #clients = new Map<ClientSocket, Client>();
+  readonly #args = new Args();
+  /** Hashes of the valid logins; empty if the port is open. */
+  readonly #logins = new Set<string>();
+
+  constructor(options: InfoPortOptions) {
+    this.#options = options;
+    const { requirepass, masteruser, masterauth } = options.values;
+    if (requirepass !== '') this.#logins.add(loginHash('default', latin1(requirepass)));
+    if (masteruser !== '') this.#logins.add(loginHash(latin1(masteruser), latin1(masterauth)));
+  }
+
+  connected(socket: ClientSocket): void {
+    const isOpen = this.#logins.size === 0;
+    if (isOpen && this.#options.values['protected-mode'] && !socket.isLoopback)
+      return end(socket, '-DENIED this node accepts only local clients: set requirepass, or "protected-mode no"');
+    if (this.#clients.size >= INFO_CLIENTS_MAX) return end(socket, '-ERR max number of clients reached');
+    const decoder = new RequestDecoder({
+      bulkBytesMax: INFO_BUFFER_BYTES_MAX,
+      multibulkMax: ARGUMENTS_MAX,
+      inlineMax: INFO_BUFFER_BYTES_MAX,
+      queryBufferBytesMax: INFO_BUFFER_BYTES_MAX,
+    });
+    this.#clients.set(socket, { decoder, isLoggedIn: isOpen });
+  }
+
+  data(socket: ClientSocket, chunk: Uint8Array): void {
+    const client = this.#clients.get(socket);
+    if (client === undefined) return;
+    client.decoder.feed(chunk);
+    for (let sentBytes = 0; !socket.closing;) {
+      const result = client.decoder.next(this.#args);
+      if (result === 'incomplete') return;
+      if (result === 'error') return end(socket, `-ERR ${client.decoder.error}`);
+      if (this.#args.is(0, 'QUIT')) return end(socket, '+OK');
+      sentBytes += write(socket, this.#reply(client));
+      // Consensus shares this thread, and must not wait for a long pipeline.
+      if (Math.max(sentBytes, socket.bufferedBytes) > INFO_BUFFER_BYTES_MAX) socket.destroy();
+    }
+  }
+
+  #reply(client: Client): string {
+    const args = this.#args;
+    if (args.is(0, 'AUTH')) return this.#logIn(client);
+    if (!client.isLoggedIn) return '-NOAUTH Authentication required.';
+    if (args.is(0, 'PING')) return '+PONG';
+    if (!args.is(0, 'INFO')) return `-${this.#options.refusal()}`;
+    const text = this.#options.info(Array.from({ length: args.count - 1 }, (_, i) => args.latin1(i + 1).toLowerCase()));
+    return `$${Buffer.byteLength(text)}\r\n${text}`;
+  }
+
+  #logIn(client: Client): string {
+    const args = this.#args;
+    if (args.count < 2 || args.count > 3) return "-ERR wrong number of arguments for 'auth' command";
+    const login = loginHash(args.count === 3 ? args.latin1(1) : 'default', args.latin1(args.count - 1));
+    if (this.#logins.size > 0 && !this.#logins.has(login))
+      return '-WRONGPASS a member with the log only knows only the requirepass and the masteruser of its configuration';
+    client.isLoggedIn = true;
+    return '+OK';
+  }
+
+  ended(socket: ClientSocket): void {
+    socket.end();
+  }
+
+  drained(): void {}
+
+  closed(socket: ClientSocket): void {
+    this.#clients.delete(socket);
+  }
+
+  trouble(text: string): void {
+    this.#options.logger.warn({}, text);
+  }
+}
+
+/** Returns the bytes written. */
+function write(socket: ClientSocket, reply: string): number {
+  const bytes = Buffer.from(`${reply}\r\n`);
+  socket.writeShort(bytes, bytes.length);
+  return bytes.length;
+}
+
+function end(socket: ClientSocket, reply: string): void {
+  write(socket, reply);
+  socket.end();
+}

@@ -1,0 +1,95 @@
+// Runs a member with the log only (`member-data no`): consensus on the main thread, without engine, data or snapshotter.
+import { randomBytes } from 'node:crypto';
+import type { DataDirInit } from '../../log/disk/data-dir.ts';
+import { LogOnlyEngine } from '../../log/consensus/log-only-engine.ts';
+import { PinoLogger } from '../../platform/logger.ts';
+import { NodeClock } from '../../platform/node-clock.ts';
+import { tellServiceManager } from '../../platform/service-manager.ts';
+import type { ConfigValues } from '../../server/config/directives.ts';
+import { createClientListener } from '../../server/sockets/client-listener.ts';
+import { HttpPort, METRICS_TYPE, textPage, type HttpPage } from '../../server/sockets/http-port.ts';
+import { openMember, setUpConsensus } from '../consensus-setup.ts';
+import { consensusSettingsOf, loggerOptionsOf } from '../consensus-start.ts';
+import { die } from '../die.ts';
+import { listenerOptionsOf, tlsWayOf } from '../listening.ts';
+import type { NodeTls } from '../node-tls.ts';
+import { tellReady } from '../parent.ts';
+import { InfoPort } from './info-port.ts';
+import { infoText, metricsText, refusalText, type LogOnlyState } from './report.ts';
+
+/** Age at which the state for INFO and metrics is renewed. */
+const STATUS_MS = 100;
+
+/** Ends the process when the member stops. `create`: contents of a data directory to make first. */
+export async function serveLogOnly(
+  values: Readonly<ConfigValues>,
+  tls: NodeTls | undefined,
+  create: DataDirInit | undefined,
+): Promise<void> {
+  const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'consensus' });
+  const clock = new NodeClock();
+  const settings = consensusSettingsOf(values, 'none', create);
+  const engine = new LogOnlyEngine({ clock, logger, onStopped: () => process.exit(0) });
+  const { consensus, facts } = await setUpConsensus(settings, openMember(settings, logger), {
+    logger,
+    tls: tls?.forPeers(),
+    link: engine,
+    // No thread serves reads here, so the lease has no reader.
+    cell: { publish: () => undefined },
+  });
+  process.on('uncaughtException', (thrown) => die(logger, thrown.message, thrown));
+  for (const why of ['SIGINT', 'SIGTERM'] as const) {
+    process.on(why, () => {
+      logger.info({ why }, 'stopping');
+      engine.stop();
+      clock.after(values['shutdown-timeout'] * 1000, () => process.exit(0));
+    });
+  }
+  consensus.start();
+  tls?.watch(logger);
+
+  let status = await new Promise<LogOnlyState['status']>((resolve) => engine.status(resolve));
+  const renew = (): void =>
+    engine.status((now) => {
+      status = now;
+      clock.after(STATUS_MS, renew);
+    });
+  renew();
+  const run = { id: randomBytes(20).toString('hex'), startedMs: clock.monotonicMs() };
+  const state = (): LogOnlyState => ({
+    name: values['node-id'],
+    clusterId: facts.clusterId,
+    runId: run.id,
+    uptimeMs: clock.monotonicMs() - run.startedMs,
+    tls: tls?.facts,
+    engine,
+    status,
+  });
+
+  const port = new InfoPort({
+    values,
+    logger,
+    info: (sections) => infoText(state(), sections),
+    refusal: () => refusalText(state()),
+  });
+  const listener = createClientListener(listenerOptionsOf(values), port, tlsWayOf(values, tls));
+  await listener.listen();
+  await openHttpPort(values, state);
+  logger.info(
+    { port: listener.port ?? 'none', cluster: facts.clusterId, lastIndex: facts.lastIndex, pid: process.pid },
+    'this member has the log only: it votes, and answers only INFO',
+  );
+  tellServiceManager(logger);
+  tellReady();
+}
+
+async function openHttpPort(values: Readonly<ConfigValues>, state: () => LogOnlyState): Promise<void> {
+  if (values['http-port'] === 0) return;
+  const pages = new Map<string, () => HttpPage>([
+    ['/metrics', () => ({ status: 200, type: METRICS_TYPE, body: metricsText(state()) })],
+    ['/health', () => textPage(200, 'ok')],
+    // Load balancers ask here whether to send clients.
+    ['/ready', () => textPage(503, 'this member has the log only, and serves no clients')],
+  ]);
+  await new HttpPort({ bind: values['http-bind'], port: values['http-port'], pages }).listen();
+}

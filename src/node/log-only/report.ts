@@ -1,0 +1,127 @@
+// Writes INFO and the metrics of a member with the log only. Names mean what they mean on a member with data; those
+// that describe data or clients are absent.
+import type { MemberState } from '../../base/interfaces/link.ts';
+import { MACHINE_VERSION } from '../../base/machine-version.ts';
+import type { ConsensusStatus, LogOnlyEngine } from '../../log/consensus/log-only-engine.ts';
+import { writeBuildInfo, writeConsensusMetrics } from '../../server/info/consensus-metrics.ts';
+import { MetricsText } from '../../server/info/metrics-text.ts';
+import type { TlsFacts } from '../../server/info/process-facts.ts';
+import { VERSION } from '../version.ts';
+
+export interface LogOnlyState {
+  readonly name: string;
+  readonly clusterId: string;
+  readonly runId: string;
+  readonly uptimeMs: number;
+  readonly tls: TlsFacts | undefined;
+  readonly engine: Pick<LogOnlyEngine, 'logFailure' | 'state'>;
+  readonly status: ConsensusStatus;
+}
+
+type Field = readonly [name: string, value: string | number];
+
+const EVERY_SECTION = ['default', 'all', 'everything'];
+
+const leaderOf = ({ engine, status }: LogOnlyState): MemberState | undefined =>
+  status.members.find(({ id }) => id === engine.state.leader);
+
+const namesOf = (members: readonly MemberState[]): string => members.map(({ name }) => name).join(',');
+
+const countOf = ({ members }: ConsensusStatus, role: MemberState['role']): number =>
+  members.filter((member) => member.role === role).length;
+
+const connectedOf = ({ members }: ConsensusStatus): number => members.filter(({ connected }) => connected).length;
+
+function serverSection({ runId, uptimeMs }: LogOnlyState): Field[] {
+  return [
+    ['process_id', process.pid],
+    ['run_id', runId],
+    ['server_time_usec', `${Date.now()}000`],
+    ['uptime_in_seconds', Math.floor(uptimeMs / 1000)],
+    ['holdfast_version', VERSION],
+    ['node_version', process.version],
+    ['member_data', 'no'],
+  ];
+}
+
+function persistenceSection({ engine, status: { log, members } }: LogOnlyState): Field[] {
+  const laggard = members.find(({ id }) => id === log.heldBy);
+  return [
+    ['aof_last_write_status', engine.logFailure === undefined ? 'ok' : 'err'],
+    ['log_full', Number(log.isFull)],
+    ['log_waits_for', laggard === undefined ? 'snapshot' : `follower ${laggard.name}`],
+    ['log_entries_behind', log.heldEntries],
+    ['log_bytes_behind', log.heldBytes],
+  ];
+}
+
+function raftSection(state: LogOnlyState): Field[] {
+  const { name, clusterId, engine, status } = state;
+  const leader = leaderOf(state);
+  return [
+    ['raft_node_id', name],
+    ['raft_cluster_id', clusterId],
+    ['raft_state', engine.state.role],
+    ['raft_leader_id', leader?.name ?? ''],
+    ['raft_leader_addr', leader === undefined ? '' : `${leader.host}:${leader.clientPort}`],
+    ['raft_term', engine.state.term],
+    ['raft_commit_index', status.commitIndex],
+    ['raft_last_index', status.lastIndex],
+    ['raft_log_first_index', status.firstIndex],
+    ['raft_log_bytes', status.log.bytes],
+    ['raft_voters', countOf(status, 'voter')],
+    ['raft_learners', countOf(status, 'learner')],
+    ['raft_members_connected', connectedOf(status)],
+    ['raft_members_changing', Number(status.changing)],
+    ['raft_members_rejoining', namesOf(status.members.filter(({ rejoining }) => rejoining))],
+    ['raft_members_log_only', namesOf(status.members.filter(({ hasData }) => !hasData))],
+    ['machine_version_max', MACHINE_VERSION],
+    ...status.members.map(({ name: member, id, host, peerPort, clientPort }, i): Field => [
+      `raft_member${i}`,
+      `name=${member},id=${id},host=${host},peer_port=${peerPort},port=${clientPort}`,
+    ]),
+  ];
+}
+
+const SECTIONS: Readonly<Record<string, (state: LogOnlyState) => Field[]>> = {
+  Server: serverSection,
+  Memory: () => [['used_memory_rss', process.memoryUsage.rss()]],
+  Persistence: persistenceSection,
+  Raft: raftSection,
+};
+
+/** `wanted`: names of sections in lower case; none means all. */
+export function infoText(state: LogOnlyState, wanted: readonly string[]): string {
+  const wantsAll = wanted.length === 0 || wanted.some((name) => EVERY_SECTION.includes(name));
+  return Object.entries(SECTIONS)
+    .filter(([title]) => wantsAll || wanted.includes(title.toLowerCase()))
+    .map(([title, fieldsOf]) => [`# ${title}`, ...fieldsOf(state).map((field) => field.join(':')), ''].join('\r\n'))
+    .join('\r\n');
+}
+
+/** Returns the error for commands that need data, with a member that has them. */
+export function refusalText(state: LogOnlyState): string {
+  const other = leaderOf(state) ?? state.status.members.find(({ hasData, connected }) => hasData && connected);
+  const advice = other === undefined ? 'a member with data' : `${other.name} at ${other.host}:${other.clientPort}`;
+  return `LOGONLY this member has the log only, and answers only INFO: use ${advice}`;
+}
+
+export function metricsText({ name, tls, engine, status }: LogOnlyState): string {
+  const text = new MetricsText();
+  writeBuildInfo(text, { version: VERSION, node_version: process.version, node: name }, tls);
+  writeConsensusMetrics(text, {
+    state: engine.state.role,
+    knowsLeader: engine.state.leader !== 0,
+    term: engine.state.term,
+    commitIndex: status.commitIndex,
+    voters: countOf(status, 'voter'),
+    learners: countOf(status, 'learner'),
+    connected: connectedOf(status),
+    rejoining: status.members.filter(({ rejoining }) => rejoining).length,
+    hasData: false,
+    isLogWritable: engine.logFailure === undefined,
+    log: status.log,
+  });
+  text.one('redis_memory_used_rss_bytes', 'gauge', 'Resident memory of this process', process.memoryUsage.rss());
+  return text.toString();
+}

@@ -1,0 +1,90 @@
+// The client port of a member with the log only.
+import { expect, test } from 'vitest';
+import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
+import {
+  INFO_BUFFER_BYTES_MAX,
+  INFO_CLIENTS_MAX,
+  InfoPort,
+  type InfoPortOptions,
+} from '../../src/node/log-only/info-port.ts';
+
+const silent = (): void => undefined;
+
+function portWith(values: Partial<InfoPortOptions['values']> = {}): InfoPort {
+  return new InfoPort({
+    values: { requirepass: '', masteruser: '', masterauth: '', 'protected-mode': true, ...values },
+    logger: { debug: silent, info: silent, warn: silent, error: silent },
+    info: (sections) => `sections ${sections.join()}`,
+    refusal: () => 'LOGONLY no',
+  });
+}
+
+class Client {
+  closing = false;
+  readonly bufferedBytes = 0;
+  readonly isLoopback: boolean;
+  received = '';
+  readonly #port: InfoPort;
+
+  constructor(port: InfoPort, isLoopback = true) {
+    this.#port = port;
+    this.isLoopback = isLoopback;
+    port.connected(this as unknown as ClientSocket);
+  }
+
+  writeShort(bytes: Uint8Array): void {
+    this.received += Buffer.from(bytes).toString();
+  }
+
+  end(): void {
+    this.closing = true;
+  }
+
+  destroy(): void {
+    this.closing = true;
+  }
+
+  send(text: string): string {
+    this.received = '';
+    this.#port.data(this as unknown as ClientSocket, Buffer.from(text));
+    return this.received;
+  }
+}
+
+test('answers INFO, PING and QUIT, however the bytes are split', () => {
+  const request = '*3\r\n$4\r\ninfo\r\n$4\r\nRaft\r\n$6\r\nserver\r\nGET k\r\nPING\r\nQUIT\r\n';
+  const replies = '$20\r\nsections raft,server\r\n-LOGONLY no\r\n+PONG\r\n+OK\r\n';
+  expect(new Client(portWith()).send(request)).toBe(replies);
+  const client = new Client(portWith());
+  expect([...request].map((char) => client.send(char)).join('')).toBe(replies);
+  expect(client.closing).toBe(true);
+});
+
+test('knows the logins of its configuration, and no others', () => {
+  const port = portWith({ requirepass: 'pä', masteruser: 'keeper', masterauth: 'second' });
+  for (const login of ['pä', 'default pä', 'keeper second'])
+    expect(new Client(port, false).send(`AUTH ${login}\r\nPING\r\n`)).toBe('+OK\r\n+PONG\r\n');
+  for (const login of ['second', 'keeper pä', '""', '', 'a b c'])
+    expect(new Client(port).send(`AUTH ${login}\r\nINFO\r\n`)).toMatch(/^-(WRONGPASS|ERR) .*\r\n-NOAUTH /);
+});
+
+test('without a password it takes only local clients, unless protected mode is off', () => {
+  expect(new Client(portWith(), false).received).toMatch(/^-DENIED /);
+  expect(new Client(portWith({ 'protected-mode': false }), false).send('PING\r\n')).toBe('+PONG\r\n');
+});
+
+test('bounds its clients, their commands and their replies', () => {
+  const port = portWith();
+  const [long, eager, wrong] = Array.from({ length: INFO_CLIENTS_MAX }, () => new Client(port)) as [
+    Client,
+    Client,
+    Client,
+  ];
+  expect(new Client(port).received).toMatch(/^-ERR max number of clients/);
+  expect(long.send(`*1\r\n$${INFO_BUFFER_BYTES_MAX + 1}\r\n`)).toMatch(/^-ERR Protocol error: invalid bulk length/);
+  expect(eager.send('INFO\r\n'.repeat(20_000)).length).toBeLessThan(INFO_BUFFER_BYTES_MAX + 100);
+  expect(wrong.send('*x\r\n')).toMatch(/^-ERR Protocol error/);
+  expect([long.closing, eager.closing, wrong.closing]).toEqual([true, true, true]);
+  port.closed(long as unknown as ClientSocket);
+  expect(new Client(port).send('PING\r\n')).toBe('+PONG\r\n');
+});
