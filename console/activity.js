@@ -1,5 +1,5 @@
-// The activity page: slow commands, hot keys and the biggest keys.
-import { ask, run, runAll, errorOf } from './api.js';
+// The activity page: slow commands, hot keys, the biggest keys, and commands that shards would refuse.
+import { ask, run, runAll, errorOf, infoOf } from './api.js';
 import { card, h, put, table } from './dom.js';
 import { bytes, clipped, count, micros, moment, shown, some } from './format.js';
 import { once } from './keys.js';
@@ -35,6 +35,12 @@ export function activity(app) {
         'No command of this node has taken longer than slowlog-log-slower-than.',
       ),
     );
+  };
+
+  const crossing = h('div', { id: 'cross-slot' });
+  const loadCrossing = async () => {
+    const [info] = await runAll([['INFO', 'shards']]);
+    put(crossing, errorOf(info) === undefined ? crossSlotTable(infoOf(info)) : h('p.none', errorOf(info)));
   };
 
   const watch = h(
@@ -106,10 +112,29 @@ export function activity(app) {
       h('h1', 'Hot & slow'),
       card('Slow commands', [h('button.small', { onclick: () => app.attempt(loadSlow) }, 'Refresh')], slow),
       h('div.halves', card('Hot keys', [watch], hot), card('Biggest keys', [scan], big)),
+      card(
+        'Commands over several slots',
+        [h('button.small', { onclick: () => app.attempt(loadCrossing) }, 'Refresh')],
+        crossing,
+      ),
     ),
-    update: once(loadSlow),
+    update: once(async () => void (await Promise.all([loadCrossing(), loadSlow()]))),
     close: () => (isScanning = false),
   };
+}
+
+/** @param {Record<string, string>} info the section shards of INFO */
+function crossSlotTable(info) {
+  const rows = Object.entries(info).flatMap(([field, value]) =>
+    field.startsWith('crossslot_')
+      ? [[h('span.mono', field.slice('crossslot_'.length).toUpperCase()), count(Number(value.slice('calls='.length)))]]
+      : [],
+  );
+  return table(
+    ['Command', info['shard_name'] === undefined ? 'Calls that shards would refuse' : 'Calls refused'],
+    rows,
+    "No command of this node's clients has used keys of several slots, which shards refuse.",
+  );
 }
 
 /** Scans database 0 for its biggest keys. @param {HTMLElement} place @param {() => boolean} goesOn */

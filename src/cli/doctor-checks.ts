@@ -11,6 +11,7 @@ import { clientsOf } from '../server/config/config.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
 import type { DirectoryFacts, KeyFacts, SyncTimes, SystemFacts } from './doctor-machine.ts';
 import type { MemberFacts, NodeAnswer, PortFacts, StoreFacts } from './doctor-network.ts';
+import { shardFindings } from './doctor-shards.ts';
 
 export interface Finding {
   readonly check: string;
@@ -86,6 +87,7 @@ export function findingsOf(facts: Facts): Finding[] {
     ports,
     members,
     copies,
+    shards,
     objectStore,
     certificates,
     tokens,
@@ -515,6 +517,14 @@ function members({ release, running, directory: { holder, identity, logBytes }, 
     found,
     check,
     `${others.map(({ name }) => name).join(', ')} answered, in this cluster and with release ${release}`,
+  );
+}
+
+function shards({ running, members: others }: Facts): Finding[] {
+  if (typeof running === 'string' || !running.hasData) return [];
+  return shardFindings(
+    running.shards,
+    others.flatMap(({ answer }) => (typeof answer === 'string' || !answer.hasData ? [] : [answer.shards])),
   );
 }
 

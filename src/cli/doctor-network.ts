@@ -22,6 +22,7 @@ import { DirectoryStore } from '../snapshots/stores/directory-store.ts';
 import { EncryptedStore } from '../snapshots/stores/encrypted-store.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
 import { isWritable } from './doctor-machine.ts';
+import { type ShardFacts, shardFactsOf } from './doctor-shards.ts';
 import { infoOf } from './live-server.ts';
 import { fieldsOf, membersAt } from './members-command.ts';
 
@@ -43,6 +44,7 @@ export interface NodeAnswer {
   readonly aheadMs: number;
   readonly aheadErrorMs: number;
   readonly members: readonly MemberAddress[];
+  readonly shards: ShardFacts;
 }
 
 export interface MemberFacts {
@@ -90,7 +92,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
   const beforeMs = Date.now();
   const timeUs = Number((await infoOf(client, 'server')).get('server_time_usec'));
   const afterMs = Date.now();
-  const info = await infoOf(client, 'default');
+  const info = await infoOf(client, 'all');
   const hasData = info.get('member_data') !== 'no';
   const number = (name: string): number => Number(info.get(name) ?? 0);
   return {
@@ -104,6 +106,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     maxMemoryBytes: number('maxmemory'),
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,
     aheadErrorMs: (afterMs - beforeMs) / 2 + 1,
+    shards: shardFactsOf(info),
   };
 }
 

@@ -10,7 +10,7 @@ import type { MemoryFigures } from './memory.ts';
 import type { Migration } from './migrate.ts';
 import type { PublishedRecord } from './publishing.ts';
 import type { ReplicaApi } from './replication.ts';
-import type { OtherShardsApi, RoleApi, ShardApi } from './shard.ts';
+import type { OtherShardsApi, RoleApi, ShardApi, SharingApi } from './shard.ts';
 import type { CommandTable } from './table.ts';
 import type {
   CommandHistogram,
@@ -371,6 +371,8 @@ export interface ServerApi {
   readonly replicas: ReplicaApi<SessionApi>;
   readonly roles: RoleApi;
   readonly shards: ShardApi;
+  /** Undefined unless this cluster is a shard. */
+  readonly sharing: SharingApi | undefined;
   readonly shutdown: ShutdownApi;
   readonly snapshots: SnapshotApi;
   readonly tracking: TrackingApi;

@@ -21,6 +21,7 @@ import { Ownership } from './ownership/state.ts';
 import { Publishing } from './publishing.ts';
 import type { Scripting } from './scripting.ts';
 import { NO_SLOT } from './slots.ts';
+import { Stamps } from './stamps.ts';
 
 /**
  * Most expired keys that one read, usually KEYS, has deleted. The others need no deletion before it runs again: the
@@ -121,6 +122,8 @@ export class CommandContext {
   slot = NO_SLOT;
   /** apply: ids of HOLDFAST ONCE. */
   onceIds: MovingIds | undefined = undefined;
+  /** apply: times of the last changes of users, libraries and settings. */
+  stamps = new Stamps();
   /** User whose rights are checked; undefined if it may do everything. */
   user: User | undefined = undefined;
   /**

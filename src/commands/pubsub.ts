@@ -108,7 +108,9 @@ function patternCount(context: CommandContext): void {
 const publishNow =
   (kind: PublicationKind) =>
   ({ args, reply, server }: CommandContext): void => {
-    reply.integer(server.pubsub.publish(kind, args.copy(1), args.copy(2)));
+    const [channel, message] = [args.copy(1), args.copy(2)];
+    if (kind === 'channel') server.sharing?.publications.add(channel, message);
+    reply.integer(server.pubsub.publish(kind, channel, message));
   };
 
 const publishInApply =

@@ -1,6 +1,7 @@
 // HOLDFAST SHARDS for operators; SHARDLOGIN and SHARDASK, by which the nodes of different shards talk.
+import { takeSubcommand } from './common-items.ts';
 import type { CommandContext } from './context.ts';
-import { wrongArity } from './errors.ts';
+import { Errors, wrongArity } from './errors.ts';
 import type { TextOrError } from './shard.ts';
 import { family, type CommandSpec, type Handler } from './spec.ts';
 
@@ -9,8 +10,12 @@ export const SHARDS_HELP = [
   '    A question from another shard (for nodes).',
   'SHARDLOGIN [<nonce> <proof>]',
   '    Log in as another shard, by the cluster-secret (for nodes).',
+  'SHARDMARK HOLD | RELEASE',
+  '    Log a mark and hold back later writes, then let them go (for holdfast shards backup).',
   'SHARDS',
   '    What each shard says of itself, as JSON; this one first.',
+  'SHARDTAKE <kind> <name> <replaced time> <time> [<text>]',
+  "    Take another shard's version of a user, a library or a setting (for leaders).",
 ];
 
 export const NO_SHARDS = 'ERR this cluster is not a shard: the directive shard is not set';
@@ -51,6 +56,13 @@ function ask(context: CommandContext): void {
   replyLater(context, (done) => server.otherShards!.answer(topic, words, session.id, done));
 }
 
+function mark(context: CommandContext): void {
+  const { args, reply, server, session } = context;
+  const step = (['hold', 'release'] as const).find((word) => args.is(2, word.toUpperCase()));
+  if (step === undefined) return reply.error(Errors.syntax);
+  replyLater(context, (done) => server.sharing!.mark[step](session.id, done));
+}
+
 const command = family({ group: 'holdfast', insideExec: 'refuse', since: '0.1.0', machineVersion: 6 });
 
 export const shardSubcommands: readonly CommandSpec[] = [
@@ -70,6 +82,14 @@ export const shardSubcommands: readonly CommandSpec[] = [
     summary: 'Logs in as another shard',
     handler: inShard(logIn),
   }),
+  command('shardmark', {
+    usage: '(HOLD|RELEASE)',
+    arity: 3,
+    flags: ['admin', 'noscript', 'no_multi'],
+    summary: 'Marks one moment in the logs of all shards',
+    handler: inShard(mark),
+  }),
+  takeSubcommand,
   command('shards', {
     arity: 2,
     flags: ['admin', 'noscript', 'stale', 'no_multi'],

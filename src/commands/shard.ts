@@ -71,3 +71,9 @@ export interface OtherShardsApi {
 }
 
 export type TextOrError = string | { readonly error: string };
+
+/** Parts of a shard's node that act together with the other shards. */
+export interface SharingApi {
+  readonly publications: { add(channel: Uint8Array, message: Uint8Array): void };
+  readonly mark: Readonly<Record<'hold' | 'release', (session: number, done: (answer: TextOrError) => void) => void>>;
+}

@@ -67,7 +67,7 @@ export class Engine implements ApplyHost {
   #flushScheduled = false;
   #batchOpenedMs = 0;
   readonly #proposals = new Proposals();
-  readonly #outbox: Outbox;
+  readonly outbox: Outbox;
   readonly #forwards = new OutboundForwards();
   readonly #forwarded = new ForwardDeduplicator();
   readonly logQuota: LogQuota;
@@ -119,7 +119,7 @@ export class Engine implements ApplyHost {
     this.#groupCommit = new GroupCommitDelay(options.clock, () => this.flush());
     this.requests = new ConsensusRequests(options.link, options.host);
     this.#snapshotInstall = new SnapshotInstall(options.link, options.logger, options.installer);
-    this.#outbox = new Outbox(options.link, options.clock);
+    this.outbox = new Outbox(options.link, options.clock);
     const machine = options.machine;
     this.#resolver = new ProposalResolver(
       machine,
@@ -133,7 +133,7 @@ export class Engine implements ApplyHost {
     this.sink = new RecordReplies(options, this.backlog, this.#forwards, this.#internal);
     this.gracefulStop = new GracefulStop(
       options,
-      this.#outbox,
+      this.outbox,
       this,
       () => this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty,
     );
@@ -338,7 +338,7 @@ export class Engine implements ApplyHost {
   #send(entry: Uint8Array, openedMs: number): number {
     const id = this.#nextProposal++;
     this.#proposals.add(id, entry, openedMs, this.#options.clock.monotonicMs(), openedMs + patienceMs(this.#options));
-    this.#outbox.send({ type: 'propose', id, term: this.term, entry });
+    this.outbox.send({ type: 'propose', id, term: this.term, entry });
     return id;
   }
 

@@ -18,6 +18,8 @@ export class Outbox {
   /** Copy of the first waiting entry, as far as it is made. */
   #copy: Uint8Array | undefined;
   #copied = 0;
+  /** Messages that came since `hold`. */
+  #held: Ordered[] | undefined;
 
   constructor(link: EngineLink, clock: Clock) {
     this.#link = link;
@@ -26,10 +28,22 @@ export class Outbox {
 
   /** Sends a message. An entry's records must not change until it is committed or lost. */
   send(message: Ordered): void {
+    if (this.#held !== undefined) return void this.#held.push(message);
     const isSmall = message.type !== 'propose' || message.entry.length <= SLICE_BYTES;
     if (this.#waiting.length === 0 && isSmall)
       this.#link.send(message.type === 'propose' ? { ...message, entry: copyBytes(message.entry) } : message);
     else if (this.#waiting.push(message) === 1) this.#sendNext();
+  }
+
+  /** Keeps later messages back until `release`. */
+  hold(): void {
+    this.#held ??= [];
+  }
+
+  release(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const message of held) this.send(message);
   }
 
   readonly #sendNext = (): void => {

@@ -12,7 +12,7 @@ import { KeyEvents } from './pubsub/key-events.ts';
 
 type Host = Pick<
   ServerHost,
-  'changes' | 'engine' | 'failed' | 'pubsub' | 'replicas' | 'sessions' | 'tracking' | 'watching'
+  'changes' | 'engine' | 'failed' | 'pubsub' | 'replicas' | 'sessions' | 'sharing' | 'stats' | 'tracking' | 'watching'
 >;
 
 /**
@@ -114,7 +114,10 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
     publish: (kind, channel, message) => {
       if (stream.size > 0) guarded(() => stream.publish(kind, channel, message), replicas.failed);
       let hearers = 0;
-      if (server.engine.loading) return hearers;
+      const { loading, machine, origin } = server.engine;
+      if (loading) return hearers;
+      if (kind === 'channel' && machine.isRecordOf(origin))
+        guarded(() => server.sharing?.publications.add(channel, message), faults.ofChanges);
       guarded(() => (hearers = pubsub.tellOwn(kind, channel, message)), faults.ofChanges);
       return hearers;
     },
@@ -134,6 +137,8 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       } catch (thrown) {
         changes.failed(thrown);
       }
+      if (context.sessionId !== 0 && (context.isInScript || context.command?.group === 'scripting'))
+        server.stats.crossSlot.ranScript(context);
       if (tracking.clients > 0 && context.sessionId !== 0)
         guarded(
           () => reads.ran(context),

@@ -18,6 +18,7 @@ import type { CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
 import type { Migration } from '../commands/migrate.ts';
 import type { ReplicaApi, StockReplica } from '../commands/replication.ts';
+import type { SharingApi } from '../commands/shard.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -268,6 +269,9 @@ export interface ServerHost extends ServerApi {
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
   readonly otherShards: OtherShards | undefined;
+  readonly sharing:
+    | (SharingApi & { readonly items: { readonly digest: string }; readonly publications: { readonly lost: number } })
+    | undefined;
   readonly moves: {
     /** Announces a handover of leadership. Returns the function that announces its end. */
     handingOver(): () => void;

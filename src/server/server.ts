@@ -59,9 +59,10 @@ import { LocalCommands } from './sessions/local-commands.ts';
 import { SessionMode } from './sessions/session-modes.ts';
 import { Session } from './sessions/session.ts';
 import { ShardView } from './shard-view.ts';
-import { redirectOf, shardOptionsOf } from './shards/slot-wiring.ts';
-import { makeOtherShards } from './shards/wiring.ts';
 import type { OtherShards } from './shards/other-shards.ts';
+import { endForeignSubscriptions } from './shards/shard-channels.ts';
+import { redirectOf, shardOptionsOf } from './shards/slot-wiring.ts';
+import { makeOtherShards, Sharing } from './shards/wiring.ts';
 import { Shutdown } from './shutdown.ts';
 import { Snapshots } from './snapshots.ts';
 
@@ -106,6 +107,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly slots: SlotGate;
   /** Undefined for a group without shards. */
   readonly slotKeeper: SlotKeeper | undefined;
+  readonly sharing: Sharing | undefined;
   readonly roles: Roles;
   readonly moves: ClientMoves;
   readonly snapshots: Snapshots;
@@ -149,8 +151,12 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.slotKeeper = shard && new SlotKeeper(this, shard);
     if (others !== undefined) {
       this.slots.redirect = (slot, session) => redirectOf(this, others, slot, session);
-      this.slots.onChange = () => others.announce();
+      this.slots.onChange = () => {
+        others.announce();
+        endForeignSubscriptions(this);
+      };
     }
+    this.sharing = others && new Sharing(this, others);
     this.roles = new Roles(this);
     this.moves = new ClientMoves(this);
     this.snapshots = new Snapshots({
@@ -528,6 +534,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.group.cron(now);
     this.shards.cron(now);
     this.otherShards?.cron(now);
+    this.sharing?.items.cron(now);
     this.roles.cron();
     this.accounts.cron();
     this.#admission.cron(now);

@@ -17,7 +17,10 @@ import { addressOf } from './shards/connection.ts';
 import { ownReport } from './shards/own-report.ts';
 import { endpointOf, seenAt, type ShardReport } from './shards/report.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'otherShards' | 'pubsub' | 'sessions'>;
+type Host = Pick<
+  ServerHost,
+  'engine' | 'group' | 'monotonicMs' | 'options' | 'otherShards' | 'pubsub' | 'sessions' | 'sharing'
+>;
 
 interface Waiter {
   readonly deadlineMs: number;

@@ -31,6 +31,7 @@ import type { ScriptRecord } from '../commands/known-scripts.ts';
 import { isOwnershipRecord, type OwnershipRecord } from '../commands/ownership/record.ts';
 import { publishedFrom, type PublishedRecord } from '../commands/publishing.ts';
 import type { ScriptingRecord } from '../commands/scripting.ts';
+import { isStamp, type Stamp } from '../commands/stamps.ts';
 import type { MachineState } from '../engine/machine/machine.ts';
 import { areWholeEntries, type OnceRecord } from '../engine/machine/once-ids.ts';
 import type { Waiter } from '../engine/machine/waiters.ts';
@@ -205,6 +206,8 @@ interface Head {
   readonly published?: PublishedRecord;
   /** Waiting clients, if any. Commands in base64. */
   readonly waiters?: ReadonlyArray<Omit<Waiter, 'command'> & { readonly command: string }>;
+  /** Times of the last changes of users, libraries and settings, if any. */
+  readonly stamps?: readonly Stamp[];
   /** Scripts and function libraries, if any. Sources in base64. */
   readonly scripts?: readonly ScriptRecord[];
   readonly libraries?: readonly FunctionLibrary[];
@@ -256,6 +259,7 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     ...(waiters.length === 0
       ? {}
       : { waiters: waiters.map((waiter) => ({ ...waiter, command: Buffer.from(waiter.command).toString('base64') })) }),
+    ...(state.stamps.length === 0 ? {} : { stamps: state.stamps }),
     ...(scripting.scripts.length === 0 ? {} : { scripts: scripting.scripts.map(toBase64) }),
     ...(scripting.libraries.length === 0 ? {} : { libraries: scripting.libraries.map(toBase64) }),
     ...(users === undefined ? {} : { users: recoded(users, 'latin1', 'base64') }),
@@ -310,6 +314,8 @@ function headFrom(head: Head, once: OnceRecord | undefined): SidecarHead {
   if (ownership !== undefined && !isOwnershipRecord(ownership)) throw sidecarFault('its list of slots is damaged');
   const scripting = scriptingFrom(head);
   const users = usersFrom(head.users);
+  const { stamps = [] } = head;
+  if (!Array.isArray(stamps) || !stamps.every(isStamp)) throw sidecarFault('its times of changes are damaged');
   const state = {
     index,
     term,
@@ -321,6 +327,7 @@ function headFrom(head: Head, once: OnceRecord | undefined): SidecarHead {
     settings,
     published,
     waiters,
+    stamps,
     scripting,
     users,
     once,

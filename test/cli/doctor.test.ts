@@ -37,6 +37,7 @@ const answer: NodeAnswer = {
   aheadMs: 3,
   aheadErrorMs: 1,
   members: [],
+  shards: { name: '', known: 1, silent: '', crossSlot: [], databases: [] },
 };
 const member: MemberFacts = {
   name: 'n2',

@@ -206,6 +206,7 @@ export class FakeServer implements ServerApi {
   readonly startedAtMs = 0;
   requirePass = '';
   readonly otherShards = undefined;
+  readonly sharing = undefined;
   readonly changes = { read: () => void this.calls.push('changes') };
   readonly tracking = new Tracking<FakeSession>({
     client: (id) => this.sessions.find((session) => session.id === id),

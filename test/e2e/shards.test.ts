@@ -1,15 +1,22 @@
-// Shards as clients and operators see them: the map, and how it survives failures and new addresses.
+// Shards as clients see them: the map, how it survives failures and new addresses, and what reaches all shards.
 import { execFile, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { promisify } from 'node:util';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { moveSlots } from '../../src/cli/shards/move.ts';
+import { SlotSet } from '../../src/commands/ownership/slot-set.ts';
+import { ioredisCluster, nodeRedisCluster, redisPyCluster } from './lib/led-clients.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
-import { RespClient } from './lib/resp.ts';
-import { sharedShards } from './lib/shards.ts';
+import { findPython } from './lib/redis-py.ts';
+import { type Reply, RespClient } from './lib/resp.ts';
+import { keyOfShard, sharedShards, slotOfKey } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
 const shards = sharedShards({ nodes: [3, 1, 1] });
+/** Returns the first node of a shard. */
+const nodeOf = (place: number): TestNode => shards.shard(place).node(0);
+const MOVES = Number(process.env['SHARD_MOVES'] ?? 2);
 
 const hasNoCli = spawnSync('redis-cli', ['--version']).status !== 0;
 
@@ -94,4 +101,137 @@ test('a client cannot speak as a shard', async () => {
   expect(await errorOf('SHARDLOGIN', 'nonce', 'proof')).toMatchObject({ code: 'WRONGPASS' });
   expect(await errorOf('SHARDASK', 'report', '[]')).toMatchObject({ code: 'NOPERM' });
   client.close();
+});
+
+/** Returns the list that gathers what the node sends after the subscription. */
+async function subscriber(node: TestNode, ...command: readonly string[]): Promise<Reply[]> {
+  const client = await node.connect();
+  onTestFinished(() => client.close());
+  const heard: Reply[] = [];
+  client.onMessage = (message) => void heard.push(message);
+  await client.ask(...command); // at most 2: the command and a channel
+  return heard;
+}
+
+/** Repeats a move that was given up, as one may be on a busy machine. */
+async function move(slots: string, to: number): Promise<void> {
+  const target = { host: '127.0.0.1', port: nodeOf(to).port, password: '' };
+  await until(`the slots ${slots} to move`, async () => {
+    await moveSlots(target, `s${to + 1}`, SlotSet.ofText(slots), () => undefined);
+    return true;
+  });
+}
+
+describe('all shards', () => {
+  test('hear each publication once and in order, also from transactions', async () => {
+    const heard = await Promise.all(shards.alive.map((node) => subscriber(node, 'SUBSCRIBE', 'news')));
+    const [follower] = await shards.shard(0).followers();
+    const texts = Array.from({ length: 200 }, (_, i) => String(i));
+    await follower!.withClient((client) =>
+      client.pipeline([...texts.map((text) => ['PUBLISH', 'news', text]), ['PING']]),
+    );
+    await until('all messages', () => heard.every((messages) => messages.length >= texts.length));
+    await follower!.withClient((client) => client.pipeline([['MULTI'], ['PUBLISH', 'news', 'logged'], ['EXEC']]));
+    await until('the logged message', () => heard.every((messages) => messages.length > texts.length));
+    await follower!.ask('PUBLISH', 'news', 'last');
+    await until('the last message', () => heard.every((messages) => messages.length > texts.length + 1));
+    for (const messages of heard)
+      expect(messages).toEqual([...texts, 'logged', 'last'].map((text) => ['message', 'news', text]));
+  });
+
+  test('get users, functions and settings, also one that was down while its password changed', async () => {
+    const library = "#!lua name=lib\nredis.register_function('f', function() return 7 end)";
+    const everywhere = async (what: string, expected: unknown, ...words: string[]): Promise<void> => {
+      for (const node of shards.alive)
+        await until(`${what} at port ${node.port}`, async () => {
+          expect(
+            await node.withClient(async (client) => (await client.pipeline([['AUTH', 'admin', 'pw'], words]))[1]),
+          ).toEqual(expected);
+          return true;
+        });
+    };
+    await nodeOf(2).ask('ACL', 'SETUSER', 'admin', 'on', '>pw', '~*', '&*', '+@all');
+    await nodeOf(2).ask('ACL', 'SETUSER', 'gone', 'on');
+    await nodeOf(1).ask('FUNCTION', 'LOAD', library);
+    await everywhere('the users', ['admin', 'default', 'gone'], 'ACL', 'USERS');
+    await everywhere('the function', 7, 'FCALL', 'f', '0');
+    // A client that sends the library to every shard comes second here, but only once.
+    expect(await nodeOf(0).ask('FUNCTION', 'LOAD', library)).toBe('lib');
+    await expect(nodeOf(0).ask('FUNCTION', 'LOAD', library)).rejects.toThrow('already exists');
+
+    await nodeOf(2).kill9();
+    await nodeOf(0).ask('ACL', 'DELUSER', 'gone');
+    await nodeOf(0).ask('FUNCTION', 'DELETE', 'lib');
+    await nodeOf(1).ask('CONFIG', 'SET', 'maxmemory-samples', '9');
+    await nodeOf(1).ask('ACL', 'SETUSER', 'default', 'off');
+    nodeOf(2).start();
+    await everywhere('the users', ['admin', 'default'], 'ACL', 'USERS');
+    await everywhere('the deletion', [], 'FUNCTION', 'LIST');
+    await everywhere('the setting', ['maxmemory-samples', '9'], 'CONFIG', 'GET', 'maxmemory-samples');
+    await everywhere('the default user', expect.arrayContaining([['off', 'nopass']]), 'ACL', 'GETUSER', 'default');
+    await nodeOf(2).withClient((client) =>
+      client.pipeline([
+        ['AUTH', 'admin', 'pw'],
+        ['ACL', 'SETUSER', 'default', 'on'],
+      ]),
+    );
+    await everywhere('the default user', expect.arrayContaining([['on', 'nopass']]), 'ACL', 'GETUSER', 'default');
+  });
+});
+
+test('a shard channel lives with its slot', async () => {
+  const channel = keyOfShard(1, 3);
+  const slot = slotOfKey(channel);
+  await expect(nodeOf(2).ask('SPUBLISH', channel, 'x')).rejects.toThrow(`MOVED ${slot} 127.0.0.1:${nodeOf(1).port}`);
+  await expect(nodeOf(1).ask('SSUBSCRIBE', channel, 'other')).rejects.toThrow('CROSSSLOT');
+  const heard = await subscriber(nodeOf(1), 'SSUBSCRIBE', channel);
+  await nodeOf(1).ask('SPUBLISH', channel, 'x');
+  await move(String(slot), 2);
+  await until('the end of the subscription', () => heard.length > 1);
+  expect(heard).toEqual([
+    ['smessage', channel, 'x'],
+    ['sunsubscribe', channel, 0],
+  ]);
+  await move(String(slot), 1);
+});
+
+test('a mark holds writes back until its release, which fails once they have gone on', async () => {
+  const key = keyOfShard(1, 3);
+  await nodeOf(1).withClient(async (client) => {
+    const index = Number(await client.ask('HOLDFAST', 'SHARDMARK', 'HOLD'));
+    expect(
+      await nodeOf(1).withClient((other) =>
+        other.pipeline([
+          ['SET', key, 1],
+          ['HOLDFAST', 'INDEX'],
+        ]),
+      ),
+    ).toEqual(['OK', expect.toSatisfy((written: number) => written > index)]);
+    expect(await client.send('HOLDFAST', 'SHARDMARK', 'RELEASE')).toMatchObject({ code: 'TRYAGAIN' });
+  });
+});
+
+test('libraries in cluster mode see no error and no old value while slots move', async () => {
+  const ports = shards.alive.map(({ port }) => port);
+  const opens = [ioredisCluster, nodeRedisCluster, ...(findPython() === undefined ? [] : [redisPyCluster])];
+  const clients = await Promise.all(opens.map((open) => open(ports)));
+  onTestFinished(() => clients.forEach((client) => client.close()));
+  let isOver = false;
+  const working = clients.map(async (client, id) => {
+    const values = new Map<string, string>();
+    for (let i = 0; !isOver || i < 100; i++) {
+      // The keys lie in the shards of one node, where no election can cause an error.
+      const key = keyOfShard(1 + (i % 2), 3, `client${id}:${i % 50}`);
+      if (values.has(key)) expect(await client.get(key), `${client.name}: ${key}`).toBe(values.get(key));
+      await client.set(key, String(i));
+      values.set(key, String(i));
+    }
+  });
+  const moving = async (): Promise<void> => {
+    for (let moves = 0; moves < MOVES; moves += 2) {
+      await move('6000-10000', 2);
+      await move('6000-10000', 1);
+    }
+  };
+  await Promise.all([...working, moving().finally(() => (isOver = true))]);
 });

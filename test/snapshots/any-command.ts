@@ -470,6 +470,16 @@ export const WRITES: Readonly<Record<string, Make>> = {
   'memcached|vivify': (at) => ['MEMCACHED', 'VIVIFY', s(at), 'c', 'W', 'N1000', 't'],
   'memcached|remove': (at) => ['MEMCACHED', 'REMOVE', s(at), ...maybe(at, 'I'), ...maybe(at, exptime(at))],
   'memcached|flush': () => ['MEMCACHED', 'FLUSH', 100_000],
+  'holdfast|shardtake': (at) => [
+    'HOLDFAST',
+    'SHARDTAKE',
+    ...at.random.pick([
+      ['user', 'cid', 0, at.timeMs, 'on nopass ~* +get'],
+      ['user', user(at), 0, at.timeMs],
+      ['library', 'taken', 0, at.timeMs, "#!lua name=taken\nredis.register_function('taken', function() return 1 end)"],
+      ['setting', 'maxmemory-samples', 0, at.timeMs, 7],
+    ]),
+  ],
   'holdfast|imported': () => ['HOLDFAST', 'IMPORTED'],
   // A group without shards refuses these. test/server/ownership has the snapshots of shards.
   'holdfast|handover': () => ['HOLDFAST', 'HANDOVER', 'REFUSE', 'a', 'b', 1],

@@ -11,8 +11,8 @@ export interface AuditedClient {
 }
 
 export type AuditedEvent =
-  | { readonly event: 'login'; readonly by: 'password' | 'token' }
-  | { readonly event: 'login-failed'; readonly by: 'password' | 'token'; readonly reason: string }
+  | { readonly event: 'login'; readonly by: 'password' | 'token' | 'cluster-secret' }
+  | { readonly event: 'login-failed'; readonly by: 'password' | 'token' | 'cluster-secret'; readonly reason: string }
   | { readonly event: 'token-over' }
   // `boot`, `client` and `sequence` are those of the connection's first record under this name.
   | { readonly event: 'writer'; readonly name: string; readonly boot: number; readonly sequence: number }

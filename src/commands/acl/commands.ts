@@ -118,7 +118,9 @@ function setUserForLog(args: Args, { accounts, table }: ServerApi, users: Users)
 function setUser(context: CommandContext): void {
   const { args, machineVersion, reply } = context;
   const name = args.latin1(2);
-  replyOutcome(reply, nameFault(name) ?? usersOf(context).set(name, argumentsFrom(args, 3), { machineVersion }));
+  const fault = nameFault(name) ?? usersOf(context).set(name, argumentsFrom(args, 3), { machineVersion });
+  if (fault === undefined) context.stamps.changed(context, 'user', name);
+  replyOutcome(reply, fault);
 }
 
 function deleteUsers(context: CommandContext): void {
@@ -126,7 +128,9 @@ function deleteUsers(context: CommandContext): void {
   const names = argumentsFrom(args, 2);
   if (names.includes(DEFAULT_USER)) return reply.error("ERR The 'default' user cannot be removed");
   const users = usersOf(context);
-  reply.integer(names.filter((name) => users.delete(name)).length);
+  const deleted = names.filter((name) => users.delete(name));
+  for (const name of deleted) context.stamps.changed(context, 'user', name, true);
+  reply.integer(deleted.length);
 }
 
 /** Parses "user alice on …", the form of files and of ACL LOAD in the log. */
@@ -141,7 +145,13 @@ function load(context: CommandContext): void {
   const users = usersOf(context);
   const isFirst = args.count > 2 && args.is(2, 'IF-NONE');
   if (isFirst && users.isSet) return reply.ok();
-  replyOutcome(reply, users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine), { machineVersion }));
+  const before = users.setNames;
+  const fault = users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine), { machineVersion });
+  if (fault === undefined && !isFirst) {
+    const after = new Set(users.setNames);
+    for (const name of new Set([...before, ...after])) context.stamps.changed(context, 'user', name, !after.has(name));
+  }
+  replyOutcome(reply, fault);
 }
 
 function loadForLog(_: Args, { accounts }: ServerApi): readonly string[] | string {

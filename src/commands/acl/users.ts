@@ -117,6 +117,27 @@ export class Users {
     return undefined;
   }
 
+  /** Gives a user exactly these rules, or deletes it. The default user then may do everything again. */
+  take(name: string, rules: readonly string[] | undefined): string | undefined {
+    if (rules === undefined) {
+      if (name === DEFAULT_USER) this.#unsetDefault();
+      else this.delete(name);
+      return undefined;
+    }
+    const state = new UserState();
+    const wrong = applyRules(state, rules);
+    if (wrong !== undefined) return wrong.text;
+    if (this.find(name) === undefined && this.#byName.size >= USERS_MAX) return tooManyUsers;
+    this.isSet = true;
+    this.#put(name, state);
+    return undefined;
+  }
+
+  /** Returns the names of the users that rules have set. */
+  get setNames(): string[] {
+    return this.all.filter((user) => user !== this.default || this.isDefaultSet).map(({ name }) => name);
+  }
+
   #put(name: string, state: UserState): void {
     const user = this.find(name);
     if (name === DEFAULT_USER) this.isDefaultSet = true;

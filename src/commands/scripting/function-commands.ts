@@ -13,7 +13,7 @@ import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.ts';
 import { globMatchText } from '../glob.ts';
-import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
+import { family, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
 import { LibraryFault } from './functions.ts';
 import { isFlushMode } from './script-commands.ts';
 import { functionsOf } from './scripts.ts';
@@ -77,6 +77,28 @@ const librariesOf = ({ scripting }: CommandContext): FunctionLibraries =>
 const wrongSubcommand = ({ args }: CommandContext): string =>
   `ERR unknown subcommand or wrong number of arguments for '${printed(args, 1).slice(0, 128)}'. Try FUNCTION HELP.`;
 
+/** Notes the time of each library that the command changes. */
+const stamping =
+  (handler: Handler): Handler =>
+  (context) => {
+    const libraries = context.scripting?.libraries;
+    const before = new Set(libraries);
+    handler(context);
+    for (const { name } of before)
+      if (libraries?.find(name) === undefined) context.stamps.changed(context, 'library', name, true);
+    for (const library of libraries ?? [])
+      if (!before.has(library)) context.stamps.changed(context, 'library', library.name);
+  };
+
+/**
+ * Returns whether another shard has just brought this very library. Clients in cluster mode send a change to every
+ * shard, and must not fail because it got here first.
+ */
+function isTaken(context: CommandContext, source: string): boolean {
+  const library = librariesOf(context).records.find((each) => each.source === source);
+  return library !== undefined && context.stamps.find('library', library.name)?.isTaken === true;
+}
+
 function load(context: CommandContext): void {
   const { args, reply } = context;
   const last = args.count - 1;
@@ -85,7 +107,8 @@ function load(context: CommandContext): void {
   const libraries = librariesOf(context);
   let library: FunctionLibrary;
   try {
-    library = functionsOf(context).read(context, args.latin1(last), last > 2 ? undefined : libraries);
+    const source = args.latin1(last);
+    library = functionsOf(context).read(context, source, last > 2 || isTaken(context, source) ? undefined : libraries);
   } catch (thrown) {
     if (thrown instanceof LibraryFault) return reply.error(thrown.message);
     throw thrown;
@@ -116,7 +139,7 @@ function restore(context: CommandContext): void {
   const libraries = librariesOf(context);
   const before = libraries.records;
   if (isFlush) libraries.clear();
-  const fault = libraries.add(read, isReplace);
+  const fault = libraries.add(read, isReplace || sources.every((source) => isTaken(context, source)));
   if (fault !== undefined) {
     libraries.restore(before);
     return reply.error(fault);
@@ -127,8 +150,11 @@ function restore(context: CommandContext): void {
 
 function remove(context: CommandContext): void {
   const { args, reply } = context;
-  if (!librariesOf(context).delete(args.latin1(2))) return reply.error('ERR Library not found');
-  context.dirty++;
+  const name = args.latin1(2);
+  if (librariesOf(context).delete(name)) context.dirty++;
+  else if (context.stamps.find('library', name)?.isTaken === true)
+    context.stamps.changed(context, 'library', name, true);
+  else return reply.error('ERR Library not found');
   reply.ok();
 }
 
@@ -219,7 +245,7 @@ const subcommands: readonly CommandSpec[] = [
     flags: ['write', 'noscript'],
     machineVersion: 3,
     summary: 'Deletes a library and its functions',
-    handler: remove,
+    handler: stamping(remove),
   }),
   command('dump', {
     arity: 2,
@@ -235,7 +261,7 @@ const subcommands: readonly CommandSpec[] = [
     flags: ['write', 'noscript'],
     summary: 'Deletes all libraries',
     complexity: 'O(N) with N functions',
-    handler: flush,
+    handler: stamping(flush),
   }),
   command('help', {
     arity: 2,
@@ -265,7 +291,7 @@ const subcommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Makes a library',
     complexity: 'O(1), and the time that it takes to compile',
-    handler: load,
+    handler: stamping(load),
   }),
   command('restore', {
     usage: 'serialized-value [FLUSH|APPEND|REPLACE]',
@@ -274,7 +300,7 @@ const subcommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Adds the libraries that FUNCTION DUMP has given',
     complexity: 'O(N) with N functions',
-    handler: restore,
+    handler: stamping(restore),
   }),
   command('stats', {
     arity: 2,

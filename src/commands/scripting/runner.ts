@@ -108,8 +108,10 @@ export class ScriptRunner {
 function refusalOf(
   flags: readonly ScriptFlag[] | undefined,
   isReadOnly: boolean,
-  { isShortOfMemory, isShortOfReplicas }: CommandContext,
+  { isShortOfMemory, isShortOfReplicas, ownership }: CommandContext,
 ): string | undefined {
+  if (ownership.isSharded && flags?.includes('no-cluster') === true)
+    return "ERR Can not run script on cluster, 'no-cluster' flag is set.";
   if (flags === undefined || flags.includes('no-writes')) return undefined;
   if (isReadOnly) return 'ERR Can not execute a script with write flag using *_ro command.';
   if (isShortOfReplicas) return Errors.noReplicas;

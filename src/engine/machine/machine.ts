@@ -29,6 +29,7 @@ import { Ownership } from '../../commands/ownership/state.ts';
 import { Publishing, type PublishedRecord, publishedText } from '../../commands/publishing.ts';
 import { Scripting, type ScriptingRecord } from '../../commands/scripting.ts';
 import { keySlot } from '../../commands/slots.ts';
+import { type Stamp, Stamps } from '../../commands/stamps.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
@@ -43,7 +44,7 @@ import { bootstrapFrom } from './bootstrap.ts';
 import { OnceIds, type OnceRecord } from './once-ids.ts';
 import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
-import { commandsAt, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
+import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
 import { endForeignWaits, recordSlotFault, type Redirect, slotOfWaiter } from './record-slots.ts';
 import { type Waiter, Waiters } from './waiters.ts';
 
@@ -83,6 +84,7 @@ export interface MachineState {
   /** Waiting clients, longest wait first. */
   readonly waiters: readonly Waiter[];
   readonly scripting: ScriptingRecord;
+  readonly stamps: readonly Stamp[];
   readonly users: UsersRecord | undefined;
   /** Ids of HOLDFAST ONCE, if there ever were any. */
   readonly once: OnceRecord | undefined;
@@ -99,6 +101,7 @@ export class Machine {
   readonly publishing = new Publishing();
   /** Blocking commands that found nothing and wait. */
   readonly waiters = new Waiters();
+  readonly stamps = new Stamps();
   readonly scripting: Scripting;
   readonly users = new Users();
   readonly ownership = new Ownership();
@@ -238,6 +241,11 @@ export class Machine {
     return this.#record.session === 0 ? undefined : this.users.nameOf(this.#record.user);
   }
 
+  /** Returns whether the record that is being applied came in through this process. */
+  isRecordOf({ node, boot }: Origin): boolean {
+    return this.#record.node === node && this.#record.boot === boot;
+  }
+
   /** Index of the last entry that the state contains, perhaps in part. */
   get seenIndex(): number {
     return this.appliedIndex + (this.isOpen ? 1 : 0);
@@ -256,6 +264,7 @@ export class Machine {
       settings: settingNamesAt(this.version).map((name) => [name, this.settings[name]] as const),
       published: this.publishing.newest,
       waiters: [...this.waiters],
+      stamps: [...this.stamps],
       scripting: this.scripting.record,
       users: this.users.record,
       once: this.once.ids.record,
@@ -280,6 +289,7 @@ export class Machine {
     this.publishing.restore(state.published);
     this.waiters.clear();
     for (const waiter of state.waiters) this.waiters.add(waiter);
+    this.stamps.restore(state.stamps);
     this.scripting.restore(state.scripting);
     this.users.restore(state.users);
     this.ownership.restore(state.ownership);
@@ -325,6 +335,7 @@ export class Machine {
     this.#keyspace = keyspace;
     this.#context = new CommandContext(keyspace, this.settings, this.#args, this.#nullReply, this.#random);
     this.#context.mode = 'apply';
+    this.#context.stamps = this.stamps;
     this.#context.publishing = this.publishing;
     this.#context.scripting = this.scripting;
     this.#context.users = this.users;
@@ -641,6 +652,7 @@ interface State {
   readonly publishing: Publishing;
   readonly version: number;
   readonly waiters: Waiters;
+  readonly stamps: Stamps;
   readonly scripting: Scripting;
   readonly users: Users;
   readonly once: OnceRecords;
@@ -661,6 +673,7 @@ function stateDigest(state: State): Digest {
   for (const { node, boot, session, sequence, protocol, db, command } of waiters) {
     add(`waits=${[node, boot, session, sequence, protocol, db].join()},${Buffer.from(command).toString('latin1')};`);
   }
+  add(state.stamps.text);
   add(scripting.text);
   add(users.text);
   add(once.ids.text);

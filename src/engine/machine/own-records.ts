@@ -61,8 +61,9 @@ export function applySettings(context: CommandContext, record: RecordView): void
     const negative = reader.uint32() === 1;
     const value = reader.uint53();
     const signed = negative ? -value : value;
-    if (isSettingAt(context.machineVersion, name) && isReplicatedSettingValue(name, signed))
-      context.settings[name] = signed;
+    if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(name, signed)) continue;
+    context.settings[name] = signed;
+    context.stamps.changed(context, 'setting', name);
   }
   context.reply.ok();
 }

@@ -9,6 +9,7 @@ import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import type { SnapshotInfo } from '../snapshots.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
+import { type InfoShards, shardsOf } from './shards-info.ts';
 
 export interface InfoServer {
   readonly mode: ServerMode;
@@ -193,6 +194,7 @@ export interface InfoSource {
   /** Includes empty databases. */
   readonly databases: readonly InfoDatabase[];
   readonly writes: readonly InfoWriteStep[];
+  readonly shards: InfoShards;
 }
 
 /** Step of a write on the leader (src/engine/write-timings.ts). */
@@ -256,6 +258,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     commands: commandsOf(server),
     writes: server.engine.timings.figures(),
     databases: databasesOf(server),
+    shards: shardsOf(server),
   };
 }
 

@@ -5,6 +5,7 @@ import { REDIS_VERSION } from '../../commands/redis-version.ts';
 import { offsetOf } from '../../commands/server-admin.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
 import type { InfoSource } from './info-source.ts';
+import { shardsFields } from './shards-info.ts';
 
 type Field = readonly [string, string | number];
 
@@ -385,6 +386,7 @@ const SECTIONS: readonly Section[] = [
     byDefault: true,
     fields: ({ server }) => [['cluster_enabled', flag(server.clusterEnabled)]],
   },
+  { name: 'shards', title: 'Shards', byDefault: false, fields: ({ shards }) => shardsFields(shards) },
   { name: 'keyspace', title: 'Keyspace', byDefault: true, fields: keyspaceSection },
   { name: 'writelatency', title: 'Writelatency', byDefault: false, fields: writeLatencySection },
 ];

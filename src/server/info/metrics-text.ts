@@ -14,9 +14,10 @@ export interface Sample {
 const escapeHelp = (text: string): string => text.replace(/\\/g, '\\\\').replace(/\n/g, '\\n');
 const escapeLabel = (text: string): string => (/[\\\n"]/.test(text) ? escapeHelp(text).replace(/"/g, '\\"') : text);
 
-function labelsText(labels: Labels): string {
+function labelsText(...all: readonly Labels[]): string {
   let text = '';
-  for (const label in labels) text += `${text === '' ? '{' : ','}${label}="${escapeLabel(labels[label]!)}"`;
+  for (const labels of all)
+    for (const label in labels) text += `${text === '' ? '{' : ','}${label}="${escapeLabel(labels[label]!)}"`;
   return text === '' ? '' : `${text}}`;
 }
 
@@ -26,12 +27,18 @@ function valueText(value: number): string {
 
 export class MetricsText {
   #text = '';
+  readonly #common: Labels;
+
+  /** `common`: labels of every sample. */
+  constructor(common: Labels = {}) {
+    this.#common = common;
+  }
 
   /** Leaves out a family without samples. */
   family(name: string, type: MetricType, help: string, samples: Iterable<Sample>): void {
     let text = '';
     for (const { labels, value, suffix = '' } of samples)
-      text += `${name}${suffix}${labelsText(labels)} ${valueText(value)}\n`;
+      text += `${name}${suffix}${labelsText(this.#common, labels)} ${valueText(value)}\n`;
     if (text !== '') this.#text += `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n${text}`;
   }
 

@@ -3,10 +3,13 @@ import { writeHoldfastMetrics } from './holdfast-metrics.ts';
 import type { MetricsSource } from './metrics-source.ts';
 import { MetricsText } from './metrics-text.ts';
 import { writeRedisMetrics } from './redis-metrics.ts';
+import { writeShardMetrics } from './shards-info.ts';
 
 export function metricsText(source: MetricsSource): string {
-  const text = new MetricsText();
+  const { shards } = source.info;
+  const text = new MetricsText(shards.own === undefined ? {} : { shard: shards.own.name });
   writeRedisMetrics(text, source);
   writeHoldfastMetrics(text, source);
+  writeShardMetrics(text, shards);
   return text.toString();
 }

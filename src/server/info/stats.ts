@@ -1,5 +1,6 @@
 // Counters for INFO, for this node only. CONFIG RESETSTAT resets them.
 import type { CommandDeclaration } from '../../commands/declaration.ts';
+import { CrossSlotCounts } from './cross-slot.ts';
 
 /** Error codes counted separately, as in Redis 7.2. */
 const ERROR_CODES_MAX = 128;
@@ -119,6 +120,7 @@ export class Stats {
   /** Error replies by their first word. Scripts choose their errors freely, so length and number are limited. */
   readonly errorCodes = new Map<string, number>();
   readonly #byCommand = new Map<CommandDeclaration, CommandStat>();
+  readonly crossSlot = new CrossSlotCounts();
   readonly commandRate = new Rate();
   readonly inputRate = new Rate();
   readonly outputRate = new Rate();
@@ -188,6 +190,7 @@ export class Stats {
     this.evictions = 0;
     this.expiredReads = 0;
     this.errorCodes.clear();
+    this.crossSlot.counts.clear();
     for (const stat of this.#byCommand.values()) stat.reset();
     for (const rate of [this.commandRate, this.inputRate, this.outputRate]) rate.reset();
   }

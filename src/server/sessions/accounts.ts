@@ -170,12 +170,13 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const { name: username } = SHARD_USER;
     if (!isProven) {
       this.#note(session, { reason: 'auth', context: 'toplevel', object: 'HOLDFAST SHARDLOGIN', username });
-      this.#auditor.tell(session, username, { event: 'login-failed', by: 'password', reason: 'wrong cluster-secret' });
+      this.#auditor.tell(session, username, { event: 'login-failed', by: 'cluster-secret', reason: 'wrong proof' });
       return;
     }
     connection.account = SHARD_USER;
     connection.authenticated = true;
     this.#tokens.left(connection);
+    this.#auditor.tell(session, username, { event: 'login', by: 'cluster-secret' });
   }
 
   #byPassword(name: string, password: string): Login | Refusal {

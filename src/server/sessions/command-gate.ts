@@ -9,6 +9,7 @@ import { tlsPortOf } from '../config/directives.ts';
 import type { ServerHost, SessionView } from '../host.ts';
 import { holdsBefore } from '../info/metrics-source.ts';
 import { subscribedFault } from '../pubsub/client-feeds.ts';
+import { channelRefusal } from '../shards/shard-channels.ts';
 import type { Admission } from './admission.ts';
 import { SessionMode } from './session-modes.ts';
 
@@ -36,7 +37,9 @@ export class CommandGate {
       (session.authenticated && session.account.isFree ? undefined : this.#rightsRefusal(session, spec, args)) ??
       (session.modes === 0 && !session.transaction.active ? undefined : this.#modeRefusal(session, spec)) ??
       this.#nodeRefusal(spec, args) ??
-      (slots.isActive ? slots.refusal(session, spec, args) : undefined) ??
+      (slots.isActive
+        ? (slots.refusal(session, spec, args) ?? channelRefusal(this.#server, session, spec, args))
+        : undefined) ??
       (spec.class === 'read' ? undefined : this.#changeRefusal(session, spec, args))
     );
   }

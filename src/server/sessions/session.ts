@@ -24,6 +24,7 @@ import { NullReply } from '../../resp/null-reply.ts';
 import { type ReplySocket, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost, UsersLook } from '../host.ts';
+import { mayCrossSlots } from '../info/cross-slot.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
@@ -274,31 +275,31 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       this.transaction.queue(spec, args.bytes, start, end);
       if (spec.name === 'select' && server.engine.machine.bootstrapped)
         this.transaction.select(args.integer(1), server.keyspace.databases);
-      this.#count(spec);
+      this.#count(spec, args);
       this.order.answer(this.#takeSilence(), (reply) => reply.simple('QUEUED'));
       return true;
     }
     switch (spec.class) {
       case 'write':
         if (this.#holdsWrite()) return this.#stall(args, start, end);
-        this.#count(spec);
+        this.#count(spec, args);
         this.#sendWrite(spec, args, start, end);
         return true;
       case 'read':
-        this.#count(spec);
+        this.#count(spec, args);
         this.#read(spec, args, start, end);
         return true;
       case 'session':
         if (spec === onceCommand) return this.#dispatchOnce(args, start, end);
         if (spec.ahead !== true && !this.order.idle) {
           if (spec.inTurn !== true) return this.#stall(args, start, end);
-          this.#count(spec);
+          this.#count(spec, args);
           server.local.runInTurn(this, spec, copyBytes(args.bytes, start, end), this.#takeSilence());
           return true;
         }
         if (spec.name === 'exec' && this.transaction.hasWrite && this.#holdsWrite())
           return this.#stall(args, start, end);
-        this.#count(spec);
+        this.#count(spec, args);
         this.#runSession(spec, args);
         return true;
     }
@@ -323,7 +324,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (server.slots.isActive && server.slots.holds(this, spec, args)) return this.#stall(args, start, end);
     if (server.pause.holds(this, spec, args) || server.memory.holds(this, spec, args) || this.#holdsWrite())
       return this.#stall(args, start, end);
-    this.#count(spec);
+    this.#count(spec, args);
     if (isExec) {
       if (transaction.active) transaction.id = copyBytes(args.bytes, idStart, idEnd);
       this.#runSession(spec, args);
@@ -349,13 +350,17 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     return true;
   }
 
-  #count(spec: CommandSpec): void {
+  #count(spec: CommandSpec, args: Args): void {
+    const { stats } = this.#server;
     this.lastSpec = spec;
-    this.#server.stats.commands++;
+    stats.commands++;
+    if (this.transaction.active || mayCrossSlots(spec)) stats.crossSlot.accepted(spec, args, this.transaction);
   }
 
   #refuse(spec: CommandSpec | undefined, text: string): true {
-    if (spec !== undefined) this.#server.stats.ofCommand(spec).rejected++;
+    const { stats } = this.#server;
+    if (spec !== undefined) stats.ofCommand(spec).rejected++;
+    if (spec !== undefined && text.startsWith('CROSSSLOT ')) stats.crossSlot.add(spec.name);
     const error = this.transaction.refuse(spec, text);
     this.order.answer(this.#takeSilence(), (reply) => reply.error(error));
     return true;

@@ -5,6 +5,7 @@ import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { RECORD_HEADER_BYTES } from '../../base/record-envelope.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { ServerApi, SessionApi } from '../../commands/api.ts';
+import { NO_SLOT } from '../../commands/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { NO_WATCH, type RecordBuilder, type WatchedKey } from '../../engine/machine/record-codec.ts';
 import { Args } from '../../resp/args.ts';
@@ -72,6 +73,8 @@ export class Transaction {
   id: Uint8Array | undefined = undefined;
   /** Database of the last queued SELECT that names an existing one. */
   selectedDb: number | undefined = undefined;
+  /** Slot of the watched keys and queued commands, for statistics only. */
+  slot = NO_SLOT;
   #hasSession = false;
   /** Queued commands in the first `bytes` bytes. An object for each would take ten times the memory. */
   #queued: Uint8Array = EMPTY;
@@ -156,6 +159,7 @@ export class Transaction {
   }
 
   unwatch(): void {
+    this.slot = NO_SLOT;
     this.#watched = [];
     this.#watchedNames.clear();
     this.watchedBytes = 0;

@@ -102,6 +102,10 @@ export class OtherShards implements OtherShardsApi {
     return [...this.#links.values()].map(({ report }) => report).sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
+  get knownNames(): Iterable<string> {
+    return this.#links.keys();
+  }
+
   /** Returns the names of the other shards; undefined until a seed or a remembered address has answered. */
   names(): string[] | undefined {
     const isAlone = this.#links.size === 0 && this.#options.config.values['shard-seeds'].length === this.#answered.size;

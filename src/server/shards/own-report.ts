@@ -5,7 +5,7 @@ import { tlsPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import type { ShardReport } from './report.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'options'>;
+type Host = Pick<ServerHost, 'engine' | 'options' | 'sharing'>;
 
 /** Returns the slots whose clients belong here. */
 export function ownSlots({ engine, options }: Host): readonly SlotRange[] {
@@ -38,6 +38,7 @@ export function ownReport(server: Host, members: readonly GroupMember[], ownPort
         return { id, name, host, role, plainPort, tlsPort, peerPort, matchIndex, health, silentMs: member.lagMs };
       }),
     slots: ownSlots(server),
+    items: server.sharing?.items.digest ?? '',
     keys: machine.bootstrapped ? machine.keyspace.database(0).size : 0,
     usedBytes: machine.bootstrapped ? machine.keyspace.usedBytes : 0,
   };

@@ -31,6 +31,8 @@ export interface ShardReport {
   readonly members: readonly ReportedMember[];
   /** Slots whose clients belong here. */
   readonly slots: readonly SlotRange[];
+  /** Digest of its users, libraries and settings. */
+  readonly items: string;
   readonly keys: number;
   readonly usedBytes: number;
 }
@@ -54,11 +56,11 @@ const isRange = (value: unknown): boolean =>
   Array.isArray(value) && isCount(value[0]) && isCount(value[1]) && value[0] <= value[1] && value[1] < SLOTS;
 
 function isReport(value: unknown): value is ShardReport {
-  const { name, clusterId, reporter, leader, term, index, members, slots, keys, usedBytes } = fieldsOf(value);
+  const { name, clusterId, reporter, leader, term, index, members, slots, items, keys, usedBytes } = fieldsOf(value);
   return (
     isText(name) &&
     SHARD_NAME.test(name) &&
-    isText(clusterId) &&
+    [clusterId, items].every(isText) &&
     [reporter, leader, term, index, keys, usedBytes].every(isCount) &&
     Array.isArray(members) &&
     members.length > 0 &&

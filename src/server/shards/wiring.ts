@@ -1,8 +1,11 @@
 // Connects the parts that deal with other shards to this server.
 import type { ServerHost } from '../host.ts';
+import { CommonItems } from './common-items.ts';
 import { addressOf } from './connection.ts';
+import { BackupMark } from './mark.ts';
 import { OtherShards } from './other-shards.ts';
 import { ownReport, ownSlots } from './own-report.ts';
+import { ShardPublications } from './publications.ts';
 
 /** Returns undefined unless this cluster is a shard. */
 export function makeOtherShards(server: ServerHost): OtherShards | undefined {
@@ -17,4 +20,16 @@ export function makeOtherShards(server: ServerHost): OtherShards | undefined {
   });
   server.questions.answerWith('shards', () => others.tell());
   return others;
+}
+
+export class Sharing {
+  readonly items: CommonItems;
+  readonly publications: ShardPublications;
+  readonly mark: BackupMark;
+
+  constructor(server: ServerHost, others: OtherShards) {
+    this.items = new CommonItems(server, others);
+    this.publications = new ShardPublications(server, others);
+    this.mark = new BackupMark(server);
+  }
 }

@@ -119,6 +119,7 @@ const source: InfoSource = {
     ['WRONGTYPE', 2],
     ['ERR', 5],
   ]),
+  shards: { own: undefined, crossSlot: [] },
   commands: [
     { name: 'get', calls: 4, usec: 10, rejected: 0, failed: 1 },
     { name: 'set', calls: 0, usec: 0, rejected: 0, failed: 0 },
@@ -160,8 +161,11 @@ describe('sections', () => {
       ['default', 'COMMANDSTATS'],
       [...DEFAULT.slice(0, 9), 'Commandstats', ...DEFAULT.slice(9)],
     ],
-    [['all'], [...DEFAULT.slice(0, 9), 'Commandstats', ...DEFAULT.slice(9), 'Writelatency']],
-    [['everything'], [...DEFAULT.slice(0, 9), 'Commandstats', ...DEFAULT.slice(9), 'Writelatency']],
+    [['all'], [...DEFAULT.slice(0, 9), 'Commandstats', ...DEFAULT.slice(9, 11), 'Shards', 'Keyspace', 'Writelatency']],
+    [
+      ['everything'],
+      [...DEFAULT.slice(0, 9), 'Commandstats', ...DEFAULT.slice(9, 11), 'Shards', 'Keyspace', 'Writelatency'],
+    ],
     [['nonsense'], []],
     [['nonsense', 'raft'], ['Raft']],
   ])('%j', (sections, expected) => {

@@ -1,0 +1,48 @@
+// Counts the commands of this node's clients whose keys lie in several slots, by name. Shards refuse them, so an
+// operator must know of them before choosing shards.
+//
+// What must hold: a command with one key, outside transactions and scripts, is not looked at.
+import type { CommandContext } from '../../commands/context.ts';
+import type { CommandDeclaration } from '../../commands/declaration.ts';
+import { slotOfKeys } from '../../commands/ownership/key-slots.ts';
+import { NO_SLOT, SEVERAL_SLOTS } from '../../commands/slots.ts';
+import { Pattern } from '../../commands/sort/pattern.ts';
+import type { Args } from '../../resp/args.ts';
+
+export const mayCrossSlots = ({ keys, keysCountedAt, keysFrom, name }: CommandDeclaration): boolean =>
+  keys.last !== keys.first || keysCountedAt !== undefined || keysFrom !== undefined || name === 'sort_ro';
+
+/** Returns whether a pattern of SORT names keys outside the slot. */
+function sortsAcross(args: Args, slot: number): boolean {
+  for (let i = 2; i + 1 < args.count; i++)
+    if ((args.is(i, 'BY') || args.is(i, 'GET')) && !new Pattern(args, ++i).staysIn(slot)) return true;
+  return false;
+}
+
+export class CrossSlotCounts {
+  readonly counts = new Map<string, number>();
+  /** Slot of the keys that the running script has used so far. */
+  #scriptSlot = NO_SLOT;
+
+  /** `transaction.slot` gathers the slot of the watched keys and the queued commands. */
+  accepted(spec: CommandDeclaration, args: Args, transaction: { readonly active: boolean; slot: number }): void {
+    const { name } = spec;
+    let slot = name === 'exec' ? transaction.slot : slotOfKeys(spec, args);
+    if ((name === 'sort' || name === 'sort_ro') && sortsAcross(args, slot)) slot = SEVERAL_SLOTS;
+    if (slot === SEVERAL_SLOTS) this.add(name);
+    if (slot !== NO_SLOT && (transaction.active || name === 'watch'))
+      transaction.slot = transaction.slot === NO_SLOT || transaction.slot === slot ? slot : SEVERAL_SLOTS;
+  }
+
+  /** Follows a script's calls, and then the script: it may use keys that it has not declared. */
+  ranScript({ args, command, isInScript }: CommandContext): void {
+    if (command === undefined) return;
+    const slot = slotOfKeys(command, args, this.#scriptSlot);
+    this.#scriptSlot = isInScript ? slot : NO_SLOT;
+    if (!isInScript && slot === SEVERAL_SLOTS && slotOfKeys(command, args) !== SEVERAL_SLOTS) this.add(command.name);
+  }
+
+  add(name: string): void {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+  }
+}

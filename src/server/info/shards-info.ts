@@ -1,0 +1,71 @@
+// Gathers and writes what INFO and the metrics say about shards.
+import { slotCount } from '../../base/slot-ranges.ts';
+import type { ServerHost } from '../host.ts';
+import { ownSlots } from '../shards/own-report.ts';
+import type { MetricsText } from './metrics-text.ts';
+
+export interface InfoShards {
+  /** Undefined unless this cluster is a shard. */
+  readonly own:
+    | {
+        readonly name: string;
+        readonly slots: number;
+        /** Other shards, and whether a leader of each answers. */
+        readonly others: ReadonlyArray<readonly [name: string, isLed: boolean]>;
+        readonly publicationsLost: number;
+      }
+    | undefined;
+  /** Commands with keys in several slots, the most frequent first. */
+  readonly crossSlot: ReadonlyArray<readonly [name: string, calls: number]>;
+}
+
+export function shardsOf(server: ServerHost): InfoShards {
+  const { otherShards, sharing, stats } = server;
+  return {
+    own: otherShards && {
+      name: otherShards.name,
+      slots: slotCount(ownSlots(server)),
+      others: otherShards.reports.map(({ name }) => [name, otherShards.isLed(name)]),
+      publicationsLost: sharing?.publications.lost ?? 0,
+    },
+    crossSlot: [...stats.crossSlot.counts].sort((a, b) => b[1] - a[1]),
+  };
+}
+
+export function shardsFields({ own, crossSlot }: InfoShards): (readonly [string, string | number])[] {
+  const ofShard = own && {
+    shard_name: own.name,
+    shard_slots: own.slots,
+    shards_known: 1 + own.others.length,
+    shards_silent: own.others.flatMap(([name, isLed]) => (isLed ? [] : [name])).join(','),
+    shard_publications_lost: own.publicationsLost,
+  };
+  return [
+    ...Object.entries(ofShard ?? {}),
+    ['cross_slot_commands', crossSlot.reduce((sum, [, calls]) => sum + calls, 0)],
+    ...crossSlot.map(([name, calls]) => [`crossslot_${name}`, `calls=${calls}`] as const),
+  ];
+}
+
+export function writeShardMetrics(text: MetricsText, { own, crossSlot }: InfoShards): void {
+  text.family(
+    'holdfast_cross_slot_commands_total',
+    'counter',
+    'Commands whose keys lie in several slots; shards refuse them',
+    crossSlot.map(([cmd, value]) => ({ labels: { cmd }, value })),
+  );
+  if (own === undefined) return;
+  text.one('holdfast_shard_slots', 'gauge', 'Slots of this shard', own.slots);
+  text.family(
+    'holdfast_shard_reachable',
+    'gauge',
+    "1 if this node reaches the other shard's leader",
+    own.others.map(([other, isLed]) => ({ labels: { other }, value: Number(isLed) })),
+  );
+  text.one(
+    'holdfast_shard_publications_lost_total',
+    'counter',
+    'Publications of this node that another shard may not have got',
+    own.publicationsLost,
+  );
+}
