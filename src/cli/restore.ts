@@ -316,8 +316,10 @@ function writeDirectories(
   return [
     `created ${dirs.join(', ')} for the new cluster ${clusterId}, ${sizeText(writer.bytes)} each, digest ` +
       `${meta.digest}`,
-    `start it here with: holdfast local --nodes ${members.length} --dir ${root}`,
-    'or copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE',
+    machine.ownership.isSharded
+      ? `it is shard ${machine.ownership.name}, and opens its slots once it has asked the other shards`
+      : `start it here with: holdfast local --nodes ${members.length} --dir ${root}`,
+    `${machine.ownership.isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE`,
     membersText(members),
   ];
 }

@@ -28,30 +28,37 @@ export function demandShards(dir: string, shards: number): void {
 }
 
 /**
- * Plans all nodes, shard by shard. `seedPort` is the first node's port for other shards. `peersOf` returns the members'
- * addresses for each other.
+ * Returns the plan of one shard. `all` has the directory and the first port of all shards, `seedPort` is the first
+ * node's port for other shards, and the first `dealtTo` shards start with equal parts of the slots.
  */
-export function planShards(
-  cluster: ClusterPlan,
-  shards: number,
+export function shardPlan(
+  all: ClusterPlan,
+  { shard, shards, dealtTo }: { readonly shard: number; readonly shards: number; readonly dealtTo: number },
   seedPort: number,
-  peersOf?: (shard: number) => string,
-): NodePlan[] {
-  const { dir, nodes, port, directives } = cluster;
-  // Slots are dealt only once. Shards that come later start without any.
-  const dealtTo = shardsIn(dir) || shards;
+): ClusterPlan {
+  const { dir, nodes, port, snapshots, directives } = all;
   const seeds = Array.from({ length: shards * nodes }, (_, i) => `127.0.0.1:${seedPort + i}`);
-  return Array.from({ length: shards }, (_, shard) => {
-    const name = shardName(shard);
-    const slots = shard < dealtTo ? slotRangesText([shareOfSlots(shard, dealtTo)]) : '';
-    const plans = planNodes({
-      ...cluster,
-      ...(peersOf === undefined ? {} : { peers: peersOf(shard) }),
-      dir: path.join(dir, name),
-      port: port + shard * nodes,
-      among: { secretFile: path.join(dir, SECRET_FILE), nodesBefore: shard * nodes },
-      directives: ['--shard', name, '--shard-slots', slots, '--shard-seeds', seeds.join(','), ...directives],
-    });
-    return plans.map((plan) => ({ ...plan, name: `${name}/${plan.name}` }));
-  }).flat();
+  const slots = shard < dealtTo ? slotRangesText([shareOfSlots(shard, dealtTo)]) : '';
+  return {
+    ...all,
+    dir: path.join(dir, shardName(shard)),
+    port: port + shard * nodes,
+    among: { secretFile: path.join(dir, SECRET_FILE), nodesBefore: shard * nodes },
+    directives: [
+      ...['--shard', shardName(shard), '--shard-slots', slots, '--shard-seeds', seeds.join(',')],
+      ...(snapshots ? ['--object-store', path.join(dir, 'objects')] : []),
+      ...directives,
+    ],
+  };
+}
+
+/** Plans all nodes, shard by shard. Slots are dealt only at the first start: later shards begin without any. */
+export function planShards(all: ClusterPlan, shards: number, seedPort: number): NodePlan[] {
+  const dealtTo = shardsIn(all.dir) || shards;
+  return Array.from({ length: shards }, (_, shard) =>
+    planNodes(shardPlan(all, { shard, shards, dealtTo }, seedPort)).map((plan) => ({
+      ...plan,
+      name: `${shardName(shard)}/${plan.name}`,
+    })),
+  ).flat();
 }

@@ -1,11 +1,16 @@
 // Runs `holdfast shards`.
 import { OperationalError } from '../../base/errors.ts';
+import { backUpShards, restoreShards } from './backup.ts';
 import { listShards } from './list.ts';
 import { moveCommand } from './move.ts';
+import { spreadShards } from './spread.ts';
 
 const SUBCOMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<void>>> = {
   list: listShards,
   move: moveCommand,
+  spread: spreadShards,
+  backup: backUpShards,
+  restore: restoreShards,
 };
 
 export function shardsCommand(args: readonly string[]): Promise<void> {

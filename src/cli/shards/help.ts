@@ -2,14 +2,29 @@
 
 /** `target`: the options that name a node. */
 export const shardsHelp = (target: string) => ({
-  usage: ['[list] --to HOST:PORT [--json]', 'move --to HOST:PORT (--slots RANGES --into SHARD | --cancel)'],
-  summary: 'show the shards, and move slots or members between machines',
+  usage: [
+    '[list] --to HOST:PORT [--json]',
+    'move --to HOST:PORT (--slots RANGES --into SHARD | --cancel)',
+    'spread [HOST ...] --to HOST:PORT [--apply [--start COMMAND]]',
+    'backup --out FILE --to HOST:PORT',
+    'restore FILE --dir NEW [--shard NAME] [--nodes N] --from URL [--key-file FILE]',
+  ],
+  summary: 'show the shards, move slots or members, back up and restore all',
   text: `list shows each shard with its slots, keys and members. It exits with 1 if a shard has no leader, or if a slot has no
 shard or two.
 
 move gives slots, such as 0-99,200, to the shard that --into names, while clients go on. The shards do the work: a move
 goes on if this command or a leader ends, and the same command watches it again. --cancel ends all moves; slots that
 have left stay where they are.
+
+spread plans how members move, so that the machines in use and each new HOST have equally many, and those of a shard are apart.
+  --apply               carry the plan out, one member at a time: add its successor, wait until that votes, remove it
+  --start COMMAND       a shell command that starts a successor; it gets SHARD, NODE, HOST, PORT, TLS_PORT, PEER_PORT and
+                        JOIN, an address for holdfast init --join. Without it, spread says what to start, and waits
+
+backup marks one moment in the logs of all shards, waits until it is archived, and writes the marks to FILE.
+restore makes the data directories NEW/SHARD/NODE for that moment. It takes the options of holdfast restore.
+  --shard NAME          only this shard, if the shards have different object stores
 
 ${target}`,
 });

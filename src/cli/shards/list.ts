@@ -15,19 +15,22 @@ function briefly(ranges: readonly SlotRange[]): string {
   return `${slotRangesText(ranges.slice(0, RANGES_SHOWN))}${more > 0 ? ` and ${more} more ranges` : ''}`;
 }
 
-/** Returns what keeps some slots from being served, or served by one shard only. */
-export function shardProblems(reports: readonly ShardReport[]): string[] {
+/** Names the slots that are in none of all shards' ranges, or in several. */
+export function slotProblems(ranges: readonly SlotRange[]): string[] {
   const owners = new Uint8Array(SLOTS);
-  for (const [first, last] of reports.flatMap(({ slots }) => slots))
-    for (let slot = first; slot <= last; slot++) owners[slot]!++;
+  for (const [first, last] of ranges) for (let slot = first; slot <= last; slot++) owners[slot]!++;
   const unowned = slotRangesWhere((slot) => owners[slot] === 0);
   const contested = slotRangesWhere((slot) => owners[slot]! > 1);
   return [
-    ...reports.filter(({ leader }) => leader === 0).map(({ name }) => `shard ${name} has no leader that answers`),
     ...(unowned.length > 0 ? [`no shard has the slots ${briefly(unowned)}`] : []),
     ...(contested.length > 0 ? [`several shards have the slots ${briefly(contested)}`] : []),
   ];
 }
+
+const shardProblems = (reports: readonly ShardReport[]): string[] => [
+  ...reports.filter(({ leader }) => leader === 0).map(({ name }) => `shard ${name} has no leader that answers`),
+  ...slotProblems(reports.flatMap(({ slots }) => slots)),
+];
 
 function memberText(member: ReportedMember, leader: number): string {
   const state =
