@@ -14,9 +14,12 @@ import { ChaosNodes } from './chaos/nodes.ts';
 import { reportPage } from './chaos/report-page.ts';
 import { RunDatabase } from './chaos/run-database.ts';
 import { RunSummarizer } from './chaos/run-summary.ts';
-import { ChaosRun, WORKLOAD_NAMES, type RunOptions } from './chaos/run.ts';
+import { ChaosRun, WORKLOAD_NAMES, type RunOptions, type WorkloadName } from './chaos/run.ts';
+import { ChaosShards } from './chaos/shards.ts';
 import { Target, type TargetCommands } from './chaos/target.ts';
-import { logOnlyMax, SECRET_FILE } from './embedded/nodes.ts';
+import { freePorts } from './embedded/free-ports.ts';
+import { LOCAL_SHARDS_MAX } from './embedded/local-shards.ts';
+import { type ClusterPlan, logOnlyMax, SECRET_FILE } from './embedded/nodes.ts';
 
 const UNITS = { '': 1000, s: 1000, m: 60_000, h: 3_600_000 } as const;
 const SEED_MAX = 2 ** 32 - 1;
@@ -85,6 +88,20 @@ function targetOf(args: string[], faults: string | undefined, nodes: string | un
   return { addresses, commands: { start, stop }, faults: ['kill-leader'] };
 }
 
+function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: boolean): readonly WorkloadName[] {
+  const names = listOf('workloads', named, WORKLOAD_NAMES);
+  if (named !== undefined && hasShards && names.includes('changes'))
+    throw wrong('the workload changes cannot be used with --shards: each shard has its own feed');
+  // A target may be a redis-server, which has no HOLDFAST ONCE.
+  const unfit = isTarget ? 'once' : hasShards ? 'changes' : undefined;
+  return names.filter((name) => named !== undefined || name !== unfit);
+}
+
+async function startNodes(given: Omit<ClusterPlan, 'port'>, shards: number): Promise<ChaosNodes | ChaosShards> {
+  const plan = { ...given, port: await freePorts(given.nodes * Math.max(shards, 1)) };
+  return shards > 0 ? ChaosShards.start(plan, shards) : ChaosNodes.start(plan);
+}
+
 /** Returns whether nothing was violated. */
 export async function chaos(words: readonly string[]): Promise<boolean> {
   const args = [...words];
@@ -102,10 +119,9 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const dir = takeOption(args, 'dir') ?? './chaos';
   const target = targetOf(args, faults, givenNodes);
   const logOnly = numberOf('log-only', takeOption(args, 'log-only') ?? '0', 0, logOnlyMax(nodeCount));
-  // A target may be a redis-server, which has no HOLDFAST ONCE.
-  const workloads = listOf('workloads', named, WORKLOAD_NAMES).filter(
-    (name) => name !== 'once' || target === undefined || named !== undefined,
-  );
+  const givenShards = takeOption(args, 'shards');
+  const shards = givenShards === undefined ? 0 : numberOf('shards', givenShards, 2, LOCAL_SHARDS_MAX);
+  const workloads = workloadsOf(named, target !== undefined, shards > 0);
   const options: RunOptions = {
     seed,
     durationMs,
@@ -115,7 +131,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const folder = makeFolder(dir, seed);
   const nodes =
     target === undefined
-      ? await ChaosNodes.start(folder, nodeCount, args, logOnly)
+      ? await startNodes({ dir: folder, nodes: nodeCount, logOnly, snapshots: false, directives: args }, shards)
       : await Target.of(target.addresses, target.commands);
   const stop = (): void => void nodes.end().then(() => process.exit(1));
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);
@@ -129,7 +145,9 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
     workloads: options.workloads,
   } satisfies BeginLine);
   const run = new ChaosRun(options, nodes, history);
-  process.stdout.write(`seed ${seed}, ${nodes.members.length} node${nodes.members.length === 1 ? '' : 's'}\n`);
+  process.stdout.write(
+    `seed ${seed}, ${nodes.members.length} node${nodes.members.length === 1 ? '' : 's'}${shards === 0 ? '' : ` in ${shards} shards`}\n`,
+  );
   const progress = new ProgressLine();
   const timer = setInterval(
     () => progress.show(() => `${bar(run.elapsedMs, options.durationMs, summary(run))}`),
@@ -162,6 +180,7 @@ function report(run: ChaosRun, files: readonly string[]): string {
   const lines = [
     summary(run),
     ...(faults.size === 0 ? [] : [`faults: ${[...faults].map(([name, count]) => `${name} ${count}`).join(', ')}`]),
+    ...(run.moves === 0 ? [] : [`moves of slots: ${run.moves}`]),
     `longest time without an answer: ${(longestGapMs / 1000).toFixed(1)} s`,
     ...(counts.undecided === 0 ? [] : [`histories too long to check: ${counts.undecided}`]),
     ...findings.map(({ workload, text }) => `VIOLATED ${workload}: ${text}`),

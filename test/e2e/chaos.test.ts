@@ -9,6 +9,7 @@ import { WORKLOAD_NAMES } from '../../src/cli/chaos/run.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { tempDir } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
+import { freePort } from './lib/ports.ts';
 
 const SECONDS = Number(process.env['CHAOS_SECONDS'] ?? 20);
 /** A busy machine takes long to start the nodes, and to judge what they have answered. */
@@ -43,7 +44,7 @@ test(
 test('a disk that fails before its node serves ends no run', async () => {
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
-  const nodes = await ChaosNodes.start(dir, 1, []);
+  const nodes = await ChaosNodes.start({ dir, nodes: 1, port: await freePort(), snapshots: false, directives: [] });
   onTestFinished(() => nodes.end());
   /** The first write to the disk fails, and the node is to lead. */
   class Least extends Prng {

@@ -4,7 +4,7 @@ import type { Caller } from './client.ts';
 import type { Answer } from './models.ts';
 import { ask, insist, type Notes, type Workload } from './workload.ts';
 
-const ACCOUNTS = Array.from({ length: 8 }, (_, i) => `bank:${i}`);
+const ACCOUNTS = Array.from({ length: 8 }, (_, i) => `{bank}:${i}`);
 const EACH = 100;
 const TRANSFER = `
 if tonumber(redis.call('GET', KEYS[1])) < tonumber(ARGV[1]) then return 0 end

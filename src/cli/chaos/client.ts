@@ -1,4 +1,5 @@
 // Client of the cluster under test: sends one command at a time to a node until that one fails, then to another.
+// With shards it keeps one node of each, and follows MOVED to the shard that the error names.
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -17,6 +18,8 @@ const MOVE_CHANCE = 0.02;
 const REFUSALS = /^(EXECABORT|CLUSTERDOWN|MISCONF|LOADING|READONLY|MOVED|OOM|BUSY|UNBLOCKED) /;
 /** Errors of a node that can't serve now. */
 const AWAY = /^(CLUSTERDOWN|LOADING|READONLY) /;
+const MOVED = /^MOVED \d+ .*:(\d+)$/;
+const REDIRECTS_MAX = 5;
 const UNKNOWN = /^UNCERTAIN /;
 
 export interface Outcome {
@@ -57,6 +60,13 @@ export interface Member {
   readonly port: number;
   /** False if a replica answers with old data by design: then clients look for the master. */
   readonly takesReplicas?: boolean;
+  /** Place of its shard, if there are shards. */
+  readonly shard?: number;
+}
+
+interface Connection {
+  readonly client: RespClient;
+  readonly node: number;
 }
 
 export class ChaosClient implements Caller {
@@ -64,8 +74,9 @@ export class ChaosClient implements Caller {
   readonly #members: readonly Member[];
   readonly #random: Prng;
   readonly #isOver: () => boolean;
-  #connection: RespClient | undefined;
-  #node = 0;
+  /** Connections by shard, and the shard that gets the next command. */
+  readonly #connections = new Map<number, Connection>();
+  #shard = 0;
 
   constructor(id: number, members: readonly Member[], random: Prng, isOver: () => boolean) {
     this.id = id;
@@ -75,8 +86,13 @@ export class ChaosClient implements Caller {
   }
 
   async call(...words: readonly (string | number)[]): Promise<Outcome | undefined> {
-    const connection = await this.#connected();
-    return connection === undefined ? undefined : this.#ask(connection, words);
+    for (let redirects = 0; ; redirects++) {
+      const connection = await this.#connected();
+      if (connection === undefined) return undefined;
+      const shard = this.#shard;
+      const outcome = await this.#ask(connection, words);
+      if (this.#shard === shard || redirects === REDIRECTS_MAX) return outcome;
+    }
   }
 
   async onOneConnection<Result>(
@@ -92,57 +108,67 @@ export class ChaosClient implements Caller {
     };
     const result = await steps({ id: this.id, call });
     // Otherwise keys may still be watched, or commands queued.
-    if (!isWhole) this.close();
+    if (!isWhole) this.#drop(connection);
     return result;
   }
 
-  async #ask(connection: RespClient, words: readonly (string | number)[]): Promise<Outcome> {
+  async #ask(connection: Connection, words: readonly (string | number)[]): Promise<Outcome> {
     const calledMs = performance.now();
     const ended = (kind: Outcome['kind'], reply: Answer | undefined, error: string | undefined): Outcome => ({
       calledMs,
       returnedMs: performance.now(),
-      node: this.#node,
+      node: connection.node,
       kind,
       reply,
       error,
     });
     try {
-      const sent = connection.send(words);
-      connection.flush();
+      const sent = connection.client.send(words);
+      connection.client.flush();
       const reply = await sent;
       const error = errorOf(reply);
       if (error === undefined) return ended('answered', answerOf(reply), undefined);
       // Another node may already serve.
-      if (AWAY.test(error)) this.close();
+      if (AWAY.test(error)) this.#drop(connection);
+      const named = Number(MOVED.exec(error)?.[1]);
+      this.#shard = this.#members.find(({ port }) => port === named)?.shard ?? this.#shard;
       return ended(REFUSALS.test(error) ? 'refused' : UNKNOWN.test(error) ? 'unknown' : 'wrong', undefined, error);
     } catch (thrown) {
       return ended('unknown', undefined, errorText(thrown));
     }
   }
 
-  async #connected(): Promise<RespClient | undefined> {
+  async #connected(): Promise<Connection | undefined> {
+    const known = this.#connections.get(this.#shard);
     // Otherwise all would gather on the node that was never down.
-    if (this.#random.chance(MOVE_CHANCE)) this.close();
-    while (this.#connection === undefined || this.#connection.closed) {
-      if (this.#isOver()) return undefined;
-      this.#node = this.#random.below(this.#members.length);
+    const isMoving = this.#random.chance(MOVE_CHANCE);
+    if (known?.client.closed === false && !isMoving) return known;
+    if (known !== undefined) this.#drop(known);
+    while (!this.#isOver()) {
+      const nodes = this.#members.flatMap(({ shard = 0 }, node) => (shard === this.#shard ? [node] : []));
+      const node = this.#random.pick(nodes);
       try {
-        const member = this.#members[this.#node]!;
-        const connection = await RespClient.connect({ ...member, password: '' }, CONNECT_MS_MAX);
-        connection.limitSilence(SILENCE_MS_MAX);
-        if (member.takesReplicas === false) await insistOnMaster(connection);
-        this.#connection = connection;
+        const member = this.#members[node]!;
+        const client = await RespClient.connect({ ...member, password: '' }, CONNECT_MS_MAX);
+        client.limitSilence(SILENCE_MS_MAX);
+        if (member.takesReplicas === false) await insistOnMaster(client);
+        this.#connections.set(this.#shard, { client, node });
+        return { client, node };
       } catch {
         // The run causes such faults: try another node.
         await pause(RETRY_MS);
       }
     }
-    return this.#connection;
+    return undefined;
+  }
+
+  #drop({ client, node }: Connection): void {
+    client.close();
+    this.#connections.delete(this.#members[node]!.shard ?? 0);
   }
 
   close(): void {
-    this.#connection?.close();
-    this.#connection = undefined;
+    for (const connection of this.#connections.values()) this.#drop(connection);
   }
 }
 

@@ -62,7 +62,14 @@ interface FailedFaultLine {
   readonly error: string;
 }
 
-export type HistoryLine = CallLine | FaultLine | FailedFaultLine | FindingLine | BeginLine | EndLine;
+/** Move of slots that has ended, with its error if it failed. */
+interface MoveLine {
+  readonly move: string;
+  readonly at: number;
+  readonly error?: string;
+}
+
+export type HistoryLine = CallLine | FaultLine | FailedFaultLine | MoveLine | FindingLine | BeginLine | EndLine;
 
 export class HistoryFile {
   readonly path: string;

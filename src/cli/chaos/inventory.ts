@@ -33,7 +33,7 @@ export class Inventory implements Workload {
   }
 
   #another(): void {
-    const name = `inventory:${this.#items.length + 1}`;
+    const name = `{inventory:${this.#items.length + 1}}`;
     this.#items.push({ stock: `${name}:left`, orders: `${name}:orders`, acknowledged: [], unknown: new Set() });
   }
 

@@ -3,8 +3,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { must } from '../../base/assert.ts';
 import { RespClient } from '../../node/resp-client.ts';
-import { freePorts, PEER_PORT_OFFSET } from '../embedded/free-ports.ts';
-import { planNodes, startNode, type NodePlan, type RunningNode } from '../embedded/nodes.ts';
+import { PEER_PORT_OFFSET } from '../embedded/free-ports.ts';
+import { planNodes, startNode, type ClusterPlan, type NodePlan, type RunningNode } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';
 import { Network } from './network.ts';
 
@@ -55,8 +55,9 @@ export class ChaosNodes implements Cluster {
   }
 
   /** Resolves when all nodes serve. */
-  static async start(dir: string, count: number, directives: readonly string[], logOnly = 0): Promise<ChaosNodes> {
-    const port = await freePorts(count);
+  static async start(plan: ClusterPlan): Promise<ChaosNodes> {
+    const { dir, nodes: count, port, directives } = plan;
+    fs.mkdirSync(dir, { recursive: true, mode: 0o700 });
     const network = new Network();
     const addresses: string[] = [];
     for (let i = 0; i < count; i++) {
@@ -65,11 +66,7 @@ export class ChaosNodes implements Cluster {
       addresses.push(`${HOST}:${await network.lead(i, port + i + PEER_PORT_OFFSET)}/${port + i}`);
     }
     const plans = planNodes({
-      dir,
-      nodes: count,
-      logOnly,
-      port,
-      snapshots: false,
+      ...plan,
       peers: addresses.map((address, i) => `n${i + 1}=${address}`).join(','),
       directives: ['--object-store', '', ...FATAL_COMMANDS, ...directives],
     });
@@ -142,11 +139,11 @@ export class ChaosNodes implements Cluster {
   }
 
   /** Rejects if the reply is an error. */
-  async askLeader(...words: readonly string[]): Promise<void> {
+  async askLeader(...words: readonly string[]): Promise<string> {
     const leader = await this.leader();
     if (leader === undefined) throw new Error('there is no leader');
-    await RespClient.during({ ...must(this.members[leader]), password: '' }, ANSWER_MS_MAX, (client) =>
-      client.ask(...words),
+    return RespClient.during({ ...must(this.members[leader]), password: '' }, ANSWER_MS_MAX, (client) =>
+      client.askText(...words),
     );
   }
 

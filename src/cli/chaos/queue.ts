@@ -5,8 +5,8 @@ import type { Caller } from './client.ts';
 import type { Answer } from './models.ts';
 import { ask, insist, type Notes, type Workload } from './workload.ts';
 
-const WAITING = 'queue:waiting';
-const TAKEN = 'queue:taken';
+const WAITING = '{queue}:waiting';
+const TAKEN = '{queue}:taken';
 const WAIT_SECONDS = '0.2';
 
 export class Queue implements Workload {

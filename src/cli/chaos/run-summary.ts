@@ -73,7 +73,7 @@ export class RunSummarizer {
     if ('begun' in line) this.#begin = line;
     else if ('ended' in line) this.#end = line;
     else if ('violated' in line) this.#findings.push(line);
-    else if ('error' in line) return;
+    else if ('move' in line || 'error' in line) return;
     else if ('fault' in line) this.#faults.push(line);
     else this.#called(line);
   }

@@ -15,6 +15,7 @@ import { NotDone } from './member-faults.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
 import { Once } from './once.ts';
 import { Queue } from './queue.ts';
+import { ChaosShards } from './shards.ts';
 import type { Finding, Notes, Workload } from './workload.ts';
 
 export const WORKLOADS = {
@@ -54,21 +55,23 @@ export interface RunOptions {
 
 export class ChaosRun implements Notes {
   readonly #options: RunOptions;
-  readonly #nodes: Cluster;
+  readonly #nodes: Cluster | ChaosShards;
   readonly #history: HistoryFile;
   readonly startedMs = performance.now();
   readonly findings: Finding[] = [];
   readonly counts = { answered: 0, refused: 0, unknown: 0, wrong: 0, undecided: 0 };
   readonly faults = new Map<FaultName, number>();
+  /** Moves of slots that have ended well. */
+  moves = 0;
   /** Longest time without an answer to any command. */
   longestGapMs = 0;
   #lastAnswerMs = performance.now();
-  /** Sending time of the newest answered command. */
-  #answeredMs = 0;
+  /** Sending time of the newest answered command, by shard. */
+  readonly #answeredMs = new Map<number, number>();
   /** No more steps begin. */
   #isOver = false;
 
-  constructor(options: RunOptions, nodes: Cluster, history: HistoryFile) {
+  constructor(options: RunOptions, nodes: Cluster | ChaosShards, history: HistoryFile) {
     this.#options = options;
     this.#nodes = nodes;
     this.#history = history;
@@ -88,7 +91,11 @@ export class ChaosRun implements Notes {
     // A client's error stops the faults, and is thrown at the end.
     const working = Promise.all(clients).finally(() => (this.#isOver = true));
     working.catch(() => undefined);
+    let isCalm = false;
+    const moving = this.#moveSlots(new Prng(seed, CLIENTS + 2), () => isCalm);
     await this.#faults(new Prng(seed, CLIENTS + 1));
+    isCalm = true;
+    await moving;
     // Count ticks, not time: no answer arrives while histories are judged.
     let [answered, silentTicks] = [this.counts.answered, 0];
     const timer = setInterval(() => {
@@ -124,13 +131,28 @@ export class ChaosRun implements Notes {
     client.close();
   }
 
+  /** Moves slots until `isCalm`, then demands that the last move ends. */
+  async #moveSlots(random: Prng, isCalm: () => boolean): Promise<void> {
+    const shards = this.#nodes;
+    if (!(shards instanceof ChaosShards)) return;
+    await shards.keepMoving(random, isCalm, (move, error) => {
+      if (error === undefined) this.moves++;
+      this.#history.write({ move, at: this.#history.at(performance.now()), ...(error === undefined ? {} : { error }) });
+    });
+    await shards.settle().catch((thrown: unknown) => this.violated({ workload: 'all', text: errorText(thrown) }));
+  }
+
   async #faults(random: Prng): Promise<void> {
     const { durationMs, faults } = this.#options;
     while (!this.#isOver && this.elapsedMs < durationMs) {
       await pause(Math.min(random.between(BETWEEN_FAULTS_MS.min, BETWEEN_FAULTS_MS.max), durationMs - this.elapsedMs));
       if (faults.length === 0 || this.elapsedMs >= durationMs) continue;
       const name = random.pick(faults);
-      const leader = await this.#nodes.leader();
+      const groups = this.#nodes instanceof ChaosShards ? this.#nodes.groups : [this.#nodes];
+      const shard = groups.length === 1 ? 0 : random.below(groups.length);
+      const group = groups[shard]!;
+      const nameOf = (node: number): string => this.#nodes.nameOf(shard * group.members.length + node);
+      const leader = await group.leader();
       let beginMs = performance.now();
       let victims: readonly number[] = [];
       try {
@@ -138,9 +160,7 @@ export class ChaosRun implements Notes {
           victims = nodes;
           beginMs = performance.now();
         };
-        await (this.#nodes instanceof ChaosNodes
-          ? FAULTS[name](this.#nodes, random, begins)
-          : killLeader(this.#nodes, random, begins));
+        await (group instanceof ChaosNodes ? FAULTS[name](group, random, begins) : killLeader(group, random, begins));
       } catch (thrown) {
         this.#history.write({ fault: name, error: errorText(thrown) });
         if (thrown instanceof NotDone) return this.violated({ workload: 'all', text: `${name}: ${thrown.message}` });
@@ -151,12 +171,12 @@ export class ChaosRun implements Notes {
       const endMs = performance.now();
       this.#history.write({
         fault: name,
-        nodes: victims.map((node) => this.#nodes.nameOf(node)),
-        ...(leader === undefined ? {} : { leader: this.#nodes.nameOf(leader) }),
+        nodes: victims.map(nameOf),
+        ...(leader === undefined ? {} : { leader: nameOf(leader) }),
         from: this.#history.at(beginMs),
         to: this.#history.at(endMs),
       });
-      if (!(await this.#servesAfter(endMs)))
+      if (!(await this.#servesAfter(shard, endMs)))
         return this.violated({
           workload: 'all',
           text: `${RECOVERY_MS_MAX / 1000} s after ${name} ended, the cluster still does not serve`,
@@ -164,9 +184,9 @@ export class ChaosRun implements Notes {
     }
   }
 
-  /** Returns whether a command sent after this time is answered. */
-  async #servesAfter(ms: number): Promise<boolean> {
-    while (this.#answeredMs < ms) {
+  /** Returns whether the shard answers a command sent after this time. */
+  async #servesAfter(shard: number, ms: number): Promise<boolean> {
+    while ((this.#answeredMs.get(shard) ?? 0) < ms) {
       if (performance.now() - ms > RECOVERY_MS_MAX) return false;
       await pause(LOOK_MS);
     }
@@ -185,7 +205,8 @@ export class ChaosRun implements Notes {
     if (kind === 'answered') {
       this.longestGapMs = Math.max(this.longestGapMs, returnedMs - this.#lastAnswerMs);
       this.#lastAnswerMs = returnedMs;
-      this.#answeredMs = Math.max(this.#answeredMs, calledMs);
+      const { shard = 0 } = this.#nodes.members[node]!;
+      this.#answeredMs.set(shard, Math.max(this.#answeredMs.get(shard) ?? 0, calledMs));
     }
     const history = this.#history;
     history.write({
