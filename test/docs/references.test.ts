@@ -87,6 +87,8 @@ describe('what the documentation names is there', () => {
     // Options that are no directives: of the command line, and of the scripts.
     const options = new Set([
       'nodes',
+      'shards',
+      'apply',
       'rejoin',
       'join',
       'to',
