@@ -36,6 +36,25 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} is the leader, and only {{ $value }} members are connected, itself included" }
+      - alert: HoldfastFollowLinkDown
+        expr: holdfast_follow_link_up == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "The cluster of {{ $labels.instance }} does not hear from its primary, or has no whole copy; INFO following says why" }
+      - alert: HoldfastFollowBehind
+        expr: holdfast_follow_lag_seconds > 30
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "The cluster of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind its primary" }
+      - alert: HoldfastFollowFenced
+        expr: holdfast_follow_role{role="fenced"} == 1
+        labels: { severity: critical }
+        annotations: { summary: "The cluster of {{ $labels.instance }} was replaced by another, and refuses writes" }
+      - alert: HoldfastFollowNotFenced
+        expr: holdfast_follow_fencing == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "The primary that the cluster of {{ $labels.instance }} replaced has not been reached, and may take writes" }
       - alert: HoldfastLogNotWritable
         expr: holdfast_log_writable == 0
         labels: { severity: critical }

@@ -36,6 +36,27 @@ export function alarmsOf(status, info) {
       'bad',
       `This node is held before a command that crashed a process: ${text('raft_held_command')}`,
     ],
+    [
+      text('follow_role') === 'fenced',
+      'bad',
+      `This cluster was replaced by ${text('follow_primary')}, and refuses writes`,
+    ],
+    [
+      text('follow_link') === 'down',
+      'bad',
+      `The link to the primary at ${text('follow_primary')} is down: ${text('follow_problem') || 'no answer'}`,
+    ],
+    [text('follow_link') === 'copying', 'warn', 'This cluster is loading a copy of its primary, and serves no keys'],
+    [
+      number('follow_lag_seconds') > 30,
+      'warn',
+      `This cluster is ${span(number('follow_lag_seconds'))} behind its primary`,
+    ],
+    [
+      text('follow_fencing') !== '',
+      'warn',
+      `The replaced primary at ${text('follow_fencing')} has not been reached, and may take writes`,
+    ],
     [text('loading') === '1', 'warn', 'This node is loading its data'],
     [
       lost.length > 0,

@@ -19,7 +19,7 @@ const EVERY_MS = 2000;
 const REFUSED_EVERY_MS = 60_000;
 const OTHERS_EVERY_MS = 10_000;
 /** Sections of INFO that the alarms need. */
-const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'raft'];
+const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'raft', 'following'];
 
 /** @typedef {{ user: string, node: string, httpPortOffset: number, historyIsNotKept: string }} Who */
 /**

@@ -120,6 +120,7 @@ function choice(label, values, chosen) {
 export function overview(app) {
   const nodes = h('div.nodes');
   const alarms = h('div.alarms');
+  const following = h('p.dim.note');
   const tiles = h('div.tiles');
   const note = h('p.dim.note');
   const place = h('div.charts');
@@ -190,6 +191,7 @@ export function overview(app) {
       'div.page',
       alarms,
       nodes,
+      following,
       h(
         'div.bar',
         choice(
@@ -215,6 +217,7 @@ export function overview(app) {
     /** Runs every two seconds. */
     update: async () => {
       showNodes(nodes, app);
+      following.textContent = followingText(app.info);
       // A single alarm is already shown above the page.
       put(alarms, app.alarms.length < 2 ? null : app.alarms.map(({ kind, text }) => h('p', h(`i.dot.${kind}`), text)));
       // The long ranges change only once a minute.
@@ -222,6 +225,17 @@ export function overview(app) {
     },
     close: () => charts.forEach((chart) => chart.close()),
   };
+}
+
+/** Returns how this cluster stands towards others; empty if it has none. @param {Record<string, string>} info */
+function followingText(info) {
+  const { follow_primary: primary, follow_lag_seconds: seconds, follow_lag_entries: entries } = info;
+  if (primary === undefined) {
+    const followers = Number(info['follow_followers'] ?? 0);
+    return followers === 0 ? '' : `Primary, followed by ${followers} ${followers === 1 ? 'cluster' : 'clusters'}`;
+  }
+  if (seconds === undefined) return `The primary is at ${primary}`;
+  return `Follows the primary at ${primary}: ${count(Number(seconds))} s and ${count(Number(entries))} entries behind`;
 }
 
 /** @param {HTMLElement} place @param {Fields} fields of this node */

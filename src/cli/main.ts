@@ -63,6 +63,10 @@ async function run(argv: readonly string[]): Promise<void> {
     case 'shards':
       await (await import('./shards/command.ts')).shardsCommand(args);
       return;
+    case 'follow':
+    case 'promote':
+      await (await import('./follow-command.ts'))[command](args);
+      return;
     case 'snapshotter': {
       const { file, directives } = split(args);
       await (await import('../node/snapshotter-process.ts')).snapshotter(file, directives);

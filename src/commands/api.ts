@@ -5,6 +5,7 @@ import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { AccountApi } from './acl/api.ts';
 import type { ChangesApi } from './changes.ts';
+import type { FollowApi } from './following/api.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { MemoryFigures } from './memory.ts';
 import type { Migration } from './migrate.ts';
@@ -363,6 +364,7 @@ export interface ServerApi {
   readonly clients: ClientsApi;
   readonly config: ConfigApi;
   readonly debug: DebugApi;
+  readonly follow: FollowApi;
   readonly group: GroupApi;
   /** Undefined unless this cluster is a shard. */
   readonly otherShards: OtherShardsApi | undefined;

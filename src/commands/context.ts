@@ -18,6 +18,7 @@ import type { Users } from './acl/users.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
 import { Ownership } from './ownership/state.ts';
+import type { Following } from './following/following.ts';
 import { Publishing } from './publishing.ts';
 import type { Scripting } from './scripting.ts';
 import { NO_SLOT } from './slots.ts';
@@ -124,6 +125,7 @@ export class CommandContext {
   onceIds: MovingIds | undefined = undefined;
   /** apply: times of the last changes of users, libraries and settings. */
   stamps = new Stamps();
+  following: Following | undefined = undefined;
   /** User whose rights are checked; undefined if it may do everything. */
   user: User | undefined = undefined;
   /**

@@ -3,6 +3,7 @@ import { CHANGES_HELP, changesSubcommand } from './changes.ts';
 import { replyHelp, replyUnknownSubcommand, textArgument } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { Errors, wrongArity } from './errors.ts';
+import { FOLLOWING_HELP, followingSubcommands } from './following/commands.ts';
 import { importSubcommands } from './importing.ts';
 import { MEMBERS_HELP, memberSubcommands } from './members.ts';
 import { onceCommand } from './once.ts';
@@ -16,6 +17,7 @@ import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 const HELP = [
   ...MEMBERS_HELP.slice(0, 2),
   ...CHANGES_HELP,
+  ...FOLLOWING_HELP,
   'IMPORTED',
   '    What follows in this transaction comes from a server that says itself when a',
   '    key is over (for holdfast import).',
@@ -178,6 +180,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
       onceCommand,
       changesSubcommand,
       ...memberSubcommands,
+      ...followingSubcommands,
       ...importSubcommands,
       ...shardSubcommands,
       ...ownershipSubcommands,

@@ -40,6 +40,7 @@ import { ChangesChild } from './changes-child.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { die } from './die.ts';
+import { followDial } from './follow-dial.ts';
 import { openHttpPort } from './http-pages.ts';
 import { listenerOptionsOf, tlsWayOf } from './listening.ts';
 import { migrate } from './migration.ts';
@@ -288,6 +289,7 @@ export class Node {
           { ...to, password: '', tls: shardsUseTls(config.values) ? () => this.#tls!.identity : undefined },
           timeoutMs,
         ),
+      dial: followDial(config, this.#tls),
       olderChanges: ready.servesLog ? new ChangesChild(this.#childArgs(ready), this.#logger).ask : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),
       onStopped: (reason) => this.#finish(reason),

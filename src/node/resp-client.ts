@@ -135,6 +135,10 @@ export class RespClient {
     }
   }
 
+  get localHost(): string {
+    return this.#socket.localAddress ?? '';
+  }
+
   get closed(): boolean {
     return this.#closed !== undefined;
   }

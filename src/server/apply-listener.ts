@@ -12,7 +12,17 @@ import { KeyEvents } from './pubsub/key-events.ts';
 
 type Host = Pick<
   ServerHost,
-  'changes' | 'engine' | 'failed' | 'pubsub' | 'replicas' | 'sessions' | 'sharing' | 'stats' | 'tracking' | 'watching'
+  | 'changes'
+  | 'engine'
+  | 'failed'
+  | 'follow'
+  | 'pubsub'
+  | 'replicas'
+  | 'sessions'
+  | 'sharing'
+  | 'stats'
+  | 'tracking'
+  | 'watching'
 >;
 
 /**
@@ -88,7 +98,7 @@ export function guarded(run: () => void, failed: (thrown: unknown) => void): voi
 }
 
 export function applyListener(server: Host, faults: ListenerFaults): ApplyListener {
-  const { changes, pubsub, replicas, tracking, watching } = server;
+  const { changes, follow, pubsub, replicas, tracking, watching } = server;
   const { stream } = replicas;
   const reads = new ReadNotes(server);
   const events = keyEvents(server, faults.ofChanges);
@@ -96,10 +106,12 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
     guarded(() => stream.repeat(words), replicas.failed);
     guarded(() => changes.recorder?.repeat(words), changes.failed);
   };
+  const recordEnded = (): void => follow.source.recordEnded();
   return {
     watch: (keyspace) => {
       guarded(() => events.watch(keyspace), faults.ofChanges);
       guarded(() => replicas.watch(keyspace), replicas.failed);
+      guarded(() => follow.source.watch(), replicas.failed);
       if (changes.recorder !== undefined) guarded(() => changes.watch(), changes.failed);
     },
     starts: (context) => {
@@ -131,7 +143,11 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
         events.forget();
         faults.ofChanges(thrown);
       }
-      if (stream.size > 0) guarded(() => stream.ran(context, cause), replicas.failed);
+      if (stream.size > 0)
+        guarded(() => {
+          stream.ran(context, cause);
+          follow.source.ran(context);
+        }, replicas.failed);
       try {
         changes.recorder?.ran(context, cause);
       } catch (thrown) {
@@ -159,6 +175,7 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
         faults.ofChanges(thrown);
       }
       if (stream.size > 0) guarded(() => stream.recordEnded(), replicas.failed);
+      guarded(recordEnded, replicas.failed);
     },
     also: (letter, event, context, key) =>
       guarded(() => events.also(context.db.number, key, letter, event), faults.ofChanges),

@@ -184,7 +184,9 @@ export class Eviction {
     const heldBytes = this.#heldBytes;
     this.#ceilingBytes = Math.max(bytes, Math.min(this.#ceilingBytes, heldBytes));
     const excess = heldBytes + this.#wantedBytes - bytes;
-    const may = engine.isLeader && !engine.congested && !engine.logQuota.isFull && bytes > 0 && policy !== 'noeviction';
+    // A follower deletes only what its primary deletes.
+    const decides = engine.isLeader && engine.machine.following.writeRefusal === undefined;
+    const may = decides && !engine.congested && !engine.logQuota.isFull && bytes > 0 && policy !== 'noeviction';
     if (may && excess > 0) {
       if (this.#slice(excess)) {
         this.#schedule();

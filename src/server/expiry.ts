@@ -80,7 +80,7 @@ export class Expiry {
     const handles: Handle[] = [];
     const keys: ExpiredKey[] = [];
     const { keyspace } = engine.machine;
-    if (isImporting(keyspace, nowMs)) return;
+    if (this.#isLeftToSource(keyspace, nowMs)) return;
     const hasMany = this.#slice(keyspace, nowMs, startedMs + SLICE_MS, handles, keys);
     const isRich = this.#lookForParts(keyspace, nowMs, startedMs + 2 * SLICE_MS, handles, keys) || hasMany;
     this.expire(keys, nowMs, () => {
@@ -94,6 +94,11 @@ export class Expiry {
       this.#rests = false;
       this.look();
     });
+  }
+
+  /** Returns whether another server says when a key is deleted: the primary, or the source of an import. */
+  #isLeftToSource(keyspace: Keyspace, nowMs: number): boolean {
+    return this.#engine.machine.following.writeRefusal !== undefined || isImporting(keyspace, nowMs);
   }
 
   /** Returns true if it ended early although many keys had expired. */
@@ -166,7 +171,7 @@ export class Expiry {
       !engine.isLeader ||
       engine.congested ||
       engine.logQuota.isFull ||
-      isImporting(keyspace, engine.logClock.nowMs())
+      this.#isLeftToSource(keyspace, engine.logClock.nowMs())
     )
       return;
     this.#leaving.add(key);

@@ -16,6 +16,7 @@ import type { BlockedApi, GroupApi, PauseApi, ServerApi, SessionApi, WatchApi } 
 import type { ChangesApi } from '../commands/changes.ts';
 import type { CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
+import type { FollowApi } from '../commands/following/api.ts';
 import type { Migration } from '../commands/migrate.ts';
 import type { ReplicaApi, StockReplica } from '../commands/replication.ts';
 import type { SharingApi } from '../commands/shard.ts';
@@ -32,6 +33,7 @@ import type { OlderSource } from './changes/older-changes.ts';
 import type { ChangeRecorder } from './changes/recorder.ts';
 import type { Config } from './config/config.ts';
 import type { Expiry } from './expiry.ts';
+import type { Dial } from './follow/remote.ts';
 import type { ProcessFacts, TlsFacts } from './info/process-facts.ts';
 import type { CommandStat, Stats } from './info/stats.ts';
 import type { Usage } from './info/usage.ts';
@@ -72,6 +74,8 @@ export interface ServerOptions {
   readonly migrate?: (migration: Migration, done: (text: string) => void) => void;
   /** Connects to a member of another shard. */
   readonly dialShard?: DialShard;
+  /** Connects to a cluster that this one follows, or that follows it. */
+  readonly dial?: Dial | undefined;
   /** Finds changes from before the node's buffer. */
   readonly olderChanges?: OlderSource | undefined;
   /** Makes this node a shard's without the directives for that, as in the simulation. */
@@ -246,6 +250,16 @@ export interface ServerHost extends ServerApi {
     readonly bufferBytes: number;
     watch(): void;
     readonly failed: (thrown: unknown) => void;
+  };
+  readonly follow: FollowApi & {
+    /** Returns whether a write must wait until the followers were asked who the primary is. */
+    holds(spec: CommandSpec): boolean;
+    readonly source: {
+      readonly backlogBytes: number;
+      watch(): void;
+      ran(context: CommandContext): void;
+      recordEnded(): void;
+    };
   };
   /** Highest memory use of the keyspace seen so far. */
   readonly memoryPeak: number;

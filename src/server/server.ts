@@ -29,6 +29,7 @@ import { ChangeFeed } from './changes/feed.ts';
 import { RunningConfig } from './config/running-config.ts';
 import { cacheLimit, Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
+import { Follow } from './follow/follow.ts';
 import type { SessionView, ServerHost, ServerOptions } from './host.ts';
 import { ClusterStatus } from './info/cluster-status.ts';
 import { CommandWatch } from './info/command-watch.ts';
@@ -116,6 +117,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly watching: CommandWatch;
   readonly replicas: Replicas;
   readonly changes: ChangeFeed;
+  readonly follow: Follow = new Follow(this);
   #nextSession = 1;
   /** Writer for the reply of the record being applied, and its client. */
   readonly #reply = new GuardedReply((thrown) => this.failed(this.#answered!, thrown));
@@ -224,6 +226,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   stop(): void {
     this.#stopped = true;
     this.slotKeeper?.stop();
+    this.follow.stop();
   }
 
   // --- clients (ClientEvents)
@@ -445,6 +448,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     const { machine } = this.engine;
     if (machine.bootstrapped) machine.listener?.watch(machine.keyspace);
     guarded(() => this.pubsub.applied(), this.#faults.ofChanges);
+    this.follow.look();
     this.accounts.cron();
     this.slots.applied();
     this.slotKeeper?.look();
@@ -545,6 +549,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.replicas.cron(now);
     this.changes.cron(now);
     this.memcached.cron();
+    this.follow.cron(now);
     this.watching.latency.took('aof-fsync-always', this.engine.timings.takeSlowestSyncMs());
     if (values.timeout > 0) {
       for (const session of this.sessions.values()) {

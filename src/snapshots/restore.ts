@@ -428,9 +428,16 @@ function oldestStart(segments: readonly StoredSegment[], sound: readonly SoundSn
 /**
  * Prepares a restored machine for a new cluster, which has no clients and has published nothing. The old published
  * record names an object of the old cluster, which the new one must neither hand to members nor keep. The new members
- * are in restore.json.
+ * are in restore.json. It is a primary without followers.
  */
 export function beginNewCluster(machine: Machine): void {
+  const { role } = machine.following.state;
+  if (role.kind === 'follower' && role.isPartial)
+    throw new OperationalError(
+      'CONFIG',
+      'at that moment the cluster had only a part of a copy of its primary: choose an earlier or a later one',
+    );
+  machine.following.restore(undefined);
   machine.configuration = undefined;
   machine.publishing.restore(undefined);
   machine.waiters.clear();

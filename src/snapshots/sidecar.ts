@@ -26,6 +26,7 @@ import { Crc64 } from '../base/crc64.ts';
 import { OperationalError } from '../base/errors.ts';
 import { DATABASES_MAX } from '../base/limits.ts';
 import type { UsersRecord } from '../commands/acl/users.ts';
+import { type FollowState, isFollowState } from '../commands/following/state.ts';
 import type { FunctionLibrary } from '../commands/function-libraries.ts';
 import type { ScriptRecord } from '../commands/known-scripts.ts';
 import { isOwnershipRecord, type OwnershipRecord } from '../commands/ownership/record.ts';
@@ -220,6 +221,8 @@ interface Head {
   };
   /** Slots, if the cluster is a shard. */
   readonly ownership?: OwnershipRecord;
+  /** Role towards other clusters, if it ever had one. */
+  readonly following?: FollowState;
   /** Members, if they ever changed. */
   readonly configuration?: ConfigurationAt;
   readonly machineVersion: number;
@@ -265,6 +268,7 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     ...(users === undefined ? {} : { users: recoded(users, 'latin1', 'base64') }),
     ...(once === undefined ? {} : { once: { forgottenBeforeMs: once.forgottenBeforeMs, spans } }),
     ...(state.ownership === undefined ? {} : { ownership: state.ownership }),
+    ...(state.following === undefined ? {} : { following: state.following }),
     ...(configuration === undefined ? {} : { configuration }),
     machineVersion,
     digest: { low: digest.low, high: digest.high },
@@ -312,6 +316,8 @@ function headFrom(head: Head, once: OnceRecord | undefined): SidecarHead {
   if (!waiters.every(isWaiter)) throw sidecarFault('its list of blocked clients is damaged');
   const { ownership } = head;
   if (ownership !== undefined && !isOwnershipRecord(ownership)) throw sidecarFault('its list of slots is damaged');
+  if (head.following !== undefined && !isFollowState(head.following))
+    throw sidecarFault('its role towards other clusters is damaged');
   const scripting = scriptingFrom(head);
   const users = usersFrom(head.users);
   const { stamps = [] } = head;
@@ -333,6 +339,7 @@ function headFrom(head: Head, once: OnceRecord | undefined): SidecarHead {
     once,
     ownership,
     configuration,
+    following: head.following,
   };
   return { state, digest, rdbBytes, rdbChecksum };
 }

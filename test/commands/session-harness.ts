@@ -34,6 +34,7 @@ import type { ReplicaApi } from '../../src/commands/replication.ts';
 import { serverAdminCommands } from '../../src/commands/server-admin.ts';
 import type { RoleApi, Shard, ShardNode } from '../../src/commands/shard.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
+import { ALONE } from '../../src/commands/following/state.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { transactionCommands } from '../../src/commands/transactions.ts';
 import { Args } from '../../src/resp/args.ts';
@@ -208,6 +209,18 @@ export class FakeServer implements ServerApi {
   readonly otherShards = undefined;
   readonly sharing = undefined;
   readonly changes = { read: () => void this.calls.push('changes') };
+  readonly follow: ServerApi['follow'] = {
+    begin: (_wish, done) => done(undefined),
+    report: (_session, nowMs) => ({
+      cluster: 'c',
+      addresses: [],
+      databases: 16,
+      machineVersion: 6,
+      nowMs,
+      state: ALONE,
+    }),
+    pull: () => 'GONE',
+  };
   readonly tracking = new Tracking<FakeSession>({
     client: (id) => this.sessions.find((session) => session.id === id),
     isSubscribed: () => false,

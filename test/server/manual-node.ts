@@ -26,6 +26,7 @@ import { Machine, MACHINE_VERSION, type KeyspaceMemory } from '../../src/engine/
 import { loadConfig } from '../../src/server/config/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
 import type { ShardOptions } from '../../src/server/ownership/shard-options.ts';
+import type { ServerOptions } from '../../src/server/host.ts';
 import { Server } from '../../src/server/server.ts';
 import { MemoryFiles } from './memory-files.ts';
 
@@ -278,6 +279,7 @@ export class ManualNode {
       shard: ManualNode.shard,
       onShutdown: () => undefined,
       onStopped: () => undefined,
+      ...ManualNode.serverOptions,
     });
     const link: EngineLink = {
       send: (message) => {
@@ -339,6 +341,8 @@ export class ManualNode {
   static tokens: TokenVerifier | undefined;
   /** Shard of the nodes that are made next. */
   static shard: ShardOptions | undefined;
+  /** Options that replace the usual ones, in nodes that are made next. */
+  static serverOptions: Partial<ServerOptions> = {};
   /** Theirs. */
   static moreCommands: readonly CommandSpec[] = [];
   /** What the nodes that are made next keep their data in. */

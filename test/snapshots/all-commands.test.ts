@@ -14,7 +14,12 @@ const DAMAGE_SEEDS = 12;
 /** Seeds that failed once. */
 const REGRESSIONS: readonly number[] = [3939860497];
 /** A command that changes nothing that a digest tells. */
-const WITHOUT_EFFECT: ReadonlySet<string> = new Set(['function|flush']);
+const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
+  'function|flush',
+  'holdfast|link',
+  'holdfast|promote',
+  'holdfast|step',
+]);
 
 const fresh = (): number => Math.floor(Math.random() * 2 ** 32);
 

@@ -486,6 +486,9 @@ export const WRITES: Readonly<Record<string, Make>> = {
   'holdfast|moveslots': () => ['HOLDFAST', 'MOVESLOTS', 'b', 1],
   'holdfast|receive': () => ['HOLDFAST', 'RECEIVE', 'a', 'b', 1, 1, 'IDS'],
   'holdfast|takeslots': () => ['HOLDFAST', 'TAKESLOTS', 1],
+  'holdfast|link': () => ['HOLDFAST', 'LINK', 'FORGET', 'nobody'],
+  'holdfast|promote': () => ['HOLDFAST', 'PROMOTE'],
+  'holdfast|step': () => ['HOLDFAST', 'STEP', 'PROBLEM', 'none'],
   'holdfast|publish': ({ random, appliedIndex }) => [
     'HOLDFAST',
     'PUBLISH',
@@ -503,6 +506,8 @@ export const RARE: ReadonlySet<string> = new Set(['flushall', 'flushdb', 'swapdb
 /** Of what is each node's own: when a key was last used, and what its tables take. */
 export const LOCAL_READS: ReadonlySet<string> = new Set([
   'holdfast|changes',
+  'holdfast|following',
+  'holdfast|pull',
   'object|freq',
   'object|idletime',
   'memory|usage',

@@ -194,6 +194,25 @@ export class Users {
     return undefined;
   }
 
+  /**
+   * Gives users the rules that they have in a primary; '' deletes one. With `areAll` the others are deleted, except the
+   * default user. Connections keep their users.
+   */
+  adopt(users: ReadonlyArray<readonly [name: string, rules: string]>, areAll: boolean): void {
+    const named = new Set(users.map(([name]) => name));
+    if (areAll) for (const { name } of this.all) if (!named.has(name)) this.delete(name);
+    for (const [name, rules] of users) {
+      if (rules === '') {
+        this.delete(name);
+        continue;
+      }
+      const state = new UserState();
+      applyRules(state, splitRules(rules));
+      this.isSet = true;
+      this.#put(name, state);
+    }
+  }
+
   #unsetDefault(): void {
     this.isDefaultSet = false;
     this.default.state = everything(this.#ownPassword);

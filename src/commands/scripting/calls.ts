@@ -80,6 +80,7 @@ export class ScriptCalls {
     context.onGone = outer.onGone;
     context.touch = outer.touch;
     context.users = outer.users;
+    context.following = outer.following;
     context.user = outer.user;
     context.ownership = outer.ownership;
     context.slot = outer.slot;
@@ -191,7 +192,9 @@ export class ScriptCalls {
       const refused = refusalIn(context, this.#table, spec, 'lua');
       if (refused !== undefined) return refused;
     }
-    const elsewhere = context.ownership.isSharded ? scriptSlotFault(context, spec, this.#args) : undefined;
+    const elsewhere =
+      context.following?.refusalOf(spec) ??
+      (context.ownership.isSharded ? scriptSlotFault(context, spec, this.#args) : undefined);
     if (elsewhere !== undefined || !callable.mayWrite) return elsewhere;
     if (run.isReadOnly) return Refusal.readOnly;
     if (run.isShortOfReplicas && !run.hasWritten) return Errors.noReplicas;

@@ -23,6 +23,8 @@ import { Users, type UsersRecord } from '../../commands/acl/users.ts';
 import { valueTypes } from '../../commands/all.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
+import { Following } from '../../commands/following/following.ts';
+import type { FollowState } from '../../commands/following/state.ts';
 import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
 import type { OwnershipRecord } from '../../commands/ownership/record.ts';
 import { Ownership } from '../../commands/ownership/state.ts';
@@ -41,6 +43,7 @@ import { settledVersion } from '../../store/keyspace/versions.ts';
 import { HASH_KEY_BYTES } from '../../store/memory/hash.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
+import { afterRoleChange, followerRefusal, isWholeWrite, refuseWhole } from './follower-records.ts';
 import { OnceIds, type OnceRecord } from './once-ids.ts';
 import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
@@ -90,6 +93,8 @@ export interface MachineState {
   readonly once: OnceRecord | undefined;
   /** Slots of a shard; undefined for a group without shards. */
   readonly ownership: OwnershipRecord | undefined;
+  /** Role towards other clusters, if it ever had one. */
+  readonly following: FollowState | undefined;
   /** Newest configuration up to here, if any. Not in the digest, since apply does not depend on it. */
   readonly configuration: ConfigurationAt | undefined;
 }
@@ -106,6 +111,7 @@ export class Machine {
   readonly users = new Users();
   readonly ownership = new Ownership();
   redirect: Redirect = () => NOT_SERVED;
+  readonly following: Following = new Following(this);
   /** Ids of HOLDFAST ONCE. Replaced when the machine gets its hash key. */
   once = new OnceRecords(new OnceIds(), this, new Uint8Array(HASH_KEY_BYTES));
   /** Keyspace, once the bootstrap entry is applied. */
@@ -231,7 +237,7 @@ export class Machine {
     return this.#open !== undefined;
   }
 
-  /** Place of the next record: everything before it is applied. */
+  /** Place of the next record: everything before it is applied, or is being applied. */
   get place(): LogPlace {
     return { index: this.appliedIndex + 1, record: this.isOpen ? this.#openNumber : 0 };
   }
@@ -244,6 +250,11 @@ export class Machine {
   /** Returns whether the record that is being applied came in through this process. */
   isRecordOf({ node, boot }: Origin): boolean {
     return this.#record.node === node && this.#record.boot === boot;
+  }
+
+  /** Kind of the record that is being applied. */
+  get recordKind(): RecordKind {
+    return this.#record.kind;
   }
 
   /** Index of the last entry that the state contains, perhaps in part. */
@@ -269,6 +280,7 @@ export class Machine {
       users: this.users.record,
       once: this.once.ids.record,
       ownership: this.ownership.record,
+      following: this.following.record,
       configuration: this.configuration,
     };
   }
@@ -294,6 +306,7 @@ export class Machine {
     this.users.restore(state.users);
     this.ownership.restore(state.ownership);
     this.once = new OnceRecords(ids, this, state.hashKey);
+    this.following.restore(state.following);
     this.configuration = state.configuration;
     this.appliedIndex = state.index;
     this.appliedTerm = state.term;
@@ -340,6 +353,7 @@ export class Machine {
     this.#context.scripting = this.scripting;
     this.#context.users = this.users;
     this.#context.ownership = this.ownership;
+    this.#context.following = this.following;
   }
 
   #applyRecords(entry: Uint8Array, index: number, sink: ApplySink, bytes: number): boolean {
@@ -365,6 +379,8 @@ export class Machine {
       this.marker?.begins(index, number);
       record.read(entry, at, entry.length);
       at = record.end;
+      this.#openNumber = number + 1;
+      const { writeRefusal } = this.following;
       if (this.waiters.size > 0) this.waiters.endEarlier(record);
       const writer = sink.begin(record);
       context.reply = writer ?? this.#nullReply;
@@ -380,6 +396,7 @@ export class Machine {
       try {
         const elsewhere = ownership.isSharded ? recordSlotFault(context, record, this.table, this.redirect) : undefined;
         if (elsewhere !== undefined) context.reply.error(elsewhere);
+        else if (writeRefusal !== undefined && isWholeWrite(record)) refuseWhole(context, record, writeRefusal);
         else if (record.hasId) this.#applyOnce(context, record, index, sink);
         else this.#applyRecord(context, record, index, sink, writer !== undefined);
       } catch (thrown) {
@@ -399,6 +416,7 @@ export class Machine {
         waits = undefined;
       }
       if (ownership.changes !== changes) endForeignWaits(this.waiters, ownership, sink, this.redirect);
+      if (this.following.writeRefusal !== writeRefusal) afterRoleChange(this, sink);
       // Serve waiting clients before this reply is sent: its client's next read must see them served.
       if (this.waiters.hasReady) {
         this.marker?.begins(index, number + SERVING);
@@ -409,7 +427,6 @@ export class Machine {
       else if (writer !== undefined) sink.end(record);
     }
     this.#openAt = at;
-    this.#openNumber = number;
     if (number < count && at < entry.length) return false;
     assert(at === entry.length, () => `entry ${index} has ${entry.length - at} bytes after its records`);
     this.dirty += context.dirty;
@@ -481,7 +498,8 @@ export class Machine {
     // Commands that are logged in another form had their arguments checked before.
     const fault =
       (spec.forLog === undefined ? this.table.argumentsFault(spec, args) : undefined) ??
-      (context.user && refusalIn(context, this.table, spec, context.mayWait ? 'toplevel' : 'multi'));
+      (context.user && refusalIn(context, this.table, spec, context.mayWait ? 'toplevel' : 'multi')) ??
+      (this.following.writeRefusal && followerRefusal(context, this.following, spec));
     if (fault !== undefined) {
       context.reply.error(fault);
       return;
@@ -657,6 +675,7 @@ interface State {
   readonly users: Users;
   readonly once: OnceRecords;
   readonly ownership: Ownership;
+  readonly following: Following;
 }
 
 /** Digest of a machine's whole state: the keyspace and everything beside it. */
@@ -678,6 +697,7 @@ function stateDigest(state: State): Digest {
   add(users.text);
   add(once.ids.text);
   add(state.ownership.text);
+  add(state.following.text);
   return { low: (low ^ rest) >>> 0, high: (high + (rest >>> 0)) >>> 0 };
 }
 

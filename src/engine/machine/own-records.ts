@@ -14,6 +14,7 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   const now = Math.max(context.logTimeMs, reader.uint53());
   if (context.machineVersion >= 3 && isImporting(context.keyspace, context.logTimeMs)) return context.reply.ok();
+  if (context.following?.writeRefusal !== undefined) return context.reply.ok();
   const db = context.keyspace.database(record.db);
   let elements = ELEMENTS_MAX;
   for (let left = reader.uint32(); left > 0; left--) {
@@ -39,6 +40,7 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
 
 /** Deletes keys to make room. */
 export function applyEvict(context: CommandContext, record: RecordView): void {
+  if (context.following?.writeRefusal !== undefined) return context.reply.ok();
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   const db = context.keyspace.database(record.db);
   for (let left = reader.uint32(); left > 0; left--) {
@@ -55,6 +57,8 @@ export function applyEvict(context: CommandContext, record: RecordView): void {
 }
 
 export function applySettings(context: CommandContext, record: RecordView): void {
+  const refusal = context.following?.writeRefusal;
+  if (refusal !== undefined) return context.reply.error(refusal);
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   for (let left = reader.uint32(); left > 0; left--) {
     const name = Buffer.from(reader.view(reader.uint32())).toString('latin1');

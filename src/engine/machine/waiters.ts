@@ -208,6 +208,16 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
     }
   }
 
+  /** Ends all waits with this error. */
+  endAll(sink: WaitingSink, error: string): void {
+    for (const waiter of this.#all) {
+      const reply = sink.beginWaiting(waiter);
+      reply?.error(error);
+      if (reply !== undefined) sink.endWaiting(waiter);
+    }
+    this.clear();
+  }
+
   // --- KeyChanges
 
   added(): void {}

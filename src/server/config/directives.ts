@@ -16,6 +16,7 @@ import {
 } from '../../base/replicated-settings.ts';
 import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { changesDirectives } from './changes-directives.ts';
+import { followDirectives } from './follow-directives.ts';
 import * as kinds from './config-kinds.ts';
 import type { BufferLimits, Directive, Peer } from './config-kinds.ts';
 import { memcachedDirectives } from './memcached-directives.ts';
@@ -143,6 +144,7 @@ const network = {
       "reads it and ACL SAVE writes it. Alternatively, put lines 'user <name> <rules>' in this file.",
   }),
   ...accessDirectives,
+  ...followDirectives,
   masteruser: text('', {
     group: 'network',
     runtime: true,

@@ -2,6 +2,7 @@
 // units follow Prometheus's conventions.
 import { GiB } from '../../base/limits.ts';
 import { writeBuildInfo, writeConsensusMetrics } from './consensus-metrics.ts';
+import { writeFollowMetrics } from './follow-info.ts';
 import type { InfoSource } from './info-source.ts';
 import type { CommandLatency, MetricsSource } from './metrics-source.ts';
 import { histogramSamples, type MetricsText, type Sample } from './metrics-text.ts';
@@ -47,6 +48,7 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
   });
   writeRaft(text, info);
   writeSnapshots(text, info);
+  writeFollowMetrics(text, info.following);
   text.family(
     'holdfast_write_duration_seconds',
     'summary',

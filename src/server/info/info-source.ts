@@ -7,6 +7,7 @@ import type { StockReplica } from '../../commands/replication.ts';
 import type { ServerMode } from '../../commands/shard.ts';
 import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
+import type { FollowInfo } from './follow-info.ts';
 import type { SnapshotInfo } from '../snapshots.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
 import { type InfoShards, shardsOf } from './shards-info.ts';
@@ -188,6 +189,7 @@ export interface InfoSource {
   readonly cpu: InfoCpu;
   readonly raft: InfoRaft;
   readonly followers: readonly StockReplica[];
+  readonly following: FollowInfo;
   /** Error replies by their first word. */
   readonly errors: ReadonlyMap<string, number>;
   readonly commands: readonly InfoCommandStat[];
@@ -254,6 +256,11 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     cpu: { systemSeconds: facts.systemCpuSeconds, userSeconds: facts.userCpuSeconds },
     raft: raftOf(server),
     followers: server.replicas.followers,
+    following: {
+      state: engine.machine.following.state,
+      nowMs: engine.logClock.nowMs(),
+      backlogBytes: server.follow.source.backlogBytes,
+    },
     errors: stats.errorCodes,
     commands: commandsOf(server),
     writes: server.engine.timings.figures(),

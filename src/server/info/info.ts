@@ -4,6 +4,7 @@
 import { REDIS_VERSION } from '../../commands/redis-version.ts';
 import { offsetOf } from '../../commands/server-admin.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
+import { followFields } from './follow-info.ts';
 import type { InfoSource } from './info-source.ts';
 import { shardsFields } from './shards-info.ts';
 
@@ -376,6 +377,7 @@ const SECTIONS: readonly Section[] = [
   { name: 'stats', title: 'Stats', byDefault: true, fields: statsSection },
   { name: 'replication', title: 'Replication', byDefault: true, fields: replicationSection },
   { name: 'raft', title: 'Raft', byDefault: true, fields: raftSection },
+  { name: 'following', title: 'Following', byDefault: true, fields: ({ following }) => followFields(following) },
   { name: 'cpu', title: 'CPU', byDefault: true, fields: cpuSection },
   { name: 'modules', title: 'Modules', byDefault: true, fields: () => [] },
   { name: 'commandstats', title: 'Commandstats', byDefault: false, fields: commandStatsSection },

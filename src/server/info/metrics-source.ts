@@ -58,5 +58,6 @@ export function whyNotReady({ engine, group }: ServerHost): string | undefined {
   const held = holdsBefore(group.held);
   if (held !== undefined) return held;
   if (engine.loading || !engine.machine.bootstrapped) return 'the data are being loaded';
+  if (engine.machine.following.isCopying) return 'this cluster is loading a copy of its primary';
   return engine.leader === 0 ? 'no leader is known: there is no majority, or an election is in progress' : undefined;
 }

@@ -40,6 +40,7 @@ export class CommandGate {
       (slots.isActive
         ? (slots.refusal(session, spec, args) ?? channelRefusal(this.#server, session, spec, args))
         : undefined) ??
+      this.#server.engine.machine.following.refusalOf(spec) ??
       (spec.class === 'read' ? undefined : this.#changeRefusal(session, spec, args))
     );
   }

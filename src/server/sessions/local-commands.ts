@@ -192,6 +192,7 @@ export class LocalCommands {
     context.machineVersion = machine.version;
     context.scripting = machine.scripting;
     context.users = machine.users;
+    context.following = machine.following;
     context.user = session.account.isFree ? undefined : session.account;
     context.nowMs = Math.max(timeMs, machine.timeMs);
     context.touch = !session.noTouch;
@@ -233,8 +234,10 @@ export class LocalCommands {
       const refused = isAsked
         ? refusalIn(context, this.#server.table, spec, context.session.inExec ? 'multi' : 'toplevel')
         : undefined;
-      if (refused === undefined) spec.handler(context);
-      else context.reply.error(refused);
+      // A copy may have begun while the read waited.
+      const error = refused ?? context.following?.refusalOf(spec);
+      if (error === undefined) spec.handler(context);
+      else context.reply.error(error);
     } catch (thrown) {
       if (thrown instanceof ReplyTooLong) {
         truncate(context.reply, mark);

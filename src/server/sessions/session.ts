@@ -261,7 +261,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (
       server.pause.holds(this, spec, args) ||
       (server.slots.isActive && server.slots.holds(this, spec, args)) ||
-      (spec.class !== 'read' && server.memory.holds(this, spec, args)) ||
+      (spec.class !== 'read' && (server.memory.holds(this, spec, args) || server.follow.holds(spec))) ||
       (spec.logsIn === true && server.accounts.holds(this, args))
     )
       return this.#stall(args, start, end);
@@ -322,7 +322,12 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(spec, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
     if (server.slots.isActive && server.slots.holds(this, spec, args)) return this.#stall(args, start, end);
-    if (server.pause.holds(this, spec, args) || server.memory.holds(this, spec, args) || this.#holdsWrite())
+    if (
+      server.pause.holds(this, spec, args) ||
+      server.memory.holds(this, spec, args) ||
+      server.follow.holds(spec) ||
+      this.#holdsWrite()
+    )
       return this.#stall(args, start, end);
     this.#count(spec, args);
     if (isExec) {

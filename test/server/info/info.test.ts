@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ALONE } from '../../../src/commands/following/state.ts';
 import { MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
 import type { InfoSource } from '../../../src/server/info/info-source.ts';
 import { buildInfo, humanBytes } from '../../../src/server/info/info.ts';
@@ -114,6 +115,7 @@ const source: InfoSource = {
     connected: 2,
     logOnly: [],
   },
+  following: { state: ALONE, nowMs: 0, backlogBytes: 0 },
   followers: [{ address: '10.0.0.9:50000', port: 6400, isOnline: true, behindBytes: 14 }],
   errors: new Map([
     ['WRONGTYPE', 2],
@@ -141,6 +143,7 @@ const DEFAULT = [
   'Stats',
   'Replication',
   'Raft',
+  'Following',
   'CPU',
   'Modules',
   'Errorstats',

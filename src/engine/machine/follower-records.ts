@@ -1,0 +1,38 @@
+// Judges records in a cluster that takes no writes, since it follows another or was replaced by one. The gate has
+// judged them too, but perhaps before the role changed.
+import type { CommandContext } from '../../commands/context.ts';
+import { Errors } from '../../commands/errors.ts';
+import type { Following } from '../../commands/following/following.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
+import type { OnceRecords } from './once.ts';
+import { RecordKind, type RecordView } from './record-codec.ts';
+import type { Waiters, WaitingSink } from './waiters.ts';
+
+interface State {
+  readonly following: Following;
+  readonly once: OnceRecords;
+  readonly timeMs: number;
+  readonly waiters: Waiters;
+}
+
+/** Returns whether a client's record must be refused as a whole, if at all: a transaction, or a write with an id. */
+export const isWholeWrite = ({ hasId, kind, session }: RecordView): boolean =>
+  session !== 0 && (hasId || kind === RecordKind.exec);
+
+export function refuseWhole({ reply }: CommandContext, { kind }: RecordView, error: string): void {
+  reply.error(kind === RecordKind.exec ? `EXECABORT Transaction discarded because of: ${error}` : error);
+}
+
+/** Lets steps pass, and the nodes' own changes of users, such as a rescue. */
+export function followerRefusal(context: CommandContext, following: Following, spec: CommandSpec): string | undefined {
+  const passes = context.isOwnRecord && (context.isImported || spec.forLog !== undefined);
+  return passes ? undefined : following.refusalOf(spec);
+}
+
+/** Ends what belongs to the time before a cluster stopped, or began, to take writes. */
+export function afterRoleChange({ following, once: { ids }, timeMs, waiters }: State, sink: WaitingSink): void {
+  // A waiting client would take what a step adds.
+  if (following.writeRefusal !== undefined) waiters.endAll(sink, Errors.waitDemoted);
+  // Earlier ids may have run in the former primary.
+  else ids.forgottenBeforeMs = Math.max(ids.forgottenBeforeMs, timeMs + 1);
+}

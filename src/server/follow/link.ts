@@ -1,0 +1,257 @@
+// Work of a follower's leader: pulls pages from a node of the primary and logs each as a step, asks the primary to
+// yield when a promotion is wanted, and takes over once it has.
+//
+// What must hold:
+// - A step names the state that its page was pulled for. After any failure the work begins again at the machine's
+//   state, so no page is applied twice or skipped.
+// - The data are deleted for a copy only after every reachable node has said that it lacks the changes.
+// - A cluster that has yielded keeps its data until its successor has taken over at exactly that place.
+import { OperationalError } from '../../base/errors.ts';
+import { MiB } from '../../base/limits.ts';
+import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
+import type { PulledPage } from '../../commands/following/api.ts';
+import { clusterWords } from '../../commands/following/commands.ts';
+import type { Step } from '../../commands/following/following.ts';
+import {
+  ADDRESSES_MAX,
+  type FollowReport,
+  type FollowState,
+  type Handover,
+  nameOf,
+  type OtherCluster,
+  type Position,
+} from '../../commands/following/state.ts';
+import type { ServerHost } from '../host.ts';
+import { submitStep } from '../links/steps.ts';
+import type { Turn } from './leader-task.ts';
+import { mismatchWith, ownCluster } from './own-cluster.ts';
+import { pageOf, Refusal, type Remote, reportOf, tell } from './remote.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options'>;
+
+/** Pause after a page without changes. */
+const IDLE_MS = 20;
+/** Longest time without a step, since all nodes tell the lag from the last one. */
+const HEARTBEAT_MS = 500;
+/** Interval at which the primary is told of this follower, and asked for its members. */
+const REPORT_MS = 60_000;
+/** Time for which one node of a successor is asked whether it has taken over. */
+const TAKEOVER_WAIT_MS = 5000;
+/** Memory of deleted data above which a copy waits, so that a node never needs room for both. */
+const UNFREED_BYTES_MAX = 64 * MiB;
+
+/** End of a visit to one node. ended: the state has changed, or the connection broke after it had worked. */
+type Outcome = 'ended' | 'lacks-changes';
+
+/** Follows the primary until something changes. `first` picks the address to begin with. */
+export async function followPrimary(server: Host, turn: Turn, primary: OtherCluster, first: number): Promise<void> {
+  const { addresses, isTls } = primary;
+  const inTurn = addresses.map((_, i) => addresses[(first + i) % addresses.length]!);
+  let lacking: string | undefined;
+  try {
+    await turn.withAny(inTurn, isTls, async (remote) => {
+      if ((await new Visit(server, turn, remote).run(false)) === 'ended') return;
+      lacking ??= remote.address;
+      throw new OperationalError('PEER', `${remote.address} lacks the changes`);
+    });
+  } catch (thrown) {
+    if (lacking === undefined || turn.isOver) throw thrown;
+    await turn.with(lacking, isTls, (remote) => new Visit(server, turn, remote).run(true));
+  }
+}
+
+/** Work over one connection. */
+class Visit {
+  readonly #server: Host;
+  readonly #turn: Turn;
+  readonly #remote: Remote;
+  /** State that the next step is made for. */
+  #state: FollowState;
+  #steppedMs = -Infinity;
+  #reportedMs = -Infinity;
+  #isStreaming = false;
+
+  constructor(server: Host, turn: Turn, remote: Remote) {
+    this.#server = server;
+    this.#turn = turn;
+    this.#remote = remote;
+    this.#state = server.engine.machine.following.state;
+  }
+
+  get #primary(): OtherCluster {
+    const { role } = this.#state;
+    if (role.kind === 'primary') throw new OperationalError('PEER', 'this cluster has become a primary');
+    return role.primary;
+  }
+
+  get #position(): Position | undefined {
+    const { role, handover } = this.#state;
+    if (role.kind === 'follower') return role.position;
+    return handover && { ...handover.place, cluster: this.#server.options.clusterId };
+  }
+
+  async run(mayCopy: boolean): Promise<Outcome> {
+    const report = await this.#greet();
+    await this.#report(report);
+    const position = this.#position;
+    try {
+      if (position?.cluster === report.cluster && (await this.#stream(position))) return 'ended';
+    } catch (thrown) {
+      if (!this.#isStreaming || !(thrown instanceof OperationalError) || this.#turn.isOver) throw thrown;
+      this.#server.log.warn({ problem: thrown.message }, 'the link to the primary is interrupted; connecting again');
+      return 'ended';
+    }
+    if (!mayCopy) return 'lacks-changes';
+    const { role, handover } = report.state;
+    if (role.kind === 'follower' && handover !== undefined) await this.#succeed(handover);
+    else await this.#copy();
+    return 'ended';
+  }
+
+  /** Checks the node, and moves this cluster's position into the log of a primary that has taken over at it. */
+  async #greet(): Promise<FollowReport> {
+    const remote = this.#remote;
+    const untilMs = this.#server.monotonicMs() + TAKEOVER_WAIT_MS;
+    for (;;) {
+      const report = await reportOf(remote, this.#primary.id);
+      const mismatch = mismatchWith(this.#server, remote.address, report);
+      if (mismatch !== undefined) throw new OperationalError('CONFIG', mismatch);
+      const { role, epoch } = report.state;
+      const takeover = role.kind === 'primary' ? role.takeover : undefined;
+      const position = this.#position;
+      if (
+        takeover?.from !== undefined &&
+        takeover.from.cluster === position?.cluster &&
+        isSamePlace(takeover.from, position)
+      ) {
+        await this.#step({
+          kind: 'continue',
+          position: { ...takeover.place, cluster: report.cluster },
+          epoch,
+          asOfMs: takeover.atMs,
+        });
+        return report;
+      }
+      const isLate = this.#server.monotonicMs() > untilMs;
+      if (this.#state.role.kind === 'follower') {
+        const isSuccessor = role.kind === 'follower' && position?.cluster === role.primary.id;
+        if (!isSuccessor || isLate) return report;
+      } else if (isLate) throw new OperationalError('PEER', `${remote.address} has not taken over from this cluster`);
+      await this.#turn.pause(IDLE_MS);
+    }
+  }
+
+  /** Tells the primary of this follower, so that it keeps a backlog, and learns its members. */
+  async #report({ addresses: members }: FollowReport): Promise<void> {
+    const primary = this.#primary;
+    await tell(this.#remote, ['LINK', 'JOIN', ...this.#ownWords]);
+    this.#reportedMs = this.#server.monotonicMs();
+    const addresses = [...new Set([...primary.addresses.slice(0, 1), ...members])].slice(0, ADDRESSES_MAX);
+    if (primary.learns && addresses.join() !== primary.addresses.join())
+      await this.#step({ kind: 'primary', primary: { ...primary, addresses } });
+  }
+
+  async #reportIfDue(): Promise<void> {
+    if (this.#server.monotonicMs() - this.#reportedMs >= REPORT_MS)
+      await this.#report(await reportOf(this.#remote, this.#primary.id));
+  }
+
+  get #ownWords(): string[] {
+    return clusterWords(ownCluster(this.#server, this.#remote.localHost, this.#primary.isTls));
+  }
+
+  /** Asks for a page that is awaited later, so that it travels while the one before it is logged. */
+  #pull(request: ReadonlyArray<string | number>): Promise<PulledPage> {
+    const page = pageOf(this.#remote, request);
+    // The error is handled where the page is awaited.
+    page.catch(() => undefined);
+    return page;
+  }
+
+  #pullFrom({ index, record }: LogPlace): Promise<PulledPage> {
+    return this.#pull(['FROM', index, record]);
+  }
+
+  /** Applies changes until the primary has yielded. Returns false if the node lacks them from the start. */
+  async #stream(from: Position): Promise<boolean> {
+    for (let next = this.#pullFrom(from); ;) {
+      const page = await next.catch((thrown: unknown) => {
+        if (thrown instanceof Refusal && thrown.word === 'GONE') return undefined;
+        throw thrown;
+      });
+      if (page?.head.position === undefined) return this.#isStreaming;
+      const { position, behindEntries, handover } = page.head;
+      if (handover !== undefined) {
+        await this.#apply(page);
+        await this.#succeed(handover);
+        return true;
+      }
+      if (behindEntries === 0 && this.#wantsPromotion) {
+        // The step shows that this cluster still has a majority, before the primary stops for it.
+        await this.#apply(page);
+        await this.#askToYield();
+        next = this.#pullFrom(position);
+      } else if (page.commands.length > 0 || this.#server.monotonicMs() - this.#steppedMs >= HEARTBEAT_MS) {
+        next = this.#pullFrom(position);
+        await this.#apply(page);
+      } else {
+        await this.#turn.pause(IDLE_MS);
+        next = this.#pullFrom(position);
+      }
+      if (!this.#isStreaming)
+        this.#server.log.info({ primary: this.#remote.address, index: position.index }, 'following the primary');
+      this.#isStreaming = true;
+      await this.#reportIfDue();
+    }
+  }
+
+  get #wantsPromotion(): boolean {
+    const { logClock, machine } = this.#server.engine;
+    const { role } = machine.following.state;
+    return role.kind === 'follower' && logClock.nowMs() < role.promoteUntilMs;
+  }
+
+  async #askToYield(): Promise<void> {
+    const nowMs = this.#server.engine.logClock.nowMs();
+    if (this.#wantsPromotion) await tell(this.#remote, ['LINK', 'YIELD', ...this.#ownWords, this.#state.epoch, nowMs]);
+  }
+
+  /** Takes over from a primary that has yielded, or turns to the cluster that does. */
+  #succeed(handover: Handover): Promise<void> {
+    const isChosen = handover.to.id === this.#server.options.clusterId;
+    return this.#step(isChosen ? { kind: 'takeover', handover } : { kind: 'primary', primary: handover.to });
+  }
+
+  async #copy(): Promise<void> {
+    const { engine, log } = this.#server;
+    const first = await this.#pull(['COPY']);
+    log.warn({ primary: nameOf(this.#primary) }, 'loading a full copy of the primary; keys are not served meanwhile');
+    await this.#step({ kind: 'copy' }, first.commands);
+    while (engine.machine.keyspace.pendingFreeBytes > UNFREED_BYTES_MAX) await this.#turn.pause(IDLE_MS);
+    for (let next = this.#pull(['MORE']); ;) {
+      const page = await next;
+      if (page.head.position !== undefined) return this.#apply(page);
+      next = this.#pull(['MORE']);
+      await this.#apply(page);
+      await this.#reportIfDue();
+    }
+  }
+
+  async #apply({ head, commands }: PulledPage): Promise<void> {
+    // Log time never lags the primary's, so that no key which has expired there lives on after a promotion.
+    this.#server.engine.logClock.observe(head.asOfMs);
+    await this.#step({ kind: 'page', head: { ...head, handover: undefined } }, commands);
+    this.#steppedMs = this.#server.monotonicMs();
+  }
+
+  async #step(step: Step, commands?: Uint8Array): Promise<void> {
+    const { engine } = this.#server;
+    this.#turn.check();
+    if (engine.logQuota.isFull)
+      throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
+    const { steps } = this.#state;
+    await submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
+    this.#state = engine.machine.following.state;
+    if (this.#state.steps !== steps + 1) throw new OperationalError('PEER', 'the role of this cluster has changed');
+  }
+}

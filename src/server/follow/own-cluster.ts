@@ -1,0 +1,27 @@
+// This cluster as another one sees it, and what the two must have in common.
+import { ADDRESSES_MAX, type FollowReport, isAddress, type OtherCluster } from '../../commands/following/state.ts';
+import { tlsPortOf } from '../config/directives.ts';
+import type { ServerHost } from '../host.ts';
+import { LOOPBACK } from '../shards/report.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'group' | 'options'>;
+
+/** `localHost` stands in for members that know themselves only as loopback. */
+export function ownCluster({ group, options }: Host, localHost: string, isTls: boolean): OtherCluster {
+  const addresses = group.status().members.map(({ host, clientPort }) => {
+    const reached = LOOPBACK.test(host) && !LOOPBACK.test(localHost) ? localHost : host;
+    const port = isTls ? tlsPortOf(options.config.values, clientPort) : clientPort;
+    return `${reached.includes(':') ? `[${reached}]` : reached}:${port}`;
+  });
+  return { id: options.clusterId, addresses: addresses.filter(isAddress).slice(0, ADDRESSES_MAX), isTls, learns: true };
+}
+
+/** Returns why this cluster cannot apply the commands of that one. */
+export function mismatchWith({ engine: { machine } }: Host, address: string, report: FollowReport): string | undefined {
+  const { databases } = machine.keyspace;
+  if (report.databases !== databases)
+    return `${address} has ${report.databases} databases, and this cluster has ${databases} (directive databases)`;
+  if (report.machineVersion > machine.version)
+    return `${address} has machine version ${report.machineVersion}, and this cluster has ${machine.version}: upgrade this cluster`;
+  return undefined;
+}
