@@ -175,7 +175,7 @@ export const followingSubcommands: readonly CommandSpec[] = [
     handler: (context) => replyOutcome(context.reply, promote(context)),
   }),
   command('pull', {
-    usage: 'FROM index:int record:int|COPY|MORE',
+    usage: '(FROM index:int record:int|COPY|MORE)',
     arity: -3,
     class: 'read',
     summary: 'The next commands for a cluster that follows this one',
@@ -183,7 +183,7 @@ export const followingSubcommands: readonly CommandSpec[] = [
     handler: pull,
   }),
   command('step', {
-    usage: 'action arg...',
+    usage: 'action [arg...]',
     arity: -3,
     class: 'write',
     essential: true,

@@ -162,12 +162,15 @@ describe('sections', () => {
     [['commandstats'], ['Commandstats']],
     [
       ['default', 'COMMANDSTATS'],
-      [...DEFAULT.slice(0, 9), 'Commandstats', ...DEFAULT.slice(9)],
+      [...DEFAULT.slice(0, 10), 'Commandstats', ...DEFAULT.slice(10)],
     ],
-    [['all'], [...DEFAULT.slice(0, 9), 'Commandstats', ...DEFAULT.slice(9, 11), 'Shards', 'Keyspace', 'Writelatency']],
+    [
+      ['all'],
+      [...DEFAULT.slice(0, 10), 'Commandstats', ...DEFAULT.slice(10, 12), 'Shards', 'Keyspace', 'Writelatency'],
+    ],
     [
       ['everything'],
-      [...DEFAULT.slice(0, 9), 'Commandstats', ...DEFAULT.slice(9, 11), 'Shards', 'Keyspace', 'Writelatency'],
+      [...DEFAULT.slice(0, 10), 'Commandstats', ...DEFAULT.slice(10, 12), 'Shards', 'Keyspace', 'Writelatency'],
     ],
     [['nonsense'], []],
     [['nonsense', 'raft'], ['Raft']],

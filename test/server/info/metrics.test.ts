@@ -102,7 +102,7 @@ test('promtool reads it, and has nothing to say of our own names', (context) => 
 });
 
 test('the dashboard and the alerts ask for metrics that are there', () => {
-  const sources = ['redis-metrics', 'holdfast-metrics', 'consensus-metrics']
+  const sources = ['redis-metrics', 'holdfast-metrics', 'consensus-metrics', 'follow-info']
     .map((file) => fs.readFileSync(path.join(root, `src/server/info/${file}.ts`), 'utf8'))
     .join('\n');
   const declared = new Set(
@@ -139,6 +139,10 @@ const FIRES: Readonly<Record<string, { readonly series: Readonly<Record<string, 
     },
     at: '5m',
   },
+  HoldfastFollowLinkDown: { series: { holdfast_follow_link_up: '0x9' }, at: '4m' },
+  HoldfastFollowBehind: { series: { holdfast_follow_lag_seconds: '60x9' }, at: '4m' },
+  HoldfastFollowFenced: { series: { 'holdfast_follow_role{role="fenced"}': '1x9' }, at: '1m' },
+  HoldfastFollowNotFenced: { series: { holdfast_follow_fencing: '1x20' }, at: '12m' },
   HoldfastLogNotWritable: { series: { holdfast_log_writable: '0x9' }, at: '1m' },
   HoldfastLogNearLimit: { series: { holdfast_log_limit_bytes: '100x9', holdfast_log_bytes: '80x9' }, at: '5m' },
   HoldfastArchiveBehind: { series: { holdfast_archive_lag_seconds: '500x9' }, at: '8m' },
