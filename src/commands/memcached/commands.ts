@@ -1,8 +1,8 @@
 // MEMCACHED: the commands that requests on memcached-port become (src/server/memcached). Each is about one key, and
 // follows memcached 1.6.18. options.ts has their options, outcomes.ts their replies.
 //
-// What must hold: a record has at most one of these commands, since a cas names a record. So they run neither in
-// transactions nor in scripts.
+// What must hold: no client sees a key between two of these commands in one record, since a cas names a record. So
+// they run neither in transactions nor in scripts.
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ITEM_BYTES_MAX, ItemMark, type ItemTrailer } from '../../store/keyspace/item.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
@@ -15,6 +15,7 @@ import { isString, stringsOf } from '../string/values.ts';
 import { delayFlush, fitsItem, isItem, newCas, setTrailer, trailerOf } from './items.ts';
 import {
   deadlineOf,
+  FLAGS_MAX,
   letterAt,
   NUMBER_BYTES_MAX,
   numberAt,
@@ -30,7 +31,7 @@ const VALUE = 3;
 const NO_BYTES = new Uint8Array(0);
 
 const HELP = [
-  'READ, FETCH, VIVIFY, STORE, COUNT, REMOVE, FLUSH, NOOP',
+  'READ, FETCH, VIVIFY, STORE, COUNT, REMOVE, FLAGS, FLUSH, NOOP',
   '    Requests of clients on memcached-port. Applications do not send them here.',
 ];
 
@@ -231,6 +232,18 @@ function remove(context: CommandContext, { cas, exptime, invalidates }: Options)
   reply.ok();
 }
 
+/** Gives a string flags, for a cluster that has got its value from another one. */
+function setFlags(context: CommandContext): void {
+  const { args, keyspace, reply } = context;
+  const flags = args.integer(VALUE);
+  if (!(flags >= 0 && flags <= FLAGS_MAX)) return reply.error(Errors.outOfRange);
+  const h = context.lookupWrite(KEY);
+  if (h === 0 || keyspace.type(h) !== ValueType.string || !fitsItem(keyspace, h)) return reply.simple(Status.notFound);
+  const { bytes, start, end } = stringsOf(keyspace).span(h);
+  put(context, bytes, start, end, { flags, marks: 0 }, keyspace.expiryMs(h));
+  reply.ok();
+}
+
 function flush(context: CommandContext): void {
   const { args, db, nowMs, reply } = context;
   const exptime = args.integer(2);
@@ -295,6 +308,14 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       keyFlags: ['RM', 'delete'],
       summary: 'Deletes a key, or marks it stale',
       handler: withOptions('CIT', remove),
+    }),
+    command('flags', {
+      usage: 'key flags:int',
+      arity: 4,
+      flags: ['write', ...ALONE],
+      keyFlags: ['RW', 'update'],
+      summary: 'Sets the flags of a string',
+      handler: setFlags,
     }),
     command('flush', {
       usage: 'exptime:int',

@@ -8,7 +8,7 @@ import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { KeyWalk } from '../replicas/key-walk.ts';
 import type { Follower, ReplicaStream, Told } from '../replicas/stream.ts';
-import { commandsOfKey } from '../replicas/whole-keys.ts';
+import { commandsOfFlags, commandsOfKey } from '../replicas/whole-keys.ts';
 import { unitBytes } from './units.ts';
 
 /** Size from which a page gets no more commands. The receiver applies a page without a pause. */
@@ -103,7 +103,8 @@ export class KeyCopy implements Follower {
       const h = this.#walk.nextKey(db);
       if (h === 0) db = this.#walk.nextDatabase();
       else if (this.wants?.(keyspace.keyText(h)) !== false)
-        for (const words of commandsOfKey(keyspace, h)) this.#put({ db, frame: commandFrame(words) });
+        for (const commands of [commandsOfKey(keyspace, h), commandsOfFlags(keyspace, h)])
+          for (const words of commands) this.#put({ db, frame: commandFrame(words) });
     }
     // A command that reads an unwanted key can't be repeated, so such a copy keeps getting whole values.
     if (db < 0 && this.wants === undefined) this.#host.replicas.stream.dumped(this);

@@ -286,6 +286,7 @@ export const EVENT_RULES: Readonly<Record<string, Rule>> = {
   vivify: (tell, args, keys) => (keys[0]?.isNew === true ? storeItem('set') : touchItem)(tell, args, keys),
   fetch: touchItem,
   remove: touchItem,
+  flags: nothing,
   flush: nothing,
 
   del,

@@ -12,6 +12,7 @@ import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { CommandChanges, type ChangedKey } from './changes.ts';
 import type { KeyWalk } from './key-walk.ts';
 import { find, commandForReplica, wholeKey, wordsOf } from './replica-commands.ts';
+import { commandsOfFlags } from './whole-keys.ts';
 
 export interface Told {
   /** Undefined: any database. */
@@ -220,7 +221,21 @@ export class ReplicaStream {
           ? exact
           : this.#toldWhileDumping(hearer.follower, changed, isOfOneKey ? exact : undefined),
       );
+      // Other commands leave an item's flags as they are, unless its value is sent whole.
+      if (dump !== undefined || context.command?.group === 'memcached')
+        this.#gather(hearer, this.#flags(hearer.follower, changed));
     }
+  }
+
+  /** Returns commands for the flags of memcached items. Followers that take units are Holdfast, and know them. */
+  #flags(follower: Follower, changed: readonly ChangedKey[]): readonly Told[] {
+    if (follower.hearUnit === undefined) return [];
+    const keyspace = this.#keyspace!;
+    return changed.flatMap((key) => {
+      const h = find(keyspace, key);
+      if (h === 0 || follower.wants?.(key.name) === false || follower.dump?.isKnown(key.db, h) === false) return [];
+      return commandsOfFlags(keyspace, h).map((words) => ({ db: key.db, frame: commandFrame(words) }));
+    });
   }
 
   /**

@@ -2,6 +2,7 @@
 import { KiB } from '../../base/limits.ts';
 import type { Repeated as Word } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
+import { isItem, trailerOf } from '../../commands/memcached/items.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { TypeValues } from '../../store/keyspace/value-type.ts';
@@ -30,6 +31,12 @@ export function* commandsOfKey(keyspace: Keyspace, h: Handle): Generator<readonl
     yield ['RESTORE', key, 0, payloadOf(keyspace, h)];
   else yield* parts([values.addedBy, key], values, h);
   if (expiryMs !== -1) yield ['PEXPIREAT', key, expiryMs];
+}
+
+/** Returns the commands that give another Holdfast the flags of a memcached item, once it has the value. */
+export function commandsOfFlags(keyspace: Keyspace, h: Handle): ReadonlyArray<readonly Word[]> {
+  const flags = h !== 0 && isItem(keyspace, h) ? trailerOf(keyspace, h, false).flags : 0;
+  return flags === 0 ? [] : [['MEMCACHED', 'FLAGS', copyOf(keyspace.keySpan(h)), flags]];
 }
 
 /** Returns commands that begin with `head`, and add all elements of the value. */
