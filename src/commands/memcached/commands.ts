@@ -177,13 +177,19 @@ function store(context: CommandContext, options: Options): void {
 }
 
 function extend(context: CommandContext, h: Handle, flags: number, mode: 'A' | 'P'): void {
-  const { args, keyspace, reply } = context;
+  const { args, db, keyspace, reply } = context;
   const { bytes, start, end } = stringsOf(keyspace).span(h);
   if (end - start + args.length(VALUE) > ITEM_BYTES_MAX) return reply.simple(Status.notStored);
-  const old = bytes.subarray(start, end);
-  const joined = Buffer.concat(mode === 'A' ? [old, args.view(VALUE)] : [args.view(VALUE), old]);
-  put(context, joined, 0, joined.length, { flags, marks: 0 }, keyspace.expiryMs(h));
-  reply.integer(newCas(keyspace, context.entryIndex));
+  const cas = newCas(keyspace, context.entryIndex);
+  if (mode === 'A' && isItem(keyspace, h)) {
+    db.appendToItem(h, args.bytes, args.start(VALUE), args.end(VALUE), { flags, cas, marks: 0 });
+    context.dirty++;
+  } else {
+    const old = bytes.subarray(start, end);
+    const joined = Buffer.concat(mode === 'A' ? [old, args.view(VALUE)] : [args.view(VALUE), old]);
+    put(context, joined, 0, joined.length, { flags, marks: 0 }, keyspace.expiryMs(h));
+  }
+  reply.integer(cas);
 }
 
 function counterIn({ keyspace }: CommandContext, h: Handle): bigint | undefined {
@@ -221,7 +227,7 @@ function remove(context: CommandContext, { cas, exptime, invalidates }: Options)
   const h = context.lookupWrite(KEY);
   if (h === 0) return reply.simple(Status.notFound);
   if ((cas !== undefined || invalidates) && !isString(context, h)) return;
-  if (cas !== undefined && cas !== trailerOf(keyspace, h, true).cas) return reply.simple(Status.exists);
+  if (cas !== undefined && (cas === 0 || cas !== trailerOf(keyspace, h, true).cas)) return reply.simple(Status.exists);
   context.dirty++;
   if (invalidates && fitsItem(keyspace, h)) {
     const { flags, marks } = trailerOf(keyspace, h, false);

@@ -3,7 +3,7 @@
 // What must hold:
 // - A change of the value changes the cas. An item's cas is the place in the log of the record that stored it, below
 //   HASHED_CAS_FROM. An ordinary string has flags 0, and a hash of its bytes as cas.
-// - A cas is never 0, which clients use for "none".
+// - The cas 0 never matches. A string that is too long for an item has it, since every node would have to hash it.
 import type { Database, Handle } from '../../store/keyspace/database.ts';
 import { Lanes } from '../../store/keyspace/digest.ts';
 import { ITEM_BYTES_MAX, ItemMark, type ItemTrailer, readTrailer } from '../../store/keyspace/item.ts';
@@ -28,7 +28,7 @@ export const newCas = (keyspace: Keyspace, entryIndex: number): number =>
 export function trailerOf(keyspace: Keyspace, h: Handle, needsCas: boolean): ItemTrailer {
   const { bytes, start, end } = stringsOf(keyspace).span(h);
   if (isItem(keyspace, h)) return readTrailer(bytes, end);
-  if (!needsCas) return { flags: 0, cas: 0, marks: 0 };
+  if (!needsCas || end - start > ITEM_BYTES_MAX) return { flags: 0, cas: 0, marks: 0 };
   const lanes = new Lanes();
   lanes.text(bytes, start, end);
   return { flags: 0, cas: HASHED_CAS_FROM + (lanes.high >>> 12) * 2 ** 32 + (lanes.low >>> 0), marks: 0 };

@@ -106,6 +106,24 @@ export class Database extends KeyTable {
     return this.#put(key, kStart, kEnd, Encoding.item, item, 0, length, expiryMs);
   }
 
+  /** Appends to an item and gives it a new trailer, at a cost that does not grow with the item. */
+  appendToItem(h: Handle, value: Uint8Array, vStart: number, vEnd: number, trailer: ItemTrailer): Handle {
+    const { records } = this.internals;
+    const length = records.length(h);
+    const at = length - ITEM_TRAILER_BYTES;
+    const nextLength = length + vEnd - vStart;
+    const firstChunk = Math.floor(at / DIGEST_CHUNK_BYTES);
+    this.subtractPart(h, firstChunk, digestChunks(length));
+    const next = this.#grow(h, length, nextLength);
+    records.writeMeta(next, ValueType.string, Encoding.item, records.isExternal(next), records.clock(next), nextLength);
+    records.locate(next);
+    copyInto(value, vStart, vEnd, records.valueBytes, records.valueAt + at);
+    writeTrailer(records.valueBytes, records.valueAt + nextLength - ITEM_TRAILER_BYTES, trailer);
+    this.addPart(next, firstChunk, digestChunks(nextLength));
+    this.stamp(next);
+    return next;
+  }
+
   /** Changes an item's trailer. Redis's clients can't see it, so the key keeps its version and no listener hears. */
   replaceTrailer(h: Handle, trailer: ItemTrailer): void {
     const { records } = this.internals;

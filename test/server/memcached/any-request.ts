@@ -133,6 +133,8 @@ class TextMaker {
   #flag(name: string, letter: string): string {
     switch (letter) {
       case 'T':
+        // memcached forgets the T of an `ma` if it has to move the counter. A time in the past would show that.
+        return letter + (name === 'ma' ? this.#or(0, 100_000, 500_000) : this.#exptime());
       case 'N':
         return letter + this.#exptime();
       case 'R':

@@ -145,13 +145,14 @@ test(
     for (let i = 0; i < REQUESTS; i++) {
       const request = anyRequest(random);
       const text = request.written(5000n);
-      if (ours.items.has(request.key)) hits++;
+      const before = ours.items;
+      if (before.has(request.key)) hits++;
       expect(await ours.run(request), `SEED=${SEED}, request ${i}: ${JSON.stringify(text.slice(0, 400))}`).toEqual(
         await theirs.run(request),
       );
       // A counter that memcached changes in place keeps its length and marks.
-      const counter = isCounting(text) ? ours.items.get(request.key) : undefined;
-      if (counter !== undefined) for (const side of [theirs, ours]) await side.store(request.key, counter.value);
+      for (const [key, { cas, value }] of isCounting(text) ? ours.items : [])
+        if (cas !== before.get(key)?.cas) for (const side of [theirs, ours]) await side.store(key, value);
     }
     expect(hits / REQUESTS).toBeGreaterThan(0.3);
   },

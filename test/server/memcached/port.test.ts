@@ -53,6 +53,14 @@ describe('values are shared with Redis clients', () => {
     expect(one.cache.ask(`cas k 5 0 1 ${one.casOf('k')}`, 'y', 'get k')).toBe('STORED | VALUE k 5 1 | y | END');
   });
 
+  test('a string that is too long for an item is served, and no cas matches it', () => {
+    const one = new CacheNode();
+    one.redis.ask(`SETRANGE k ${MiB} x`);
+    expect(one.cache.ask('mg k s c', 'cas k 0 0 0 0', '', 'md k C0', 'md k I', 'mg k')).toBe(
+      `HD s${MiB + 1} c0 | EXISTS | EX | HD | EN`,
+    );
+  });
+
   test('RENAME, COPY, MOVE and EXPIRE keep flags and cas; DUMP loses them', () => {
     const one = new CacheNode();
     one.cache.ask('set k 7 0 2', 'hi');
@@ -100,6 +108,21 @@ test('flags, cas and marks are in the digest and come back from a snapshot', () 
     expect(restored(snapshotOf(node.machine)).digest()).toEqual(node.machine.digest());
   }
   expect(digests.size).toBe(4);
+});
+
+test('an item that grows by append keeps its flags, deadline and digest', () => {
+  const { cache, node } = new CacheNode();
+  cache.ask('set k 7 100 0', '');
+  let value = '';
+  for (const length of [0, 1, 11, 500, 600, 2970, 5, 20, 9000]) {
+    const part = String(length % 7).repeat(length);
+    value += part;
+    expect(cache.ask(`append k 0 0 ${length}`, part, 'mg k v f t')).toBe(
+      `STORED | VA ${value.length} f7 t100 | ${value}`,
+    );
+    expect(node.machine.keyspace.digest()).toEqual(node.machine.keyspace.digestSlow());
+  }
+  expect(restored(snapshotOf(node.machine)).digest()).toEqual(node.machine.digest());
 });
 
 describe('time', () => {
