@@ -1,5 +1,5 @@
 // `npm run memcached-suite [-- options] [files…]`: runs memcached's own tests against memcached and against Holdfast,
-// and compares how many pass. The tests come from Debian's source package, which needs `deb-src` in apt's sources.
+// and fails if more fail on Holdfast. The tests come from Debian's source package, which needs `deb-src` in apt's sources.
 //
 //   --nodes N      number of nodes (1); with more, the tests go through a follower
 //   --source DIR   an unpacked memcached 1.6.18, in place of Debian's
@@ -142,7 +142,7 @@ for (const file of positionals.length > 0 ? positionals : FILES) {
   console.log(`${file.padEnd(20)} memcached ${counts(theirs).padEnd(28)} Holdfast ${counts(ours)}`);
   for (const [name, { failed }] of Object.entries({ memcached: theirs, Holdfast: ours }))
     for (const line of failed.slice(0, 10)) console.log(`    ${name}: ${line}`);
-  isWorse ||= ours.passed === 0 || ours.passed < theirs.passed;
+  isWorse ||= !ours.isWhole || ours.failed.length > theirs.failed.length;
 }
 await cluster.close();
 process.exit(isWorse ? 1 : 0);

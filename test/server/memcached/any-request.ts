@@ -121,7 +121,7 @@ class TextMaker {
     const flags = [...letters].map((letter) => this.#flag(name, letter));
     if (random.chance(0.02)) flags.push(random.pick(['v', 'k', 'T1x']));
     let key = this.#key;
-    if (random.chance(0.1) && !letters.has('k')) {
+    if (random.chance(0.1)) {
       key = random.chance(0.8) ? Buffer.from(key, 'latin1').toString('base64') : random.pick(ODD_BASE64);
       flags.push('b');
     }

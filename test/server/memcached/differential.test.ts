@@ -69,10 +69,12 @@ function roughly(seconds: number): string {
   return seconds > 1e7 ? 'far' : String(Math.round(seconds / 50_000));
 }
 
+/** Hides cas and exact times, and decodes keys: memcached gives one in base64 if it was stored so. */
 function comparable(text: string, isBinary: boolean): string {
   if (isBinary) return JSON.stringify(responses(text).map(({ cas, ...rest }) => ({ ...rest, hasCas: cas !== 0n })));
   return text
     .replace(/^(VALUE \S+ \d+ \d+) \d+/gm, '$1 CAS')
+    .replace(/ k(\S+) b(?=[ \r])/g, (_all, key: string) => ` k${atob(key)}`)
     .replace(/ c[1-9]\d*/g, ' cCAS')
     .replace(/ t(-?\d+)/g, (_all, seconds: string) => ` t${roughly(Number(seconds))}`);
 }
