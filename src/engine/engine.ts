@@ -495,9 +495,11 @@ export class Engine implements ApplyHost {
       this.#options.link.send({ type: 'forward-refused', to: from, id, term, reason: takes ? LOG_FULL : NOT_LEADER });
       return;
     }
+    // Called first: to make room, the leader evicts keys, which adds records of its own to this batch.
+    const isOutOfMemory = this.isOutOfMemory();
     if (this.#batch.count + count > BATCH_RECORDS_MAX) this.flushNow();
     if (this.#batch.count === 0) this.#batchOpenedMs = this.#options.clock.monotonicMs();
-    this.#batch.append(this.isOutOfMemory() ? withoutGrowth(records, count, this.machine) : records, count);
+    this.#batch.append(isOutOfMemory ? withoutGrowth(records, count, this.machine) : records, count);
     if (this.#batch.recordBytes >= BATCH_TARGET_BYTES) this.flush();
     else this.#scheduleFlush();
   }

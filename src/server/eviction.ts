@@ -253,7 +253,7 @@ export class Eviction {
       const { db, key } = this.#any(keyspace, onlyVolatile, this.#entropy.uint32() % total);
       if (
         this.#leaving.has(key) ||
-        isFlushKey(keyspace, key) ||
+        isFlushKey(keyspace, db, key) ||
         candidates.some((candidate) => candidate.key === key)
       ) {
         misses++;

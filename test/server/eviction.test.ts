@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
 import { Memory } from '../../src/store/memory/allocator.ts';
-import { ManualNode, resp, type ManualSocket } from './manual-node.ts';
+import { ManualNode, resp, sentBy, type ManualSocket } from './manual-node.ts';
 
 const MB = 1024 * 1024;
 const LIMIT = 2 * MB;
@@ -108,13 +108,6 @@ test('a limit far below what is in use holds no writer up, and memory goes down 
 });
 
 describe('what a peer forwards', () => {
-  /** Says in each record that it comes from this node: the peer is node 1 too as far as it knows. */
-  const from = (node: number, records: Uint8Array): Uint8Array => {
-    const bytes = records.slice();
-    for (let at = 0; at < bytes.length; at += new DataView(bytes.buffer).getUint32(at, true)) bytes[at + 8] = node;
-    return bytes;
-  };
-
   test('is judged by the leader: what may need memory is refused, the rest is taken, and each client hears what became of its own', () => {
     const { node, client } = evicting('noeviction');
     client.sendBytes(sets(20_000));
@@ -127,8 +120,8 @@ describe('what a peer forwards', () => {
     const replies: string[] = [];
     for (let id = 1; peer.forwards.length > 0; id++) {
       const forward = peer.forwards[0]!;
-      node.tell({ type: 'forwarded', from: 2, id, term: 1, count: forward.count, records: from(2, forward.records) });
-      const records = from(1, node.proposals[0]!.entry.subarray(ENTRY_HEADER_BYTES));
+      node.tell({ type: 'forwarded', from: 2, id, term: 1, count: forward.count, records: sentBy(2, forward.records) });
+      const records = sentBy(1, node.proposals[0]!.entry.subarray(ENTRY_HEADER_BYTES));
       settle(node);
       peer.commitForward(Object.assign(forward, { records }));
       if (peer.outbox.some(({ type }) => type === 'read-index')) peer.answerRead();
@@ -152,7 +145,7 @@ describe('what a peer forwards', () => {
       peer.outbox.length = 0;
       peer.connect().sendBytes(sets(500, `new:${id}`));
       const { count: records, records: bytes } = peer.forwards[0]!;
-      node.tell({ type: 'forwarded', from: 2, id, term: 1, count: records, records: from(2, bytes) });
+      node.tell({ type: 'forwarded', from: 2, id, term: 1, count: records, records: sentBy(2, bytes) });
       most = Math.max(most, settle(node));
     }
     expect(keyspace.evictedKeys).toBeGreaterThan(evicted + 1000);

@@ -201,6 +201,13 @@ export function resp(words: readonly string[]): Uint8Array {
   );
 }
 
+/** Says in each record that it comes from this node: every manual node is node 1 as far as it knows. */
+export function sentBy(node: number, records: Uint8Array): Uint8Array {
+  const bytes = records.slice();
+  for (let at = 0; at < bytes.length; at += new DataView(bytes.buffer).getUint32(at, true)) bytes[at + 8] = node;
+  return bytes;
+}
+
 const silent: Logger = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 const facts = {
   rssBytes: 1,

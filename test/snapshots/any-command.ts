@@ -469,7 +469,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
   'memcached|fetch': (at) => ['MEMCACHED', 'FETCH', s(at), 'v', 'c', exptime(at), ...maybe(at, 'W', 'R2000')],
   'memcached|vivify': (at) => ['MEMCACHED', 'VIVIFY', s(at), 'c', 'W', 'N1000', 't'],
   'memcached|remove': (at) => ['MEMCACHED', 'REMOVE', s(at), ...maybe(at, 'I'), ...maybe(at, exptime(at))],
-  'memcached|flags': (at) => ['MEMCACHED', 'FLAGS', s(at), at.random.below(3)],
+  'memcached|flags': (at) => ['MEMCACHED', 'FLAGS', s(at), `F${at.random.below(3)}`, ...maybe(at, 'I')],
   'memcached|flush': () => ['MEMCACHED', 'FLUSH', 100_000],
   'holdfast|shardtake': (at) => [
     'HOLDFAST',

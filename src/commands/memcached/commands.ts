@@ -15,7 +15,6 @@ import { isString, stringsOf } from '../string/values.ts';
 import { delayFlush, fitsItem, isItem, newCas, setTrailer, trailerOf } from './items.ts';
 import {
   deadlineOf,
-  FLAGS_MAX,
   letterAt,
   NUMBER_BYTES_MAX,
   numberAt,
@@ -222,6 +221,12 @@ function count(context: CommandContext, { mode, cas = 0, creates, delta, initial
   expireAt(context, h, deadlineMs);
 }
 
+/** Gives a string that fits an item these flags and marks, and a new cas. Listeners hear of it as of a new value. */
+function renew({ db, entryIndex, keyspace }: CommandContext, h: Handle, flags: number, marks: number): Handle {
+  const trailer = { flags, cas: newCas(keyspace, entryIndex), marks };
+  return isItem(keyspace, h) ? db.appendToItem(h, NO_BYTES, 0, 0, trailer) : setTrailer(keyspace, db, h, trailer);
+}
+
 function remove(context: CommandContext, { cas, exptime, invalidates }: Options): void {
   const { db, keyspace, nowMs, reply } = context;
   const h = context.lookupWrite(KEY);
@@ -231,22 +236,19 @@ function remove(context: CommandContext, { cas, exptime, invalidates }: Options)
   context.dirty++;
   if (invalidates && fitsItem(keyspace, h)) {
     const { flags, marks } = trailerOf(keyspace, h, false);
-    const stale = ItemMark.stale | (marks & ItemMark.fetched);
-    const marked = setTrailer(keyspace, db, h, { flags, cas: newCas(keyspace, context.entryIndex), marks: stale });
+    const marked = renew(context, h, flags, ItemMark.stale | (marks & ItemMark.fetched));
     if (exptime !== undefined) expireAt(context, marked, deadlineOf(exptime, nowMs));
   } else db.remove(h);
   reply.ok();
 }
 
-/** Gives a string flags, for a cluster that has got its value from another one. */
-function setFlags(context: CommandContext): void {
-  const { args, keyspace, reply } = context;
-  const flags = args.integer(VALUE);
-  if (!(flags >= 0 && flags <= FLAGS_MAX)) return reply.error(Errors.outOfRange);
+/** Gives a string flags, and with I the stale mark, in a cluster that has got the value from another one. */
+function setFlags(context: CommandContext, { flags, invalidates }: Options): void {
+  const { keyspace, reply } = context;
   const h = context.lookupWrite(KEY);
   if (h === 0 || keyspace.type(h) !== ValueType.string || !fitsItem(keyspace, h)) return reply.simple(Status.notFound);
-  const { bytes, start, end } = stringsOf(keyspace).span(h);
-  put(context, bytes, start, end, { flags, marks: 0 }, keyspace.expiryMs(h));
+  renew(context, h, flags, invalidates ? ItemMark.stale : 0);
+  context.dirty++;
   reply.ok();
 }
 
@@ -316,12 +318,10 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       handler: withOptions('CIT', remove),
     }),
     command('flags', {
-      usage: 'key flags:int',
-      arity: 4,
       flags: ['write', ...ALONE],
       keyFlags: ['RW', 'update'],
       summary: 'Sets the flags of a string',
-      handler: setFlags,
+      handler: withOptions('FI', setFlags),
     }),
     command('flush', {
       usage: 'exptime:int',

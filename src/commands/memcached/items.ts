@@ -48,18 +48,22 @@ export function setTrailer(keyspace: Keyspace, db: Database, h: Handle, trailer:
   return db.setItem(key, 0, key.length, bytes, start, end, trailer, keyspace.expiryMs(h));
 }
 
-/** Replaces the database's delayed flush. */
+/** Replaces the database's delayed flush. Its flags name the database, so that it has no effect in another one. */
 export function delayFlush(db: Database, atMs: number): void {
   const text = Buffer.from(String(atMs), 'latin1');
-  const trailer = { flags: 0, cas: atMs, marks: ItemMark.flush };
+  const trailer = { flags: db.number, cas: atMs, marks: ItemMark.flush };
   db.setItem(FLUSH_KEY, 0, FLUSH_KEY.length, text, 0, text.length, trailer, NO_EXPIRY);
 }
 
-export const isFlushKey = (keyspace: Keyspace, h: Handle): boolean =>
-  isItem(keyspace, h) && (trailerOf(keyspace, h, false).marks & ItemMark.flush) !== 0;
+/** Returns whether the key is the database's delayed flush. A client's own key of that name is not, nor is a copy. */
+export function isFlushKey(keyspace: Keyspace, db: Database, h: Handle): boolean {
+  if (!isItem(keyspace, h)) return false;
+  const { flags, marks } = trailerOf(keyspace, h, false);
+  return (marks & ItemMark.flush) !== 0 && flags === db.number && db.find(FLUSH_KEY, 0, FLUSH_KEY.length) === h;
+}
 
-/** Returns the time of the database's delayed flush, or Infinity. A client's own key of that name has no effect. */
+/** Returns the time of the database's delayed flush, or Infinity. */
 export function flushTimeMs(keyspace: Keyspace, db: Database): number {
   const h = db.size === 0 ? 0 : db.find(FLUSH_KEY, 0, FLUSH_KEY.length);
-  return h !== 0 && isFlushKey(keyspace, h) ? trailerOf(keyspace, h, false).cas : Infinity;
+  return h !== 0 && isFlushKey(keyspace, db, h) ? trailerOf(keyspace, h, false).cas : Infinity;
 }

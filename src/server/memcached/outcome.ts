@@ -18,7 +18,7 @@ const STATUSES: readonly string[] = Object.values(Status);
 export const FAILED = 'FAILED';
 
 export interface Outcome {
-  /** One of Status, or FAILED. */
+  /** Value of Status, or FAILED. */
   readonly status: string;
   /** Text of an error reply. */
   readonly error: string;

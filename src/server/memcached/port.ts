@@ -73,7 +73,7 @@ export class MemcachedPort implements Port {
   }
 
   /**
-   * Lists the members of the newest configuration, whether they are up or not: clients look at the list only when its
+   * Lists the voters with data in the newest configuration, whether they are up or not: clients look at the list only when its
    * version rises. A member's memcached port is as far from its client port as this node's.
    */
   nodes(localAddr: string): string {
@@ -82,7 +82,7 @@ export class MemcachedPort implements Port {
     const reached = addressOf(localAddr);
     const nodes = group
       .status()
-      .members.filter(({ role }) => role !== 'learner')
+      .members.filter(({ role, hasData }) => hasData && role !== 'learner')
       .map(({ host, clientPort }) => {
         const shown = hostSeenAt(host, reached.host);
         return `${shown}|${shown}|${clientPort + distance}`;

@@ -156,6 +156,12 @@ const storeItem =
     for (const key of keys) if (event === 'set' && key.hasDeadline && !key.isGone) tell('g', 'expire', key);
   };
 
+/** An item that is only marked stale has no event, unless the option T gives it a deadline. */
+const removeItem: Rule = (tell, args, keys) => {
+  const setsDeadline = [3, 4, 5].some((i) => i < args.count && args.latin1(i).startsWith('T'));
+  if (keys[0]?.isGone === true || setsDeadline) touchItem(tell, args, keys);
+};
+
 const touchItem: Rule = (tell, args, keys) =>
   either('g', keys[0]?.hasDeadline === true ? 'expire' : 'persist')(tell, args, keys);
 
@@ -285,7 +291,7 @@ export const EVENT_RULES: Readonly<Record<string, Rule>> = {
   count: storeItem('incrby'),
   vivify: (tell, args, keys) => (keys[0]?.isNew === true ? storeItem('set') : touchItem)(tell, args, keys),
   fetch: touchItem,
-  remove: touchItem,
+  remove: removeItem,
   flags: nothing,
   flush: nothing,
 

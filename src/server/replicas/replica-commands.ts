@@ -128,7 +128,9 @@ function setField({ args, keyspace }: CommandContext, h: Handle): Words | undefi
 function ofMemcached(context: CommandContext, h: Handle): Words | undefined {
   const { args } = context;
   if (args.is(1, 'FLUSH')) return undefined;
-  return args.is(1, 'FETCH') || args.is(1, 'REMOVE') ? deadline(context, h, 2) : setString(context, h, false, 2);
+  return ['FETCH', 'REMOVE', 'FLAGS'].some((name) => args.is(1, name))
+    ? deadline(context, h, 2)
+    : setString(context, h, false, 2);
 }
 
 /** Returns a command that states the outcome for `h`, the only changed key; undefined without a rule. */

@@ -4,6 +4,7 @@ import type { Repeated as Word } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { isItem, trailerOf } from '../../commands/memcached/items.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
+import { ItemMark } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { TypeValues } from '../../store/keyspace/value-type.ts';
 
@@ -33,10 +34,14 @@ export function* commandsOfKey(keyspace: Keyspace, h: Handle): Generator<readonl
   if (expiryMs !== -1) yield ['PEXPIREAT', key, expiryMs];
 }
 
-/** Returns the commands that give another Holdfast the flags of a memcached item, once it has the value. */
+/** Returns the commands that give another Holdfast an item's flags and stale mark, once it has the value. */
 export function commandsOfFlags(keyspace: Keyspace, h: Handle): ReadonlyArray<readonly Word[]> {
-  const flags = h !== 0 && isItem(keyspace, h) ? trailerOf(keyspace, h, false).flags : 0;
-  return flags === 0 ? [] : [['MEMCACHED', 'FLAGS', copyOf(keyspace.keySpan(h)), flags]];
+  if (!isItem(keyspace, h)) return [];
+  const { flags, marks } = trailerOf(keyspace, h, false);
+  const stale = (marks & ItemMark.stale) === 0 ? [] : ['I'];
+  return flags === 0 && stale.length === 0
+    ? []
+    : [['MEMCACHED', 'FLAGS', copyOf(keyspace.keySpan(h)), `F${flags}`, ...stale]];
 }
 
 /** Returns commands that begin with `head`, and add all elements of the value. */

@@ -22,7 +22,7 @@ export const ItemMark = {
   won: 2,
   /** A logged command has fetched the item. */
   fetched: 4,
-  /** The item stands for a delayed flush; its cas is the time. */
+  /** The item stands for a delayed flush; its cas is the time, and its flags are the database. */
   flush: 8,
 } as const;
 

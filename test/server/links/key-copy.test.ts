@@ -58,21 +58,24 @@ test.each([
   expect(new DatasetDigest(target.machine.keyspace).all()).toBe(new DatasetDigest(keyspace).all());
 });
 
-test("a copy has the flags of memcached's items", () => {
+test("a copy has the flags and stale marks of memcached's items", () => {
   const [source, target] = [ManualNode.leader(), ManualNode.leader()];
   const write = (line: string): string => run(source, source.connect(), line.split(' '));
   write('MEMCACHED STORE early 1 F7 T100');
   const copy = new KeyCopy(source.server);
   expect(step(target, IMPORTED, copy.take())).toBeUndefined();
+  write('MEMCACHED REMOVE early I');
   for (const line of ['MEMCACHED STORE late 1 F8', 'MEMCACHED COUNT late MI', 'COPY late copy', 'INCR late'])
     write(line);
   expect(step(target, IMPORTED, copy.take())).toBeUndefined();
-  const flagsAndSeconds = (key: string): unknown =>
-    /^\*7\s+:0\s+:(\d+)\s+:\d+\s+:(-?\d+)/.exec(run(target, target.connect(), ['MEMCACHED', 'READ', key]))?.slice(1);
-  expect(['early', 'copy', 'late'].map(flagsAndSeconds)).toEqual([
-    ['7', '100'],
-    ['8', '-1'],
-    ['0', '-1'],
+  const itemOf = (key: string): string => {
+    const [marks, flags, , seconds] = run(target, target.connect(), ['MEMCACHED', 'READ', key]).match(/(?<=:)-?\d+/g)!;
+    return `marks ${marks}, flags ${flags}, seconds ${seconds}`;
+  };
+  expect(['early', 'copy', 'late'].map(itemOf)).toEqual([
+    'marks 1, flags 7, seconds 100',
+    'marks 0, flags 8, seconds -1',
+    'marks 0, flags 0, seconds -1',
   ]);
 });
 

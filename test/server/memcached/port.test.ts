@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { LINE_BYTES_MAX, RETRIEVAL_BYTES_MAX } from '../../../src/server/memcached/text-protocol.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
-import { ManualNode } from '../manual-node.ts';
+import { ManualNode, sentBy } from '../manual-node.ts';
 import { bytesOf, CacheNode, Client, MEMCACHED_PORT, WITH_PORT } from './cache-node.ts';
 import { numbers, packet, responses } from './packets.ts';
 
@@ -149,6 +149,17 @@ describe('time', () => {
     one.pass(10_000);
     expect(one.redis.ask('DBSIZE')).toBe(':1');
   });
+
+  test.for(['COPY "holdfast flush_all" "holdfast flush_all" DB 0', 'MOVE "holdfast flush_all" 0', 'SWAPDB 0 15'])(
+    'a delayed flush empties no other database after %s',
+    (command) => {
+      const one = new CacheNode();
+      one.cache.ask('flush_all 1');
+      one.redis.ask(command, 'SELECT 0', 'SET primary 1');
+      one.pass(2000);
+      expect(one.redis.ask('EXISTS primary "holdfast flush_all"')).toBe(':2');
+    },
+  );
 
   test("a client's own key cannot pass for a delayed flush", () => {
     const one = new CacheNode();
@@ -325,6 +336,30 @@ describe('memcached-maxmemory', () => {
     expect(keyspace.database(15).keyBytes).toBeGreaterThan(0.9 * MiB);
     expect(one.redis.ask('DBSIZE', 'SELECT 15', 'EXISTS "holdfast flush_all"')).toBe(':200 | +OK | :1');
     expect(one.cache.ask('stats')).toContain(`STAT evictions ${keyspace.evictedKeys} `);
+  });
+
+  test.for(['the leader', 'a follower'])('evicts for scripts that are sent to %s', (where) => {
+    const one = new CacheNode('--memcached-maxmemory', '200kb');
+    const { node } = one;
+    const peer = ManualNode.follower();
+    const client = where === 'the leader' ? one.redis : new Client(peer);
+    client.ask('SELECT 15');
+    let forwards = 0;
+    for (let i = 0; i < 100; i++) {
+      const call = `EVAL "return redis.call('SET', KEYS[1], ARGV[1])" 1 k${i} ${value}`;
+      client.ask(call, 'MULTI', call, 'EXEC');
+      for (const forward of peer.forwards) {
+        const { count, records } = forward;
+        node.tell({ type: 'forwarded', from: 2, id: ++forwards, term: 1, count, records: sentBy(2, records) });
+        peer.commitForward(forward);
+      }
+      node.commitAll();
+    }
+    // No time has passed, so the writes themselves have caused the evictions.
+    const { keyspace } = node.machine;
+    expect(keyspace.database(15).keyBytes).toBeLessThan(300_000);
+    expect(keyspace.evictedKeys).toBeGreaterThan(50);
+    expect(node.threw).toEqual([]);
   });
 
   test('can be lowered while the node runs, and refuses a value that can never fit', () => {
