@@ -148,8 +148,13 @@ export async function promote(args: readonly string[]): Promise<void> {
   if (mayBeIncomplete && ways.length === 0) throw wrong('--incomplete needs --force or --detach');
   const way = ways.length === 0 ? ['TIMEOUT', timeoutMs ?? PROMOTE_MS_DEFAULT] : ways;
   await AnyMember.during(words, 'promote', async (cluster) => {
-    const { role: before } = (await cluster.report()).state;
-    if (before.kind === 'primary') print('this cluster is a primary already.');
+    // A cluster that has just yielded can be promoted again once it follows.
+    const untilMs = performance.now() + (ways.length === 0 ? OTHER_SIDE_MS : 0);
+    const { state } = await cluster.watch(
+      LOOK_MS,
+      (each) => each.state.role.kind !== 'yielded' || performance.now() > untilMs,
+    );
+    if (state.role.kind === 'primary') print('this cluster is a primary already.');
     else await cluster.ask(['PROMOTE', ...way, ...(mayBeIncomplete ? ['INCOMPLETE'] : [])]);
     const { takeover } = await untilPrimary(cluster);
     if (takeover === undefined) return;
@@ -198,5 +203,5 @@ async function otherSideText(cluster: AnyMember, { kind, of }: Takeover): Promis
   const next = `To make it a follower: holdfast follow ${report.addresses[0] ?? 'HOST:PORT'} --to ${name} --flush`;
   return isSettled(report)
     ? `${name} is fenced, and keeps its data. ${next}`
-    : `${name} has not been reached. It is fenced as soon as the two can talk; until then keep its clients away. ${next}`;
+    : `${name} is not fenced yet: ${report.state.problem ?? 'no answer'}. This cluster keeps trying; until then keep clients away from there. ${next}`;
 }

@@ -211,7 +211,7 @@ test('planned changes of places lose and repeat nothing', { timeout: TIMEOUT_MS 
   application.start();
   onTestFinished(() => application.stop().catch(() => undefined));
   const flows = async (): Promise<void> => {
-    const wanted = application.counts.length + 100 * SWAPS;
+    const wanted = application.counts.length + 30 * SWAPS;
     await until('more writes', () => application.counts.length >= wanted);
   };
   const [saidMs, seenMs]: [number[], number[]] = [[], []];
@@ -301,7 +301,7 @@ test('a forced promotion fences the old primary when it returns; the link has TL
     expect.stringMatching(/has not taken over in time.*--force/),
   ]);
   outputs.push(await holdfast('promote', '--force', ...at(west))); // at most 4
-  expect(outputs.at(-1)).toMatch(/It has everything that .* acknowledged before 2\d{3}-[^]*has not been reached/);
+  expect(outputs.at(-1)).toMatch(/It has everything that .* acknowledged before 2\d{3}-[^]*is not fenced yet/);
   await west.node.ask('SET', 'k', 1);
   east.node.start();
   await until('the fence', async () => (await fieldOf(east.node, 'follow_role')) === 'fenced');

@@ -21,6 +21,6 @@ export interface FollowApi {
   begin(wish: FollowWish, done: (error: string | undefined) => void): void;
   /** `nowMs` is the time of the read. */
   report(session: number, nowMs: number): FollowReport;
-  /** Returns an error text if there is no such page. */
-  pull(session: number, request: PullRequest, nowMs: number): PulledPage | string;
+  /** Returns one page or more, in order, or an error text. */
+  pull(session: number, request: PullRequest, nowMs: number): readonly PulledPage[] | string;
 }

@@ -68,11 +68,13 @@ function pullRequestOf(args: Args): PullRequest | undefined {
 
 function pull({ args, nowMs, reply, server, sessionId }: CommandContext): void {
   const request = pullRequestOf(args);
-  const page = request === undefined ? Errors.syntax : server.follow.pull(sessionId, request, nowMs);
-  if (typeof page === 'string') return reply.error(page);
-  reply.array(2);
-  reply.bulkText(JSON.stringify(page.head));
-  reply.bulk(page.commands, 0, page.commands.length);
+  const pages = request === undefined ? Errors.syntax : server.follow.pull(sessionId, request, nowMs);
+  if (typeof pages === 'string') return reply.error(pages);
+  reply.array(2 * pages.length);
+  for (const { head, commands } of pages) {
+    reply.bulkText(JSON.stringify(head));
+    reply.bulk(commands, 0, commands.length);
+  }
 }
 
 /** Returns the words by which LINK names a cluster. */

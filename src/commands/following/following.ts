@@ -39,6 +39,7 @@ interface Log {
 
 const PROBLEM_LENGTH_MAX = 1024;
 const STALE = 'ERR this step was made for an earlier state';
+const RIVAL = 'ERR this cluster was promoted too, and goes on taking writes: make one of the two follow the other';
 const COPYING = 'LOADING this cluster is loading a copy of its primary';
 
 /** Returns whether the command changes what a follower gets from its primary. Scripts are judged call by call. */
@@ -119,7 +120,9 @@ export class Following {
 
   follow(primary: OtherCluster, hasKeys: boolean, mayDelete: boolean): string | undefined {
     const { role, fencing } = this.state;
-    if (role.kind === 'follower') return this.#advance({ role: { ...role, primary, promoteUntilMs: 0 } });
+    // A follower keeps its position: another primary may have taken over exactly there.
+    if (role.kind === 'follower' && (mayDelete || role.primary.id === primary.id))
+      return this.#advance({ role: { ...role, primary, promoteUntilMs: 0 } });
     if (!mayDelete && role.kind === 'yielded' && role.primary.id === primary.id)
       return this.#advance({ role: { ...role, primary } });
     if (hasKeys && !mayDelete)
@@ -198,11 +201,12 @@ export class Following {
 
   /** Gives way to a cluster that was promoted by force. */
   fence(primary: OtherCluster, epoch: number): string | undefined {
-    const { role, epoch: own } = this.state;
-    if (epoch <= own)
-      return role.kind === 'primary' ? `RIVAL this primary has epoch ${own}, not below ${epoch}` : undefined;
-    if (role.kind !== 'follower')
-      return this.#advance({ role: { kind: 'fenced', primary }, epoch, handover: undefined });
+    const { role, epoch: own, fencing } = this.state;
+    if (epoch <= own) return role.kind === 'primary' ? RIVAL : undefined;
+    if (role.kind !== 'follower') {
+      const rest = fencing?.cluster.id === primary.id ? undefined : fencing;
+      return this.#advance({ role: { kind: 'fenced', primary }, epoch, handover: undefined, fencing: rest });
+    }
     // A takeover from that cluster may be on its way to the log, and must not count.
     return role.primary.id === primary.id ? this.#advance({ epoch }) : undefined;
   }

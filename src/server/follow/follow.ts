@@ -21,7 +21,7 @@ import { addressOf } from '../shards/connection.ts';
 import { LeaderTask, Turn } from './leader-task.ts';
 import { followPrimary } from './link.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
-import { Refusal, type Remote, reportOf, tell } from './remote.ts';
+import { type Remote, reportOf, tell } from './remote.ts';
 import { FollowSource } from './source.ts';
 
 type Host = Pick<
@@ -130,7 +130,7 @@ export class Follow implements FollowApi {
     return { cluster: options.clusterId, addresses, databases, machineVersion: version, nowMs, state: this.#state };
   }
 
-  pull(session: number, request: PullRequest, nowMs: number): PulledPage | string {
+  pull(session: number, request: PullRequest, nowMs: number): readonly PulledPage[] | string {
     return this.source.pull(session, request, nowMs);
   }
 
@@ -150,13 +150,8 @@ export class Follow implements FollowApi {
     await turn.withAny(addresses, isTls, async (remote) => {
       await reportOf(remote, id);
       const own = clusterWords(ownCluster(this.#server, remote.localHost, isTls));
-      try {
-        await tell(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
-        log.info({ cluster: remote.address }, 'the replaced primary takes no more writes');
-      } catch (thrown) {
-        if (!(thrown instanceof Refusal) || thrown.word !== 'RIVAL') throw thrown;
-        log.error({ cluster: remote.address }, 'the replaced primary was promoted again, and takes writes too');
-      }
+      await tell(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
+      log.info({ cluster: remote.address }, 'the replaced primary takes no more writes');
     });
     turn.check();
     await this.#log(['LINK', 'FORGET', id]);

@@ -25,7 +25,7 @@ import type { ServerHost } from '../host.ts';
 import { submitStep } from '../links/steps.ts';
 import type { Turn } from './leader-task.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
-import { pageOf, Refusal, type Remote, reportOf, tell } from './remote.ts';
+import { pagesOf, Refusal, type Remote, reportOf, tell } from './remote.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options'>;
 
@@ -37,6 +37,8 @@ const HEARTBEAT_MS = 500;
 const REPORT_MS = 60_000;
 /** Time for which one node of a successor is asked whether it has taken over. */
 const TAKEOVER_WAIT_MS = 5000;
+/** Pages of a copy that are asked for at once, so that a long round trip does not limit its speed. */
+const COPY_PAGES_AHEAD = 8;
 /** Memory of deleted data above which a copy waits, so that a node never needs room for both. */
 const UNFREED_BYTES_MAX = 64 * MiB;
 
@@ -160,43 +162,42 @@ class Visit {
     return clusterWords(ownCluster(this.#server, this.#remote.localHost, this.#primary.isTls));
   }
 
-  /** Asks for a page that is awaited later, so that it travels while the one before it is logged. */
-  #pull(request: ReadonlyArray<string | number>): Promise<PulledPage> {
-    const page = pageOf(this.#remote, request);
-    // The error is handled where the page is awaited.
-    page.catch(() => undefined);
-    return page;
-  }
-
-  #pullFrom({ index, record }: LogPlace): Promise<PulledPage> {
-    return this.#pull(['FROM', index, record]);
+  /** Asks for pages that are awaited later, so that they travel while earlier ones are logged. */
+  #pull(request: ReadonlyArray<string | number>): Promise<PulledPage[]> {
+    const pages = pagesOf(this.#remote, request);
+    // The error is handled where the pages are awaited.
+    pages.catch(() => undefined);
+    return pages;
   }
 
   /** Applies changes until the primary has yielded. Returns false if the node lacks them from the start. */
   async #stream(from: Position): Promise<boolean> {
-    for (let next = this.#pullFrom(from); ;) {
-      const page = await next.catch((thrown: unknown) => {
-        if (thrown instanceof Refusal && thrown.word === 'GONE') return undefined;
+    const pullFrom = ({ index, record }: LogPlace): Promise<PulledPage[]> => this.#pull(['FROM', index, record]);
+    for (let next = pullFrom(from); ;) {
+      const pages = await next.catch((thrown: unknown) => {
+        if (thrown instanceof Refusal && thrown.word === 'GONE') return [];
         throw thrown;
       });
-      if (page?.head.position === undefined) return this.#isStreaming;
-      const { position, behindEntries, handover } = page.head;
+      const last = pages.at(-1);
+      if (last?.head.position === undefined) return this.#isStreaming;
+      const { position, behindEntries, handover } = last.head;
       if (handover !== undefined) {
-        await this.#apply(page);
+        await this.#apply(pages);
         await this.#succeed(handover);
         return true;
       }
+      const hasChanges = pages.some(({ commands }) => commands.length > 0);
       if (behindEntries === 0 && this.#wantsPromotion) {
         // The step shows that this cluster still has a majority, before the primary stops for it.
-        await this.#apply(page);
+        await this.#apply(pages);
         await this.#askToYield();
-        next = this.#pullFrom(position);
-      } else if (page.commands.length > 0 || this.#server.monotonicMs() - this.#steppedMs >= HEARTBEAT_MS) {
-        next = this.#pullFrom(position);
-        await this.#apply(page);
+        next = pullFrom(position);
+      } else if (hasChanges || this.#server.monotonicMs() - this.#steppedMs >= HEARTBEAT_MS) {
+        next = pullFrom(position);
+        await this.#apply(pages);
       } else {
         await this.#turn.pause(IDLE_MS);
-        next = this.#pullFrom(position);
+        next = pullFrom(position);
       }
       if (!this.#isStreaming)
         this.#server.log.info({ primary: this.#remote.address, index: position.index }, 'following the primary');
@@ -224,23 +225,24 @@ class Visit {
 
   async #copy(): Promise<void> {
     const { engine, log } = this.#server;
-    const first = await this.#pull(['COPY']);
+    const [first] = await this.#pull(['COPY']);
     log.warn({ primary: nameOf(this.#primary) }, 'loading a full copy of the primary; keys are not served meanwhile');
-    await this.#step({ kind: 'copy' }, first.commands);
+    await this.#step({ kind: 'copy' }, first!.commands);
     while (engine.machine.keyspace.pendingFreeBytes > UNFREED_BYTES_MAX) await this.#turn.pause(IDLE_MS);
-    for (let next = this.#pull(['MORE']); ;) {
-      const page = await next;
-      if (page.head.position !== undefined) return this.#apply(page);
-      next = this.#pull(['MORE']);
-      await this.#apply(page);
+    const asked: Promise<PulledPage[]>[] = [];
+    while (this.#position === undefined) {
+      while (asked.length < COPY_PAGES_AHEAD) asked.push(this.#pull(['MORE']));
+      await this.#apply(await asked.shift()!);
       await this.#reportIfDue();
     }
   }
 
-  async #apply({ head, commands }: PulledPage): Promise<void> {
-    // Log time never lags the primary's, so that no key which has expired there lives on after a promotion.
-    this.#server.engine.logClock.observe(head.asOfMs);
-    await this.#step({ kind: 'page', head: { ...head, handover: undefined } }, commands);
+  async #apply(pages: readonly PulledPage[]): Promise<void> {
+    for (const { head, commands } of pages) {
+      // Log time never lags the primary's, so that no key which has expired there lives on after a promotion.
+      this.#server.engine.logClock.observe(head.asOfMs);
+      await this.#step({ kind: 'page', head: { ...head, handover: undefined } }, commands);
+    }
     this.#steppedMs = this.#server.monotonicMs();
   }
 

@@ -8,11 +8,14 @@ type Host = Pick<ServerHost, 'engine' | 'group' | 'options'>;
 
 /** `localHost` stands in for members that know themselves only as loopback. */
 export function ownCluster({ group, options }: Host, localHost: string, isTls: boolean): OtherCluster {
-  const addresses = group.status().members.map(({ host, clientPort }) => {
-    const reached = LOOPBACK.test(host) && !LOOPBACK.test(localHost) ? localHost : host;
-    const port = isTls ? tlsPortOf(options.config.values, clientPort) : clientPort;
-    return `${reached.includes(':') ? `[${reached}]` : reached}:${port}`;
-  });
+  const addresses = group
+    .status()
+    .members.filter(({ hasData }) => hasData)
+    .map(({ host, clientPort }) => {
+      const reached = LOOPBACK.test(host) && !LOOPBACK.test(localHost) ? localHost : host;
+      const port = isTls ? tlsPortOf(options.config.values, clientPort) : clientPort;
+      return `${reached.includes(':') ? `[${reached}]` : reached}:${port}`;
+    });
   return { id: options.clusterId, addresses: addresses.filter(isAddress).slice(0, ADDRESSES_MAX), isTls, learns: true };
 }
 

@@ -57,9 +57,15 @@ export async function reportOf(remote: Remote, id?: string): Promise<FollowRepor
   throw new OperationalError('PEER', `${remote.address} is a node of cluster ${report.cluster}, not of ${id}`);
 }
 
-export async function pageOf(remote: Remote, request: ReadonlyArray<string | number>): Promise<PulledPage> {
+/** Resolves with at least one page. */
+export async function pagesOf(remote: Remote, request: ReadonlyArray<string | number>): Promise<PulledPage[]> {
   const reply = await tell(remote, ['PULL', ...request]);
-  const [head, commands] = reply.kind === 'array' ? reply.items : [];
-  if (commands?.kind !== 'bulk') throw malformed(remote.address);
-  return { head: jsonIn(remote.address, head, isPageHead), commands: commands.bytes };
+  if (reply.kind !== 'array' || reply.items.length === 0) throw malformed(remote.address);
+  const pages: PulledPage[] = [];
+  for (let i = 0; i < reply.items.length; i += 2) {
+    const commands = reply.items[i + 1];
+    if (commands?.kind !== 'bulk') throw malformed(remote.address);
+    pages.push({ head: jsonIn(remote.address, reply.items[i], isPageHead), commands: commands.bytes });
+  }
+  return pages;
 }

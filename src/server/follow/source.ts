@@ -4,6 +4,7 @@
 // - Nothing here influences the state.
 // - Pages have only changes that this cluster made as a primary, since it last became one.
 // - The last page of a cluster that has yielded ends at the place where it did, and says so.
+import { MiB } from '../../base/limits.ts';
 import { isBefore, isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import { settingNamesAt } from '../../base/replicated-settings.ts';
 import { DEFAULT_USER } from '../../commands/acl/user.ts';
@@ -25,6 +26,8 @@ const BACKLOG_MS = 3_600_000;
 const ENDED_BACKLOG_MS = 60_000;
 /** Time without a request after which a copy is given up. */
 const COPY_IDLE_MS = 300_000;
+/** Size from which a reply gets no more pages. A far follower gets this much in each round trip. */
+const REPLY_BYTES = 4 * MiB;
 const GONE = 'GONE this node does not have the changes after that place';
 const NO_COMMANDS = new Uint8Array(0);
 
@@ -110,7 +113,7 @@ export class FollowSource {
     else if (nowMs - this.#primaryMs > ENDED_BACKLOG_MS) this.#dropBacklog();
   }
 
-  pull(session: number, request: PullRequest, nowMs: number): PulledPage | string {
+  pull(session: number, request: PullRequest, nowMs: number): readonly PulledPage[] | string {
     const { engine, keyspace, options, replicas } = this.#server;
     const { role, handover } = engine.machine.following.state;
     replicas.watch(keyspace);
@@ -120,7 +123,8 @@ export class FollowSource {
     if (role.kind !== 'primary' && role.kind !== 'yielded' && (isCopy || handover === undefined))
       return `ERR this cluster is no primary: the primary is at ${nameOf(role.primary)}`;
     if (!isCopy) return this.#changesFrom(request, nowMs);
-    return request === 'copy' ? this.#beginCopy(session) : this.#moreOfCopy(session, nowMs);
+    const page = request === 'copy' ? this.#beginCopy(session) : this.#moreOfCopy(session, nowMs);
+    return typeof page === 'string' ? page : [page];
   }
 
   /** Place behind the last change that followers get. */
@@ -139,12 +143,18 @@ export class FollowSource {
     return { position, epoch, asOfMs, behindEntries: Math.max(1, end.index - to.index) };
   }
 
-  #changesFrom(from: LogPlace, nowMs: number): PulledPage | string {
+  #changesFrom(from: LogPlace, nowMs: number): PulledPage[] | string {
     const end = this.#end;
-    if (isSamePlace(from, end)) return { head: this.#headAt(end, nowMs), commands: NO_COMMANDS };
-    const page = isBefore(from, end) ? this.#backlog?.page(from, end) : undefined;
-    if (page === undefined) return GONE;
-    return { head: this.#headAt(page.to, isSamePlace(page.to, end) ? nowMs : page.timeMs), commands: page.commands };
+    if (isSamePlace(from, end)) return [{ head: this.#headAt(end, nowMs), commands: NO_COMMANDS }];
+    const pages: PulledPage[] = [];
+    for (let at = from, bytes = 0; isBefore(at, end) && bytes < REPLY_BYTES;) {
+      const page = this.#backlog?.page(at, end);
+      if (page === undefined) break;
+      at = page.to;
+      bytes += page.commands.length;
+      pages.push({ head: this.#headAt(at, isSamePlace(at, end) ? nowMs : page.timeMs), commands: page.commands });
+    }
+    return pages.length === 0 ? GONE : pages;
   }
 
   #beginCopy(session: number): PulledPage {

@@ -150,3 +150,15 @@ test('samples of several nodes are put together, each once, and drawn over the s
   expect(aligned([2, 4, 6, 8, 10], [1, 3, 5], [10, null, 50])).toEqual([null, 50, 50, 50, null]);
   expect(aligned([2, 4], [], [])).toEqual([null, null]);
 });
+
+test.each([
+  [{ follow_role: 'follower', follow_link: 'up', follow_lag_seconds: '0' }, undefined],
+  [{ follow_link: 'down', follow_primary: 'east:6379', follow_problem: 'refused' }, /east:6379 is down: refused/],
+  [{ follow_link: 'up', follow_lag_seconds: '90' }, /behind its primary/],
+  [{ follow_link: 'copying' }, /loading a copy/],
+  [{ follow_role: 'fenced', follow_primary: 'west:6379' }, /replaced by west:6379/],
+  [{ follow_fencing: 'east:6379' }, /east:6379 has not been reached/],
+])('the alarms of a cluster that follows: %j', (fields, text) => {
+  const alarms = alarmsOf(undefined, { raft_leader_id: 'n1', ...fields });
+  expect(alarms.map((alarm) => alarm.text)).toEqual(text === undefined ? [] : [expect.stringMatching(text)]);
+});

@@ -149,7 +149,7 @@ describe('a forced promotion', () => {
     await regions.follow(a, b, ' FLUSH');
     a.ask('HOLDFAST PROMOTE');
     await regions.caughtUp(b, a);
-    expect(a.ask('HOLDFAST LINK FENCE b PLAIN b:6379 1'), 'a late message').toMatch(/^RIVAL /);
+    expect(a.ask('HOLDFAST LINK FENCE b PLAIN b:6379 1'), 'a late message').toMatch(/was promoted too/);
     expect(a.ask('INCR k')).toBe(3);
   });
 
@@ -168,6 +168,17 @@ describe('a forced promotion', () => {
     expect(a.ask('INCR k')).toBeUndefined();
     await regions.pass(2100);
     expect(a.reply()).toBe(2);
+  });
+
+  test('on both sides of a planned change leaves the old primary with the writes, and no alarm', async () => {
+    const { regions, a, b } = await pair();
+    await yieldUnheard(regions, a, b);
+    for (const region of [a, b]) region.ask('HOLDFAST PROMOTE FORCE');
+    regions.unreachable.delete(a.address);
+    await regions.until('the alarm', () => /was promoted too/.test(b.info('follow_problem') ?? ''));
+    regions.unreachable.clear();
+    await regions.until('the end', () => [a, b].every(({ state }) => state.fencing === undefined));
+    expect([a.role, b.role, b.info('follow_problem')]).toEqual(['primary', 'fenced', undefined]);
   });
 
   test('with DETACH leaves the primary alone', async () => {

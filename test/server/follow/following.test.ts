@@ -182,7 +182,7 @@ describe('a new copy', () => {
   test('is loaded when the backlog has moved on, and no key is served until it is whole', async () => {
     const { regions, a, b } = await pair('--follow-backlog-bytes', '1mb');
     regions.cut(a);
-    fill(a, 'large');
+    for (const prefix of 'xyz') fill(a, prefix);
     regions.unreachable.clear();
     await regions.until(
       'a part',
@@ -230,6 +230,7 @@ test('HOLDFAST FOLLOW changes nothing unless the primary can be followed', async
   ] as const)
     expect(await regions.ask(c, `HOLDFAST FOLLOW ${words}`), words).toMatch(error);
   expect([c.role, c.ask('GET own')]).toEqual(['primary', '1']);
+  expect(await regions.ask(b, 'HOLDFAST FOLLOW c:6379'), 'its copy may be the last').toMatch(/has keys/);
   await regions.follow(c, a, ' FLUSH');
   expect(c.digest).toBe(a.digest);
 });
