@@ -30,9 +30,8 @@ export function followerRefusal(context: CommandContext, following: Following, s
 }
 
 /** Ends what belongs to the time before a cluster stopped, or began, to take writes. */
-export function afterRoleChange({ following, once: { ids }, timeMs, waiters }: State, sink: WaitingSink): void {
+export function afterRoleChange({ following, once, timeMs, waiters }: State, sink: WaitingSink): void {
   // A waiting client would take what a step adds.
   if (following.writeRefusal !== undefined) waiters.endAll(sink, Errors.waitDemoted);
-  // Earlier ids may have run in the former primary.
-  else ids.forgottenBeforeMs = Math.max(ids.forgottenBeforeMs, timeMs + 1);
+  else once.ids.refuseUpTo(timeMs);
 }

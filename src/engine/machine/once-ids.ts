@@ -187,6 +187,11 @@ export class OnceIds implements MovingIds {
     this.bytes += HEAD_BYTES + length + INDEX_BYTES;
   }
 
+  /** Has ids up to this time refused, since they may have run in another cluster. */
+  refuseUpTo(timeMs: number): void {
+    this.forgottenBeforeMs = Math.max(this.forgottenBeforeMs, timeMs + 1);
+  }
+
   /** Forgets the spans that end at or before `timeMs`. */
   forgetBefore(timeMs: number): void {
     if (this.count === 0 || (this.#oldest + 1) * SPAN_MS > timeMs) return;

@@ -235,16 +235,42 @@ test('HOLDFAST FOLLOW changes nothing unless the primary can be followed', async
   expect(c.digest).toBe(a.digest);
 });
 
-test('the role is in snapshots and in the digest, and a restored cluster is a primary', async () => {
-  const { a, b } = await pair();
-  for (const { node, state } of [a, b]) {
+test('each role is in snapshots and in the digest, and a cluster restored from any is a primary on its own', async () => {
+  const { regions, a, b } = await pair();
+  const roles: string[] = [];
+  const look = ({ node, state, role }: Region): void => {
     const machine = restored(snapshotOf(node.machine));
     expect(machine.following.state).toEqual(state);
-    machine.following.restore({ ...state, epoch: 1 });
+    machine.following.restore({ ...state, epoch: 99 });
     expect(machine.digest()).not.toEqual(node.machine.digest());
     beginNewCluster(machine);
-    expect(machine.following.record).toBeUndefined();
-  }
+    expect([machine.following.record, machine.following.writeRefusal]).toEqual([undefined, undefined]);
+    if (role === 'follower') expect(machine.once.ids.forgottenBeforeMs).toBeGreaterThan(machine.timeMs);
+    roles.push(state.fencing === undefined ? role : 'fencing');
+  };
+  look(a);
+  look(b);
+  regions.cut(a);
+  a.ask('HOLDFAST LINK YIELD b PLAIN b:6379 0 0');
+  look(a);
+  b.ask('HOLDFAST PROMOTE FORCE');
+  look(b);
+  regions.unreachable.clear();
+  await regions.until('the fence', () => a.role === 'fenced');
+  look(a);
+  expect(roles).toEqual(['primary', 'follower', 'yielded', 'fencing', 'fenced']);
+});
+
+test('another cluster at the address of the primary is neither followed nor fenced', async () => {
+  const { regions, a, b } = await pair();
+  Object.assign(a.node.server.options, { clusterId: 'restored' });
+  regions.cut(a);
+  regions.unreachable.clear();
+  a.ask('FLUSHALL');
+  await regions.until('the problem', () => /of cluster restored, not of a/.test(b.info('follow_problem') ?? ''));
+  expect([b.ask('GET k'), b.ask('HOLDFAST PROMOTE FORCE')]).toEqual(['1', 'OK']);
+  await regions.pass(2000);
+  expect(a.role).toBe('primary');
 });
 
 test('users with @read and @write can neither pull nor stop the writes', async () => {

@@ -101,7 +101,7 @@ class Connection implements Remote {
 
   close(): void {
     if (!this.#socket.closing) this.#socket.destroy();
-    for (const { reject } of this.#waiting.splice(0)) reject(lost());
+    for (const waiting of this.#waiting.splice(0)) waiting.reject(lost());
     this.#regions.connections.delete(this);
   }
 }
