@@ -121,6 +121,10 @@ export class CommandContext {
   ownership = new Ownership();
   /** Slot of the keys of the running command or transaction, in a shard. Scripts may use no other. */
   slot = NO_SLOT;
+  /** apply: another shard sent the record. Set only in a shard. */
+  isFromShard = false;
+  /** apply: empty keyspace that the keys of a move are read into first, kept for the next step. */
+  spareKeyspace: Keyspace | undefined = undefined;
   /** apply: ids of HOLDFAST ONCE. */
   onceIds: MovingIds | undefined = undefined;
   /** apply: times of the last changes of users, libraries and settings. */

@@ -35,6 +35,9 @@ export function keySlot(bytes: Uint8Array, start: number, end: number): number {
   return crc % SLOTS;
 }
 
+/** Returns the slot of a key whose name is given as latin1. */
+export const slotOfName = (name: string): number => keySlot(Buffer.from(name, 'latin1'), 0, name.length);
+
 /** Values in place of a slot, for a command without keys and for one whose keys lie in several slots. */
 export const NO_SLOT = -1;
 export const SEVERAL_SLOTS = -2;

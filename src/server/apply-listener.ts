@@ -84,6 +84,7 @@ function keyEvents({ engine, pubsub, tracking }: Host, failed: (thrown: unknown)
     allChanged: () => tracking.invalidateAll(),
     classes: () => machine.settings['notify-keyspace-events'],
     logTimeMs: () => machine.timeMs,
+    isForeign: (key) => machine.ownership.isForeign(key),
     tell: (channel, message, everywhere) => pubsub[everywhere ? 'publish' : 'tellOwn']('channel', channel, message),
     failed,
   });

@@ -1,8 +1,9 @@
 // Subcommands of HOLDFAST about the slots of a shard.
 import type { CommandContext } from '../context.ts';
 import { replyOutcome } from '../reply-forms.ts';
+import { NO_SHARDS } from '../shard-commands.ts';
 import { family, type CommandSpec } from '../spec.ts';
-import { handover, nameAt, NO_SHARD, receive, slotsAt } from './steps.ts';
+import { handover, nameAt, receive, slotsAt } from './steps.ts';
 
 export const SHARDS_SINCE = 6;
 
@@ -29,7 +30,7 @@ function slots({ ownership, reply }: CommandContext): void {
 }
 
 function moveSlots({ args, ownership, reply }: CommandContext): void {
-  if (!ownership.isSharded) return reply.error(NO_SHARD);
+  if (!ownership.isSharded) return reply.error(NO_SHARDS);
   if (args.count === 3 && args.is(2, 'CANCEL')) {
     ownership.cancel();
     return reply.ok();
@@ -41,7 +42,7 @@ function moveSlots({ args, ownership, reply }: CommandContext): void {
 }
 
 function takeSlots({ args, ownership, reply }: CommandContext): void {
-  if (!ownership.isSharded) return reply.error(NO_SHARD);
+  if (!ownership.isSharded) return reply.error(NO_SHARDS);
   const wanted = slotsAt(args, 2);
   replyOutcome(reply, wanted === undefined || wanted.isEmpty ? INVALID_SLOTS : ownership.claim(wanted));
 }
@@ -85,7 +86,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
   command('receive', {
     usage: 'to from attempt:int step:int kind [arg...]',
     arity: -7,
-    flags: ['write', 'denyoom', 'admin', 'noscript', 'no_multi'],
+    flags: ['write', 'denyoom', 'admin', 'noscript', 'no_multi', 'skip_monitor'],
     summary: 'Stores keys of slots that move here',
     complexity: 'O(N) where N is the size of the values',
     handler: receive,

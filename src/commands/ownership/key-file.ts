@@ -53,44 +53,40 @@ export class KeyFileWriter {
   }
 }
 
-/** Reads files into a keyspace of its own, so that a damaged one leaves nothing among the data. */
-export class KeyFileReader {
-  #keyspace: Keyspace | undefined;
-
-  /**
-   * Stores the keys of the file in the arguments from `first` on, in place of older values. Returns an error text if
-   * the file is damaged or has a key outside `slots`.
-   */
-  load(context: CommandContext, first: number, slots: SlotSet): string | undefined {
-    const { args, keyspace, settings, machineVersion } = context;
-    const { types } = keyspace;
-    const from = this.#keyspace ?? new Keyspace({ databases: 1, hashKey: new Uint8Array(16), types });
-    this.#keyspace = undefined;
-    try {
-      const reader = new RdbReader(from, { settings, machineVersion });
-      for (let i = first; i < args.count; i++) reader.feed(args.view(i));
-      reader.end();
-    } catch (thrown) {
-      if (thrown instanceof RdbError) return 'ERR the keys of this step cannot be read';
-      throw thrown;
-    }
-    const [source, db] = [from.database(0), keyspace.database(0)];
-    for (let position = 0; position < source.size; position++) {
-      const key = source.at(position);
-      const { bytes, start, end } = from.keySpan(key);
-      if (!slots.has(keySlot(bytes, start, end))) return FOREIGN_KEY;
-      const old = db.find(bytes, start, end);
-      if (old !== 0) db.remove(old);
-      const type = from.type(key);
-      keyspace.values(type).adopt(db, { bytes, start, end }, from.values(type), key, settings);
-      const deadlineMs = from.expiryMs(key);
-      if (deadlineMs !== NO_EXPIRY) db.setExpiry(db.find(bytes, start, end), deadlineMs);
-      context.dirty++;
-    }
-    if (from.usedBytes <= KEPT_BYTES_MAX) {
-      from.flushAll();
-      this.#keyspace = from;
-    }
-    return undefined;
+/**
+ * Stores the keys of the file in the arguments from `first` on, in place of older values. Returns an error text if the
+ * file is damaged or has a key outside `slots`. The file is read into another keyspace first, so that a damaged one
+ * leaves no half value among the data.
+ */
+export function loadKeyFile(context: CommandContext, first: number, slots: SlotSet): string | undefined {
+  const { args, keyspace, settings, machineVersion } = context;
+  const { hashKey, types } = keyspace;
+  const from = context.spareKeyspace ?? new Keyspace({ databases: 1, hashKey, types });
+  context.spareKeyspace = undefined;
+  try {
+    const reader = new RdbReader(from, { settings, machineVersion });
+    for (let i = first; i < args.count; i++) reader.feed(args.view(i));
+    reader.end();
+  } catch (thrown) {
+    if (thrown instanceof RdbError) return 'ERR the keys of this step cannot be read';
+    throw thrown;
   }
+  const [source, db] = [from.database(0), keyspace.database(0)];
+  for (let position = 0; position < source.size; position++) {
+    const key = source.at(position);
+    const { bytes, start, end } = from.keySpan(key);
+    if (!slots.has(keySlot(bytes, start, end))) return FOREIGN_KEY;
+    const old = db.find(bytes, start, end);
+    if (old !== 0) db.remove(old);
+    const type = from.type(key);
+    keyspace.values(type).adopt(db, { bytes, start, end }, from.values(type), key, settings);
+    const deadlineMs = from.expiryMs(key);
+    if (deadlineMs !== NO_EXPIRY) db.setExpiry(db.find(bytes, start, end), deadlineMs);
+    context.dirty++;
+  }
+  if (from.usedBytes <= KEPT_BYTES_MAX) {
+    from.flushAll();
+    context.spareKeyspace = from;
+  }
+  return undefined;
 }

@@ -6,7 +6,6 @@ import {
   slotCount,
   type SlotRange,
   slotRangesText,
-  slotRangesWhere,
   SLOTS,
 } from '../../base/slot-ranges.ts';
 
@@ -21,18 +20,23 @@ export class SlotSet {
   readonly ranges: readonly SlotRange[];
   readonly size: number;
   readonly text: string;
-  readonly #members = new Uint8Array(SLOTS);
+  #members: Uint8Array | undefined;
 
   private constructor(ranges: readonly SlotRange[]) {
     this.ranges = ranges;
     this.size = slotCount(ranges);
     this.text = slotRangesText(ranges);
-    for (const [first, last] of ranges) this.#members.fill(1, first, last + 1);
   }
 
   /** Takes ranges in any order. */
   static of(ranges: readonly SlotRange[]): SlotSet {
-    return SlotSet.#where(new SlotSet(ranges), () => true);
+    const merged: [number, number][] = [];
+    for (const [first, last] of ranges.toSorted((a, b) => a[0] - b[0])) {
+      const before = merged.at(-1);
+      if (before !== undefined && first <= before[1] + 1) before[1] = Math.max(before[1], last);
+      else merged.push([first, last]);
+    }
+    return new SlotSet(merged);
   }
 
   /** Returns undefined for a malformed text. */
@@ -46,28 +50,34 @@ export class SlotSet {
     return must(SlotSet.parse(text), 'the text of a set of slots must parse');
   }
 
-  static #where(set: SlotSet, test: (slot: number) => boolean): SlotSet {
-    return set.isEmpty ? set : new SlotSet(slotRangesWhere((slot) => set.has(slot) && test(slot)));
-  }
-
   get isEmpty(): boolean {
     return this.size === 0;
   }
 
   has(slot: number): boolean {
-    return this.#members[slot] === 1;
+    return (this.#members ??= membersOf(this.ranges))[slot] === 1;
   }
 
   with(other: SlotSet): SlotSet {
-    return other.isEmpty ? this : SlotSet.#where(SlotSet.ALL, (slot) => this.has(slot) || other.has(slot));
+    return SlotSet.of([...this.ranges, ...other.ranges]);
   }
 
   without(other: SlotSet): SlotSet {
-    return other.isEmpty ? this : SlotSet.#where(this, (slot) => !other.has(slot));
+    return other.isEmpty ? this : this.#complement.with(other).#complement;
   }
 
   common(other: SlotSet): SlotSet {
-    return other.isEmpty ? other : SlotSet.#where(this, (slot) => other.has(slot));
+    return this.without(other.#complement);
+  }
+
+  get #complement(): SlotSet {
+    const gaps: SlotRange[] = [];
+    let next = 0;
+    for (const [first, last] of [...this.ranges, [SLOTS, SLOTS] as const]) {
+      if (first > next) gaps.push([next, first - 1]);
+      next = last + 1;
+    }
+    return new SlotSet(gaps);
   }
 
   /** Returns the lowest `count` slots. */
@@ -81,4 +91,10 @@ export class SlotSet {
     }
     return new SlotSet(ranges);
   }
+}
+
+function membersOf(ranges: readonly SlotRange[]): Uint8Array {
+  const members = new Uint8Array(SLOTS);
+  for (const [first, last] of ranges) members.fill(1, first, last + 1);
+  return members;
 }

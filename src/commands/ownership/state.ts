@@ -7,6 +7,7 @@
 // - A begins an attempt only when its last one has ended in its own log, so B needs only the newest verdict.
 // - Every key lies in an owned slot, in a slot of `taking`, or in one of `strays`.
 import { must } from '../../base/assert.ts';
+import { slotOfName } from '../slots.ts';
 import type { Doubt, Giving, Move, OwnershipRecord, Strays, Taking, Verdict } from './record.ts';
 import { SlotSet } from './slot-set.ts';
 
@@ -59,6 +60,11 @@ export class Ownership {
   /** True while keys may lie in slots that are not owned. */
   get hasForeignKeys(): boolean {
     return this.taking !== undefined || this.strays !== undefined;
+  }
+
+  /** Returns whether the key, as latin1, is another shard's: a change of it here belongs to a move. */
+  isForeign(name: string): boolean {
+    return this.isSharded && !this.owned.has(slotOfName(name));
   }
 
   becomeShard(name: string, slots: SlotSet): void {

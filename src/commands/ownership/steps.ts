@@ -19,13 +19,13 @@ import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { replyOutcome } from '../reply-forms.ts';
+import { SHARDS_ONLY } from '../shard-commands.ts';
 import { keySlot } from '../slots.ts';
-import { FOREIGN_KEY, KeyFileReader } from './key-file.ts';
+import { FOREIGN_KEY, loadKeyFile } from './key-file.ts';
 import { SHARD_NAME } from './record.ts';
 import { SlotSet } from './slot-set.ts';
 import { type Outcome, STALE } from './state.ts';
 
-export const NO_SHARD = 'ERR this cluster is no shard';
 /** Error for OPEN while the receiver's log time is behind the giver's. The next entry's time is not. */
 export const TIME_BEHIND = "TRYAGAIN the log's time is being raised";
 /** Largest difference between the log times of two shards in a move. Keys may expire this much too early. */
@@ -40,8 +40,6 @@ const OUTCOMES: readonly Outcome[] = ['opened', 'refused', 'unknown'];
 const TO = 3;
 const FROM = 4;
 const ATTEMPT = 5;
-
-const keyFiles = new KeyFileReader();
 
 export const slotsAt = (args: Args, i: number): SlotSet | undefined => SlotSet.parse(args.latin1(i));
 
@@ -151,11 +149,15 @@ const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new
   ['SETTLE', [5, settle]],
 ]);
 
-/** Returns an error text unless the arguments from `at` on are this shard's name, another name and an attempt. */
-function addressFault({ args, ownership }: CommandContext, at: number): string | undefined {
+/**
+ * Returns an error text unless a shard sent the step, and its arguments from `at` on are this shard's name, another name
+ * and an attempt. A forged step could open a slot twice.
+ */
+function addressFault({ args, isFromShard, isOwnRecord, ownership }: CommandContext, at: number): string | undefined {
   const [to, from] = [nameAt(args, at), nameAt(args, at + 1)];
   if (to === undefined || from === undefined || from === to || !(args.integer(at + 2) > 0)) return Errors.syntax;
   if (!ownership.isSharded) return `TRYAGAIN the cluster at the address of shard ${to} is no shard yet`;
+  if (!isFromShard && !isOwnRecord) return SHARDS_ONLY;
   return to === ownership.name ? undefined : `TRYAGAIN the address of shard ${to} leads to shard ${ownership.name}`;
 }
 
@@ -163,8 +165,7 @@ export function handover(context: CommandContext): void {
   const { args, ownership, reply } = context;
   const verb = args.latin1(2);
   const [words, step] = OWN_STEPS.get(verb) ?? [];
-  // Only a client's record may wait.
-  if (step !== undefined && context.mayWait) return reply.error(`ERR only a shard's leader logs HANDOVER ${verb}`);
+  if (step !== undefined && !context.isOwnRecord) return reply.error(`ERR only a shard's leader logs HANDOVER ${verb}`);
   if (step !== undefined && args.count === words) return replyOutcome(reply, step(context) ?? undefined);
   const wanted = verb === 'TAKE' ? 8 : verb === 'OPEN' ? 9 : verb === 'REFUSE' ? 6 : 0;
   const fault = args.count === wanted ? addressFault(context, TO) : Errors.syntax;
@@ -188,7 +189,7 @@ function receiveKeys(context: CommandContext, slots: SlotSet): string | undefine
     db.remove(key);
     context.dirty++;
   }
-  return keyFiles.load(context, fileAt, slots);
+  return loadKeyFile(context, fileAt, slots);
 }
 
 function receiveIds({ args, onceIds }: CommandContext): string | undefined {

@@ -1,10 +1,11 @@
 // Judges at apply whether a record's slot is open in this shard. The gate has judged before, but the slot may have
 // closed while the record was on its way.
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
+import { SHARD_USER } from '../../commands/acl/users.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { CROSS_SLOT, slotOfKeys } from '../../commands/ownership/key-slots.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
-import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS } from '../../commands/slots.ts';
+import { NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfName } from '../../commands/slots.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
@@ -22,14 +23,15 @@ const OTHER_DATABASE = 'ERR a shard has only database 0: connect again';
 const args = new Args();
 const NO_BYTES = new Uint8Array(0);
 
-/** Sets `context.slot`. Returns an error text if the record must not run. */
+/** Sets `slot` and `isFromShard` of the context. Returns an error text if the record must not run. */
 export function recordSlotFault(
   context: CommandContext,
-  { bytes, db, end, kind, payload }: RecordView,
+  { bytes, db, end, kind, payload, user }: RecordView,
   table: CommandTable,
   redirect: Redirect,
 ): string | undefined {
   if (kind !== RecordKind.command && kind !== RecordKind.exec) return undefined;
+  context.isFromShard = user === SHARD_USER.number;
   let fault = db === 0 ? undefined : OTHER_DATABASE;
   let slot = NO_SLOT;
   for (let at = commandsAt(kind, bytes, payload, end); at < end;) {
@@ -49,7 +51,7 @@ export function recordSlotFault(
 
 /** Returns the slot of a waiting command's keys, or SEVERAL_SLOTS for one that waited before there were shards. */
 export function slotOfWaiter({ keys }: Waiter): number {
-  const [first, ...others] = keys.map(([, key]) => keySlot(Buffer.from(key, 'latin1'), 0, key.length));
+  const [first, ...others] = keys.map(([, key]) => slotOfName(key));
   return others.every((slot) => slot === first) ? first! : SEVERAL_SLOTS;
 }
 

@@ -173,7 +173,7 @@ export class ChangeRecorder implements ApplyListener {
     const isString = h !== 0 && keyspace.type(h) === ValueType.string;
     const value = isString ? stringsOf(keyspace).span(h) : undefined;
     const size = value ? value.end - value.start : h === 0 ? 0 : keyspace.values(keyspace.type(h)).count(h);
-    this.#begin(event, db, size);
+    this.#begin(this.#machine.ownership.isForeign(name) ? (h === 0 ? 'departed' : 'arrived') : event, db, size);
     buffer.text(name);
     buffer.text(h === 0 ? 'none' : keyspace.typeName(h));
     if (value !== undefined && fits && command[0] === 'SET') buffer.mark(AS_SET);

@@ -98,10 +98,12 @@ export class SlotCopy implements KeyChanges {
     // The pass keeps half of each step, so that it ends under any load.
     for (const text of this.#changed) {
       if (isFilled(this.hasPassed ? 1 : 0.5)) break;
-      this.#changed.delete(text);
-      this.#changedBytes -= text.length + NAME_BYTES;
       const name = Buffer.from(text, 'latin1');
       const key = db.find(name, 0, name.length);
+      // A large key that changes all the time would otherwise be in every step.
+      if (!this.hasPassed && key !== 0 && keyspace.memoryUsage(key) > this.#size.bytes) continue;
+      this.#changed.delete(text);
+      this.#changedBytes -= text.length + NAME_BYTES;
       if (key === 0) {
         deleted.push(name);
         deletedBytes += name.length;

@@ -21,6 +21,8 @@ export interface KeyEventsHost {
   /** Returns notify-keyspace-events as bits. */
   classes(): number;
   logTimeMs(): number;
+  /** Returns whether another shard has the key. That shard tells of its changes. */
+  isForeign(key: string): boolean;
   /** Publishes to the subscribers of this node, or of all nodes. */
   tell(channel: Uint8Array, message: Uint8Array, everywhere: boolean): void;
   /** Called when a change could not be noted. */
@@ -131,7 +133,9 @@ export class KeyEvents implements KeyChanges {
     for (const { key } of this.#expired) this.#host.changed(key, 0);
     for (const { key } of this.#changed.values()) this.#host.changed(key, cause === undefined ? sessionId : 0);
     if (this.#host.classes() !== 0) {
-      const tell = this.#tell;
+      const tell: Tell = (letter, event, key) => {
+        if (!this.#host.isForeign(key.key)) this.#tell(letter, event, key);
+      };
       for (const key of this.#expired) tellExpired(tell, key);
       const rule = EVENT_RULES[cause ?? command?.name ?? ''];
       if (this.#changed.size > 0) rule?.(tell, args, [...this.#changed.values()]);

@@ -8,7 +8,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { type ChangedKey, CommandChanges } from './changes.ts';
-import { find, commandForReplica, wordsOf } from './replica-commands.ts';
+import { find, commandForReplica, wholeKey, wordsOf } from './replica-commands.ts';
 
 export interface KeyChange {
   /** Undefined: all databases. */
@@ -17,7 +17,7 @@ export interface KeyChange {
   readonly name: string | undefined;
   /** Command with the same effect; undefined: elements of the value have expired. */
   readonly words: readonly Repeated[] | undefined;
-  /** Name of the client's command, or EXPIRED or EVICTED. */
+  /** Name of the client's command, or EXPIRED, EVICTED, ARRIVED or DEPARTED. */
   readonly cause: string;
   /** Key after the change; 0: deleted. */
   readonly after: Handle;
@@ -84,7 +84,10 @@ export class KeyChangeListener implements ApplyListener {
   }
 
   #ran(context: CommandContext, { areDatabases, expired, keys }: CommandChanges, ownCause: string | undefined): void {
-    for (const key of expired) this.#tell({ ...key, words: ['DEL', key.name], cause: 'EXPIRED', after: 0 });
+    const isForeign = ({ name }: ChangedKey): boolean => context.ownership.isForeign(name);
+    for (const key of expired)
+      if (isForeign(key)) this.#tellMoved(key, 0);
+      else this.#tell({ ...key, words: ['DEL', key.name], cause: 'EXPIRED', after: 0 });
     if (areDatabases) {
       const db = context.args.is(0, 'FLUSHDB') ? context.db.number : undefined;
       return this.#tell({ db, name: undefined, words: wordsOf(context.args), cause: this.#sent, after: 0 });
@@ -96,6 +99,10 @@ export class KeyChangeListener implements ApplyListener {
       isOfMany || isRepeated || changed.length === 0 ? undefined : commandForReplica(context, changed)?.words;
     for (const key of changed) {
       const after = find(context.keyspace, key);
+      if (isForeign(key)) {
+        this.#tellMoved(key, after);
+        continue;
+      }
       const tell = (words: KeyChange['words']): void =>
         this.#tell({ ...key, words, cause: ownCause ?? this.#sent, after });
       if (isOfMany)
@@ -103,6 +110,12 @@ export class KeyChangeListener implements ApplyListener {
       else if (isRepeated) this.#repeatedOf(key, changed.length === 1).forEach(tell);
       else tell(forReplica ?? (after === 0 ? ['DEL', key.name] : wordsOf(context.args)));
     }
+  }
+
+  /** Reports a key that arrives from another shard, or that is deleted here because another shard has it. */
+  #tellMoved(key: ChangedKey, after: Handle): void {
+    const cause = after === 0 ? 'DEPARTED' : 'ARRIVED';
+    for (const words of wholeKey(this.#keyspace!, key, after)) this.#tell({ ...key, words, cause, after });
   }
 
   #setTo({ name }: ChangedKey, h: Handle): readonly Repeated[] {

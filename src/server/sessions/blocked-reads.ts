@@ -7,7 +7,7 @@ import { LocalFault } from '../../base/assert.ts';
 import type { Timer } from '../../base/interfaces/clock.ts';
 import type { CommandContext, LocalWait } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
-import { keySlot } from '../../commands/slots.ts';
+import { slotOfName } from '../../commands/slots.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
@@ -180,8 +180,7 @@ export class BlockedReads implements KeyChanges {
   #foreignFault({ session, wait }: BlockedRead): string | undefined {
     const { isSharded, owned } = this.#server.engine.machine.ownership;
     if (!isSharded) return undefined;
-    const slots = wait.keys.map((key) => keySlot(Buffer.from(key, 'latin1'), 0, key.length));
-    const foreign = slots.find((slot) => !owned.has(slot));
+    const foreign = wait.keys.map(slotOfName).find((slot) => !owned.has(slot));
     return foreign === undefined ? undefined : this.#server.slots.redirect(foreign, session);
   }
 

@@ -37,6 +37,7 @@ export class Keyspace {
   expiredKeys = 0;
   evictedKeys = 0;
   readonly types: readonly ValueTypeDefinition[];
+  readonly hashKey: Uint8Array;
   /** Values in this keyspace, by ValueType. */
   readonly #values: (TypeValues | undefined)[] = [];
   readonly #names: string[] = [];
@@ -60,6 +61,7 @@ export class Keyspace {
     this.#internals = new KeyspaceContext(options.memory ?? new Memory(), options.hashKey, access, this.#all);
     if (options.discard !== undefined) this.#internals.memory.discard = options.discard;
     this.types = options.types;
+    this.hashKey = options.hashKey;
     for (const definition of this.types) {
       this.#values[definition.type] = definition.open(this.#internals);
       this.#names[definition.type] = definition.name;

@@ -1,7 +1,6 @@
 // Shards of one manual node each. A command from one to another waits until the test delivers it.
 import { expect } from 'vitest';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
-import { keySlot } from '../../../src/commands/slots.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
@@ -14,8 +13,6 @@ export interface Sent {
   readonly words: readonly Word[];
   readonly done: (reply: string) => void;
 }
-
-export const slotOf = (key: string): number => keySlot(Buffer.from(key), 0, key.length);
 
 /** Returns the replies that have come, as plain values. */
 export const replies = (socket: ManualSocket): unknown[] =>
@@ -57,9 +54,10 @@ export class ManualShards {
   }
 
   /** Runs a command on a new connection. Text is split at spaces. */
-  ask(name: string, command: string | readonly Word[]): unknown {
+  ask(name: string, command: string | readonly Word[], isFromShard = false): unknown {
     const node = this.node(name);
     const socket = node.connect();
+    if (isFromShard) node.server.accounts.logInShard([...node.server.sessions.values()].at(-1)!, true);
     socket.sendBytes(commandFrame(typeof command === 'string' ? command.split(' ') : command));
     if (socket.received === '') node.commitAll();
     const [reply] = replies(socket);
@@ -82,7 +80,7 @@ export class ManualShards {
     for (let rounds = 0; !condition(); rounds++) {
       if (rounds > 3000) throw new Error('the shards do not get there');
       const next = this.sent.shift();
-      next?.done(this.nodes.has(next.to) ? String(this.ask(next.to, next.words)) : '-IOERR no such shard');
+      next?.done(this.nodes.has(next.to) ? String(this.ask(next.to, next.words, true)) : '-IOERR no such shard');
       this.pass(next === undefined ? 20 : 0);
     }
   }

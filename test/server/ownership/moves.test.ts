@@ -1,12 +1,13 @@
 // Moves of slots between shards, step by step. test/simulation/shards has the crashes.
 import { describe, expect, test } from 'vitest';
 import { RECORD_HEADER_BYTES, describeRecord } from '../../../src/base/record-envelope.ts';
+import { slotOfName } from '../../../src/commands/slots.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
-import { ManualShards, reloaded, replies, slotOf } from './manual-shards.ts';
+import { ManualShards, reloaded, replies } from './manual-shards.ts';
 
-const SLOT = slotOf('b');
+const SLOT = slotOfName('b');
 const MOVE = `HOLDFAST MOVESLOTS to ${SLOT}`;
 const pair = (): ManualShards => new ManualShards({ from: '0-8191', to: '8192-16383' });
 const ownerships = (shards: ManualShards): string[] =>
@@ -153,7 +154,7 @@ describe('an attempt that fails', () => {
     shards.runUntil(() => shards.node('from').machine.ownership.open.has(SLOT));
     shards.ask('from', 'SET b 2');
     shards.runToStep('RECEIVE');
-    expect(shards.ask('to', open.words)).toMatch(/^-STALE/);
+    expect(shards.ask('to', open.words, true)).toMatch(/^-STALE/);
     shards.runToEnd();
     expect(shards.ask('to', 'GET b')).toBe('2');
   });
@@ -163,7 +164,7 @@ describe('an attempt that fails', () => {
     shards.ask('from', MOVE);
     shards.runToStep('OPEN');
     const open = shards.sent.shift()!;
-    shards.ask('to', open.words);
+    shards.ask('to', open.words, true);
     open.done('-IOERR no answer');
     shards.runToEnd();
     expect([ownerships(shards), shards.node('from').machine.ownership.fault]).toEqual([MOVED, undefined]);
@@ -215,17 +216,45 @@ test('faulty orders and steps get errors', () => {
     ['HANDOVER TAKE from to x 1 1', /syntax/],
     ['RECEIVE from to 1 1 KEYS 0 x', /^-STALE/],
   ];
-  for (const [command, error] of faults) expect(shards.ask('from', `HOLDFAST ${command}`), command).toMatch(error);
+  for (const [command, error] of faults)
+    expect(shards.ask('from', `HOLDFAST ${command}`, true), command).toMatch(error);
   for (const [i, step] of ['KEYS 0 damaged', 'KEYS 1 b x', 'KEYS 9 a', 'IDS 1 damaged', 'OTHER'].entries()) {
     shards.pass(1);
-    expect(shards.ask('from', `HOLDFAST HANDOVER TAKE from to ${i + 1} 9000-16383 1700000001000`)).toBe('OK');
-    expect(shards.ask('from', `HOLDFAST RECEIVE from to ${i + 1} 1 ${step}`), step).toMatch(/^-ERR/);
+    expect(shards.ask('from', `HOLDFAST HANDOVER TAKE from to ${i + 1} 9000-16383 1700000001000`, true)).toBe('OK');
+    expect(shards.ask('from', `HOLDFAST RECEIVE from to ${i + 1} 1 ${step}`, true), step).toMatch(/^-ERR/);
     expect(shards.node('from').machine.ownership.taking).toBeUndefined();
   }
   shards.ask('from', 'HOLDFAST MOVESLOTS nobody 1');
   expect(shards.ask('from', MOVE)).toMatch(/^-BUSY/);
   shards.runToEnd();
   expect(shards.node('from').machine.ownership.fault).toBe('no shard is named nobody');
+});
+
+test('no client can forge a step, whatever its rights', () => {
+  const shards = pair();
+  shards.ask('from', 'SET b 1');
+  shards.ask('from', MOVE);
+  for (const step of ['TAKE', 'RECEIVE', 'OPEN'])
+    expect(shards.ask('to', shards.runToStep(step).words)).toMatch(/^-NOPERM/);
+  expect(shards.ask('to', `HOLDFAST HANDOVER REFUSE to from ${2 ** 50}`)).toMatch(/^-NOPERM/);
+});
+
+test('a large key that changes all the time is not sent in every step', () => {
+  const shards = pair();
+  shards.node('from').server.slotKeeper!.giver.stepSize = { bytes: 1000, keys: 100, looks: 1 };
+  for (let i = 0; i < 30; i++) shards.ask('from', `SET {b}${i} 1`);
+  shards.ask('from', 'SETRANGE b 10000 x');
+  shards.ask('from', MOVE);
+  let sent = 0;
+  let length = 0;
+  shards.runUntil(() => {
+    sent += Number(shards.sent[0]?.words.some((word) => typeof word === 'object' && word.length > 10_000) === true);
+    if (shards.sent[0]?.words[1] === 'RECEIVE' && shards.node('from').machine.ownership.giving?.isClosed === false)
+      length = shards.ask('from', 'APPEND b x') as number;
+    return shards.node('to').machine.ownership.open.has(SLOT);
+  });
+  expect([sent, shards.ask('to', 'STRLEN b')]).toEqual([3, length]);
+  expect(length).toBeGreaterThan(10_030);
 });
 
 test('consensus recognizes the steps that it must never refuse', () => {

@@ -3,15 +3,16 @@ import { describe, expect, test } from 'vitest';
 import { SLOT_WAIT_MS_MAX } from '../../../src/base/limits.ts';
 import { CROSS_SLOT } from '../../../src/commands/ownership/key-slots.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
+import { slotOfName } from '../../../src/commands/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ManualNode } from '../manual-node.ts';
-import { ManualShards, replies, slotOf } from './manual-shards.ts';
+import { ManualShards, replies } from './manual-shards.ts';
 
 // Slots: b 3300, c 7365, a 15495.
 const halves = (): ManualShards => new ManualShards({ low: '0-8191', high: '8192-16383' });
-const MOVED_A = `-MOVED ${slotOf('a')} ?`;
-const MOVED_B = `-MOVED ${slotOf('b')} ?`;
+const MOVED_A = `-MOVED ${slotOfName('a')} ?`;
+const MOVED_B = `-MOVED ${slotOfName('b')} ?`;
 
 /** Adds a record of the node's own to its batch. */
 function submit({ clock, engine }: ManualNode, ...words: string[]): void {
@@ -29,7 +30,7 @@ function submit({ clock, engine }: ManualNode, ...words: string[]): void {
 function followerBeforeClose(): ManualNode {
   const shards = halves();
   shards.ask('low', 'SET b old');
-  shards.ask('low', `HOLDFAST MOVESLOTS high ${slotOf('b')}`);
+  shards.ask('low', `HOLDFAST MOVESLOTS high ${slotOfName('b')}`);
   shards.runToStep('TAKE');
   const node = shards.node('low');
   node.state('follower', 2, 2);
@@ -59,7 +60,7 @@ test('a group without shards has every key, and no slot state', () => {
   expect(replies(client)).toEqual([
     'OK',
     null,
-    '-ERR this cluster is no shard',
+    expect.stringMatching(/^-ERR this cluster is not a shard/),
     "-ERR only a shard's leader logs HANDOVER SHARD",
   ]);
   expect(node.machine.snapshotState().ownership).toBeUndefined();
@@ -105,7 +106,7 @@ describe('the gate', () => {
 
   test('lets commands for a closed slot wait, up to a limit, and serves the other slots', () => {
     const shards = halves();
-    shards.ask('low', `HOLDFAST MOVESLOTS high ${slotOf('b')}`);
+    shards.ask('low', `HOLDFAST MOVESLOTS high ${slotOfName('b')}`);
     shards.runToStep('OPEN');
     const client = shards.node('low').connect();
     client.send('SET b 1', 'GET b', 'PING');
@@ -152,7 +153,7 @@ describe('past the gate', () => {
     const shards = halves();
     const client = shards.node('low').connect();
     client.send('WATCH b');
-    shards.ask('low', `HOLDFAST MOVESLOTS high ${slotOf('b')}`);
+    shards.ask('low', `HOLDFAST MOVESLOTS high ${slotOfName('b')}`);
     shards.runToEnd();
     client.send('MULTI', 'SET c 1', 'EXEC');
     shards.pass(1);
