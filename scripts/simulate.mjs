@@ -1,7 +1,7 @@
 // Runs the deterministic simulation (test/simulation).
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
-//                       [--options JSON] [--trace] [--commit-check]
+//                       [--shards] [--options JSON] [--trace] [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
 //
@@ -9,6 +9,7 @@
 // each seed runs until clients have sent that many commands and that many faults were injected. A failing seed is
 // shrunk for a minute and saved in test/simulation/regressions.json, which the unit tests and --kept run.
 //
+// --shards runs two or three shards whose slots move, in place of one cluster.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
@@ -30,6 +31,7 @@ const { values, positionals } = parseArgs({
     faults: { type: 'string' },
     nodes: { type: 'string' },
     options: { type: 'string', default: '{}' },
+    shards: { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     tail: { type: 'string', default: '120' },
@@ -59,6 +61,7 @@ const whole = (name, text) => {
   process.exit(2);
 };
 const options = JSON.parse(values.options);
+if (values.shards) options.shards = true;
 if (values.nodes !== undefined) {
   options.nodes = whole('nodes', values.nodes);
   if (options.nodes !== 3 && options.nodes !== 5) {

@@ -39,11 +39,20 @@ function edited(edits) {
 const NOTHING_AHEAD = { file: 'src/store/memory/segments.ts', from: 'this.#prepared ??= newSegment();', to: '' };
 
 /**
+ * Makes segments shared memory, which V8 does not count as a reason to collect garbage. Otherwise every new keyspace
+ * causes a full collection, and these take half of the run time of shards.
+ */
+const UNCOUNTED = [
+  ['new ArrayBuffer(SEGMENT_BYTES)', 'new SharedArrayBuffer(SEGMENT_BYTES)'],
+  ['structuredClone(buffer, { transfer: [buffer as ArrayBuffer] });', ''],
+].map(([from, to]) => ({ file: NOTHING_AHEAD.file, from, to }));
+
+/**
  * Loads test/simulation/main.ts with edits to src. Each edit replaces `from`, which must occur once in its file, with
  * `to`.
  */
 export async function loadSimulation(more = []) {
-  const edits = [NOTHING_AHEAD, ...more];
+  const edits = [NOTHING_AHEAD, ...UNCOUNTED, ...more];
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-simulation-'));
   try {
     const bundle = await rolldown({

@@ -1,6 +1,6 @@
 // Looks for a seeded bug with fresh seeds, for at most a minute.
+import { runSeed } from './run-seed.ts';
 import type { SeededBug } from './seeded-bugs.ts';
-import { Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
 
 const LIMIT_SECONDS = 60;
@@ -35,7 +35,7 @@ export function hunt(
   let runs = 0;
   while (cpuSeconds() - started < limitSeconds) {
     const seed = firstSeed + runs++;
-    const { failure } = new Simulator({ ...options, seed, bugs: bugs ?? {} }).run();
+    const { failure } = runSeed({ ...options, seed, bugs: bugs ?? {} });
     if (failure === undefined) continue;
     if (rules.includes(ruleOf(failure))) return { seed, runs, seconds: cpuSeconds() - started, failure };
     others.push(`seed ${seed}: ${failure.stack}`);

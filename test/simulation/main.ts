@@ -1,13 +1,10 @@
 // Entry point for scripts/simulate.mjs and the tests: run a seed, describe its result, and search for seeded bugs.
-import { Simulator, type RunOptions, type RunResult } from './simulator.ts';
+import type { RunOptions, RunResult } from './simulator.ts';
 
 export { hunt } from './hunt.ts';
+export { runSeed } from './run-seed.ts';
 export { SEEDED_BUGS } from './seeded-bugs.ts';
 export { shrink } from './shrink.ts';
-
-export function runSeed(options: RunOptions): RunResult {
-  return new Simulator(options).run();
-}
 
 export interface Totals {
   seeds: number;

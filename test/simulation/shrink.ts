@@ -1,6 +1,7 @@
 // Shrinks a failing run to the fewest faults, nodes and clients that still violate the same rule.
 import { ruleOf } from './hunt.ts';
-import { Simulator, type RunOptions, type RunResult } from './simulator.ts';
+import { runSeed } from './run-seed.ts';
+import type { RunOptions, RunResult } from './simulator.ts';
 
 export interface Shrunk {
   readonly options: RunOptions;
@@ -16,7 +17,7 @@ export function shrink(options: RunOptions, result: RunResult, seconds: number):
   const smaller = (change: Partial<RunOptions>): boolean => {
     if (Date.now() > untilMs) return false;
     const tried = { ...best.options, ...change };
-    const next = new Simulator(tried).run();
+    const next = runSeed(tried);
     const isSame = next.failure !== undefined && ruleOf(next.failure) === rule;
     best = isSame ? { options: tried, result: next, runs: best.runs + 1 } : { ...best, runs: best.runs + 1 };
     return isSame;

@@ -7,6 +7,7 @@ import { MAXMEMORY_POLICIES, type ReplicatedSettingName } from '../../src/base/r
 import { judge } from '../../src/cli/chaos/linearizability.ts';
 import { prefixOf, stringModel } from '../../src/cli/chaos/models.ts';
 import { digestText } from '../../src/engine/machine/machine.ts';
+import type { ShardOptions } from '../../src/server/ownership/shard-options.ts';
 import { ConsensusChecker } from './checkers/consensus-checker.ts';
 import { History } from './checkers/history.ts';
 import type { Operation } from './checkers/history.ts';
@@ -19,7 +20,7 @@ import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
 import { LogOnlyMembers, type LogOnlyProfile } from './log-only.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
-import { SimNode, type NodeBugs } from './node.ts';
+import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Scheduler } from './scheduler.ts';
 import { Snapshots, type SnapshotProfile } from './snapshots.ts';
 import { Trace, Violation } from './trace.ts';
@@ -45,8 +46,22 @@ export interface SeededBugs {
   readonly withoutCutChecks?: boolean;
 }
 
+/** Surroundings of a cluster that is one of several shards (shards/shard-simulator.ts). */
+export interface ShardPart {
+  readonly scheduler: Scheduler;
+  /** Error of the wall clocks of all its nodes. */
+  readonly wallSkewMs: number;
+  trace(text: string): void;
+  committed(entry: Uint8Array): void;
+  options(life: Life): ShardOptions;
+  started(life: Life): void;
+}
+
 export interface RunOptions {
   readonly seed: number;
+  /** If true, two or three shards move slots between them. */
+  readonly shards?: boolean;
+  readonly shard?: ShardPart;
   /** 3 or 5; chosen by the seed if absent. */
   readonly nodes?: number;
   /** Simulated time with faults; chosen by the seed if absent. */
@@ -133,7 +148,8 @@ const DEFAULT_SETTINGS: Settings = { replicas: 0, replicated: [] };
 export class Simulator {
   readonly seed: number;
   readonly options: Timing;
-  readonly scheduler = new Scheduler();
+  readonly scheduler: Scheduler;
+  readonly shard: ShardPart | undefined;
   readonly network: SimNetwork;
   readonly nodes: SimNode[] = [];
   readonly checker: ConsensusChecker;
@@ -160,6 +176,9 @@ export class Simulator {
   constructor(options: RunOptions) {
     const { seed, bugs } = options;
     this.seed = seed;
+    this.shard = options.shard;
+    this.scheduler = this.shard?.scheduler ?? new Scheduler();
+    this.history.followsLog = this.shard === undefined;
     this.#onTrace = options.onTrace;
     this.#breakMembership = bugs?.membership ?? (() => () => undefined);
     const prng = new Prng(seed, 1);
@@ -188,7 +207,10 @@ export class Simulator {
     );
     this.checker = new ConsensusChecker(
       () => this.nodes,
-      (entry) => this.members.committed(entry),
+      (entry) => {
+        this.members.committed(entry);
+        this.shard?.committed(entry);
+      },
     );
     this.checker.persistChecks = bugs?.withoutPersistChecks !== true;
     this.checker.leaseChecks = bugs?.withoutLeaseChecks !== true;
@@ -209,7 +231,7 @@ export class Simulator {
         this.scheduler,
         rate,
         draws.unit() * 1e6,
-        (draws.unit() - 0.5) * (draws.chance(0.5) ? 200 : 60_000),
+        this.shard?.wallSkewMs ?? (draws.unit() - 0.5) * (draws.chance(0.5) ? 200 : 60_000),
       );
       const profile = { meanMs: 0.1 + draws.unit() * 2, slowChance: draws.chance(0.5) ? 0.02 : 0, slowMs: 200 };
       const node = new SimNode(this, id, time, new SimDisk(profile, bugs?.disk ?? {}), bugs?.node?.(id) ?? {}, joined);
@@ -275,6 +297,7 @@ export class Simulator {
   }
 
   trace(text: string): void {
+    if (this.shard !== undefined) return this.shard.trace(text);
     this.events.add(this.scheduler.nowMs, text);
     this.#onTrace?.(`${this.scheduler.nowMs.toFixed(3).padStart(11)} ${text}`);
   }
@@ -332,7 +355,8 @@ export class Simulator {
     while (this.scheduler.step(untilMs));
   }
 
-  #chaos(): void {
+  /** Starts nodes, clients and faults. */
+  begin(): void {
     const { faults } = this;
     this.note(
       `seed ${this.seed}: ${this.nodes.length} nodes, ${JSON.stringify(this.options)}, faults ${faults.enabled.join(' ')}, settings ${JSON.stringify(this.settings)}, ` +
@@ -346,6 +370,10 @@ export class Simulator {
     this.snapshots.start();
     this.members.start();
     this.scheduler.after(500, () => faults.start());
+  }
+
+  #chaos(): void {
+    this.begin();
     if (this.#until === undefined) return this.#runUntil(this.#chaosMs);
     while (!this.#isDone(this.#until) && this.scheduler.nowMs < CHAOS_LIMIT_MS)
       this.#runUntil(this.scheduler.nowMs + 50);
@@ -386,12 +414,17 @@ export class Simulator {
       .join('; ');
   }
 
-  #liveness(): void {
+  /** Ends the faults, and stops the clients. */
+  heal(): void {
     this.note('healing');
     this.faults.heal();
     this.snapshots.outageUntilMs = 0;
     this.members.active = false;
     this.workload.stop();
+  }
+
+  #liveness(): void {
+    this.heal();
     this.#await('every node is up and knows one leader', HEAL_LIMIT_MS, () => {
       const leaders = new Set(this.#present.map((node) => node.life?.cell.current.leaderId ?? 0));
       return this.#present.every((node) => node.life?.stopping === false) && leaders.size === 1 && !leaders.has(0);

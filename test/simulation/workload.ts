@@ -7,6 +7,7 @@ import type { Operation, SessionHistory } from './checkers/history.ts';
 import type { Plain } from './checkers/model.ts';
 import { CHANNEL, Commands } from './commands.ts';
 import type { Life } from './node.ts';
+import type { Scheduler } from './scheduler.ts';
 import type { Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
 
@@ -40,7 +41,15 @@ export function encodeCommand(words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
 }
 
-class SimSocket implements ClientSocket {
+/** Client at the other end of a socket. */
+export interface SocketPeer {
+  readonly scheduler: Scheduler;
+  delayMs(): number;
+  received(socket: SimSocket, bytes: Uint8Array): void;
+  lost(socket: SimSocket): void;
+}
+
+export class SimSocket implements ClientSocket {
   readonly id: number;
   readonly remoteAddr = '127.0.0.1:50000';
   readonly localAddr = '127.0.0.1:6379';
@@ -52,10 +61,10 @@ class SimSocket implements ClientSocket {
   readonly sendingBytes = 0;
   closing = false;
   #lastArrivalMs = 0;
-  readonly #client: Client;
+  readonly #client: SocketPeer;
   readonly #life: Life;
 
-  constructor(id: number, client: Client, life: Life) {
+  constructor(id: number, client: SocketPeer, life: Life) {
     this.id = id;
     this.#client = client;
     this.#life = life;
@@ -93,7 +102,7 @@ class SimSocket implements ClientSocket {
 
   /** Delivers an event to the client, in order. */
   #toClient(event: () => void): void {
-    const { scheduler } = this.#client.workload.sim;
+    const { scheduler } = this.#client;
     this.#lastArrivalMs = Math.max(this.#lastArrivalMs, scheduler.nowMs + this.#client.delayMs());
     scheduler.at(this.#lastArrivalMs, event);
   }
@@ -131,6 +140,10 @@ export class Client {
     this.#id = id;
     this.#prng = prng;
     this.#commands = new Commands(workload.profile, prng, workload);
+  }
+
+  get scheduler(): Scheduler {
+    return this.workload.sim.scheduler;
   }
 
   get isConnected(): boolean {

@@ -101,6 +101,8 @@ export class History implements ApplySink {
   readonly operations: Operation[] = [];
   /** If false, replies are only recorded, so that another checker must find the bug. */
   judges = true;
+  /** False in a shard, whose clients have a checker of their own. */
+  followsLog = true;
   #nextId = 1;
   #shown: LogPlace = { index: 0, record: 0 };
   #entryTimeMs = 0;
@@ -194,7 +196,7 @@ export class History implements ApplySink {
 
   /** Called when a node has applied this entry, or some of its records. Only the first call for an index counts. */
   applied(index: number, term: number, entry: Uint8Array, timeMs: number): void {
-    if (index <= this.#machine.appliedIndex) return;
+    if (!this.followsLog || index <= this.#machine.appliedIndex) return;
     this.#entryTimeMs = timeMs;
     const hasRecords = entryKind(entry) === EntryKind.commands && entryRecordCount(entry) > 0;
     if (!hasRecords) this.model.advance(this.#entryTimeMs);

@@ -1,0 +1,91 @@
+// A simulated connection to one node, for clients and for other shards.
+import type { Prng } from '../../../src/base/prng.ts';
+import { commandFrame } from '../../../src/resp/frame.ts';
+import { plain, ReplyParser } from '../../../src/resp/reply-parser.ts';
+import type { Word } from '../../../src/server/ownership/shard-options.ts';
+import type { Plain } from '../checkers/model.ts';
+import type { Life } from '../node.ts';
+import type { Scheduler } from '../scheduler.ts';
+import type { Simulator } from '../simulator.ts';
+import { Violation } from '../trace.ts';
+import { SimSocket, type SocketPeer } from '../workload.ts';
+
+/** Time after which a connection without replies is given up, and the interval of checks for a dead node. */
+const PATIENCE_MS = 1500;
+const LOOK_MS = 100;
+
+/** Gets all replies, or undefined if the connection ended first. */
+type Done = (replies: readonly Plain[] | undefined) => void;
+
+export class Connection implements SocketPeer {
+  readonly scheduler: Scheduler;
+  readonly #prng: Prng;
+  readonly #life: Life;
+  readonly #socket: SimSocket;
+  readonly #parser = new ReplyParser();
+  #asked: { readonly count: number; readonly replies: Plain[]; readonly done: Done } | undefined;
+  isOpen = true;
+
+  private constructor(life: Life, prng: Prng, isShard: boolean) {
+    this.scheduler = life.node.sim.scheduler;
+    this.#prng = prng;
+    this.#life = life;
+    this.#socket = new SimSocket(life.node.sim.workload.nextSocketId(), this, life);
+    const { server } = life;
+    life.engineThread.post(0, () => {
+      server.connected(this.#socket);
+      if (isShard) server.accounts.logInShard([...server.sessions.values()].at(-1)!, true);
+    });
+  }
+
+  /** Connects to the leader or to any node, as a client or as another shard. Returns undefined if all are down. */
+  static to({ nodes }: Simulator, prng: Prng, leaderShare: number, isShard = false): Connection | undefined {
+    const lives = nodes.flatMap(({ life }) => (life?.serves === true ? [life] : []));
+    const leader = prng.chance(leaderShare) ? lives.find(({ engine }) => engine.isLeader) : undefined;
+    return lives.length === 0 ? undefined : new Connection(leader ?? prng.pick(lives), prng, isShard);
+  }
+
+  delayMs(): number {
+    return 0.05 + this.#prng.unit() * (this.#prng.chance(0.05) ? 20 : 0.5);
+  }
+
+  ask(commands: ReadonlyArray<readonly Word[]>, done: Done): void {
+    const asked = (this.#asked = { count: commands.length, replies: [], done });
+    const bytes = new Uint8Array(Buffer.concat(commands.map(commandFrame)));
+    const { engineThread, server } = this.#life;
+    engineThread.post(this.delayMs(), () => {
+      if (!this.#socket.closing) server.data(this.#socket, bytes);
+    });
+    const untilMs = this.scheduler.nowMs + PATIENCE_MS;
+    const look = (): void => {
+      if (this.#asked !== asked) return;
+      if (this.isOpen && engineThread.alive && this.scheduler.nowMs < untilMs) this.scheduler.after(LOOK_MS, look);
+      else this.close();
+    };
+    this.scheduler.after(LOOK_MS, look);
+  }
+
+  received(_socket: SimSocket, bytes: Uint8Array): void {
+    if (!this.isOpen) return;
+    this.#parser.feed(bytes);
+    for (let value = this.#parser.next(); value !== undefined; value = this.#parser.next()) {
+      const asked = this.#asked;
+      if (asked === undefined) throw new Violation('protocol', `a second reply: ${JSON.stringify(plain(value))}`);
+      if (asked.replies.push(plain(value) as Plain) < asked.count) continue;
+      this.#asked = undefined;
+      asked.done(asked.replies);
+    }
+  }
+
+  lost(): void {
+    const asked = this.#asked;
+    this.#asked = undefined;
+    this.isOpen = false;
+    asked?.done(undefined);
+  }
+
+  close(): void {
+    this.#socket.destroy();
+    this.lost();
+  }
+}

@@ -1,0 +1,74 @@
+// Seeded bugs in the protocol that moves slots.
+import type { SeededBug } from '../seeded-bugs.ts';
+
+/** Rules that a lost, doubled or stale value violates. */
+const WRONG_DATA = ['history', 'once', 'whole'];
+
+const bug = (name: string, rules: readonly string[], file: string, from: string, to: string): SeededBug => ({
+  name: `shards: ${name}`,
+  edits: [{ file: `src/${file}`, from, to }],
+  options: { shards: true },
+  rules,
+});
+
+export const SHARD_BUGS: readonly SeededBug[] = [
+  bug(
+    'a giver that gets no answer opens its slots again',
+    ['one owner'],
+    'server/ownership/giver.ts',
+    "let verdict = 'none';",
+    "let verdict = 'refused';",
+  ),
+  bug(
+    'a receiver says that it refuses, and still takes a late OPEN',
+    ['one owner'],
+    'commands/ownership/state.ts',
+    'if (this.taking?.from === from && this.taking.attempt <= attempt) this.refuseTaking();',
+    '',
+  ),
+  bug(
+    'steps of an earlier attempt count',
+    ['one owner', ...WRONG_DATA],
+    'commands/ownership/state.ts',
+    'return this.taking?.from === from && this.taking.attempt === attempt;',
+    'return this.taking?.from === from;',
+  ),
+  {
+    ...bug(
+      'only the gate judges writes',
+      WRONG_DATA,
+      'engine/machine/record-slots.ts',
+      'context.ownership.open.has(slot) ? undefined',
+      'true ? undefined',
+    ),
+    isQuick: true,
+  },
+  bug(
+    'only the gate judges reads',
+    WRONG_DATA,
+    'server/sessions/local-commands.ts',
+    'const fault = this.#server.slots.readFault(session, slot);',
+    'const fault = undefined;',
+  ),
+  bug(
+    'changes during the copy are not sent after CLOSE',
+    WRONG_DATA,
+    'server/ownership/giver.ts',
+    '(yield* sendAll(() => copy.nextKeys(), send)) ??',
+    '',
+  ),
+  bug(
+    'ids of ONCE stay behind',
+    WRONG_DATA,
+    'engine/machine/once-ids.ts',
+    'if (slot >= 0 && slots.has(slot))',
+    'if (false)',
+  ),
+  bug(
+    "the receiver's time is not raised",
+    ['expiry'],
+    'commands/ownership/steps.ts',
+    'if (closedMs > logTimeMs) {',
+    'if (false) {',
+  ),
+];

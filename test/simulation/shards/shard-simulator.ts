@@ -1,0 +1,261 @@
+// Runs one seed of two or three shards whose slots move all the time. Each shard is a whole simulated cluster with
+// faults of its own; they share only the scheduler. Commands between shards are lost, doubled, and delivered long after
+// their sender has given up.
+//
+// Rules, besides those of consensus and of ledger.ts:
+// - After every commit in any log, no slot is open in two logs, and every slot is owned in one.
+// - Once the faults stop, every move ends, a new one succeeds, and no shard keeps a key of a foreign slot.
+import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { shareOfSlots, SLOTS } from '../../../src/base/slot-ranges.ts';
+import { allCommands } from '../../../src/commands/all.ts';
+import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
+import { keySlot } from '../../../src/commands/slots.ts';
+import { CommandTable } from '../../../src/commands/table.ts';
+import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
+import { Machine } from '../../../src/engine/machine/machine.ts';
+import type { Word } from '../../../src/server/ownership/shard-options.ts';
+import { FAULT_KINDS } from '../faults.ts';
+import type { Life } from '../node.ts';
+import { Scheduler } from '../scheduler.ts';
+import { type RunOptions, type RunResult, type ShardPart, Simulator } from '../simulator.ts';
+import { Trace, Violation } from '../trace.ts';
+import { ShardClient, type World } from './clients.ts';
+import { Connection } from './connection.ts';
+import { Ledger } from './ledger.ts';
+
+const HEAL_LIMIT_MS = 60_000;
+/** Largest error of a shard's clocks. Shards whose times differ by much more refuse to move slots. */
+const SKEW_MS_MAX = 500;
+const LATE_MS_MAX = 3000;
+const TABLE = new CommandTable(allCommands);
+const REPORT = {
+  handlerThrew: (command: string, _index: number, error: unknown): never => {
+    throw new Violation('machine', `${command} threw: ${error instanceof Error ? error.stack : String(error)}`);
+  },
+  diverged: (index: number): never => {
+    throw new Violation('checkpoint', `the log of a shard gives another digest at ${index}`);
+  },
+};
+
+export class ShardSimulator implements World {
+  readonly scheduler = new Scheduler();
+  readonly shards = new Map<string, Simulator>();
+  readonly tags: readonly string[];
+  readonly ledger = new Ledger();
+  isCalm = false;
+  readonly #options: RunOptions;
+  readonly #prng: Prng;
+  readonly #events = new Trace();
+  /** Machines that follow the committed logs. */
+  readonly #logs = new Map<string, Machine>();
+  /** Chance of each fault for a command between shards. */
+  readonly #troubleChance: number;
+  /** No command passes between shards until this time. */
+  #cutUntilMs = 0;
+  readonly #counts = { 'slots closed': 0, 'slots opened': 0, 'slots reopened': 0, 'late commands': 0 };
+
+  constructor(options: RunOptions) {
+    this.#options = options;
+    const prng = (this.#prng = new Prng(options.seed, 40));
+    this.tags = ['{a}', '{b}', '{c}', '{d}'].slice(0, 2 + prng.below(3));
+    this.#troubleChance = prng.pick([0, 0.01, 0.05]);
+    const names = ['A', 'B', 'C'].slice(0, prng.chance(0.7) ? 2 : 3);
+    for (const [place, name] of names.entries()) {
+      const drawn = {
+        nodes: prng.chance(0.8) ? 3 : 1,
+        faults: FAULT_KINDS.filter((kind) => prng.chance(kind === 'crash' ? 0.8 : 0.4) && kind !== 'wall-jump'),
+        faultGapMs: 300 + prng.unit() * 1500,
+      };
+      const isAlone = (options.nodes ?? drawn.nodes) === 1;
+      const shard = new Simulator({
+        ...drawn,
+        ...options,
+        ...(isAlone
+          ? { faults: ['crash', 'shutdown', 'pause', 'stall-engine'], membership: false, logOnly: false }
+          : {}),
+        seed: options.seed * 4 + place,
+        settings: { replicas: 0, replicated: [] },
+        fatalRecords: false,
+        consumer: false,
+        workload: { clients: 0 },
+        shard: this.#part(name, names, SlotSet.of([shareOfSlots(place, names.length)])),
+      });
+      this.shards.set(name, shard);
+      this.#logs.set(name, new Machine(TABLE, REPORT, () => 0));
+    }
+  }
+
+  trace(text: string): void {
+    this.#events.add(this.scheduler.nowMs, text);
+    this.#options.onTrace?.(`${this.scheduler.nowMs.toFixed(3).padStart(11)} ${text}`);
+  }
+
+  #part(name: string, names: readonly string[], firstSlots: SlotSet): ShardPart {
+    const prng = this.#prng;
+    // Small steps make a move of a few keys as long as a real one.
+    const stepSize = { bytes: prng.pick([64, 4096]), keys: prng.pick([2, 8, 100]), looks: prng.pick([8, 1000]) };
+    return {
+      scheduler: this.scheduler,
+      wallSkewMs: (prng.unit() * 2 - 1) * SKEW_MS_MAX,
+      trace: (text) => {
+        if (text.includes('internal error')) throw new Violation('machine', text);
+        this.trace(`${name} ${text}`);
+      },
+      committed: (entry) => this.#committed(name, entry),
+      options: (life) => ({
+        name,
+        firstSlots,
+        link: {
+          names: () => names.filter((other) => other !== name),
+          ask: (to, words, done) => this.#carry(life, to, words, done),
+        },
+      }),
+      started: ({ machine: { ownership }, server }) => {
+        server.slotKeeper!.giver.stepSize = stepSize;
+        server.slots.redirect = (slot) => `MOVED ${slot} ${ownership.owned.has(slot) ? name : ownership.givenTo(slot)}`;
+      },
+    };
+  }
+
+  /** Carries a command from one shard to another, and the reply back. */
+  #carry(life: Life, to: string, words: readonly Word[], done: (reply: string) => void): void {
+    const prng = this.#prng;
+    const strikes = (): boolean => !this.isCalm && prng.chance(this.#troubleChance);
+    const step = words
+      .slice(1, 8)
+      .filter((word) => typeof word !== 'object')
+      .join(' ');
+    const answer = (reply: string, delayMs: number): void => {
+      life.engineThread.post(delayMs, () => done(reply));
+      life.node.sim.trace(`n${life.node.id} ${step} ← ${reply.slice(0, 80)}`);
+    };
+    const deliver = (then: (reply: string) => void): void => {
+      const connection = Connection.to(this.shards.get(to)!, prng, 0.7, true);
+      if (connection === undefined) return then('-IOERR no node runs');
+      connection.ask([words], (replies) => {
+        connection.close();
+        then(replies === undefined ? '-IOERR the connection ended' : String(replies[0]));
+      });
+    };
+    if (words[2] === 'OPEN') life.node.sim.faults.point(life.node, 'OPEN is on its way');
+    if (words[2] === 'OPEN' && strikes()) this.#cutUntilMs = this.scheduler.nowMs + prng.unit() * 2 * LATE_MS_MAX;
+    const isLost = (!this.isCalm && this.scheduler.nowMs < this.#cutUntilMs) || strikes();
+    if (isLost ? prng.chance(0.3) : strikes()) {
+      this.#counts['late commands']++;
+      this.scheduler.after(prng.unit() * LATE_MS_MAX, () => deliver((reply) => this.trace(`late: ${step} ← ${reply}`)));
+    }
+    if (isLost) answer('-IOERR lost', prng.unit() * 300);
+    else deliver((reply) => answer(strikes() ? '-IOERR the reply is lost' : reply, prng.unit() * 2));
+  }
+
+  #committed(name: string, entry: Uint8Array): void {
+    const machine = this.#logs.get(name)!;
+    const { changes, open, owned } = machine.ownership;
+    machine.apply(entry.slice(), entryIndex(entry), entryTerm(entry), entryTimeMs(entry), NO_CLIENTS);
+    const now = machine.ownership;
+    if (now.changes === changes) return;
+    this.trace(`--- the log of ${name} has ${now.owned.text}, open ${now.open.text}`);
+    if (changes > 0 && now.open.size !== open.size)
+      this.#counts[
+        now.open.size < open.size ? 'slots closed' : now.owned === owned ? 'slots reopened' : 'slots opened'
+      ]++;
+    const all = Array.from(this.#logs.values(), ({ ownership }) => ownership);
+    for (const other of all) {
+      const both = other === now ? SlotSet.NONE : now.open.common(other.open);
+      if (!both.isEmpty) throw new Violation('one owner', `${name} and ${other.name} both let ${both.text} in`);
+    }
+    const had = all.reduce((slots, ownership) => slots.with(ownership.owned), SlotSet.NONE);
+    if (had.size < SLOTS && all.every(({ isSharded }) => isSharded))
+      throw new Violation('one owner', `no shard has ${SlotSet.ALL.without(had).text}`);
+  }
+
+  run(): RunResult {
+    let failure: Error | undefined;
+    try {
+      this.#run();
+    } catch (thrown) {
+      failure = thrown instanceof Error ? thrown : new Error(String(thrown));
+      this.trace(`--- FAILED: ${failure.message}`);
+    }
+    const shards = [...this.shards.values()];
+    const sum = (count: (shard: Simulator) => number): number => shards.reduce((all, shard) => all + count(shard), 0);
+    return {
+      seed: this.#options.seed,
+      nodes: sum(({ nodes }) => nodes.length),
+      steps: this.scheduler.steps,
+      simulatedMs: this.scheduler.nowMs,
+      entries: sum(({ checker }) => checker.committed.length),
+      traceHash: this.#events.hash,
+      counts: {
+        ...this.#counts,
+        ...this.ledger.counts,
+        leaders: sum(({ checker }) => checker.leadersElected),
+        'snapshots loaded': sum(({ snapshots }) => snapshots.counts.starts + snapshots.counts.installs),
+      },
+      faults: sum(({ faults }) => faults.struck),
+      failure,
+      tail: this.#events.tail(),
+    };
+  }
+
+  #run(): void {
+    const { seed, chaosMs, workload } = this.#options;
+    const prng = new Prng(seed, 41);
+    const [lastsMs, thinkMs, gapMs, count] = [
+      2000 + prng.unit() * 3000,
+      5 + prng.below(30),
+      30 + prng.below(200),
+      3 + prng.below(4),
+    ];
+    const clients = Array.from(
+      { length: 1 + (workload?.clients ?? count) },
+      (_, i) => new ShardClient(this, `c${i}`, new Prng(seed, 100 + i)),
+    );
+    const operator = clients[0]!;
+    for (const shard of this.shards.values()) shard.begin();
+    for (const client of clients) client.start(client === operator ? client.operate(gapMs) : client.work(thinkMs));
+    while (this.scheduler.step(chaosMs ?? lastsMs));
+
+    this.isCalm = true;
+    for (const shard of this.shards.values()) shard.heal();
+    this.#await('the clients have their answers', () => clients.every(({ isBusy }) => !isBusy));
+    this.#await('every move has ended', () => this.#isQuiet(false));
+    operator.start(operator.moveOnce(this.tags[0]!));
+    this.#await('one more move succeeds', () => !operator.isBusy);
+    operator.start(operator.readAll());
+    this.#await('every key is read', () => !operator.isBusy);
+    this.ledger.check();
+    this.#await('the keys of foreign slots are deleted', () => this.#isQuiet(true));
+    for (const machine of this.#logs.values()) checkNoForeignKeys(machine);
+  }
+
+  /** `isTidy`: also no shard waits for a giver that has given up, or has keys to delete. */
+  #isQuiet(isTidy: boolean): boolean {
+    return [...this.#logs.values()].every(
+      ({ ownership: { isSharded, move, giving, hasForeignKeys } }) =>
+        isSharded && move === undefined && giving === undefined && !(isTidy && hasForeignKeys),
+    );
+  }
+
+  #await(what: string, condition: () => boolean): void {
+    const deadlineMs = this.scheduler.nowMs + HEAL_LIMIT_MS;
+    while (!condition()) {
+      if (this.scheduler.nowMs >= deadlineMs) {
+        const states = JSON.stringify(Array.from(this.#logs.values(), ({ ownership }) => ownership.record));
+        throw new Violation('liveness', `after ${HEAL_LIMIT_MS} ms without faults: ${what}; ${states}`);
+      }
+      const untilMs = this.scheduler.nowMs + 20;
+      while (this.scheduler.step(untilMs));
+    }
+  }
+}
+
+function checkNoForeignKeys({ keyspace, ownership }: Machine): void {
+  const db = keyspace.database(0);
+  for (let position = 0; position < db.size; position++) {
+    const { bytes, start, end } = keyspace.keySpan(db.at(position));
+    if (!ownership.owned.has(keySlot(bytes, start, end)))
+      throw new Violation('strays', `${ownership.name} keeps ${keyspace.keyText(db.at(position))}`);
+  }
+}
