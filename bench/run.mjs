@@ -24,6 +24,7 @@ import { Workplace } from './lib/lone.mjs';
 import { parseOptions, USAGE, UsageError } from './lib/options.mjs';
 import { Peers } from './lib/peers.mjs';
 import { hasPageMonitor } from './lib/processes.mjs';
+import { benchMove } from './move.mjs';
 import { benchOnce } from './once.mjs';
 import { benchRestart } from './restart.mjs';
 import { benchSnapshot } from './snapshot.mjs';
@@ -55,6 +56,7 @@ const RUN = {
   restart: benchRestart,
   key: benchKey,
   join: benchJoin,
+  move: benchMove,
   soak: benchSoak,
 };
 

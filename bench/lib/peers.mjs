@@ -153,6 +153,12 @@ const KINDS = {
     nodes: 3,
     command: holdfast(3, '--log-only', '1'),
   },
+  'holdfast-3x2': {
+    title: 'Holdfast, two shards of three nodes',
+    offset: 34,
+    nodes: 6,
+    command: holdfast(3, '--shards', '2'),
+  },
   'holdfast-1-base': { title: 'The base build, one node', offset: 25, nodes: 1, isBase: true, command: holdfast(1) },
   'holdfast-3-base': { title: 'The base build, three nodes', offset: 30, nodes: 3, isBase: true, command: holdfast(3) },
 };
@@ -165,6 +171,8 @@ export const ENCRYPTED_PEER = 'holdfast-1-encrypted';
 export const UNWATCHED_PEER = 'holdfast-1-unwatched';
 /** For the bench of a member with the log only. */
 export const LOG_ONLY_PEER = 'holdfast-2-log';
+/** For the bench that moves slots. */
+export const SHARDS_PEER = 'holdfast-3x2';
 /** For the bench of TLS. */
 export const TLS_PEERS = ['redis-tls', 'holdfast-1-tls'];
 /** For the bench beside memcached. */

@@ -28,6 +28,7 @@ const HEAL_LIMIT_MS = 60_000;
 /** Largest error of a shard's clocks. Shards whose times differ by much more refuse to move slots. */
 const SKEW_MS_MAX = 500;
 const LATE_MS_MAX = 3000;
+const HANG_CHANCE = 0.1;
 const TABLE = new CommandTable(allCommands);
 const REPORT = {
   handlerThrew: (command: string, _index: number, error: unknown): never => {
@@ -53,6 +54,8 @@ export class ShardSimulator implements World {
   readonly #troubleChance: number;
   /** No command passes between shards until this time. */
   #cutUntilMs = 0;
+  /** OPENs that hang in the network, by attempt. Each arrives at about the time of the REFUSE that follows it. */
+  readonly #hanging = new Map<string, () => void>();
   readonly #counts = { 'slots closed': 0, 'slots opened': 0, 'slots reopened': 0, 'late commands': 0 };
 
   constructor(options: RunOptions) {
@@ -95,6 +98,7 @@ export class ShardSimulator implements World {
     const prng = this.#prng;
     // Small steps make a move of a few keys as long as a real one.
     const stepSize = { bytes: prng.pick([64, 4096]), keys: prng.pick([2, 8, 100]), looks: prng.pick([8, 1000]) };
+    const searchesExpired = prng.chance(0.3);
     return {
       scheduler: this.scheduler,
       wallSkewMs: (prng.unit() * 2 - 1) * SKEW_MS_MAX,
@@ -111,7 +115,10 @@ export class ShardSimulator implements World {
           ask: (to, words, done) => this.#carry(life, to, words, done),
         },
       }),
-      started: ({ machine: { ownership }, server }) => {
+      started: ({ machine: { ownership }, node, server }) => {
+        if (!node.hasData) return;
+        // Without the search, expired keys are still there when their slot moves.
+        server.expiry.active = searchesExpired;
         server.slotKeeper!.giver.stepSize = stepSize;
         server.slots.redirect = (slot) => `MOVED ${slot} ${ownership.owned.has(slot) ? name : ownership.givenTo(slot)}`;
       },
@@ -138,13 +145,22 @@ export class ShardSimulator implements World {
         then(replies === undefined ? '-IOERR the connection ended' : String(replies[0]));
       });
     };
+    const deliverLate = (): void => {
+      this.#counts['late commands']++;
+      deliver((reply) => this.trace(`late: ${step} ← ${reply}`));
+    };
+    const attempt = words.slice(3, 6).join(' ');
+    if (words[2] === 'OPEN' && (this.#hanging.has(attempt) || (!this.isCalm && prng.chance(HANG_CHANCE)))) {
+      this.#hanging.set(attempt, deliverLate);
+      life.engine.requests.transfer(0, () => undefined);
+      return answer('-IOERR no answer', prng.unit() * 300);
+    }
+    const hanging = words[2] === 'REFUSE' ? this.#hanging.get(attempt) : undefined;
+    if (hanging !== undefined) this.scheduler.after(prng.unit() * prng.pick([1, 20, 2000]), hanging);
     if (words[2] === 'OPEN') life.node.sim.faults.point(life.node, 'OPEN is on its way');
     if (words[2] === 'OPEN' && strikes()) this.#cutUntilMs = this.scheduler.nowMs + prng.unit() * 2 * LATE_MS_MAX;
     const isLost = (!this.isCalm && this.scheduler.nowMs < this.#cutUntilMs) || strikes();
-    if (isLost ? prng.chance(0.3) : strikes()) {
-      this.#counts['late commands']++;
-      this.scheduler.after(prng.unit() * LATE_MS_MAX, () => deliver((reply) => this.trace(`late: ${step} ← ${reply}`)));
-    }
+    if (isLost ? prng.chance(0.3) : strikes()) this.scheduler.after(prng.unit() * LATE_MS_MAX, deliverLate);
     if (isLost) answer('-IOERR lost', prng.unit() * 300);
     else deliver((reply) => answer(strikes() ? '-IOERR the reply is lost' : reply, prng.unit() * 2));
   }
