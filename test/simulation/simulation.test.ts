@@ -9,6 +9,7 @@ import type { RunOptions } from './simulator.ts';
 
 const FIRST_SEED = 837_328_201_520;
 const SEEDS = 10;
+const SHARD_SEEDS = 6;
 const OLD_COPY_SEEDS = 3;
 /** Fixed, so that no run fails because its seeds happen to miss a seeded bug. */
 const HUNT_SEED = 1;
@@ -46,6 +47,14 @@ describe('the cluster in simulation', () => {
     console.log(`simulation: ${describeTotals(totals)}`);
     expect(totals.counts['acknowledged']).toBeGreaterThan(0);
     expect(totals.counts['paused entries']).toBeGreaterThan(0);
+  });
+
+  test('shards whose slots move', () => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= SHARD_SEEDS; seed++) addTo(totals, mustHold({ seed, shards: true }));
+    console.log(`simulation of shards: ${describeTotals(totals)}`);
+    for (const name of ['slots opened', 'slots reopened', 'late commands', 'popped', 'linearizable'])
+      expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 
   // Whatever is late, lost, doubled or out of order, it is noticed while the leader stays. So nothing is later than an
