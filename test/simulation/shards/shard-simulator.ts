@@ -152,11 +152,13 @@ export class ShardSimulator implements World {
     const attempt = words.slice(3, 6).join(' ');
     if (words[2] === 'OPEN' && (this.#hanging.has(attempt) || (!this.isCalm && prng.chance(HANG_CHANCE)))) {
       this.#hanging.set(attempt, deliverLate);
+      // It also comes during later attempts, just when they have as many steps.
+      this.#hanging.set([words[3], words[4], words[6]].join(), deliverLate);
       life.engine.requests.transfer(0, () => undefined);
       return answer('-IOERR no answer', prng.unit() * 300);
     }
-    const hanging = words[2] === 'REFUSE' ? this.#hanging.get(attempt) : undefined;
-    if (hanging !== undefined) this.scheduler.after(prng.unit() * prng.pick([1, 20, 2000]), hanging);
+    const hanging = this.#hanging.get(words[2] === 'REFUSE' ? attempt : [words[2], words[3], words[5]].join());
+    if (hanging !== undefined) this.scheduler.after(prng.unit() * prng.pick([1, 10, 10, 2000]), hanging);
     if (words[2] === 'OPEN') life.node.sim.faults.point(life.node, 'OPEN is on its way');
     if (words[2] === 'OPEN' && strikes()) this.#cutUntilMs = this.scheduler.nowMs + prng.unit() * 2 * LATE_MS_MAX;
     const isLost = (!this.isCalm && this.scheduler.nowMs < this.#cutUntilMs) || strikes();
