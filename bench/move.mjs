@@ -48,7 +48,7 @@ async function underLoad(clients, keys, work) {
 }
 
 export async function benchMove(options, peers) {
-  const keys = options.keys ?? Math.ceil(KEYS * options.scale);
+  const keys = Math.ceil(KEYS * options.scale);
   const peer = await peers.start(SHARDS_PEER);
   const main = path.join(options.dist ?? path.join(root, 'dist'), 'cli/main.js');
   const words = [main, 'shards', 'move', '--to', `127.0.0.1:${peer.port}`, '--slots', HALF, '--into'];

@@ -42,7 +42,7 @@ const NUMBERS = {
   scale: { fallback: 1, min: 1e-4, whole: false },
   /** Members of the board; 5 M times scale unless given. */
   members: { fallback: undefined, min: 1000, whole: true },
-  /** Keys for the benches snapshot, restart, join, log-only and soak (5 M times scale unless given), and move (1 M). */
+  /** Keys for the benches snapshot, restart, join, log-only and soak; 5 M times scale unless given. */
   keys: { fallback: undefined, min: 1000, whole: true },
   /** Number of snapshots under load, of restarts of each kind, or of members added. */
   repeats: { fallback: 3, min: 1, whole: true },

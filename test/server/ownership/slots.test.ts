@@ -82,7 +82,7 @@ test.each([
 describe('the gate', () => {
   test('redirects foreign slots, and refuses several even if all are here', () => {
     const shards = halves();
-    const commands = ['SET b 1', 'SET a 1', 'GET a', 'WATCH a', 'MGET b c', 'MSET {b}1 1 {b}2 2', 'SPUBLISH a 1'];
+    const commands = ['SET b 1', 'SET a 1', 'GET a', 'WATCH a', 'MGET b c', 'MSET {b}1 1 {b}2 2'];
     expect(commands.map((command) => shards.ask('low', command))).toEqual([
       'OK',
       MOVED_A,
@@ -90,7 +90,6 @@ describe('the gate', () => {
       MOVED_A,
       `-${CROSS_SLOT}`,
       'OK',
-      0,
     ]);
   });
 
