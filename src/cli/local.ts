@@ -6,7 +6,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
-import { demandShards, LOCAL_SHARDS_MAX, planShards, shardName } from './embedded/local-shards.ts';
+import { demandShards, LOCAL_SHARDS_MAX, planShards, shardName, untilShardsMeet } from './embedded/local-shards.ts';
 import { logOnlyMax, planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
 
 const READY_MS_MAX = 60_000;
@@ -67,6 +67,7 @@ export async function local(words: readonly string[]): Promise<void> {
   const started = plans.map((plan) => running.start(plan));
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => running.stop());
   const late = await lateNodes(started);
+  if (shards > 0 && late.length === 0) await untilShardsMeet(plans);
   if (running.isStopping) return;
   if (late.length > 0) {
     process.stderr.write(`holdfast: not ready: ${late.join('; ')}; see the log above\n`);

@@ -23,6 +23,13 @@ test('a new machine gets its share, from followers', () => {
   expect(planSpread(reportsOf('abc', 'abc'), [])).toEqual([]);
 });
 
+test('a member with the log only keeps its name and its machine to itself', () => {
+  const place = { name: 'n3', host: 'c', plainPort: 7002, tlsPort: 0, peerPort: 17_002 };
+  expect(planSpread(reportsOf('aa'), ['c', 'd'], [{ shard: 's0', place }])).toMatchObject([
+    { to: { name: 'n4', host: 'd' } },
+  ]);
+});
+
 test('any layout ends even, with the members of a shard apart and no name or port used twice', () => {
   for (let seed = 0; seed < 300; seed++) {
     const random = new Prng(seed);

@@ -41,6 +41,15 @@ test(
   PATIENCE_MS + 10_000,
 );
 
+test('two shards break no promise while their slots move', async () => {
+  const dir = tempDir();
+  onTestFinished(() => removeWhole(dir));
+  const options = ['--shards', '2', '--nodes', '1', '--faults', 'none', '--duration', '2s', '--dir', dir];
+  const { exit, output } = await runHoldfast(['chaos', ...options], PATIENCE_MS);
+  expect(exit.code, output).toBe(0);
+  expect(output).toMatch(/2 nodes in 2 shards\n[1-9]\d* answered/);
+});
+
 test('a disk that fails before its node serves ends no run', async () => {
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));

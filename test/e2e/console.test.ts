@@ -252,7 +252,11 @@ test.skipIf(browserMissing !== undefined)(
     await browseKeys(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`);
     await bringBack(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`, picture);
     await administer(browser, leader, picture, logIn);
+    await leader.ask('MGET', 'a', 'b');
     await browser.click('nav a', 'Hot & slow');
+    await until('commands over several slots', () =>
+      browser.eval<boolean>("document.querySelector('#cross-slot').innerText.includes('MGET')"),
+    );
     await browser.click('#scan');
     await browser.sees('Scan complete: 1 key in');
     await browser.click('#watch');

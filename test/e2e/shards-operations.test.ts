@@ -65,7 +65,6 @@ test('a backup under load restores both shards to one moment, with TLS and a pas
   })();
   await until('both counters', async () => Number(await clients[1]!.askText('GET', KEYS[1]!)) > 10);
   const to = ['--to', `127.0.0.1:${old.port}`, '--tls', '--cacert', ca, '--password', 'pw'];
-  await until('both shards to be known', async () => (await clients[0]!.askText('INFO', 'shards')).includes('known:2'));
   const backup = await runHoldfast(['shards', 'backup', '--out', file, ...to]);
   isOver = true;
   await counting;

@@ -1,11 +1,19 @@
 // Shards on this machine, for `holdfast local --shards` and `holdfast chaos --shards`: each is a cluster in a folder of
 // its own, and their ports lie in one row.
 import path from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../base/errors.ts';
 import { shareOfSlots, slotRangesText } from '../../base/slot-ranges.ts';
+import { nodeConfigFiles } from '../../node/config-files.ts';
+import { RespClient } from '../../node/resp-client.ts';
+import { ownClientAddress } from '../../node/snapshotter-members.ts';
+import { loadConfig } from '../../server/config/load-config.ts';
 import { type ClusterPlan, holdsNodes, type NodePlan, planNodes, SECRET_FILE } from './nodes.ts';
 
 export const LOCAL_SHARDS_MAX = 16;
+
+const MEETING_MS_MAX = 10_000;
+const LOOK_MS = 50;
 
 export const shardName = (place: number): string => `s${place + 1}`;
 
@@ -61,4 +69,16 @@ export function planShards(all: ClusterPlan, shards: number, seedPort: number): 
       name: `${shardName(shard)}/${plan.name}`,
     })),
   ).flat();
+}
+
+/** Waits until each node has the whole map: some libraries fail for good on one with gaps. */
+export async function untilShardsMeet(plans: readonly NodePlan[]): Promise<void> {
+  const untilMs = performance.now() + MEETING_MS_MAX;
+  for (const { args } of plans.filter(({ hasData }) => hasData)) {
+    const address = ownClientAddress(loadConfig(nodeConfigFiles, undefined, args).values);
+    // A node that refuses this login can't be asked; its own log says if it finds no other shard.
+    const ask = (): Promise<string | undefined> =>
+      RespClient.during(address, MEETING_MS_MAX, (client) => client.askText('CLUSTER', 'INFO')).catch(() => undefined);
+    while (performance.now() < untilMs && (await ask())?.includes('cluster_state:fail') === true) await pause(LOOK_MS);
+  }
 }

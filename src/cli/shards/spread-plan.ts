@@ -12,9 +12,12 @@ export interface Step {
   readonly to: Place;
 }
 
-interface Placed {
+export interface Member {
   readonly shard: string;
   readonly place: Place;
+}
+
+interface Placed extends Member {
   /** The member leads, or is the result of an earlier step: moving it costs more. */
   readonly isCostly: boolean;
 }
@@ -22,7 +25,7 @@ interface Placed {
 const portsOf = ({ plainPort, tlsPort, peerPort }: Place): number[] => [plainPort, tlsPort, peerPort].filter(Boolean);
 
 /** Keeps the member's ports, or shifts them all alike until no member on the host has one of them. */
-function placeOn(host: string, { shard, place }: Placed, used: readonly Placed[]): Place {
+function placeOn(host: string, { shard, place }: Member, used: readonly Member[]): Place {
   const taken = new Set(used.flatMap((other) => (other.place.host === host ? portsOf(other.place) : [])));
   let shift = 0;
   while (portsOf(place).some((port) => taken.has(port + shift))) shift++;
@@ -40,7 +43,11 @@ function placeOn(host: string, { shard, place }: Placed, used: readonly Placed[]
   };
 }
 
-function bestMove(members: readonly Placed[], hosts: readonly string[]): readonly [Placed, string] | undefined {
+function bestMove(
+  members: readonly Placed[],
+  hosts: readonly string[],
+  logOnly: readonly Member[],
+): readonly [Placed, string] | undefined {
   const count = (host: string, shard?: string): number =>
     members.filter((member) => member.place.host === host && member.shard === (shard ?? member.shard)).length;
   let best: readonly [Placed, string] | undefined;
@@ -48,6 +55,7 @@ function bestMove(members: readonly Placed[], hosts: readonly string[]): readonl
   for (const member of members) {
     const { shard, place, isCostly } = member;
     for (const host of hosts) {
+      if (logOnly.some((other) => other.shard === shard && other.place.host === host)) continue;
       const parting = count(place.host, shard) - count(host, shard) - 1;
       const evening = count(place.host) - count(host) - 1;
       if (parting < 0 || (parting === 0 && evening <= 0)) continue;
@@ -58,15 +66,20 @@ function bestMove(members: readonly Placed[], hosts: readonly string[]): readonl
   return best;
 }
 
-export function planSpread(reports: readonly ShardReport[], newHosts: readonly string[]): Step[] {
+/** `logOnly`: members without data. They stay where they are, and no other member of their shard joins them. */
+export function planSpread(
+  reports: readonly ShardReport[],
+  newHosts: readonly string[],
+  logOnly: readonly Member[] = [],
+): Step[] {
   let members: readonly Placed[] = reports.flatMap(({ name: shard, members: all, leader }) =>
     all.map((place) => ({ shard, place, isCostly: place.id === leader })),
   );
   const hosts = [...new Set([...members.map(({ place }) => place.host), ...newHosts])];
   // Names and ports are not used twice: a removed member's directory and process may still be there.
-  const used = [...members];
+  const used = [...members, ...logOnly];
   const steps: Step[] = [];
-  for (let move = bestMove(members, hosts); move !== undefined; move = bestMove(members, hosts)) {
+  for (let move = bestMove(members, hosts, logOnly); move !== undefined; move = bestMove(members, hosts, logOnly)) {
     const [member, host] = move;
     const moved = { shard: member.shard, place: placeOn(host, member, used), isCostly: true };
     steps.push({ shard: member.shard, from: member.place, to: moved.place });

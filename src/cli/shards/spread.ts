@@ -10,8 +10,9 @@ import { takeFlag, takeOption } from '../../platform/options.ts';
 import { print, tableText } from '../../platform/terminal.ts';
 import { endpointText } from '../../server/config/shard-directives.ts';
 import { endpointOf, leaderOf, type ShardReport } from '../../server/shards/report.ts';
+import { membersAt } from '../members-command.ts';
 import { addressOfMember, askShards, connectShard, takeOnlyTarget, wrongUse } from './reach.ts';
-import { type Place, planSpread, type Step } from './spread-plan.ts';
+import { type Member, type Place, planSpread, type Step } from './spread-plan.ts';
 
 const HOST = /^(?:[A-Za-z0-9._-]+|[0-9A-Fa-f:.]+)$/;
 const LOOK_MS = 250;
@@ -130,6 +131,18 @@ function demandHealth(reports: readonly ShardReport[]): void {
   }
 }
 
+/** Asks the leaders, since reports name only members that serve clients. */
+async function logOnlyMembers(target: RespAddress, reports: readonly ShardReport[]): Promise<Member[]> {
+  const found: Member[] = [];
+  for (const report of reports) {
+    const leader = await connectShard(target, report);
+    for (const { hasData, name, host, clientPort, peerPort } of await membersAt(leader).finally(() => leader.close()))
+      if (!hasData)
+        found.push({ shard: report.name, place: { name, host, plainPort: clientPort, tlsPort: 0, peerPort } });
+  }
+  return found;
+}
+
 export async function spreadShards(args: readonly string[]): Promise<void> {
   const words = [...args];
   const firstOption = words.findIndex((word) => word.startsWith('--'));
@@ -141,7 +154,7 @@ export async function spreadShards(args: readonly string[]): Promise<void> {
   const watch = new Watch(await takeOnlyTarget(words, 'spread'));
   const reports = await watch.reports();
   demandHealth(reports);
-  const steps = planSpread(reports, hosts);
+  const steps = planSpread(reports, hosts, await logOnlyMembers(watch.target, reports));
   if (steps.length === 0) return print('the members are spread evenly; nothing to do');
   const rows = steps.map(({ shard, from, to }) => [shard, from.name, addressText(from), to.name, addressText(to)]);
   print(tableText([['shard', 'member', 'at', 'becomes', 'at'], ...rows]));

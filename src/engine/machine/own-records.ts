@@ -67,7 +67,8 @@ export function applySettings(context: CommandContext, record: RecordView): void
     const signed = negative ? -value : value;
     if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(name, signed)) continue;
     context.settings[name] = signed;
-    context.stamps.changed(context, 'setting', name);
+    // A record without a node raises the machine version. Its values come from a file, and must not replace other shards'.
+    if (record.node !== 0) context.stamps.changed(context, 'setting', name);
   }
   context.reply.ok();
 }

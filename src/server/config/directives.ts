@@ -642,7 +642,7 @@ const fixedTruths = {
   supervised: fixed('no', 'systemd is notified whenever it sets NOTIFY_SOCKET'),
   replicaof: fixed('', 'nodes replicate through Raft: see peers', ['slaveof']),
   'replica-read-only': fixed('no', 'every node accepts writes: see follower-writes', ['slave-read-only']),
-  'cluster-require-full-coverage': fixed('yes', 'one shard has all slots'),
+  'cluster-require-full-coverage': fixed('yes', 'every slot always belongs to a shard'),
 };
 
 export const DIRECTIVES = {

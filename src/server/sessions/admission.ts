@@ -1,5 +1,5 @@
 // Decides who may connect: up to maxclients clients, only local ones in protected mode, and always the snapshotter,
-// without which the log is never cut. Owns the guests.
+// without which the log is never cut. Other shards count as snapshotters here. Owns the guests.
 //
 // A connection identifies itself only by its commands. So when all places are taken, some are admitted as guests. A
 // guest may authenticate, and stays if it then speaks as the snapshotter. Otherwise its first command is answered with
@@ -99,7 +99,11 @@ export class Admission {
 
   /** Checks the commands of guests, and HOLDFAST commands. Returns the refusal, if any. */
   look(session: SessionView, spec: CommandSpec | undefined): string | undefined {
-    if (session.authenticated && isSnapshotters(spec) && this.#snapshotters.size < SNAPSHOTTER_CONNECTIONS_MAX) {
+    if (
+      session.authenticated &&
+      (session.isShard || isSnapshotters(spec)) &&
+      this.#snapshotters.size < SNAPSHOTTER_CONNECTIONS_MAX
+    ) {
       this.#snapshotters.add(session);
       if (this.#guests.has(session)) this.#takeIn(session);
     }

@@ -269,8 +269,16 @@ export class OtherShards implements OtherShardsApi {
     void this.refresh();
     const isAnyLost = this.#links.size === 0 || [...this.#links.values()].some(({ lostMs }) => lostMs !== undefined);
     if (isAnyLost) void this.#inTurn('', () => this.#hearMembers());
-    for (const seed of this.#options.config.values['shard-seeds'])
-      if (isAnyLost || !this.#answered.has(seed)) void this.#inTurn(endpointText(seed), () => this.#greet(seed));
+    // Seeds that have answered are called again only once a new leader is overdue: they may lead elsewhere by now.
+    const needsAll = isAnyLost && !this.isSeeking;
+    const { values } = this.#options.config;
+    const members = this.reports.flatMap((report) => report.members);
+    const linked = new Set(members.map((member) => endpointText(endpointOf(member, shardsUseTls(values)))));
+    for (const seed of values['shard-seeds']) {
+      const address = endpointText(seed);
+      if (needsAll || !(this.#answered.has(seed) || linked.has(address)))
+        void this.#inTurn(address, () => this.#greet(seed));
+    }
   }
 
   /** Runs `exchange` after the running one for the same name. All who ask meanwhile share that run. */
@@ -310,15 +318,12 @@ export class OtherShards implements OtherShardsApi {
       const { reply, at } = await link.ask(await this.#question());
       const report = this.#takeAnswer(reply, at);
       if (report?.reporter === report?.leader) {
-        link.lostMs = undefined;
+        link.find();
         if (this.#warned.delete(name)) this.#options.logger.info({ shard: name }, 'the shard answers again');
         return;
       }
-      // The next connection goes to the leader that this member has named, or to a member that may know one.
-      link.retire();
       link.lose();
     } catch (thrown) {
-      link.retire();
       link.lose();
       if (!this.isSeeking && this.#isFirstFault(name))
         this.#options.logger.warn(

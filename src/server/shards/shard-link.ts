@@ -34,8 +34,10 @@ export class ShardLink {
   #report: ShardReport;
   #shared: Shared | undefined;
   #opening: Promise<Shared> | undefined;
-  /** Address that failed last, and so is tried last. */
-  #failedAt = '';
+  /** Addresses that did not answer as the leader since one last did, the latest last. They are tried last. */
+  #passedOver: string[] = [];
+  /** Address of the last shared connection. */
+  #askedAt = '';
   /** Time at which `report` arrived. */
   reportedMs: number;
   /** Time since which no leader of the shard is known to answer; undefined: one does. */
@@ -62,20 +64,31 @@ export class ShardLink {
     if (!isOther && report.index < known.index) report = { ...report, slots: known.slots, index: known.index };
     this.#report = report;
     this.reportedMs = this.#options.monotonicMs();
+    if (report.leader !== known.leader) this.#passedOver = [];
     const leader = leaderOf(report);
     const at = this.#shared?.at;
     if (leader && at && endpointText(endpointOf(leader, this.#options.isTls)) !== endpointText(at)) this.retire();
   }
 
+  /** Notes that the leader has answered. */
+  find(): void {
+    this.lostMs = undefined;
+    this.#passedOver = [];
+  }
+
+  /** Notes that no member has answered, or one that does not lead. The next connection goes to another. */
   lose(): void {
     this.lostMs ??= this.#options.monotonicMs();
+    const others = this.#passedOver.filter((address) => address !== this.#askedAt);
+    this.#passedOver = [...others, this.#askedAt].slice(-this.#report.members.length);
+    this.retire();
   }
 
   /** Opens a connection to the leader, else to any member. */
   async connect(): Promise<Opened> {
     const { name, leader, members } = this.#report;
     const rank = (at: Endpoint, id: number): number =>
-      endpointText(at) === this.#failedAt ? 2 : id === leader ? 0 : 1;
+      2 * this.#passedOver.indexOf(endpointText(at)) + Number(id !== leader);
     const candidates = members
       .map((member) => ({ id: member.id, at: endpointOf(member, this.#options.isTls) }))
       .sort((a, b) => rank(a.at, a.id) - rank(b.at, b.id));
@@ -97,13 +110,9 @@ export class ShardLink {
   async ask(words: readonly Word[]): Promise<{ readonly reply: RespValue; readonly at: Endpoint }> {
     const shared = this.#shared?.connection.closed === false ? this.#shared : await (this.#opening ??= this.#open());
     shared.asked++;
+    this.#askedAt = endpointText(shared.at);
     try {
-      const reply = await askNow(shared.connection, words);
-      this.#failedAt = '';
-      return { reply, at: shared.at };
-    } catch (thrown) {
-      this.#failedAt = endpointText(shared.at);
-      throw thrown;
+      return { reply: await askNow(shared.connection, words), at: shared.at };
     } finally {
       if (--shared.asked === 0 && shared.isRetired) shared.connection.close();
     }
