@@ -4,11 +4,14 @@
 //
 // What must hold:
 // - An item's time only rises, so a change wins over what it replaced, however the shards' clocks differ.
-// - A deleted item keeps its time, so that a shard that was down does not bring it back.
+// - A deleted item keeps its time, so that a shard that was down does not bring it back. Each kind keeps its newest
+//   deletions within DELETED_BYTES_MAX, so no flood of libraries makes the machine forget a deleted user.
+import { MiB } from '../base/limits.ts';
 
 export const STAMPS_SINCE = 6;
-/** Most items with a time. Beyond it, the items that were deleted first are forgotten. */
-const STAMPS_MAX = 50_000;
+export const DELETED_BYTES_MAX = 2 * MiB;
+/** Memory of a stamp without its name. */
+const STAMP_BYTES = 200;
 
 export const ITEM_KINDS = ['user', 'library', 'setting'] as const;
 export type ItemKind = (typeof ITEM_KINDS)[number];
@@ -23,18 +26,51 @@ export interface Stamp {
   readonly isTaken: boolean;
 }
 
+/** Stamps of one kind by name, in the order of their last change. */
+class KindStamps {
+  readonly live = new Map<string, Stamp>();
+  readonly deleted = new Map<string, Stamp>();
+  #deletedBytes = 0;
+
+  put(stamp: Stamp): void {
+    this.live.delete(stamp.name);
+    this.#forget(stamp.name);
+    // Copies the name: a slice would keep a library's whole source in memory.
+    const name = Buffer.from(stamp.name, 'latin1').toString('latin1');
+    (stamp.isDeleted ? this.deleted : this.live).set(name, { ...stamp, name });
+    if (stamp.isDeleted) this.#deletedBytes += STAMP_BYTES + name.length;
+    for (const oldest of this.deleted.keys()) {
+      if (this.#deletedBytes <= DELETED_BYTES_MAX || this.deleted.size === 1) break;
+      this.#forget(oldest);
+    }
+  }
+
+  #forget(name: string): void {
+    if (this.deleted.delete(name)) this.#deletedBytes -= STAMP_BYTES + name.length;
+  }
+}
+
+const noStamps = (): Record<ItemKind, KindStamps> => ({
+  user: new KindStamps(),
+  library: new KindStamps(),
+  setting: new KindStamps(),
+});
+
 export class Stamps implements Iterable<Stamp> {
-  /** Stamps by kind and name, in the order of their last change. */
-  #stamps = new Map<string, Stamp>();
+  #kinds = noStamps();
   /** Number that rises with each change on this node. Apply does not depend on it. */
   changes = 0;
 
-  [Symbol.iterator](): Iterator<Stamp> {
-    return this.#stamps.values();
+  *[Symbol.iterator](): Iterator<Stamp> {
+    for (const kind of ITEM_KINDS) {
+      yield* this.#kinds[kind].live.values();
+      yield* this.#kinds[kind].deleted.values();
+    }
   }
 
   find(kind: ItemKind, name: string): Stamp | undefined {
-    return this.#stamps.get(`${kind} ${name}`);
+    const { live, deleted } = this.#kinds[kind];
+    return live.get(name) ?? deleted.get(name);
   }
 
   /** Notes a change by a client of this shard. */
@@ -50,24 +86,21 @@ export class Stamps implements Iterable<Stamp> {
   }
 
   put(stamp: Stamp): void {
-    const key = `${stamp.kind} ${stamp.name}`;
-    this.#stamps.delete(key);
-    this.#stamps.set(key, stamp);
+    this.#kinds[stamp.kind].put(stamp);
     this.changes++;
-    if (this.#stamps.size <= STAMPS_MAX) return;
-    for (const [oldest, { isDeleted }] of this.#stamps) if (isDeleted) return void this.#stamps.delete(oldest);
   }
 
   restore(stamps: readonly Stamp[]): void {
-    this.#stamps = new Map(stamps.map((stamp) => [`${stamp.kind} ${stamp.name}`, stamp]));
+    this.#kinds = noStamps();
     this.changes++;
+    for (const stamp of stamps) this.put(stamp);
   }
 
   /** For the digest. */
   get text(): string {
     let text = '';
-    for (const [key, { timeMs, isDeleted, isTaken }] of this.#stamps)
-      text += `stamp=${key},${timeMs},${isDeleted},${isTaken};`;
+    for (const { kind, name, timeMs, isDeleted, isTaken } of this)
+      text += `stamp=${kind},${name},${timeMs},${isDeleted},${isTaken};`;
     return text;
   }
 }

@@ -71,6 +71,8 @@ test('a backup under load restores both shards to one moment, with TLS and a pas
   expect(backup.exit.code, backup.output).toBe(0);
   const last = Number(await clients[1]!.askText('GET', KEYS[1]!));
   await old.stop();
+  // The file has been through an editor on Windows.
+  fs.writeFileSync(file, `\ufeff${fs.readFileSync(file, 'utf8')}`, 'utf16le');
 
   const restore = await runHoldfast([
     'shards',

@@ -148,7 +148,12 @@ function isMark(value: unknown): value is Mark {
 function readMarks(file: string): readonly Mark[] {
   let shards: unknown;
   try {
-    ({ shards } = Object(JSON.parse(fs.readFileSync(file, 'utf8'))) as Record<string, unknown>);
+    const bytes = fs.readFileSync(file);
+    // Windows programs may have saved the file with a byte-order mark, which the decoder drops.
+    const text = new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8').decode(
+      bytes,
+    );
+    ({ shards } = Object(JSON.parse(text)) as Record<string, unknown>);
   } catch (thrown) {
     throw new OperationalError('CONFIG', `${file} cannot be read: ${errorText(thrown)}`, { cause: thrown });
   }

@@ -5,6 +5,7 @@
 // What must hold: all shards order two versions of an item alike, by time and then by hash, so they end with the same.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { sha1Hex } from '../../base/sha.ts';
+import { DEFAULT_USER, type UserState } from '../../commands/acl/user.ts';
 import { itemNames, itemText } from '../../commands/common-items.ts';
 import { ITEM_KINDS, type ItemKind } from '../../commands/stamps.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
@@ -23,8 +24,10 @@ const RETRY_MS = 1000;
 const keyOf = ([kind, name]: Version): string => `${kind} ${name}`;
 const digestOf = (versions: readonly Version[]): string => sha1Hex(JSON.stringify(versions));
 
+/** A deletion of an unknown item does not count: shards would hand each other those that they have forgotten. */
 function isLater([, , timeMs, hash]: Version, own: Version | undefined): boolean {
-  return own === undefined || timeMs > own[2] || (timeMs === own[2] && hash > own[3]);
+  if (own === undefined) return hash !== '';
+  return timeMs > own[2] || (timeMs === own[2] && hash > own[3]);
 }
 
 export class CommonItems {
@@ -33,6 +36,8 @@ export class CommonItems {
   #list: { readonly of: string; readonly versions: readonly Version[]; readonly digest: string } | undefined;
   /** Digest of each shard's list that was last taken in whole. */
   readonly #taken = new Map<string, string>();
+  /** Hashes of users' rules, so that a change of one user does not write out all. */
+  readonly #hashes = new WeakMap<UserState, string>();
   #announced = '';
   #isTaking = false;
   #retryMs = 0;
@@ -63,8 +68,14 @@ export class CommonItems {
     const { machine } = engine;
     const timeMs = machine.stamps.find(kind, name)?.timeMs ?? Number(options.config.values['shard-slots'].length > 0);
     if (kind === 'library') return [kind, name, timeMs, machine.scripting.libraries.find(name)?.sha ?? ''];
-    const text = itemText(machine, kind, name);
-    return [kind, name, timeMs, text === undefined ? '' : sha1Hex(text)];
+    const rules = kind === 'user' && name !== DEFAULT_USER ? machine.users.find(name)?.state : undefined;
+    let hash = rules && this.#hashes.get(rules);
+    if (hash === undefined) {
+      const text = itemText(machine, kind, name);
+      hash = text === undefined ? '' : sha1Hex(text);
+      if (rules !== undefined) this.#hashes.set(rules, hash);
+    }
+    return [kind, name, timeMs, hash];
   }
 
   get #current(): { readonly versions: readonly Version[]; readonly digest: string } {

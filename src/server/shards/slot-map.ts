@@ -16,7 +16,7 @@ export class SlotMap {
   #claimed = '';
   #ranges = new Map<string, readonly SlotRange[]>();
 
-  /** Of two claims to one slot, the later in the list wins. */
+  /** Takes the shards' claims. If two name the same slot, the later in the list wins. */
   update(claims: readonly Claim[]): void {
     const claimed = claims.map(({ name, slots }) => `${name} ${slots.join()}`).join(';');
     if (claimed === this.#claimed) return;

@@ -1,6 +1,7 @@
 // One node's part in shards: its configuration, its metrics, and the times by which changes are ordered.
 import { expect, test } from 'vitest';
 import { ENTRY_HEADER_BYTES, EntryKind, writeEntryHeader } from '../../../src/base/entry.ts';
+import { DELETED_BYTES_MAX } from '../../../src/commands/stamps.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { putSettings, RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
@@ -70,6 +71,21 @@ test('users and settings that a new shard takes from its files get no time, so t
   expect([machine.users.setNames, machine.settings.maxmemory, [...machine.stamps]]).toEqual([['ann'], 1, []]);
   apply(machine, 1, RecordKind.setting, set);
   expect(machine.stamps.find('setting', 'maxmemory')?.timeMs).toBe(machine.timeMs);
+});
+
+test('deleted libraries take bounded memory, and never push out a deleted user', () => {
+  const { machine } = ManualNode.leader();
+  run(machine, 'ACL', 'SETUSER', 'ann');
+  run(machine, 'ACL', 'DELUSER', 'ann');
+  const names = Array.from({ length: 30 }, (_, i) => `l${i}`.padEnd(DELETED_BYTES_MAX / 10, 'x'));
+  for (const name of names) {
+    run(machine, 'FUNCTION', 'LOAD', `#!lua name=${name}\nredis.register_function('f', function() end)`);
+    run(machine, 'FUNCTION', 'DELETE', name);
+  }
+  run(machine, 'FUNCTION', 'DELETE', 'missing');
+  run(machine, 'ACL', 'DELUSER', 'missing');
+  const kept = ['ann', ...names.slice(-9)].map((name) => name.slice(0, 4));
+  expect([...machine.stamps].map(({ name }) => name.slice(0, 4))).toEqual(kept);
 });
 
 test('no client may log SHARDTAKE', () => {
