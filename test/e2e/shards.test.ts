@@ -75,15 +75,19 @@ describe('the map', () => {
     expect(whole.output).toMatch(/^s3 +5461 +10923-16383 +0 /m);
     await shards.shard(2).node(0).kill9();
     const node = shards.shard(1).node(0);
+    await until('the loss to be known', async () =>
+      /state:ok[^]*slots_fail:5461/.test(String(await node.ask('CLUSTER', 'INFO'))),
+    );
     expect((await mapAt(node)).slice(1)).toEqual(before.slice(1));
-    expect(await node.ask('CLUSTER', 'INFO')).toMatch(/state:ok[^]*slots_fail:\d{4}/);
     const { exit, output } = await runHoldfast(['shards', '--to', at]);
     expect([exit.code, output]).toEqual([1, expect.stringContaining('problem: shard s3 has no leader that answers')]);
   });
 
   test('follows a shard to a new address, although its seed is gone', async () => {
     const [seed, moving] = [shards.shard(1).node(0), shards.shard(2).node(0)];
-    await until('the addresses to be saved', () => fs.existsSync(`${moving.dir}/shards.json`));
+    await until('the addresses to be saved', () =>
+      fs.readFileSync(`${moving.dir}/shards.json`, 'utf8').includes('"s1"'),
+    );
     await Promise.all([seed.kill9(), moving.kill9()]);
     const port = await freePort();
     const moved = moving.start('--port', String(port));
