@@ -26,9 +26,11 @@ test('slots move there and back under a client, whose every write counts once', 
       isMoving = false;
     }
   })();
-  const once = (key: string): Promise<unknown> =>
-    // A busy machine may cause a failover: the id makes the client's own retries harmless.
-    client.call('HOLDFAST', 'ONCE', `${Date.now()}-${key}-${rounds}`, 'INCR', key);
+  // A busy machine may cause a failover: the id makes it harmless to send the write again.
+  const once = (key: string): Promise<unknown> => {
+    const id = `${Date.now()}-${key}-${rounds}`;
+    return until(`INCR ${key}`, () => client.call('HOLDFAST', 'ONCE', id, 'INCR', key));
+  };
   for (; isMoving; rounds++) await Promise.all(keys.map(once));
   expect((await moves).map(({ exit, output }) => [exit.code, output.trim().split('\n').at(-1)])).toEqual([
     [0, 'shard s2 has the slots 0-8191'],
@@ -56,11 +58,13 @@ test('a move waits for its receiver with open slots, and goes on under the next 
   });
 });
 
-test.each([
-  ['--slots 1', 'needs --slots and --into'],
-  ['--slots 1-x --into s2', '--slots 1-x: expected numbers'],
-  ['--slots 1 --into s9', "no shard is named 's9'; the shards are s1, s2"],
-])('shards move %s is refused', async (options, text) => {
-  const { exit, output } = await move(...options.split(' ')); // at most 4: the options above
-  expect([exit.code === 0, output]).toEqual([false, expect.stringContaining(text)]);
+test('a faulty command line is refused', async () => {
+  for (const [options, text] of [
+    ['--slots 1', 'needs --slots and --into'],
+    ['--slots 1-x --into s2', '--slots 1-x: expected numbers'],
+    ['--slots 1 --into s9', "no shard is named 's9'; the shards are s1, s2"],
+  ] as const) {
+    const { exit, output } = await move(...options.split(' ')); // at most 4: the options above
+    expect([exit.code === 0, output]).toEqual([false, expect.stringContaining(text)]);
+  }
 });

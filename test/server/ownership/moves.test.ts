@@ -1,10 +1,13 @@
 // Moves of slots between shards, step by step. test/simulation/shards has the crashes.
 import { describe, expect, test } from 'vitest';
+import { Prng } from '../../../src/base/prng.ts';
 import { RECORD_HEADER_BYTES, describeRecord } from '../../../src/base/record-envelope.ts';
+import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
 import { slotOfName } from '../../../src/commands/slots.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
+import { WRITES } from '../../snapshots/any-command.ts';
 import { ManualShards, reloaded, replies } from './manual-shards.ts';
 
 const SLOT = slotOfName('b');
@@ -55,6 +58,31 @@ test('changes during the copy arrive, and the keys of a slot show on one shard a
   expect(['KEYS *', 'RANDOMKEY', 'SCAN 0'].map((read) => shards.ask('to', read))).toEqual([[], null, ['0', []]]);
   shards.runToEnd();
   expect(shards.ask('to', 'MGET {b}changed {b}deleted {b}kept {b}new')).toEqual(['2', null, '1', '3']);
+});
+
+test('the receiver ends with the data of the giver, whatever is written between the steps', () => {
+  const seed = Math.floor(Math.random() * 2 ** 32);
+  const random = new Prng(seed);
+  const shards = new ManualShards({ from: '0-16383', to: '' });
+  const { machine, server } = shards.node('from');
+  const makes = Object.entries(WRITES).filter(([name]) => !/^(holdfast|acl|debug|flush|b[lrz]|xreadgroup)/.test(name));
+  const write = (count: number): void => {
+    for (let i = 0; i < count && machine.ownership.giving?.isClosed !== true; i++)
+      shards.ask('from', random.pick(makes)[1]({ random, timeMs: machine.timeMs, appliedIndex: machine.appliedIndex }));
+  };
+  write(500);
+  server.slotKeeper!.giver.stepSize = { bytes: 2 ** 30, keys: 20, looks: 1 };
+  shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
+  shards.runUntil(() => {
+    if (shards.sent[0]?.words[1] === 'RECEIVE') write(10);
+    return shards.sent[0]?.words[2] === 'OPEN';
+  });
+  const [sent, received] = Array.from(shards.nodes.values(), ({ machine: { keyspace } }) => {
+    const [db, digest] = [keyspace.database(0), new DatasetDigest(keyspace)];
+    const keys = Array.from({ length: db.size }, (_, position) => db.at(position));
+    return keys.map((key) => `${keyspace.keyText(key)} ${keyspace.expiryMs(key)} ${digest.value(key)}`).sort();
+  });
+  expect(received, `seed ${seed}`).toEqual(sent);
 });
 
 test('a snapshot at any step has the same state', () => {

@@ -99,7 +99,7 @@ describe('the gate', () => {
     client.send('MULTI', 'SET b 1', 'SET c 1', 'EXEC', 'MULTI', 'SET a 1', 'EXEC', 'EXISTS b');
     expect(replies(client)).toEqual([
       ...['OK', 'QUEUED', 'QUEUED', `-${CROSS_SLOT}`],
-      ...['OK', MOVED_A, expect.stringMatching(/^-EXECABORT/), 0],
+      ...['OK', MOVED_A, expect.stringMatching(/^-EXECABORT/) as unknown, 0],
     ]);
   });
 
