@@ -20,8 +20,16 @@ const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
  * Entries live longer with peers, so there is more to collect: this trades a few tens of MiB for some percent of CPU.
  */
 const V8_FLAGS_AMONG_PEERS = ['--heap-growing-percent=500'];
-/** Flags for a member with the log only: a small young generation frees the buffers of passing entries early. */
-const V8_FLAGS_LOG_ONLY = ['--semi-space-growth-factor=1', '--heap-growing-percent=30'];
+/**
+ * Flags for a member with the log only. A small heap frees the buffers of passing entries early. Doing without the
+ * optimizing compiler saves 12 MiB, for a third more of the little CPU time that such a member takes.
+ */
+const V8_FLAGS_LOG_ONLY = [
+  '--semi-space-growth-factor=1',
+  '--heap-growing-percent=30',
+  '--optimize-for-size',
+  '--no-opt',
+];
 
 /** Returns which snapshotters may follow the log: any, one on this machine, or none. */
 function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {

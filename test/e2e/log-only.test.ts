@@ -111,6 +111,21 @@ test('it keeps the entries that only it has beside a lost leader, passes them on
   expect(fs.readdirSync(log.dir).filter((name) => ['objects', 'fetched'].includes(name))).toEqual([]);
 });
 
+test('behind the compaction of the others it begins anew, and acknowledges again', async () => {
+  const { cluster, leader, follower, log } = await start({ ownStores: true, directives: KEEP_NOTHING });
+  await log.kill9();
+  await write(leader, 'key');
+  await leader.ask('SAVE');
+  for (const node of [leader, follower]) await node.running.says(/the log was compacted up to a published snapshot/);
+  await log.start().says(/this log begins anew after its snapshot/);
+  await follower.kill9();
+  const set = (): Promise<unknown> => until('a write', async () => (await cluster.leader()).ask('SET', 'k', 'v'));
+  await set();
+  await log.kill9();
+  log.start();
+  await set();
+});
+
 test('a member changes its kind only by rejoining, and never so that one copy is left', async () => {
   const { cluster, leader, follower, log } = await start();
   await write(leader, 'key');

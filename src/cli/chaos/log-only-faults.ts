@@ -16,10 +16,11 @@ export async function leaveLogAhead(nodes: ChaosNodes, leader: number): Promise<
   }
   await pause(BEHIND_MS);
   await nodes.stop(leader, 'SIGKILL');
-  nodes.network.heal();
   try {
     await until('a member with data to take over', async () => ((await nodes.leader()) ?? leader) !== leader);
   } finally {
+    // A connection that heals earlier would still deliver what the leader had sent.
+    nodes.network.heal();
     nodes.start(leader);
   }
 }

@@ -45,11 +45,8 @@ async function change(nodes: ChaosNodes, node: number, isMember: boolean): Promi
   const force = nodes.serving.length < nodes.members.length ? ['FORCE'] : [];
   await until(`${name} ${isMember ? 'to be added' : 'to be removed'}`, async () => {
     if ((await known(nodes)).members.some((member) => member.name === name) === isMember) return true;
-    await nodes.askLeader(
-      ...(isMember
-        ? ['HOLDFAST', 'ADDNODE', name, nodes.addresses[node]!]
-        : ['HOLDFAST', 'REMOVENODE', name, ...force]),
-    );
+    if (isMember) await nodes.askLeader('HOLDFAST', 'ADDNODE', name, nodes.addresses[node]!);
+    else await nodes.askLeader('HOLDFAST', 'REMOVENODE', name, ...force); // at most 1: FORCE
     return false;
   });
 }

@@ -212,7 +212,7 @@ export function startNode(
     stdio: ['ignore', output, output, 'ipc'],
     env: {
       ...env,
-      GLIBC_TUNABLES: [env['GLIBC_TUNABLES'], HUGE_PAGES].filter(Boolean).join(':'),
+      GLIBC_TUNABLES: [env['GLIBC_TUNABLES'], plan.hasData && HUGE_PAGES].filter(Boolean).join(':'),
       [PARENT_VARIABLE]: JSON.stringify(upbringing),
     },
     // Ctrl-C reaches the whole process group. In a group of its own, each node gets the signal only once, from this
