@@ -88,7 +88,7 @@ test(
   { timeout: TIMEOUT_MS },
   async () => {
     // In a long run the backlog lasts for the kills, and not for a cut.
-    const options = { directives: [...DEBUG, '--follow-backlog-bytes', '4mb'], ownStores: SECONDS > 0 };
+    const options = { directives: [...DEBUG, '--follow-backlog-bytes', '2mb'], ownStores: SECONDS > 0 };
     const [east, west] = await Promise.all([startCluster(options), startCluster(options)]);
     const way = new Way();
     const addresses = await Promise.all(east.nodes.map((node) => way.to(node)));
