@@ -32,7 +32,7 @@ beforeAll(async () => {
     ownStores: true,
     // A busy machine must not cause an election while the libraries run.
     directives: ['--io-threads', '2', '--election-timeout-ms', '1000', '--uncertain-after-ms', '60000'],
-    nodeDirectives: (_place, port) => ['--memcached-port', String(cachePort({ port }))],
+    nodeDirectives: (_place, port) => ['--memcached-port', String(cachePort({ port })), '--log-keep-bytes', '0'],
   });
   await cluster.initAndStart();
   await (await cluster.leader()).ask('ACL', 'SETUSER', 'app', 'on', '>secret', '~app:*', '+@read', '+@write');
@@ -75,11 +75,16 @@ test('flags and cas come back from a snapshot after all nodes were killed', asyn
   const item = before.slice(before.indexOf('VA '));
   expect(item).toMatch(/^VA 2 f77 c\d+ Z X\r\nhi\r\n$/);
   const leader = await cluster.leader();
+  const index = await leader.appliedIndex();
+  // The log is cut by whole segments of 16 MiB.
+  for (let i = 0; i < 18; i++) expect(await ask(leader, 'ms filler 1000000', 'x'.repeat(1_000_000))).toBe('HD\r\n');
   await until('a snapshot', async () => (await leader.ask('SAVE').catch(() => undefined)) === 'OK');
+  await until('a log without the item', async () => Number((await leader.info()).get('raft_log_first_index')) > index);
   await Promise.all(cluster.nodes.map((node) => node.kill9()));
   for (const node of cluster.nodes) node.start();
   await cluster.waitReady();
   for (const node of cluster.nodes) expect(await ask(node, 'mg kept v f c')).toBe(item);
+  expect(leader.output).toContain('loading a snapshot');
 });
 
 test('the version of auto discovery rises when a member is removed', async () => {

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { promisify } from 'node:util';
 import Memcached from 'memcached-elasticache';
-import { assert, host, id, note, port, program, until } from '../lib.mjs';
+import { assert, host, id, note, port, program, sleep, until } from '../lib.mjs';
 await program('memcached-elasticache', async () => {
   // The client takes a node out of its ring after the first failure.
   const client = new Memcached(`${host}:${port}`, { remove: true, failures: 0, retries: 0, timeout: 60_000 });
@@ -13,9 +13,11 @@ await program('memcached-elasticache', async () => {
   const keys = Array.from({ length: 30 }, (_, i) => `${id}:${i}`);
   for (const key of keys) await call('set', key, key, 600);
   process.kill(Number(process.env.PID), 'SIGKILL');
+  // The client may never answer a call whose connection closes under it.
+  const attempt = (...args) => Promise.race([call(...args).catch(note), sleep(5000)]);
   for (const key of keys) {
-    await until(() => call('append', key, '!').catch(note), `a write of ${key}`);
-    await until(async () => (await call('get', key).catch(note))?.startsWith(`${key}!`), `a read of ${key}`);
+    await until(() => attempt('append', key, '!'), `a write of ${key}`);
+    await until(async () => (await attempt('get', key))?.startsWith(`${key}!`), `a read of ${key}`);
   }
   return 'three nodes found, one killed';
 });

@@ -5,6 +5,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { LINE_BYTES_MAX, RETRIEVAL_BYTES_MAX } from '../../../src/server/memcached/text-protocol.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
+import { pair } from '../follow/regions.ts';
 import { ManualNode, sentBy } from '../manual-node.ts';
 import { bytesOf, CacheNode, Client, MEMCACHED_PORT, WITH_PORT } from './cache-node.ts';
 import { numbers, packet, responses } from './packets.ts';
@@ -108,6 +109,16 @@ test('flags, cas and marks are in the digest and come back from a snapshot', () 
     expect(restored(snapshotOf(node.machine)).digest()).toEqual(node.machine.digest());
   }
   expect(digests.size).toBe(4);
+});
+
+test('a following cluster serves items with their flags, and refuses writes', async () => {
+  const { regions, a, b } = await pair(...WITH_PORT);
+  a.node.connect(MEMCACHED_PORT).sendBytes(bytesOf('set k 7 0 2\r\nhi\r\n'));
+  a.commit();
+  await regions.caughtUp(b, a);
+  expect(new Client(b.node, MEMCACHED_PORT).ask('get k', 'delete k')).toMatch(
+    /^VALUE k 7 2 \| hi \| END \| SERVER_ERROR READONLY /,
+  );
 });
 
 test('an item that grows by append keeps its flags, deadline and digest', () => {
