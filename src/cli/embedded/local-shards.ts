@@ -45,7 +45,8 @@ export function shardPlan(
   seedPort: number,
 ): ClusterPlan {
   const { dir, nodes, port, snapshots, directives } = all;
-  const seeds = Array.from({ length: shards * nodes }, (_, i) => `127.0.0.1:${seedPort + i}`);
+  const places = Array.from({ length: shards * nodes }, (_, i) => i).filter((i) => Math.floor(i / nodes) !== shard);
+  const seeds = places.map((i) => `127.0.0.1:${seedPort + i}`);
   const slots = shard < dealtTo ? slotRangesText([shareOfSlots(shard, dealtTo)]) : '';
   return {
     ...all,

@@ -3,6 +3,7 @@
 //
 // A shard's leader logs these for itself:
 //   HANDOVER SHARD name slots                      the group becomes a shard
+//   HANDOVER JOIN name slots                       the same; without keys, it doubts its slots until the others are asked
 //   HANDOVER BEGIN attempt slots driver
 //   HANDOVER CLOSE attempt
 //   HANDOVER END attempt outcome RETRY|STOP reason  outcome: the receiver's verdict, or "none"
@@ -61,7 +62,7 @@ export function strandedKeysFault({ keyspace }: Pick<CommandContext, 'keyspace'>
 type Step = (context: CommandContext) => string | void;
 
 function becomeShard(context: CommandContext): string | void {
-  const { args, ownership, onceIds } = context;
+  const { args, keyspace, ownership, onceIds } = context;
   const [name, slots] = [nameAt(args, 3), slotsAt(args, 4)];
   if (name === undefined || slots === undefined) return Errors.syntax;
   if (ownership.isSharded) return `ERR this cluster is shard ${ownership.name} already`;
@@ -69,7 +70,10 @@ function becomeShard(context: CommandContext): string | void {
   if (fault !== undefined) return fault;
   // Earlier ids name no slot, so they could not move with their keys.
   onceIds?.forgetBefore(Infinity);
-  ownership.becomeShard(name, slots);
+  // Keys are never given up for another shard's claim.
+  const asksFirst = args.is(2, 'JOIN') && !slots.isEmpty && keyspace.database(0).size === 0;
+  ownership.becomeShard(name, asksFirst ? SlotSet.NONE : slots);
+  if (asksFirst) return ownership.claim(slots);
 }
 
 function begin({ args, ownership }: CommandContext): string | void {
@@ -142,6 +146,7 @@ function open(context: CommandContext): string | void {
 
 const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new Map([
   ['SHARD', [5, becomeShard]],
+  ['JOIN', [5, becomeShard]],
   ['BEGIN', [6, begin]],
   ['CLOSE', [4, ({ args, ownership }) => ownership.close(args.integer(3))]],
   ['END', [7, end]],

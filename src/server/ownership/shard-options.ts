@@ -18,5 +18,7 @@ export interface ShardOptions {
   readonly name: string;
   /** Slots that the shard takes if its log has no slot state yet. */
   readonly firstSlots: SlotSet;
+  /** True if it has addresses of other shards, which it then asks before it opens its first slots. */
+  readonly hasSeeds?: boolean;
   readonly link: ShardLink;
 }

@@ -73,9 +73,9 @@ export class SlotKeeper {
   }
 
   *#becomeShard(): Job {
-    const { name, firstSlots } = this.#shard;
+    const { name, firstSlots, hasSeeds = false } = this.#shard;
     const reason = strandedKeysFault(this.#server.engine.machine, firstSlots)?.replace(/^ERR /, '');
-    if (reason === undefined) return yield* this.#outward.log('SHARD', name, firstSlots.text);
+    if (reason === undefined) return yield* this.#outward.log(hasSeeds ? 'JOIN' : 'SHARD', name, firstSlots.text);
     if (this.#isNews(reason))
       this.#server.log.error({ shard: name, reason }, 'this cluster cannot become a shard, and serves no keys');
     yield this.#outward.sleep(REST_MS);
@@ -85,6 +85,7 @@ export class SlotKeeper {
     const { engine, log } = this.#server;
     const { ownership } = engine.machine;
     const startedMs = this.#server.monotonicMs();
+    const claimed = ownership.owned;
     while (ownership.doubt !== undefined && ownership.giving === undefined) {
       const reason = yield* askOthers(ownership, this.#outward);
       if (reason === undefined) continue;
@@ -92,6 +93,8 @@ export class SlotKeeper {
         log.warn({ reason }, 'slots stay closed until all other shards have answered');
       yield this.#outward.sleep(DOUBT_MS);
     }
+    const lost = claimed.without(ownership.owned);
+    if (!lost.isEmpty) log.warn({ slots: lost.text }, 'another shard has these slots, so this one gives them up');
     if (ownership.doubt === undefined) log.info({ slots: ownership.owned.text }, 'no other shard has these slots');
   }
 

@@ -18,6 +18,7 @@ export function shardOptionsOf({ options }: ServerHost, others: OtherShards): Sh
   return {
     name: others.name,
     firstSlots: SlotSet.of(options.config.values['shard-slots']),
+    hasSeeds: options.config.values['shard-seeds'].length > 0,
     link: {
       names: () => others.names(),
       ask: (shard, words, done) =>

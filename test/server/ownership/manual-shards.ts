@@ -33,14 +33,14 @@ export class ManualShards {
   readonly nodes = new Map<string, ManualNode>();
   readonly sent: Sent[] = [];
 
-  /** `slots`: the first slots of each shard, by its name. */
-  constructor(slots: Readonly<Record<string, string>>) {
+  /** `slots`: the first slots of each shard, by its name. `seeded`: the shards that ask before they open these. */
+  constructor(slots: Readonly<Record<string, string>>, seeded: readonly string[] = []) {
     for (const [name, text] of Object.entries(slots)) {
       const link = {
         names: () => Object.keys(slots).filter((other) => other !== name),
         ask: (to: string, words: readonly Word[], done: Sent['done']) => void this.sent.push({ to, words, done }),
       };
-      ManualNode.shard = { name, firstSlots: SlotSet.ofText(text), link };
+      ManualNode.shard = { name, firstSlots: SlotSet.ofText(text), hasSeeds: seeded.includes(name), link };
       const node = ManualNode.leader('--enable-debug-command', 'yes');
       ManualNode.shard = undefined;
       node.server.slots.redirect = (slot) => `MOVED ${slot} ${node.machine.ownership.givenTo(slot) ?? '?'}`;

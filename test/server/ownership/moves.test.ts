@@ -361,3 +361,19 @@ describe('a restored shard', () => {
     expect(ownerships(shards)).toEqual(KEPT);
   });
 });
+
+test.each([
+  [['a'], ['0-99', '100-299']],
+  [
+    ['a', 'b'],
+    ['0-199', '200-299'],
+  ],
+])('a slot that two new shards name opens in one, if %j have seeds', (seeded, expected) => {
+  const shards = new ManualShards({ a: '0-199', b: '100-299' }, seeded);
+  const [a, b] = [shards.node('a').machine.ownership, shards.node('b').machine.ownership];
+  shards.runUntil(() => {
+    expect(a.open.common(b.open).text).toBe('');
+    return a.doubt === undefined && b.doubt === undefined;
+  });
+  expect([a.open.text, b.open.text]).toEqual(expected);
+});
