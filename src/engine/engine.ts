@@ -100,6 +100,8 @@ export class Engine implements ApplyHost {
   role: RaftRole = 'follower';
   leader = 0;
   term = 0;
+  /** Number of snapshots that have replaced the machine's state. */
+  takeovers = 0;
   /** Reason why the log can't be written. While set, no write is taken. */
   logFailure: LogFailure | undefined;
   readonly #refused = new RefusedCommands();
@@ -575,6 +577,7 @@ export class Engine implements ApplyHost {
     const machine = this.#snapshotInstall.installed(accepted);
     if (machine === undefined) return;
     this.machine.adopt(machine);
+    this.takeovers++;
     this.#noteShown();
     this.logClock.observe(machine.timeMs);
     for (const forward of this.#forwards.takeLate(Infinity)) this.sink.fail(forward.waiters, Errors.uncertain);

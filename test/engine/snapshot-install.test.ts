@@ -130,6 +130,19 @@ describe('a follower that is too far behind', () => {
     expect(client.take()).toBe('$7\r\nvalue:3\r\n');
   });
 
+  test('never shows a read the write that its connection sent after it', () => {
+    const { node, machine } = behind();
+    const client = node.connect();
+    client.send('SET mine 1', 'GET key:3', 'SET key:3 value:3');
+    const asked = node.outbox.find((message) => message.type === 'read-index');
+    if (asked?.type !== 'read-index') throw new Error('no read index');
+    node.tell({ type: 'read-state', id: asked.id, index: node.machine.appliedIndex, timeMs: machine.timeMs });
+    node.clock.pass(20);
+    node.restores[0]!.done(machine);
+    node.install(machine.appliedIndex);
+    expect(client.take()).toMatch(/^-UNCERTAIN [^\n]*\n-CLUSTERDOWN this node has skipped [^\n]*\n-UNCERTAIN /);
+  });
+
   test('reports what cannot be restored, and one at a time', () => {
     const { node, machine } = behind();
     node.tell({ type: 'restore', snapshot: { index: machine.appliedIndex + 5, term: 1, reference } });

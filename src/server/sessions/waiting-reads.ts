@@ -2,6 +2,7 @@
 // deletion of expired keys. While the log index of one is unknown (`unresolved`), the connection sends no write, so no
 // later write is applied before an earlier read.
 import type { ReadConsistency } from '../../commands/api.ts';
+import { Errors } from '../../commands/errors.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { ReadTicket } from '../../engine/reads.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -93,6 +94,7 @@ export class WaitingReads {
     const { protocol } = host;
     const order = this.#order;
     const after = order.sent;
+    const { takeovers } = host.engine;
     const judged = typeof waiting === 'number';
     let deleting = false;
     let failure: string | undefined;
@@ -114,7 +116,9 @@ export class WaitingReads {
     if (judged) waitForDeletion();
     const run = (): boolean => {
       if (deleting) return false;
-      const error = failure ?? (judged ? undefined : waiting.error);
+      // A snapshot may contain the later writes, and the state before them is gone.
+      const isOvertaken = order.sent > after && host.engine.takeovers !== takeovers;
+      const error = isOvertaken ? Errors.skipped : (failure ?? (judged ? undefined : waiting.error));
       if (error !== undefined) {
         giveUp(error);
         return true;
