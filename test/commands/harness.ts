@@ -7,6 +7,7 @@ import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import { Users } from '../../src/commands/acl/users.ts';
 import { allCommands, valueTypes } from '../../src/commands/all.ts';
 import { CommandContext } from '../../src/commands/context.ts';
+import { Following } from '../../src/commands/following/following.ts';
 import { Scripting } from '../../src/commands/scripting.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
@@ -58,6 +59,7 @@ export class Harness {
     this.context.machineVersion = MACHINE_VERSION;
     this.context.scripting = new Scripting(this.table);
     this.context.users = new Users();
+    this.context.following = new Following({ timeMs: 0, place: { index: 0, record: 0 } });
   }
 
   /**
