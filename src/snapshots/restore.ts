@@ -438,7 +438,7 @@ export function beginNewCluster(machine: Machine): void {
       'at that moment the cluster had only a part of a copy of its primary: choose an earlier or a later one',
     );
   // A follower lacks the ids of HOLDFAST ONCE that have run in its primary.
-  if (role.kind === 'follower') machine.once.ids.refuseUpTo(machine.timeMs);
+  if (role.kind === 'follower') machine.once.ids.refuseBefore(machine.timeMs + 1);
   machine.following.restore(undefined);
   machine.configuration = undefined;
   machine.publishing.restore(undefined);

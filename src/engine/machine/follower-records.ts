@@ -33,5 +33,5 @@ export function followerRefusal(context: CommandContext, following: Following, s
 export function afterRoleChange({ following, once, timeMs, waiters }: State, sink: WaitingSink): void {
   // A waiting client would take what a step adds.
   if (following.writeRefusal !== undefined) waiters.endAll(sink, Errors.waitDemoted);
-  else once.ids.refuseUpTo(timeMs);
+  else once.ids.refuseBefore(timeMs + 1);
 }

@@ -187,11 +187,6 @@ export class OnceIds implements MovingIds {
     this.bytes += HEAD_BYTES + length + INDEX_BYTES;
   }
 
-  /** Has ids up to this time refused, since they may have run in another cluster. */
-  refuseUpTo(timeMs: number): void {
-    this.forgottenBeforeMs = Math.max(this.forgottenBeforeMs, timeMs + 1);
-  }
-
   /** Forgets the spans that end at or before `timeMs`. */
   forgetBefore(timeMs: number): void {
     if (this.count === 0 || (this.#oldest + 1) * SPAN_MS > timeMs) return;
@@ -209,6 +204,7 @@ export class OnceIds implements MovingIds {
     }
   }
 
+  /** Has earlier ids refused, since they may have run in another cluster. */
   refuseBefore(timeMs: number): void {
     this.forgottenBeforeMs = Math.max(this.forgottenBeforeMs, timeMs);
   }

@@ -2,7 +2,7 @@
 import { ADDRESSES_MAX, type FollowReport, isAddress, type OtherCluster } from '../../commands/following/state.ts';
 import { tlsPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
-import { LOOPBACK } from '../shards/report.ts';
+import { hostSeenAt } from '../shards/report.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'options'>;
 
@@ -12,7 +12,7 @@ export function ownCluster({ group, options }: Host, localHost: string, isTls: b
     .status()
     .members.filter(({ hasData }) => hasData)
     .map(({ host, clientPort }) => {
-      const reached = LOOPBACK.test(host) && !LOOPBACK.test(localHost) ? localHost : host;
+      const reached = hostSeenAt(host, localHost);
       const port = isTls ? tlsPortOf(options.config.values, clientPort) : clientPort;
       return `${reached.includes(':') ? `[${reached}]` : reached}:${port}`;
     });

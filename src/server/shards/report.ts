@@ -37,7 +37,7 @@ export interface ShardReport {
   readonly usedBytes: number;
 }
 
-export const LOOPBACK = /^(127\.|::1$|localhost$)/;
+const LOOPBACK = /^(127\.|::1$|localhost$)/;
 
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 const isText = (value: unknown): value is string => typeof value === 'string';
