@@ -4,7 +4,7 @@ import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import type { TestNode } from './lib/node-process.ts';
-import { FIRST_VERSION_COMMIT, olderBuild } from './lib/older-build.ts';
+import { FIRST_VERSION_COMMIT, olderBuild, PREVIOUS_VERSION_COMMIT } from './lib/older-build.ts';
 import { until } from './lib/until.ts';
 
 const digestOf = async (node: TestNode): Promise<unknown> =>
@@ -13,10 +13,13 @@ const digestOf = async (node: TestNode): Promise<unknown> =>
     return client.ask('DEBUG', 'DIGEST');
   });
 
-test('a rolling upgrade under load loses nothing, and the log goes to the new machine version at its end', async (context) => {
-  const older = olderBuild(FIRST_VERSION_COMMIT);
+test.for([
+  { commit: FIRST_VERSION_COMMIT, version: '1' },
+  { commit: PREVIOUS_VERSION_COMMIT, version: '6' },
+])('a rolling upgrade from $commit under load loses nothing, and raises the machine version', async (from, context) => {
+  const older = olderBuild(from.commit);
   if (older === undefined)
-    context.skip(`the git history has no ${FIRST_VERSION_COMMIT}: there is no older build to upgrade from`);
+    context.skip(`the git history has no ${from.commit}: there is no older build to upgrade from`);
   const cluster = await startCluster({ cold: true, directives: ['--enable-debug-command', 'local'] });
   for (const node of cluster.nodes) node.main = older;
   await cluster.initAndStart();
@@ -33,7 +36,10 @@ test('a rolling upgrade under load loses nothing, and the log goes to the new ma
     const behind = order.slice(done + 1);
     if (behind.length > 0) {
       const info = await node.info();
-      expect([info.get('machine_version'), info.get('machine_version_max')]).toEqual(['1', String(MACHINE_VERSION)]);
+      expect([info.get('machine_version'), info.get('machine_version_max')]).toEqual([
+        from.version,
+        String(MACHINE_VERSION),
+      ]);
       for (const { name } of behind) expect(info.get('machine_version_waits_for')?.split(',')).toContain(name);
     }
     await load.more(300);

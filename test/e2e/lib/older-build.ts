@@ -12,6 +12,9 @@ const root = fileURLToPath(new URL('../../..', import.meta.url));
 /** The last commit that runs only machine version 1. */
 export const FIRST_VERSION_COMMIT = 'f45cf4e8';
 
+/** The last commit of the machine version before this build's. */
+export const PREVIOUS_VERSION_COMMIT = '44ac36f4';
+
 /**
  * Returns the main module of that commit's build, or undefined if the history lacks the commit (a shallow clone, a
  * source archive).
