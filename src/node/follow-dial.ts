@@ -1,7 +1,7 @@
 // Connects a node to the cluster that it follows, or that follows it.
-import { OperationalError } from '../base/errors.ts';
+import { errorText, OperationalError } from '../base/errors.ts';
 import type { Config } from '../server/config/config.ts';
-import type { Dial } from '../server/follow/remote.ts';
+import type { Dial } from '../server/follow/dial.ts';
 import type { NodeTls } from './node-tls.ts';
 import { parseAddress, RespClient } from './resp-client.ts';
 
@@ -10,14 +10,14 @@ const CONNECT_MS_MAX = 3000;
 const SILENCE_MS_MAX = 15_000;
 
 export function followDial(config: Config, tls: NodeTls | undefined): Dial {
-  return async (address, isTls) => {
+  return (address, isTls) => {
     if (isTls && tls === undefined)
       throw new OperationalError(
         'CONFIG',
         `this node needs TLS itself to reach ${address} by TLS (directive tls-port)`,
       );
     const { 'follow-user': user, 'follow-password': password } = config.values;
-    const client = await RespClient.connect(
+    const connecting = RespClient.connect(
       {
         ...parseAddress(address, password),
         user: user === '' ? undefined : user,
@@ -26,16 +26,31 @@ export function followDial(config: Config, tls: NodeTls | undefined): Dial {
       },
       CONNECT_MS_MAX,
     );
-    client.limitSilence(SILENCE_MS_MAX);
+    let localHost = '';
+    const connected = connecting.then((client) => {
+      client.limitSilence(SILENCE_MS_MAX);
+      localHost = client.localHost;
+      return client;
+    });
+    // A failure to connect is the answer to each question, and needs no other handling.
+    const close = (): void => void connected.then((client) => client.close()).catch(() => undefined);
+    connected.catch(() => undefined);
     return {
       address,
-      localHost: client.localHost,
-      ask: (words) => {
-        const reply = client.send(words);
-        client.flush();
-        return reply;
+      get localHost() {
+        return localHost;
       },
-      close: () => client.close(),
+      ask: (words, done) => {
+        const asked = connected.then((client) => {
+          const reply = client.send(words);
+          client.flush();
+          return reply;
+        });
+        void asked.then(done, (thrown: unknown) =>
+          done(thrown instanceof OperationalError ? thrown : new OperationalError('PEER', errorText(thrown))),
+        );
+      },
+      close,
     };
   };
 }

@@ -33,7 +33,7 @@ import type { OlderSource } from './changes/older-changes.ts';
 import type { ChangeRecorder } from './changes/recorder.ts';
 import type { Config } from './config/config.ts';
 import type { Expiry } from './expiry.ts';
-import type { Dial } from './follow/remote.ts';
+import type { Dial } from './follow/dial.ts';
 import type { ProcessFacts, TlsFacts } from './info/process-facts.ts';
 import type { CommandStat, Stats } from './info/stats.ts';
 import type { Usage } from './info/usage.ts';

@@ -72,6 +72,9 @@ const SYNCHRONOUS = new Set([
   'log/raft',
 ]);
 
+/** Folders whose jobs are generators (server/links/jobs.ts). */
+const JOBS = ['server/follow', 'server/links', 'server/ownership'];
+
 /** Returns the folder of the tables above that `file` (a path under src) follows. */
 function folderOf(file: string): string {
   for (let folder = path.dirname(file); folder !== '.'; folder = path.dirname(folder))
@@ -158,6 +161,7 @@ function inexactUse(node: ts.Node): string | undefined {
 
 function promiseUse(node: ts.Node): string | undefined {
   if (node.kind === ts.SyntaxKind.AsyncKeyword || ts.isAwaitExpression(node)) return 'async';
+  if (ts.isPropertyAccessExpression(node) && ['then', 'catch'].includes(node.name.text)) return node.name.text;
   return ts.isIdentifier(node) && node.text === 'Promise' ? 'Promise' : undefined;
 }
 
@@ -256,6 +260,12 @@ describe('the import table', () => {
     expect(check((folder) => SYNCHRONOUS.has(folder), promiseUse)).toEqual([]);
   });
 
+  test('jobs between clusters have no promises, so that the simulation decides when each goes on', () => {
+    const jobs = all.filter(({ file }) => JOBS.some((folder) => isWithin(file, folder)));
+    expect(JOBS.filter((folder) => !jobs.some(({ file }) => isWithin(file, folder)))).toEqual([]);
+    expect(jobs.flatMap(({ file, text }) => findings(text, promiseUse).map((what) => `${file}: ${what}`))).toEqual([]);
+  });
+
   test('replicated code computes the same on every node: sines and the like are in base/trigonometry.ts', () => {
     expect(check((folder) => SYNCHRONOUS.has(folder), inexactUse)).toEqual([]);
   });
@@ -272,6 +282,7 @@ describe('the import table', () => {
       'Math.log2',
     ]);
     expect(findings('async function f() { await g(); }', promiseUse).length).toBeGreaterThan(0);
+    expect(findings('g().then(h).catch(i);', promiseUse)).toEqual(['catch', 'then']);
     expect(findings('let a: any; export * from "x"; export default 1; enum A {}', styleFault)).toHaveLength(4);
     expect(
       circles(

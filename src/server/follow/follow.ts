@@ -3,7 +3,7 @@
 //
 // What must hold: after its start, a node of a primary takes no write until it has asked the followers whether one of
 // them has taken over, or has tried for ASK_MS_MAX.
-import { errorText, OperationalError } from '../../base/errors.ts';
+import { OperationalError } from '../../base/errors.ts';
 import type { FollowApi, FollowWish, PulledPage, PullRequest } from '../../commands/following/api.ts';
 import { clusterWords } from '../../commands/following/commands.ts';
 import { problemText } from '../../commands/following/following.ts';
@@ -16,12 +16,13 @@ import {
 } from '../../commands/following/state.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { ServerHost } from '../host.ts';
+import { failureOf, firstOf, type Job, LeaderJobs, sleep, Task } from '../links/jobs.ts';
 import { submitStep } from '../links/steps.ts';
 import { addressOf } from '../shards/connection.ts';
-import { LeaderTask, Turn } from './leader-task.ts';
+import type { Remote } from './dial.ts';
 import { followPrimary } from './link.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
-import { type Remote, reportOf, tell } from './remote.ts';
+import { reportOf, tell, withAnyNode, withNode } from './remote.ts';
 import { FollowSource } from './source.ts';
 
 type Host = Pick<
@@ -31,11 +32,14 @@ type Host = Pick<
 
 const ASK_MS_MAX = 2000;
 const FENCE_RETRY_MS = 100;
+/** Pauses between the attempts of a leader's job. */
+const RETRY_MS_MIN = 50;
+const RETRY_MS_MAX = 1000;
 
 export class Follow implements FollowApi {
   readonly #server: Host;
   readonly source: FollowSource;
-  readonly #tasks: readonly LeaderTask[];
+  readonly #jobs: readonly LeaderJobs[];
   #attempts = 0;
   /** Progress of the question to the followers after the start. */
   #asking: 'not-yet' | 'now' | 'over' = 'not-yet';
@@ -46,10 +50,17 @@ export class Follow implements FollowApi {
   constructor(server: Host) {
     this.#server = server;
     this.source = new FollowSource(server);
-    const failed = (problem: string): void => this.#noteProblem(problem);
-    this.#tasks = [
-      new LeaderTask(server, { subject: () => this.#followed?.id, run: (turn) => this.#followPrimary(turn), failed }),
-      new LeaderTask(server, { subject: () => this.#state.fencing?.epoch, run: (turn) => this.#fence(turn), failed }),
+    const repeated = (subject: () => unknown, attempt: () => Job): LeaderJobs =>
+      new LeaderJobs(server, { subject, next: () => (subject() === undefined ? undefined : this.#repeat(attempt)) });
+    this.#jobs = [
+      repeated(
+        () => this.#followed?.id,
+        () => this.#followPrimary(),
+      ),
+      repeated(
+        () => this.#state.fencing?.epoch,
+        () => this.#fence(),
+      ),
     ];
   }
 
@@ -72,7 +83,7 @@ export class Follow implements FollowApi {
       this.#server.log.info({ role: role.kind, ...primary }, 'role of this cluster towards others');
       this.#toldRole = role.kind;
     }
-    for (const task of this.#tasks) task.look();
+    for (const jobs of this.#jobs) jobs.look();
   }
 
   cron(nowMs: number): void {
@@ -82,34 +93,36 @@ export class Follow implements FollowApi {
 
   stop(): void {
     this.#isStopped = true;
-    for (const task of this.#tasks) task.stop();
+    for (const jobs of this.#jobs) jobs.stop();
   }
 
   // --- FollowApi
 
-  begin({ addresses, isTls, mayDelete }: FollowWish, done: (error: string | undefined) => void): void {
-    if (this.#server.options.config.values.shard !== '') return done('ERR a shard cannot follow another cluster');
-    const follow = async (): Promise<void> => {
-      const id = await new Turn(this.#server).withAny(addresses, isTls, (remote) =>
-        this.#checkPrimary(remote, mayDelete),
-      );
-      const primary: OtherCluster = { id, addresses, isTls, learns: addresses.length === 1 };
-      await this.#log(['STEP', 'FOLLOW', JSON.stringify(primary), ...(mayDelete ? ['FLUSH'] : [])]);
-    };
-    void follow()
-      .then(
-        () => undefined,
-        (thrown: unknown) => problemText(errorText(thrown)).replace(/^(?![A-Z]{3,} )/, 'ERR '),
-      )
-      .then((error) => {
-        done(error);
-        this.#server.flush();
-      });
+  begin(wish: FollowWish, done: (error: string | undefined) => void): void {
+    const server = this.#server;
+    if (server.options.config.values.shard !== '') return done('ERR a shard cannot follow another cluster');
+    function* answer(job: Job): Job {
+      const failure = yield* failureOf(server, job);
+      done(failure && problemText(failure.message).replace(/^(?![A-Z]{3,} )/, 'ERR '));
+    }
+    this.#start(answer(this.#follow(wish)));
+  }
+
+  /** Runs a job that needs no leader. */
+  #start(job: Job): void {
+    new Task(this.#server, job, () => !this.#isStopped);
+  }
+
+  *#follow({ addresses, isTls, mayDelete }: FollowWish): Job {
+    const { dial } = this.#server.options;
+    const id = yield* withAnyNode(dial, addresses, isTls, (remote) => this.#checkPrimary(remote, mayDelete));
+    const primary: OtherCluster = { id, addresses, isTls, learns: addresses.length === 1 };
+    yield* this.#log(['STEP', 'FOLLOW', JSON.stringify(primary), ...(mayDelete ? ['FLUSH'] : [])]);
   }
 
   /** Returns the id of the node's cluster, if this one can follow it. */
-  async #checkPrimary(remote: Remote, mayDelete: boolean): Promise<string> {
-    const report = await reportOf(remote);
+  *#checkPrimary(remote: Remote, mayDelete: boolean): Job<string> {
+    const report = yield* reportOf(remote);
     const { role } = report.state;
     const { address } = remote;
     let fault = mismatchWith(this.#server, address, report);
@@ -136,25 +149,36 @@ export class Follow implements FollowApi {
 
   // --- The leader's jobs
 
-  async #followPrimary(turn: Turn): Promise<void> {
-    const primary = this.#followed;
-    // Each attempt begins at another address, since a silent node costs a timeout.
-    if (primary !== undefined) await followPrimary(this.#server, turn, primary, this.#attempts++);
+  /** Makes attempts until the job is ended, with growing pauses while they are short. */
+  *#repeat(attempt: () => Job): Job {
+    const server = this.#server;
+    for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
+      const startedMs = server.monotonicMs();
+      const failure = yield* failureOf(server, attempt());
+      if (failure !== undefined) this.#noteProblem(failure.message);
+      if (server.monotonicMs() - startedMs > RETRY_MS_MAX) retryMs = RETRY_MS_MIN;
+      yield* sleep(server, retryMs);
+    }
   }
 
-  async #fence(turn: Turn): Promise<void> {
+  *#followPrimary(): Job {
+    const primary = this.#followed;
+    // Each attempt begins at another address, since a silent node costs a timeout.
+    if (primary !== undefined) yield* followPrimary(this.#server, primary, this.#attempts++);
+  }
+
+  *#fence(): Job {
     const { fencing } = this.#state;
     if (fencing === undefined) return;
-    const { log } = this.#server;
+    const server = this.#server;
     const { id, addresses, isTls } = fencing.cluster;
-    await turn.withAny(addresses, isTls, async (remote) => {
-      await reportOf(remote, id);
-      const own = clusterWords(ownCluster(this.#server, remote.localHost, isTls));
-      await tell(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
-      log.info({ cluster: remote.address }, 'the replaced primary takes no more writes');
+    yield* withAnyNode(server.options.dial, addresses, isTls, function* (remote): Job {
+      yield* reportOf(remote, id);
+      const own = clusterWords(ownCluster(server, remote.localHost, isTls));
+      yield* tell(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
+      server.log.info({ cluster: remote.address }, 'the replaced primary takes no more writes');
     });
-    turn.check();
-    await this.#log(['LINK', 'FORGET', id]);
+    yield* this.#log(['LINK', 'FORGET', id]);
   }
 
   /** Has the problem logged, so that every node can show it. */
@@ -163,10 +187,10 @@ export class Follow implements FollowApi {
     if (problem === this.#state.problem) return;
     this.#server.log.warn({ problem }, 'the link to the other cluster does not work; will retry');
     // If this fails, the next attempt brings the problem up again.
-    this.#log(['STEP', 'PROBLEM', problem]).catch(() => undefined);
+    this.#start(this.#log(['STEP', 'PROBLEM', problem]));
   }
 
-  #log(words: ReadonlyArray<string | number>): Promise<void> {
+  #log(words: ReadonlyArray<string | number>): Job {
     return submitStep(this.#server.engine, ['HOLDFAST', ...words]);
   }
 
@@ -181,39 +205,34 @@ export class Follow implements FollowApi {
   }
 
   #beginAsking(): void {
-    const server = this.#server;
     const { role } = this.#state;
     this.#asking = role.kind === 'primary' && role.followers.length > 0 ? 'now' : 'over';
-    if (role.kind !== 'primary' || this.#asking === 'over') return;
-    void this.#giveWay(role.followers).then(() => {
-      this.#asking = 'over';
-      for (const session of server.sessions.values()) server.resumeSoon(session);
-      server.flush();
-    });
+    if (role.kind === 'primary' && this.#asking === 'now') this.#start(this.#ask(role.followers));
+  }
+
+  *#ask(followers: readonly OtherCluster[]): Job {
+    const server = this.#server;
+    yield* failureOf(server, this.#giveWay(followers));
+    this.#asking = 'over';
+    for (const session of server.sessions.values()) server.resumeSoon(session);
   }
 
   /** Fences this cluster if one of its followers has replaced it. */
-  async #giveWay(followers: readonly OtherCluster[]): Promise<void> {
-    const { clock, clusterId } = this.#server.options;
-    const after = (ms: number): Promise<undefined> =>
-      new Promise((resolve) => clock.after(ms, () => resolve(undefined)));
-    const turn = new Turn(this.#server);
-    const late = after(ASK_MS_MAX);
-    const reports = await Promise.all(
-      followers.map(({ id, addresses, isTls }) => {
-        const asked = addresses.map((address) => turn.with(address, isTls, (remote) => reportOf(remote, id)));
-        // A follower that cannot be asked fences this cluster itself, once it reaches it.
-        return Promise.race([Promise.any(asked).catch(() => undefined), late]);
-      }),
-    );
-    turn.end();
-    for (const [i, report] of reports.entries()) {
-      const fencing = report?.state.fencing;
+  *#giveWay(followers: readonly OtherCluster[]): Job {
+    const server = this.#server;
+    const { clusterId, dial } = server.options;
+    const asked = followers.map(({ id, addresses, isTls }) => {
+      const questions = addresses.map((address) => withNode(dial, address, isTls, (remote) => reportOf(remote, id)));
+      return firstOf(server, questions, ASK_MS_MAX);
+    });
+    for (const [i, follower] of followers.entries()) {
+      // A follower that cannot be asked fences this cluster itself, once it reaches it.
+      const fencing = (yield* asked[i]!)?.state.fencing;
       if (fencing?.cluster.id !== clusterId) continue;
-      while (this.#state.role.kind === 'primary' && this.#state.epoch < fencing.epoch && !this.#isStopped)
-        await this.#log(['LINK', 'FENCE', ...clusterWords(followers[i]!), fencing.epoch]).catch(() =>
-          after(FENCE_RETRY_MS),
-        );
+      while (this.#state.role.kind === 'primary' && this.#state.epoch < fencing.epoch) {
+        const fence = this.#log(['LINK', 'FENCE', ...clusterWords(follower), fencing.epoch]);
+        if ((yield* failureOf(server, fence)) !== undefined) yield* sleep(server, FENCE_RETRY_MS);
+      }
     }
   }
 }

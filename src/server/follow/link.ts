@@ -7,7 +7,6 @@
 // - The data are deleted for a copy only after every reachable node has said that it lacks the changes.
 // - A cluster that has yielded keeps its data until its successor has taken over at exactly that place.
 import { OperationalError } from '../../base/errors.ts';
-import { MiB } from '../../base/limits.ts';
 import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { PulledPage } from '../../commands/following/api.ts';
 import { clusterWords } from '../../commands/following/commands.ts';
@@ -17,17 +16,18 @@ import {
   type FollowReport,
   type FollowState,
   type Handover,
-  nameOf,
   type OtherCluster,
   type Position,
 } from '../../commands/following/state.ts';
 import type { ServerHost } from '../host.ts';
+import { type Job, type JobHost, sleep } from '../links/jobs.ts';
 import { submitStep } from '../links/steps.ts';
-import type { Turn } from './leader-task.ts';
+import type { Remote } from './dial.ts';
+import { type CopyLink, loadFullCopy } from './full-copy.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
-import { pagesOf, Refusal, type Remote, reportOf, tell } from './remote.ts';
+import { pagesOf, Refusal, reportOf, tell, withAnyNode, withNode } from './remote.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options'>;
+type Host = JobHost & Pick<ServerHost, 'group'>;
 
 /** Pause after a page without changes. */
 const IDLE_MS = 20;
@@ -37,96 +37,101 @@ const HEARTBEAT_MS = 500;
 const REPORT_MS = 60_000;
 /** Time for which one node of a successor is asked whether it has taken over. */
 const TAKEOVER_WAIT_MS = 5000;
-/** Pages of a copy that are asked for at once, so that a long round trip does not limit its speed. */
-const COPY_PAGES_AHEAD = 8;
-/** Memory of deleted data above which a copy waits, so that a node never needs room for both. */
-const UNFREED_BYTES_MAX = 64 * MiB;
 
 /** End of a visit to one node. ended: the state has changed, or the connection broke after it had worked. */
 type Outcome = 'ended' | 'lacks-changes';
 
 /** Follows the primary until something changes. `first` picks the address to begin with. */
-export async function followPrimary(server: Host, turn: Turn, primary: OtherCluster, first: number): Promise<void> {
+export function* followPrimary(server: Host, primary: OtherCluster, first: number): Job {
   const { addresses, isTls } = primary;
+  const { dial } = server.options;
   const inTurn = addresses.map((_, i) => addresses[(first + i) % addresses.length]!);
   let lacking: string | undefined;
   try {
-    await turn.withAny(inTurn, isTls, async (remote) => {
-      if ((await new Visit(server, turn, remote).run(false)) === 'ended') return;
+    yield* withAnyNode(dial, inTurn, isTls, function* (remote): Job {
+      if ((yield* new Visit(server, remote).run(false)) === 'ended') return;
       lacking ??= remote.address;
       throw new OperationalError('PEER', `${remote.address} lacks the changes`);
     });
   } catch (thrown) {
-    if (lacking === undefined || turn.isOver) throw thrown;
-    await turn.with(lacking, isTls, (remote) => new Visit(server, turn, remote).run(true));
+    if (lacking === undefined) throw thrown;
+    yield* withNode(dial, lacking, isTls, (remote) => new Visit(server, remote).run(true));
+  }
+}
+
+/** Returns no pages if the node does not have the changes. */
+function* unlessGone(asked: Job<PulledPage[]>): Job<PulledPage[]> {
+  try {
+    return yield* asked;
+  } catch (thrown) {
+    if (thrown instanceof Refusal && thrown.word === 'GONE') return [];
+    throw thrown;
   }
 }
 
 /** Work over one connection. */
-class Visit {
+class Visit implements CopyLink {
   readonly #server: Host;
-  readonly #turn: Turn;
-  readonly #remote: Remote;
+  readonly remote: Remote;
   /** State that the next step is made for. */
   #state: FollowState;
   #steppedMs = -Infinity;
   #reportedMs = -Infinity;
   #isStreaming = false;
 
-  constructor(server: Host, turn: Turn, remote: Remote) {
+  constructor(server: Host, remote: Remote) {
     this.#server = server;
-    this.#turn = turn;
-    this.#remote = remote;
+    this.remote = remote;
     this.#state = server.engine.machine.following.state;
   }
 
-  get #primary(): OtherCluster {
+  get primary(): OtherCluster {
     const { role } = this.#state;
     if (role.kind === 'primary') throw new OperationalError('PEER', 'this cluster has become a primary');
     return role.primary;
   }
 
-  get #position(): Position | undefined {
+  get position(): Position | undefined {
     const { role, handover } = this.#state;
     if (role.kind === 'follower') return role.position;
     return handover && { ...handover.place, cluster: this.#server.options.clusterId };
   }
 
-  async run(mayCopy: boolean): Promise<Outcome> {
-    const report = await this.#greet();
-    await this.#report(report);
-    const position = this.#position;
+  *run(mayCopy: boolean): Job<Outcome> {
+    const report = yield* this.#greet();
+    yield* this.#report(report);
+    const position = this.position;
     try {
-      if (position?.cluster === report.cluster && (await this.#stream(position))) return 'ended';
+      if (position?.cluster === report.cluster && (yield* this.#stream(position))) return 'ended';
     } catch (thrown) {
-      if (!this.#isStreaming || !(thrown instanceof OperationalError) || this.#turn.isOver) throw thrown;
+      if (!this.#isStreaming || !(thrown instanceof OperationalError)) throw thrown;
       this.#server.log.warn({ problem: thrown.message }, 'the link to the primary is interrupted; connecting again');
       return 'ended';
     }
     if (!mayCopy) return 'lacks-changes';
     const { role, handover } = report.state;
-    if (role.kind === 'follower' && handover !== undefined) await this.#succeed(handover);
-    else await this.#copy();
+    if (role.kind === 'follower' && handover !== undefined) yield* this.#succeed(handover);
+    else yield* loadFullCopy(this.#server, this);
     return 'ended';
   }
 
   /** Checks the node, and moves this cluster's position into the log of a primary that has taken over at it. */
-  async #greet(): Promise<FollowReport> {
-    const remote = this.#remote;
+  *#greet(): Job<FollowReport> {
+    const remote = this.remote;
     const untilMs = this.#server.monotonicMs() + TAKEOVER_WAIT_MS;
     for (;;) {
-      const report = await reportOf(remote, this.#primary.id);
+      const report = yield* reportOf(remote, this.primary.id);
       const mismatch = mismatchWith(this.#server, remote.address, report);
       if (mismatch !== undefined) throw new OperationalError('CONFIG', mismatch);
       const { role, epoch } = report.state;
       const takeover = role.kind === 'primary' ? role.takeover : undefined;
-      const position = this.#position;
+      const position = this.position;
       if (
         takeover?.from !== undefined &&
         takeover.from.cluster === position?.cluster &&
         isSamePlace(takeover.from, position)
       ) {
-        await this.#step({
+        yield* this.step({
           kind: 'continue',
           position: { ...takeover.place, cluster: report.cluster },
           epoch,
@@ -139,70 +144,59 @@ class Visit {
         const isSuccessor = role.kind === 'follower' && position?.cluster === role.primary.id;
         if (!isSuccessor || isLate) return report;
       } else if (isLate) throw new OperationalError('PEER', `${remote.address} has not taken over from this cluster`);
-      await this.#turn.pause(IDLE_MS);
+      yield* sleep(this.#server, IDLE_MS);
     }
   }
 
   /** Tells the primary of this follower, so that it keeps a backlog, and learns its members. */
-  async #report({ addresses: members }: FollowReport): Promise<void> {
-    const primary = this.#primary;
-    await tell(this.#remote, ['LINK', 'JOIN', ...this.#ownWords]);
+  *#report({ addresses: members }: FollowReport): Job {
+    const primary = this.primary;
+    yield* tell(this.remote, ['LINK', 'JOIN', ...this.#ownWords]);
     this.#reportedMs = this.#server.monotonicMs();
     const addresses = [...new Set([...primary.addresses.slice(0, 1), ...members])].slice(0, ADDRESSES_MAX);
     if (primary.learns && addresses.join() !== primary.addresses.join())
-      await this.#step({ kind: 'primary', primary: { ...primary, addresses } });
+      yield* this.step({ kind: 'primary', primary: { ...primary, addresses } });
   }
 
-  async #reportIfDue(): Promise<void> {
+  *reportIfDue(): Job {
     if (this.#server.monotonicMs() - this.#reportedMs >= REPORT_MS)
-      await this.#report(await reportOf(this.#remote, this.#primary.id));
+      yield* this.#report(yield* reportOf(this.remote, this.primary.id));
   }
 
   get #ownWords(): string[] {
-    return clusterWords(ownCluster(this.#server, this.#remote.localHost, this.#primary.isTls));
-  }
-
-  /** Asks for pages that are awaited later, so that they travel while earlier ones are logged. */
-  #pull(request: ReadonlyArray<string | number>): Promise<PulledPage[]> {
-    const pages = pagesOf(this.#remote, request);
-    // The error is handled where the pages are awaited.
-    pages.catch(() => undefined);
-    return pages;
+    return clusterWords(ownCluster(this.#server, this.remote.localHost, this.primary.isTls));
   }
 
   /** Applies changes until the primary has yielded. Returns false if the node lacks them from the start. */
-  async #stream(from: Position): Promise<boolean> {
-    const pullFrom = ({ index, record }: LogPlace): Promise<PulledPage[]> => this.#pull(['FROM', index, record]);
+  *#stream(from: Position): Job<boolean> {
+    const pullFrom = ({ index, record }: LogPlace): Job<PulledPage[]> => pagesOf(this.remote, ['FROM', index, record]);
     for (let next = pullFrom(from); ;) {
-      const pages = await next.catch((thrown: unknown) => {
-        if (thrown instanceof Refusal && thrown.word === 'GONE') return [];
-        throw thrown;
-      });
+      const pages = yield* unlessGone(next);
       const last = pages.at(-1);
       if (last?.head.position === undefined) return this.#isStreaming;
       const { position, behindEntries, handover } = last.head;
       if (handover !== undefined) {
-        await this.#apply(pages);
-        await this.#succeed(handover);
+        yield* this.apply(pages);
+        yield* this.#succeed(handover);
         return true;
       }
       const hasChanges = pages.some(({ commands }) => commands.length > 0);
       if (behindEntries === 0 && this.#wantsPromotion) {
         // The step shows that this cluster still has a majority, before the primary stops for it.
-        await this.#apply(pages);
-        await this.#askToYield();
+        yield* this.apply(pages);
+        yield* this.#askToYield();
         next = pullFrom(position);
       } else if (hasChanges || this.#server.monotonicMs() - this.#steppedMs >= HEARTBEAT_MS) {
         next = pullFrom(position);
-        await this.#apply(pages);
+        yield* this.apply(pages);
       } else {
-        await this.#turn.pause(IDLE_MS);
+        yield* sleep(this.#server, IDLE_MS);
         next = pullFrom(position);
       }
       if (!this.#isStreaming)
-        this.#server.log.info({ primary: this.#remote.address, index: position.index }, 'following the primary');
+        this.#server.log.info({ primary: this.remote.address, index: position.index }, 'following the primary');
       this.#isStreaming = true;
-      await this.#reportIfDue();
+      yield* this.reportIfDue();
     }
   }
 
@@ -212,47 +206,32 @@ class Visit {
     return role.kind === 'follower' && logClock.nowMs() < role.promoteUntilMs;
   }
 
-  async #askToYield(): Promise<void> {
+  *#askToYield(): Job {
     const nowMs = this.#server.engine.logClock.nowMs();
-    if (this.#wantsPromotion) await tell(this.#remote, ['LINK', 'YIELD', ...this.#ownWords, this.#state.epoch, nowMs]);
+    if (this.#wantsPromotion) yield* tell(this.remote, ['LINK', 'YIELD', ...this.#ownWords, this.#state.epoch, nowMs]);
   }
 
   /** Takes over from a primary that has yielded, or turns to the cluster that does. */
-  #succeed(handover: Handover): Promise<void> {
+  #succeed(handover: Handover): Job {
     const isChosen = handover.to.id === this.#server.options.clusterId;
-    return this.#step(isChosen ? { kind: 'takeover', handover } : { kind: 'primary', primary: handover.to });
+    return this.step(isChosen ? { kind: 'takeover', handover } : { kind: 'primary', primary: handover.to });
   }
 
-  async #copy(): Promise<void> {
-    const { engine, log } = this.#server;
-    const [first] = await this.#pull(['COPY']);
-    log.warn({ primary: nameOf(this.#primary) }, 'loading a full copy of the primary; keys are not served meanwhile');
-    await this.#step({ kind: 'copy' }, first!.commands);
-    while (engine.machine.keyspace.pendingFreeBytes > UNFREED_BYTES_MAX) await this.#turn.pause(IDLE_MS);
-    const asked: Promise<PulledPage[]>[] = [];
-    while (this.#position === undefined) {
-      while (asked.length < COPY_PAGES_AHEAD) asked.push(this.#pull(['MORE']));
-      await this.#apply(await asked.shift()!);
-      await this.#reportIfDue();
-    }
-  }
-
-  async #apply(pages: readonly PulledPage[]): Promise<void> {
+  *apply(pages: readonly PulledPage[]): Job {
     for (const { head, commands } of pages) {
       // Log time never lags the primary's, so that no key which has expired there lives on after a promotion.
       this.#server.engine.logClock.observe(head.asOfMs);
-      await this.#step({ kind: 'page', head: { ...head, handover: undefined } }, commands);
+      yield* this.step({ kind: 'page', head: { ...head, handover: undefined } }, commands);
     }
     this.#steppedMs = this.#server.monotonicMs();
   }
 
-  async #step(step: Step, commands?: Uint8Array): Promise<void> {
+  *step(step: Step, commands?: Uint8Array): Job {
     const { engine } = this.#server;
-    this.#turn.check();
     if (engine.logQuota.isFull)
       throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
     const { steps } = this.#state;
-    await submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
+    yield* submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
     this.#state = engine.machine.following.state;
     if (this.#state.steps !== steps + 1) throw new OperationalError('PEER', 'the role of this cluster has changed');
   }

@@ -1,20 +1,45 @@
-// Connection to a node of another cluster, and the questions that following asks there.
+// Asks the nodes of another cluster the questions of following.
 import { OperationalError } from '../../base/errors.ts';
 import type { PulledPage } from '../../commands/following/api.ts';
 import { type FollowReport, isFollowReport, isPageHead } from '../../commands/following/state.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
+import { begun, type Job } from '../links/jobs.ts';
+import type { Dial, Remote } from './dial.ts';
 
-export interface Remote {
-  readonly address: string;
-  /** This machine's address on the connection. */
-  readonly localHost: string;
-  /** Resolves with an error reply too. Rejects if the connection is lost, or silent for too long. */
-  ask(words: ReadonlyArray<string | number>): Promise<RespValue>;
-  close(): void;
+/** Connects for the time of `use`. */
+export function* withNode<Result>(
+  dial: Dial | undefined,
+  address: string,
+  isTls: boolean,
+  use: (remote: Remote) => Job<Result>,
+): Job<Result> {
+  if (dial === undefined) throw new OperationalError('CONFIG', 'this node cannot connect to other clusters');
+  const remote = dial(address, isTls);
+  try {
+    return yield* use(remote);
+  } finally {
+    remote.close();
+  }
 }
 
-/** Connects and logs in as follow-user. */
-export type Dial = (address: string, isTls: boolean) => Promise<Remote>;
+/** Returns the result at the first address that gives one. Throws the errors of all. */
+export function* withAnyNode<Result>(
+  dial: Dial | undefined,
+  addresses: readonly string[],
+  isTls: boolean,
+  use: (remote: Remote) => Job<Result>,
+): Job<Result> {
+  const problems: string[] = [];
+  for (const address of addresses) {
+    try {
+      return yield* withNode(dial, address, isTls, use);
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown;
+      problems.push(thrown.message);
+    }
+  }
+  throw new OperationalError('PEER', problems.sort().join('. ') || 'no address of the other cluster is known');
+}
 
 /** Error reply of the other cluster. */
 export class Refusal extends OperationalError {
@@ -28,11 +53,14 @@ export class Refusal extends OperationalError {
   }
 }
 
-/** Sends a subcommand of HOLDFAST, and rejects if the reply is an error. */
-export async function tell(remote: Remote, words: ReadonlyArray<string | number>): Promise<RespValue> {
-  const reply = await remote.ask(['HOLDFAST', ...words]);
-  if (reply.kind === 'error') throw new Refusal(remote.address, String(words[0]), reply.text);
-  return reply;
+/** Sends a subcommand of HOLDFAST at once. The job waits for the reply, and throws if that is an error. */
+export function tell(remote: Remote, words: ReadonlyArray<string | number>): Job<RespValue> {
+  return begun((done) =>
+    remote.ask(['HOLDFAST', ...words], (reply) => {
+      const isRefused = !(reply instanceof OperationalError) && reply.kind === 'error';
+      done(isRefused ? new Refusal(remote.address, String(words[0]), reply.text) : reply);
+    }),
+  );
 }
 
 const malformed = (address: string): OperationalError =>
@@ -50,16 +78,20 @@ export function jsonIn<T>(address: string, reply: RespValue | undefined, isValid
   return value;
 }
 
-/** Rejects if the node is of another cluster than `id`. */
-export async function reportOf(remote: Remote, id?: string): Promise<FollowReport> {
-  const report = jsonIn(remote.address, await tell(remote, ['FOLLOWING']), isFollowReport);
+/** Throws if the node is of another cluster than `id`. */
+export function* reportOf(remote: Remote, id?: string): Job<FollowReport> {
+  const report = jsonIn(remote.address, yield* tell(remote, ['FOLLOWING']), isFollowReport);
   if (id === undefined || report.cluster === id) return report;
   throw new OperationalError('PEER', `${remote.address} is a node of cluster ${report.cluster}, not of ${id}`);
 }
 
-/** Resolves with at least one page. */
-export async function pagesOf(remote: Remote, request: ReadonlyArray<string | number>): Promise<PulledPage[]> {
-  const reply = await tell(remote, ['PULL', ...request]);
+/** Asks for pages at once, so that they can travel while earlier ones are logged. The job returns at least one. */
+export function pagesOf(remote: Remote, request: ReadonlyArray<string | number>): Job<PulledPage[]> {
+  return pagesIn(remote, tell(remote, ['PULL', ...request]));
+}
+
+function* pagesIn(remote: Remote, asked: Job<RespValue>): Job<PulledPage[]> {
+  const reply = yield* asked;
   if (reply.kind !== 'array' || reply.items.length === 0) throw malformed(remote.address);
   const pages: PulledPage[] = [];
   for (let i = 0; i < reply.items.length; i += 2) {

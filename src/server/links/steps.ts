@@ -7,6 +7,7 @@ import { NO_WATCH, RecordKind } from '../../engine/machine/record-codec.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
+import { begun, type Job } from './jobs.ts';
 
 /** Leaves room for the envelope and the guard. */
 export const STEP_BYTES_MAX = RECORD_BYTES_MAX - 64 * KiB;
@@ -50,15 +51,15 @@ export function logStep(
   );
 }
 
-/** Does the same as `logStep`, and rejects with its error. */
-export function submitStep(
+/** Does the same as `logStep`, and throws its error. */
+export function* submitStep(
   engine: Pick<Engine, 'submitInternal'>,
   guard: ReadonlyArray<string | number>,
   commands: Uint8Array = new Uint8Array(0),
-): Promise<void> {
-  return new Promise((resolve, reject) =>
+): Job {
+  yield* begun<undefined>((done) =>
     logStep(engine, guard, commands, (error) =>
-      error === undefined ? resolve() : reject(new OperationalError('PEER', error)),
+      done(error === undefined ? undefined : new OperationalError('PEER', error)),
     ),
   );
 }

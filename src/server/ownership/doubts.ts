@@ -6,7 +6,8 @@
 import { type OwnershipRecord, parseOwnership } from '../../commands/ownership/record.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
-import type { Errands, Job } from './errands.ts';
+import type { Job } from '../links/jobs.ts';
+import type { Errands } from './errands.ts';
 
 /** Returns why the doubt cannot be ended now, or undefined after a step was logged. */
 export function* askOthers(ownership: Ownership, errands: Errands): Job<string | undefined> {
@@ -41,7 +42,7 @@ export function* askOthers(ownership: Ownership, errands: Errands): Job<string |
 function* collect(errands: Errands, own: string, names: Set<string>): Job<OwnershipRecord[] | string> {
   const records: OwnershipRecord[] = [];
   for (const name of names) {
-    const reply = yield errands.ask(name, ['SLOTS']);
+    const reply = yield* errands.ask(name, ['SLOTS']);
     const record = parseOwnership(reply);
     if (record?.name !== name) return `shard ${name} does not answer: ${reply.slice(0, 200)}`;
     records.push(record);

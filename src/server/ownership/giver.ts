@@ -10,7 +10,8 @@ import type { Giving, Move } from '../../commands/ownership/record.ts';
 import type { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
 import { TIME_BEHIND } from '../../commands/ownership/steps.ts';
-import { type ErrandHost, type Errands, type Job, REST_MS } from './errands.ts';
+import { type Job, type JobHost, REST_MS, sleep } from '../links/jobs.ts';
+import type { Errands } from './errands.ts';
 import type { Word } from './shard-options.ts';
 import { type CopyStep, type Failure, SlotCopy, STEP_SIZE, TOO_BUSY } from './slot-copy.ts';
 import type { SlotGate } from './slot-gate.ts';
@@ -33,13 +34,13 @@ const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isF
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
 
 export class Giver {
-  readonly #server: ErrandHost & { readonly slots: SlotGate };
+  readonly #server: JobHost & { readonly slots: SlotGate };
   readonly #errands: Errands;
   /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
   #slotsMax = Infinity;
   stepSize = STEP_SIZE;
 
-  constructor(server: ErrandHost & { readonly slots: SlotGate }, errands: Errands) {
+  constructor(server: JobHost & { readonly slots: SlotGate }, errands: Errands) {
     this.#server = server;
     this.#errands = errands;
   }
@@ -139,12 +140,12 @@ export class Giver {
       const { giving, move } = this.#ownership;
       if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
       if (copy.failure !== undefined) return copy.failure;
-      const reply = yield this.#errands.ask(to, words());
+      const reply = yield* this.#errands.ask(to, words());
       if (reply === 'OK') return undefined;
       const isFinal = FINAL.test(reply);
       if (isFinal || !PASSING.test(reply) || this.#server.monotonicMs() >= untilMs)
         return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
-      if (reply !== `-${TIME_BEHIND}`) yield this.#errands.sleep(RETRY_MS);
+      if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, RETRY_MS);
     }
   }
 
@@ -153,17 +154,17 @@ export class Giver {
     const { log } = this.#server;
     let verdict = 'none';
     for (let tries = 0; this.#ownership.giving?.attempt === attempt; tries++) {
-      const reply = yield this.#errands.ask(to, ['HANDOVER', 'REFUSE', to, this.#ownership.name, attempt]);
+      const reply = yield* this.#errands.ask(to, ['HANDOVER', 'REFUSE', to, this.#ownership.name, attempt]);
       if (!reply.startsWith('-')) verdict = reply;
       if (verdict !== 'none' || !this.#ownership.giving?.isClosed) break;
       if (tries === 0)
         log.warn({ to, slots: slots.text, error: reply.slice(1) }, 'slots stay closed until their receiver answers');
-      yield this.#errands.sleep(RETRY_MS);
+      yield* sleep(this.#server, RETRY_MS);
     }
     const isNews = verdict !== 'opened' && this.#ownership.move !== undefined && failure.text !== this.#ownership.fault;
     if (isNews) log.warn({ to, slots: slots.text, reason: failure.text }, 'an attempt to move slots has failed');
     yield* this.#errands.log('END', attempt, verdict, failure.isFinal ? 'STOP' : 'RETRY', failure.text);
-    if (failure !== INTERRUPTED && verdict !== 'opened') yield this.#errands.sleep(REST_MS);
+    if (failure !== INTERRUPTED && verdict !== 'opened') yield* sleep(this.#server, REST_MS);
   }
 }
 

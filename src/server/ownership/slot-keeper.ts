@@ -2,8 +2,9 @@
 // last one stopped.
 import { SHARDS_SINCE } from '../../commands/ownership/commands.ts';
 import { strandedKeysFault } from '../../commands/ownership/steps.ts';
+import { type Job, type JobHost, LeaderJobs, REST_MS, sleep } from '../links/jobs.ts';
 import { askOthers } from './doubts.ts';
-import { type ErrandHost, Errands, type Job, REST_MS } from './errands.ts';
+import { Errands } from './errands.ts';
 import { Giver } from './giver.ts';
 import type { ShardOptions } from './shard-options.ts';
 import type { SlotGate } from './slot-gate.ts';
@@ -16,26 +17,26 @@ const DOUBT_MS = 100;
 const DOUBT_TOLD_MS = 5000;
 
 export class SlotKeeper {
-  readonly #server: ErrandHost & { readonly slots: SlotGate };
+  readonly #server: JobHost & { readonly slots: SlotGate };
   readonly #shard: ShardOptions;
   /** Jobs that may wait for other shards, and jobs that other shards may wait for. */
-  readonly #outward: Errands;
-  readonly #inward: Errands;
+  readonly #jobs: readonly LeaderJobs[];
+  readonly #errands: Errands;
   readonly giver: Giver;
   /** Progress of the attempt that this shard takes part in, and when it was first seen. */
   #taking = { attempt: 0, steps: 0, seenMs: 0 };
   #told = '';
 
-  constructor(server: ErrandHost & { readonly slots: SlotGate }, shard: ShardOptions) {
+  constructor(server: JobHost & { readonly slots: SlotGate }, shard: ShardOptions) {
     this.#server = server;
     this.#shard = shard;
-    this.#outward = new Errands(server, shard.link, () => this.look());
-    this.#inward = new Errands(server, shard.link, () => this.look());
-    this.giver = new Giver(server, this.#outward);
+    this.#errands = new Errands(server, shard.link);
+    this.#jobs = [() => this.#outwardJob(), () => this.#inwardJob()].map((next) => new LeaderJobs(server, { next }));
+    this.giver = new Giver(server, this.#errands);
   }
 
   stop(): void {
-    this.#outward.isStopped = this.#inward.isStopped = true;
+    for (const jobs of this.#jobs) jobs.stop();
   }
 
   /** Must be called after entries are applied, and regularly. */
@@ -46,10 +47,7 @@ export class SlotKeeper {
     if (!engine.isLeader || engine.loading || version < SHARDS_SINCE) return;
     if (ownership.isSharded && ownership.name !== this.#shard.name && this.#isNews(ownership.name))
       this.#server.log.error({ shard: ownership.name }, 'the directive shard differs from the name in the log');
-    const outward = this.#outward.isBusy ? undefined : this.#outwardJob();
-    if (outward !== undefined) this.#outward.start(outward);
-    const inward = this.#inward.isBusy ? undefined : this.#inwardJob();
-    if (inward !== undefined) this.#inward.start(inward);
+    for (const jobs of this.#jobs) jobs.look();
   }
 
   #outwardJob(): Job | undefined {
@@ -63,22 +61,22 @@ export class SlotKeeper {
 
   #inwardJob(): Job | undefined {
     const { name, strays, taking } = this.#server.engine.machine.ownership;
-    if (strays !== undefined) return this.#inward.log('SWEEP');
+    if (strays !== undefined) return this.#errands.log('SWEEP');
     if (taking === undefined) return undefined;
     const { attempt, from, steps } = taking;
     const nowMs = this.#server.monotonicMs();
     if (attempt !== this.#taking.attempt || steps !== this.#taking.steps)
       this.#taking = { attempt, steps, seenMs: nowMs };
-    return nowMs - this.#taking.seenMs < TAKING_IDLE_MS ? undefined : this.#inward.log('REFUSE', name, from, attempt);
+    return nowMs - this.#taking.seenMs < TAKING_IDLE_MS ? undefined : this.#errands.log('REFUSE', name, from, attempt);
   }
 
   *#becomeShard(): Job {
     const { name, firstSlots, hasSeeds = false } = this.#shard;
     const reason = strandedKeysFault(this.#server.engine.machine, firstSlots)?.replace(/^ERR /, '');
-    if (reason === undefined) return yield* this.#outward.log(hasSeeds ? 'JOIN' : 'SHARD', name, firstSlots.text);
+    if (reason === undefined) return yield* this.#errands.log(hasSeeds ? 'JOIN' : 'SHARD', name, firstSlots.text);
     if (this.#isNews(reason))
       this.#server.log.error({ shard: name, reason }, 'this cluster cannot become a shard, and serves no keys');
-    yield this.#outward.sleep(REST_MS);
+    yield* sleep(this.#server, REST_MS);
   }
 
   *#endDoubt(): Job {
@@ -87,11 +85,11 @@ export class SlotKeeper {
     const startedMs = this.#server.monotonicMs();
     const claimed = ownership.owned;
     while (ownership.doubt !== undefined && ownership.giving === undefined) {
-      const reason = yield* askOthers(ownership, this.#outward);
+      const reason = yield* askOthers(ownership, this.#errands);
       if (reason === undefined) continue;
       if (this.#server.monotonicMs() - startedMs >= DOUBT_TOLD_MS && this.#isNews(reason))
         log.warn({ reason }, 'slots stay closed until all other shards have answered');
-      yield this.#outward.sleep(DOUBT_MS);
+      yield* sleep(this.#server, DOUBT_MS);
     }
     const lost = claimed.without(ownership.owned);
     if (!lost.isEmpty) log.warn({ slots: lost.text }, 'another shard has these slots, so this one gives them up');

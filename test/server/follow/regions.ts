@@ -5,7 +5,7 @@ import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
 import type { FollowState } from '../../../src/commands/following/state.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain, type RespValue } from '../../../src/resp/reply-parser.ts';
-import type { Remote } from '../../../src/server/follow/remote.ts';
+import type { Remote } from '../../../src/server/follow/dial.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
 
@@ -77,7 +77,8 @@ class Connection implements Remote {
   readonly localHost = '10.0.0.1';
   readonly #socket: ManualSocket;
   readonly #regions: Regions;
-  readonly #waiting: Array<{ words: string; resolve(reply: RespValue): void; reject(error: Error): void }> = [];
+  readonly #replies: RespValue[] = [];
+  readonly #waiting: Array<{ words: string; done(reply: RespValue | OperationalError): void }> = [];
 
   constructor(regions: Regions, region: Region) {
     this.#regions = regions;
@@ -85,23 +86,25 @@ class Connection implements Remote {
     this.#socket = region.node.connect();
   }
 
-  ask(words: ReadonlyArray<string | number>): Promise<RespValue> {
+  ask(words: ReadonlyArray<string | number>, done: (reply: RespValue | OperationalError) => void): void {
     if (this.#regions.breaksAt(words.join(' '), 'request')) this.close();
-    if (this.#socket.closing) return Promise.reject(lost());
+    if (this.#socket.closing) return done(lost());
     this.#socket.sendBytes(commandFrame(words));
-    return new Promise((resolve, reject) => this.#waiting.push({ words: words.join(' '), resolve, reject }));
+    this.#waiting.push({ words: words.join(' '), done });
   }
 
+  /** Delivers one reply, so that a test can stop a copy between two pages. */
   deliver(): void {
-    for (const reply of repliesOf(this.#socket)) {
-      if (this.#waiting[0] !== undefined && this.#regions.breaksAt(this.#waiting[0].words, 'reply')) this.close();
-      this.#waiting.shift()?.resolve(reply);
-    }
+    for (const reply of repliesOf(this.#socket)) this.#replies.push(reply);
+    const reply = this.#replies.shift();
+    if (reply === undefined || this.#waiting[0] === undefined) return;
+    if (this.#regions.breaksAt(this.#waiting[0].words, 'reply')) this.close();
+    this.#waiting.shift()?.done(reply);
   }
 
   close(): void {
     if (!this.#socket.closing) this.#socket.destroy();
-    for (const waiting of this.#waiting.splice(0)) waiting.reject(lost());
+    for (const waiting of this.#waiting.splice(0)) waiting.done(lost());
     this.#regions.connections.delete(this);
   }
 }
@@ -123,13 +126,13 @@ export class Regions {
     return region;
   }
 
-  dial(address: string): Promise<Remote> {
+  dial(address: string): Remote {
     const region = this.all.find((each) => each.address === address);
     if (region === undefined || this.unreachable.has(address))
-      return Promise.reject(new OperationalError('PEER', `no connection to ${address}`));
+      throw new OperationalError('PEER', `no connection to ${address}`);
     const connection = new Connection(this, region);
     this.connections.add(connection);
-    return Promise.resolve(connection);
+    return connection;
   }
 
   cut({ address }: Region): void {
