@@ -19,6 +19,7 @@ import type { CommandDeclaration } from './declaration.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
 import { Ownership } from './ownership/state.ts';
 import type { Following } from './following/following.ts';
+import type { FollowedIds } from './following/ids.ts';
 import { Publishing } from './publishing.ts';
 import type { Scripting } from './scripting.ts';
 import { NO_SLOT } from './slots.ts';
@@ -126,7 +127,7 @@ export class CommandContext {
   /** apply: empty keyspace that the keys of a move are read into first, kept for the next step. */
   spareKeyspace: Keyspace | undefined = undefined;
   /** apply: ids of HOLDFAST ONCE. */
-  onceIds: MovingIds | undefined = undefined;
+  onceIds: (MovingIds & FollowedIds) | undefined = undefined;
   /** apply: times of the last changes of users, libraries and settings. */
   stamps = new Stamps();
   following: Following | undefined = undefined;

@@ -13,6 +13,7 @@ import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
+import { noteUnsentIds } from '../engine/machine/follower-records.ts';
 import { digestText, Machine, type MachineState } from '../engine/machine/machine.ts';
 import { DamagedSegment, damageOf, openSegment } from './archiver.ts';
 import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegment } from './catalog.ts';
@@ -437,8 +438,8 @@ export function beginNewCluster(machine: Machine): void {
       'CONFIG',
       'at that moment the cluster had only a part of a copy of its primary: choose an earlier or a later one',
     );
-  // A follower lacks the ids of HOLDFAST ONCE that have run in its primary.
-  if (role.kind === 'follower') machine.once.ids.refuseBefore(machine.timeMs + 1);
+  if (role.kind === 'follower') noteUnsentIds(machine);
+  machine.once.ids.refuseLacked();
   machine.following.restore(undefined);
   machine.configuration = undefined;
   machine.publishing.restore(undefined);

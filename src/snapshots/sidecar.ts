@@ -26,7 +26,7 @@ import { Crc64 } from '../base/crc64.ts';
 import { OperationalError } from '../base/errors.ts';
 import { DATABASES_MAX } from '../base/limits.ts';
 import type { UsersRecord } from '../commands/acl/users.ts';
-import { type FollowState, isFollowState } from '../commands/following/state.ts';
+import { type FollowState, isFollowState, isHashKey } from '../commands/following/state.ts';
 import type { FunctionLibrary } from '../commands/function-libraries.ts';
 import type { ScriptRecord } from '../commands/known-scripts.ts';
 import { isOwnershipRecord, type OwnershipRecord } from '../commands/ownership/record.ts';
@@ -185,6 +185,8 @@ function onceFrom({ once }: Head, bytes: Uint8Array): OnceRecord | undefined {
   const damaged = (): OperationalError => sidecarFault('its ids of HOLDFAST ONCE are damaged');
   if (once !== undefined && !(Number.isSafeInteger(once?.forgottenBeforeMs) && Array.isArray(once.spans)))
     throw damaged();
+  const { hashKey, lackedBeforeMs = 0 } = once ?? {};
+  if ((hashKey !== undefined && !isHashKey(hashKey)) || !Number.isSafeInteger(lackedBeforeMs)) throw damaged();
   let at = 0;
   const spans = (once?.spans ?? []).map(({ number, length }) => {
     const entries = bytes.subarray(at, (at += length));
@@ -192,7 +194,7 @@ function onceFrom({ once }: Head, bytes: Uint8Array): OnceRecord | undefined {
     return { number, entries };
   });
   if (at !== bytes.length) throw sidecarFault('it has extra bytes');
-  return once && { forgottenBeforeMs: once.forgottenBeforeMs, spans };
+  return once && { ...once, spans };
 }
 
 interface Head {
@@ -215,8 +217,7 @@ interface Head {
   /** ACL users, if an ACL command has changed any. Names and rules in base64. */
   readonly users?: UsersRecord;
   /** Ids of HOLDFAST ONCE, if there ever were any: the length of each span's entries. */
-  readonly once?: {
-    readonly forgottenBeforeMs: number;
+  readonly once?: Omit<OnceRecord, 'spans'> & {
     readonly spans: ReadonlyArray<{ readonly number: number; readonly length: number }>;
   };
   /** Slots, if the cluster is a shard. */
@@ -266,7 +267,7 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     ...(scripting.scripts.length === 0 ? {} : { scripts: scripting.scripts.map(toBase64) }),
     ...(scripting.libraries.length === 0 ? {} : { libraries: scripting.libraries.map(toBase64) }),
     ...(users === undefined ? {} : { users: recoded(users, 'latin1', 'base64') }),
-    ...(once === undefined ? {} : { once: { forgottenBeforeMs: once.forgottenBeforeMs, spans } }),
+    ...(once === undefined ? {} : { once: { ...once, spans } }),
     ...(state.ownership === undefined ? {} : { ownership: state.ownership }),
     ...(state.following === undefined ? {} : { following: state.following }),
     ...(configuration === undefined ? {} : { configuration }),

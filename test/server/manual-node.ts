@@ -253,6 +253,7 @@ export class ManualNode {
   constructor(...directives: string[]) {
     const loaded = loadConfig(new MemoryFiles(), undefined, directives);
     const random = new Prng(1, 2);
+    const { hashKey } = ManualNode;
     this.machine = new Machine(
       new CommandTable(allCommands, ManualNode.moreCommands),
       {
@@ -314,7 +315,7 @@ export class ManualNode {
       origin: { node: 1, boot: BOOT },
       bootstrap: () => ({
         databases: loaded.values.databases,
-        hashKey: new Uint8Array(16),
+        hashKey,
         settings: REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
       }),
       readConsistency: 'lease',
@@ -338,12 +339,18 @@ export class ManualNode {
     this.server.attach(this.engine);
     this.server.expiry.active = false;
     this.engine.start();
-    this.tell({
-      type: 'versions',
-      others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion: MACHINE_VERSION })),
-    });
+    this.othersRun(ManualNode.othersVersion);
   }
 
+  /** Tells the node the newest machine version of the other members. A leader raises the log's to it. */
+  othersRun(machineVersion: number): void {
+    this.tell({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
+  }
+
+  /** Machine version at which the clusters that are made next begin. */
+  static othersVersion = MACHINE_VERSION;
+  /** Hash key of the clusters that are made next. */
+  static hashKey = new Uint8Array(16);
   /** Of nodes that are made next. */
   static tokens: TokenVerifier | undefined;
   /** Shard of the nodes that are made next. */

@@ -9,6 +9,7 @@ import { replyOutcome, replyOutcomeLater } from '../reply-forms.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import type { PullRequest } from './api.ts';
 import type { Following, Step } from './following.ts';
+import { beginIdsOfStep, IDS_TRAVEL_SINCE, idsHorizonMs, receiveIds } from './ids.ts';
 import { ADDRESSES_MAX, addressesFrom, FOLLOWING_SINCE, isClusterId, type OtherCluster } from './state.ts';
 
 export const PROMOTE_MS_DEFAULT = 30_000;
@@ -113,13 +114,16 @@ function hasKeys({ keyspace }: CommandContext): boolean {
 }
 
 /**
- * Syntax: steps json | FOLLOW json [FLUSH] | PROBLEM text; in a step also USERS ALL|SOME (name rules)… and SETTINGS
- * (name value)…. Only nodes write these, so their form is not checked.
+ * Syntax: steps json | FOLLOW json [FLUSH] | PROBLEM text; in a step also USERS ALL|SOME (name rules)…, SETTINGS
+ * (name value)… and IDS …. Only nodes write these, so their form is not checked.
  */
 function step(context: CommandContext): string | undefined {
-  const { args, machineVersion, settings, users } = context;
+  const { args, logTimeMs, machineVersion, settings, users } = context;
   if (!context.isOwnRecord) return 'ERR HOLDFAST STEP is for the nodes themselves';
   const following = followingOf(context);
+  const ids = machineVersion >= IDS_TRAVEL_SINCE ? context.onceIds : undefined;
+  if (ids !== undefined && args.is(2, 'IDS')) return receiveIds(ids, args);
+  const horizonMs = (): number => idsHorizonMs({ role: following.state.role, logTimeMs, settings });
   if (args.is(2, 'FOLLOW'))
     return following.follow(JSON.parse(args.latin1(3)) as OtherCluster, hasKeys(context), args.count > 4);
   if (args.is(2, 'PROBLEM')) following.noteProblem(args.latin1(3));
@@ -128,11 +132,19 @@ function step(context: CommandContext): string | undefined {
     for (const [name, value] of pairsFrom(args, 3))
       if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(name, Number(value)))
         settings[name] = Number(value);
+    // A longer retention lets the primary accept ids from further ahead.
+    if (ids?.lacksSome === true) ids.mayLackBefore(horizonMs());
   } else {
-    const refusal = following.step(args.integer(2), JSON.parse(args.latin1(3)) as Step);
+    const change = JSON.parse(args.latin1(3)) as Step;
+    const refusal = following.step(args.integer(2), change);
     if (refusal !== undefined) return refusal;
+    if (ids !== undefined) beginIdsOfStep(ids, change, horizonMs());
     context.isImported = true;
-    context.onStepError = following.stepFailed;
+    context.onStepError = (text) => {
+      // A write may have been applied without the id behind it.
+      ids?.mayLackBefore(horizonMs());
+      following.stepFailed(text);
+    };
   }
   return undefined;
 }
@@ -191,7 +203,7 @@ export const followingSubcommands: readonly CommandSpec[] = [
     essential: true,
     summary: "Moves a follower on in its primary's log",
     secretsFrom: (args, push) => {
-      if (args.is(2, 'USERS')) for (let i = 4; i < args.count; i++) push(i);
+      if (args.is(2, 'USERS') || args.is(2, 'IDS')) for (let i = 4; i < args.count; i++) push(i);
     },
     handler: (context) => replyOutcome(context.reply, step(context)),
   }),

@@ -100,6 +100,8 @@ export const ALONE: FollowState = { role: { kind: 'primary', followers: [] }, ep
 
 export const isClusterId = (text: string): boolean => /^[\x21-\x7e]{1,128}$/.test(text);
 
+export const isHashKey = (text: string): boolean => /^[0-9a-f]{32}$/.test(text);
+
 export function isAddress(text: string): boolean {
   const colon = text.lastIndexOf(':');
   const port = text.slice(colon + 1);
@@ -206,6 +208,16 @@ const isReport = shape({
 
 export const isFollowReport = (value: unknown): value is FollowReport => isReport(value);
 
+/** State of a primary's ids of HOLDFAST ONCE. */
+export interface IdsHead {
+  /** Key of their hashes, in hex. */
+  readonly hashKey: string;
+  /** Time before which the primary refuses ids that it does not have. */
+  readonly forgottenBeforeMs: number;
+  /** Time above that of every id that it has. */
+  readonly allBeforeMs: number;
+}
+
 /** Description of a page of HOLDFAST PULL, in JSON. */
 export interface PageHead {
   /** Undefined while a copy is not whole. */
@@ -216,6 +228,8 @@ export interface PageHead {
   readonly behindEntries: number;
   /** Set on the last page of a cluster that has yielded. */
   readonly handover?: Handover | undefined;
+  /** Set if the page has changes with their ids, and is no part of a copy. */
+  readonly ids?: IdsHead | undefined;
 }
 
 const isHead = shape({
@@ -224,6 +238,7 @@ const isHead = shape({
   asOfMs: isCount,
   behindEntries: isCount,
   handover: optional(isHandover),
+  ids: optional(shape({ hashKey: textThat(isHashKey), forgottenBeforeMs: isCount, allBeforeMs: isCount })),
 });
 
 export const isPageHead = (value: unknown): value is PageHead => isHead(value);

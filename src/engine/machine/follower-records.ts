@@ -1,8 +1,10 @@
 // Judges records in a cluster that takes no writes, since it follows another or was replaced by one. The gate has
 // judged them too, but perhaps before the role changed.
+import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Following } from '../../commands/following/following.ts';
+import { IDS_TRAVEL_SINCE, idsHorizonMs } from '../../commands/following/ids.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { OnceRecords } from './once.ts';
 import { RecordKind, type RecordView } from './record-codec.ts';
@@ -11,7 +13,9 @@ import type { Waiters, WaitingSink } from './waiters.ts';
 interface State {
   readonly following: Following;
   readonly once: OnceRecords;
+  readonly settings: ReplicatedSettings;
   readonly timeMs: number;
+  readonly version: number;
   readonly waiters: Waiters;
 }
 
@@ -30,8 +34,17 @@ export function followerRefusal(context: CommandContext, following: Following, s
 }
 
 /** Ends what belongs to the time before a cluster stopped, or began, to take writes. */
-export function afterRoleChange({ following, once, timeMs, waiters }: State, sink: WaitingSink): void {
+export function afterRoleChange({ following, once, timeMs, version, waiters }: State, sink: WaitingSink): void {
   // A waiting client would take what a step adds.
   if (following.writeRefusal !== undefined) waiters.endAll(sink, Errors.waitDemoted);
+  else if (version >= IDS_TRAVEL_SINCE) once.ids.refuseLacked();
   else once.ids.refuseBefore(timeMs + 1);
+}
+
+/** Notes that a standby got no ids of HOLDFAST ONCE under its machine version. Runs when it leaves that version. */
+export function noteUnsentIds({ following, once, settings, timeMs, version }: State): void {
+  const { role } = following.state;
+  // The successor of a cluster that has yielded may have taken writes since.
+  if (version < IDS_TRAVEL_SINCE && (role.kind === 'follower' || role.kind === 'yielded'))
+    once.ids.mayLackBefore(idsHorizonMs({ role, logTimeMs: timeMs, settings }));
 }

@@ -40,10 +40,9 @@ import type { Reply } from '../../resp/reply.ts';
 import { Keyspace, type KeyspaceOptions } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
 import { settledVersion } from '../../store/keyspace/versions.ts';
-import { HASH_KEY_BYTES } from '../../store/memory/hash.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
-import { afterRoleChange, followerRefusal, isWholeWrite, refuseWhole } from './follower-records.ts';
+import { afterRoleChange, followerRefusal, isWholeWrite, noteUnsentIds, refuseWhole } from './follower-records.ts';
 import { OnceIds, type OnceRecord } from './once-ids.ts';
 import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
@@ -113,7 +112,7 @@ export class Machine {
   redirect: Redirect = () => NOT_SERVED;
   readonly following: Following = new Following(this);
   /** Ids of HOLDFAST ONCE. Replaced when the machine gets its hash key. */
-  once = new OnceRecords(new OnceIds(), this, new Uint8Array(HASH_KEY_BYTES));
+  once = new OnceRecords(new OnceIds(), this);
   /** Keyspace, once the bootstrap entry is applied. */
   #keyspace: Keyspace | undefined;
   #context: CommandContext | undefined;
@@ -198,6 +197,7 @@ export class Machine {
     this.once.ids.forgetBefore(this.timeMs - this.settings['once-retention'] * 1000);
     // Starts watching only now: a restored snapshot is no change.
     this.waiters.watch(this.#keyspace);
+    if (entryMachineVersion(entry) > this.version) noteUnsentIds(this);
     this.version = Math.max(this.version, entryMachineVersion(entry));
     this.#open = entry;
     this.#openTerm = term;
@@ -291,7 +291,7 @@ export class Machine {
    */
   restore(state: MachineState): void {
     assert(this.appliedIndex === 0 && !this.bootstrapped, 'a machine is restored before it applies anything');
-    this.#take(state, undefined, new OnceIds(state.once));
+    this.#take(state, undefined, new OnceIds(state.once, state.hashKey));
     this.keyspace.beginRecord(state.checkpoint.index, 0);
   }
 
@@ -305,7 +305,7 @@ export class Machine {
     this.scripting.restore(state.scripting);
     this.users.restore(state.users);
     this.ownership.restore(state.ownership);
-    this.once = new OnceRecords(ids, this, state.hashKey);
+    this.once = new OnceRecords(ids, this);
     this.following.restore(state.following);
     this.configuration = state.configuration;
     this.appliedIndex = state.index;
@@ -337,7 +337,7 @@ export class Machine {
     if (this.#keyspace !== undefined) return;
     const { databases, hashKey, settings } = bootstrapFrom(entry);
     this.#begin(databases, hashKey, settings);
-    this.once = new OnceRecords(new OnceIds(), this, hashKey);
+    this.once = new OnceRecords(new OnceIds(undefined, hashKey), this);
   }
 
   #begin(databases: number, hashKey: Uint8Array, settings: MachineState['settings'], filled?: Keyspace): void {
@@ -381,6 +381,7 @@ export class Machine {
       at = record.end;
       this.#openNumber = number + 1;
       const { writeRefusal } = this.following;
+      this.once.begin();
       if (this.waiters.size > 0) this.waiters.endEarlier(record);
       const writer = sink.begin(record);
       context.reply = writer ?? this.#nullReply;

@@ -11,14 +11,15 @@
 //
 // What must hold:
 // - Every id that was added is found, unless its time is below `forgottenBeforeMs`. That bound never falls.
-// - Only log time forgets ids. Lack of room never does.
+// - Only log time forgets ids. Lack of room never does. A standby also drops them with its data, or for another key.
 // - `bytes` and the digest depend on the entries alone, not on the capacity of buffers.
 import { assert } from '../../base/assert.ts';
 import { ONCE_BYTES_MAX } from '../../base/limits.ts';
 import { readUint32, writeUint32 } from '../../base/uint.ts';
 import type { MovingIds } from '../../commands/context.ts';
+import type { FollowedIds } from '../../commands/following/ids.ts';
 import type { SlotSet } from '../../commands/ownership/slot-set.ts';
-import { KeyedHash } from '../../store/memory/hash.ts';
+import { HASH_KEY_BYTES, KeyedHash } from '../../store/memory/hash.ts';
 
 /** Part of the format: snapshots number the spans. */
 const SPAN_MS = 4000;
@@ -51,9 +52,19 @@ export interface Remembered {
   readonly end: number;
 }
 
+/** Whole entries of one span. */
+export interface SpanPart {
+  readonly number: number;
+  readonly entries: Uint8Array;
+}
+
 export interface OnceRecord {
   readonly forgottenBeforeMs: number;
-  readonly spans: ReadonlyArray<{ readonly number: number; readonly entries: Uint8Array }>;
+  /** Key of the hashes in hex, if it is a primary's and not the cluster's own. */
+  readonly hashKey?: string | undefined;
+  /** Set if the cluster is a standby that may lack ids before this time. */
+  readonly lackedBeforeMs?: number | undefined;
+  readonly spans: readonly SpanPart[];
 }
 
 const entryEnd = (bytes: Uint8Array, at: number): number =>
@@ -130,19 +141,27 @@ class Span {
   }
 }
 
-export class OnceIds implements MovingIds {
+export class OnceIds implements MovingIds, FollowedIds {
   /** Spans by number. The range of once-retention bounds how many there are. */
   readonly #spans = new Map<number, Span>();
   #oldest = Infinity;
   /** End of the newest span that was forgotten. Older ids must be refused, even if the retention is raised. */
   forgottenBeforeMs = 0;
+  /** Time before which a standby may lack ids whose effects it has; 0: it lacks none. Always 0 in a primary. */
+  #lackedBeforeMs = 0;
+  readonly #ownKey: Uint8Array;
+  /** Key of the hashes: the cluster's own, or that of a primary which it follows or has followed. */
+  hashKey: Uint8Array;
   count = 0;
   /** Bytes that count towards once-bytes-max. */
   bytes = 0;
 
-  /** Copies the record's entries. */
-  constructor(record?: OnceRecord) {
+  /** Copies the record's entries. `ownKey` is the cluster's hash key. */
+  constructor(record?: OnceRecord, ownKey: Uint8Array = new Uint8Array(HASH_KEY_BYTES)) {
+    this.#ownKey = ownKey;
+    this.hashKey = record?.hashKey === undefined ? ownKey : Buffer.from(record.hashKey, 'hex');
     if (record === undefined) return;
+    this.#lackedBeforeMs = record.lackedBeforeMs ?? 0;
     this.forgottenBeforeMs = record.forgottenBeforeMs;
     for (const { number, entries } of record.spans) {
       const span = this.#open(number, entries.length);
@@ -169,8 +188,8 @@ export class OnceIds implements MovingIds {
     return { command, protocol: bytes[at]!, bytes, start: at + HEAD_BYTES, end: entryEnd(bytes, at) };
   }
 
-  /** Adds an id that `find` has not found. The reply is the first `length` bytes of `reply`. */
-  add(timeMs: number, key: IdKey, command: number, protocol: number, reply: Uint8Array, length: number): void {
+  /** Adds an id that `find` has not found, and returns its entry's size. The reply is `length` bytes of `reply`. */
+  add(timeMs: number, key: IdKey, command: number, protocol: number, reply: Uint8Array, length: number): number {
     assert(timeMs >= this.forgottenBeforeMs, 'an id that may have been forgotten must be refused');
     const number = Math.floor(timeMs / SPAN_MS);
     const span = this.#spans.get(number) ?? this.#open(number, 0);
@@ -185,6 +204,21 @@ export class OnceIds implements MovingIds {
     span.takeNext();
     this.count++;
     this.bytes += HEAD_BYTES + length + INDEX_BYTES;
+    return HEAD_BYTES + length;
+  }
+
+  /** Returns a view of the last `length` bytes of the span for this time. */
+  tailOf(timeMs: number, length: number): SpanPart {
+    const number = Math.floor(timeMs / SPAN_MS);
+    const span = this.#spans.get(number)!;
+    return { number, entries: span.bytes.subarray(span.length - length, span.length) };
+  }
+
+  /** Time above that of every id here. */
+  get allBeforeMs(): number {
+    let endMs = 0;
+    for (const number of this.#spans.keys()) endMs = Math.max(endMs, (number + 1) * SPAN_MS);
+    return endMs;
   }
 
   /** Forgets the spans that end at or before `timeMs`. */
@@ -209,9 +243,46 @@ export class OnceIds implements MovingIds {
     this.forgottenBeforeMs = Math.max(this.forgottenBeforeMs, timeMs);
   }
 
+  get lacksSome(): boolean {
+    return this.#lackedBeforeMs > 0;
+  }
+
+  mayLackBefore(timeMs: number): void {
+    this.#lackedBeforeMs = Math.max(this.#lackedBeforeMs, timeMs);
+  }
+
+  lacksOnlyBefore(timeMs: number): void {
+    this.refuseBefore(timeMs);
+    this.#lackedBeforeMs = 0;
+  }
+
+  /** Refuses every id that may be missing. A standby does this before it takes writes. */
+  refuseLacked(): void {
+    this.lacksOnlyBefore(this.#lackedBeforeMs);
+  }
+
+  clear(): void {
+    this.forgetBefore(Infinity);
+    this.forgottenBeforeMs = this.#lackedBeforeMs = 0;
+  }
+
+  useKey(hashKey: Uint8Array): boolean {
+    if (Buffer.compare(hashKey, this.hashKey) === 0) return true;
+    this.forgetBefore(Infinity);
+    this.hashKey = hashKey;
+    return false;
+  }
+
   adopt(number: number, entries: Uint8Array): string | undefined {
     if (!areWholeEntries(entries)) return 'ERR the ids of HOLDFAST ONCE are damaged';
     if (this.bytes + entries.length > ONCE_BYTES_MAX) return 'IDSFULL there is no room for the ids of these slots';
+    this.merge(number, entries);
+    return undefined;
+  }
+
+  /** Has no limit of its own: a standby must take whatever its primary has accepted. */
+  merge(number: number, entries: Uint8Array): boolean {
+    if (!areWholeEntries(entries)) return false;
     const key: IdKey = new Uint32Array(3);
     for (let at = 0; at < entries.length; at = entryEnd(entries, at)) {
       for (let i = 0; i < 3; i++) key[i] = readUint32(entries, at + KEY_AT + 4 * i);
@@ -224,19 +295,19 @@ export class OnceIds implements MovingIds {
       this.count++;
       this.bytes += entry.length + INDEX_BYTES;
     }
-    return undefined;
+    return true;
   }
 
   /**
-   * Copies the entries of these slots, for another shard to adopt. `examined` has the bytes of each span that earlier
+   * Copies the entries of these slots, or all, for another cluster. `examined` has the bytes of each span that earlier
    * calls have gone through; this one goes through about `bytesMax` more.
    */
   entriesIn(
-    slots: SlotSet,
+    slots: SlotSet | undefined,
     examined: Map<number, number>,
     bytesMax: number,
   ): { readonly spans: OnceRecord['spans']; readonly isAll: boolean } {
-    const spans: Array<OnceRecord['spans'][number]> = [];
+    const spans: SpanPart[] = [];
     let left = bytesMax;
     for (const [number, { bytes, length }] of this.#spans) {
       const from = examined.get(number) ?? 0;
@@ -244,8 +315,9 @@ export class OnceIds implements MovingIds {
       let at = from;
       for (; at < length && at - from < left; at = entryEnd(bytes, at)) {
         const slot = (readUint32(bytes, at + COMMAND_AT) >>> SLOT_SHIFT) - 1;
-        if (slot >= 0 && slots.has(slot)) parts.push(bytes.subarray(at, entryEnd(bytes, at)));
+        if (slot >= 0 && slots?.has(slot) === true) parts.push(bytes.subarray(at, entryEnd(bytes, at)));
       }
+      if (slots === undefined && at > from) parts.push(bytes.subarray(from, at));
       examined.set(number, at);
       left -= at - from;
       if (parts.length > 0) spans.push({ number, entries: Buffer.concat(parts) });
@@ -254,8 +326,17 @@ export class OnceIds implements MovingIds {
     return { spans, isAll: true };
   }
 
+  /** State that only a standby, or a former one, has. */
+  get #followed(): Pick<OnceRecord, 'hashKey' | 'lackedBeforeMs'> {
+    const hasOwnKey = Buffer.compare(this.hashKey, this.#ownKey) === 0;
+    return {
+      ...(hasOwnKey ? {} : { hashKey: Buffer.from(this.hashKey).toString('hex') }),
+      ...(this.lacksSome ? { lackedBeforeMs: this.#lackedBeforeMs } : {}),
+    };
+  }
+
   get #wasUsed(): boolean {
-    return this.count > 0 || this.forgottenBeforeMs > 0;
+    return this.count > 0 || this.forgottenBeforeMs > 0 || Object.keys(this.#followed).length > 0;
   }
 
   /** Views of the entries, not copies. Undefined if there never was an id. */
@@ -265,7 +346,7 @@ export class OnceIds implements MovingIds {
       number,
       entries: bytes.subarray(0, length),
     }));
-    return { forgottenBeforeMs: this.forgottenBeforeMs, spans };
+    return { forgottenBeforeMs: this.forgottenBeforeMs, ...this.#followed, spans };
   }
 
   /** For the digest. */
@@ -273,6 +354,6 @@ export class OnceIds implements MovingIds {
     if (!this.#wasUsed) return '';
     let sum = 0;
     for (const [number, span] of this.#spans) sum = (sum + Math.imul(span.sum, 2 * number + 1)) | 0;
-    return `once=${this.forgottenBeforeMs},${this.count},${this.bytes},${sum};`;
+    return `once=${[this.forgottenBeforeMs, this.count, this.bytes, sum, ...Object.values(this.#followed)].join()};`;
   }
 }

@@ -6,15 +6,24 @@
 // - An id is remembered in the same record as its change, so no failover, snapshot or restore separates the two.
 // - A refusal that changed nothing is not remembered: the client may try again with the same id.
 // - Every node records the same reply, whether or not the client is there.
+// - A standby hashes with its primary's key, and gets each id in the step that has its write.
 // - In a shard an id names its slot, and has the same hashes as in every other shard: it moves with the slot.
 import type { CommandContext } from '../../commands/context.ts';
 import type { Users } from '../../commands/acl/users.ts';
+import { IDS_TRAVEL_SINCE } from '../../commands/following/ids.ts';
 import { idTimeMs } from '../../commands/once.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
 import { RecordedReply, replay } from '../../resp/recorded-reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { HASH_KEY_BYTES, KeyedHash } from '../../store/memory/hash.ts';
-import { COMMAND_BITS_IN_SHARD, type IdKey, type OnceIds, type Remembered, withSlot } from './once-ids.ts';
+import {
+  COMMAND_BITS_IN_SHARD,
+  type IdKey,
+  type OnceIds,
+  type Remembered,
+  type SpanPart,
+  withSlot,
+} from './once-ids.ts';
 import { commandsAt, RecordKind, type RecordView } from './record-codec.ts';
 
 /** Errors with which apply refuses a command for a reason that may pass. */
@@ -27,6 +36,8 @@ const otherProtocol = (protocol: number): string =>
   `DONE the command has run, but its reply was kept for RESP${protocol}: ask again with that protocol`;
 const expired = (oldestMs: number): string =>
   `IDEXPIRED ids from before ${oldestMs} are no longer known (once-retention); the command has not run now, but may have run earlier`;
+const elsewhere = (oldestMs: number): string =>
+  `IDEXPIRED ids from before ${oldestMs} are refused, since this cluster has data from before without their ids; the command has not run now, but may have run earlier`;
 const ahead = (nowMs: number): string =>
   `ERR the time in the id is more than once-retention ahead of the cluster's, which is ${nowMs} ms`;
 
@@ -44,25 +55,41 @@ export class OnceRecords {
   readonly ids: OnceIds;
   readonly #users: Users;
   readonly #ownership: Ownership;
-  readonly #ownHashes: Hashes;
+  /** Hashes for `ids.hashKey`, as it was at their last use. */
+  #keyed: { readonly hashKey: Uint8Array; readonly hashes: Hashes } | undefined;
+  /** Time and size of the entry that the present record has added; the size is 0 if it has added none. */
+  #addedTimeMs = 0;
+  #addedBytes = 0;
   readonly #key: IdKey = new Uint32Array(3);
   /** Made at first use, since it has a large buffer. */
   #recorded: RecordedReply | undefined;
 
-  constructor(ids: OnceIds, { users, ownership }: { users: Users; ownership: Ownership }, hashKey: Uint8Array) {
+  constructor(ids: OnceIds, { users, ownership }: { users: Users; ownership: Ownership }) {
     this.ids = ids;
     this.#users = users;
     this.#ownership = ownership;
-    this.#ownHashes = hashesOf(hashKey);
   }
 
   get #hashes(): Hashes {
-    return this.#ownership.isSharded ? HASHES_OF_SHARDS : this.#ownHashes;
+    if (this.#ownership.isSharded) return HASHES_OF_SHARDS;
+    const { hashKey } = this.ids;
+    if (this.#keyed?.hashKey !== hashKey) this.#keyed = { hashKey, hashes: hashesOf(hashKey) };
+    return this.#keyed.hashes;
+  }
+
+  /** Entry that the present record has added, if any. */
+  get added(): SpanPart | undefined {
+    return this.#addedBytes === 0 ? undefined : this.ids.tailOf(this.#addedTimeMs, this.#addedBytes);
   }
 
   /** Returns whether a record with this id is sure to change nothing, because an earlier one has run. */
   has(user: number, bytes: Uint8Array, start: number, end: number): boolean {
     return this.ids.find(idTimeMs(bytes, start, end), this.#keyOf(user, bytes, start, end)) !== undefined;
+  }
+
+  /** Must be called before each record, since one with an id may be refused before `apply`. */
+  begin(): void {
+    this.#addedBytes = 0;
   }
 
   /** Applies a record with an id. `run` applies its commands, and replies to `context.reply`. */
@@ -72,7 +99,9 @@ export class OnceRecords {
     const timeMs = idTimeMs(bytes, idStart, idEnd);
     const retentionMs = settings['once-retention'] * 1000;
     const oldestMs = Math.max(this.ids.forgottenBeforeMs, logTimeMs - retentionMs);
-    if (!(timeMs >= oldestMs)) return reply.error(expired(oldestMs));
+    // A refusal of ids that may have run elsewhere does not concern those that are known here.
+    const knownFromMs = context.machineVersion >= IDS_TRAVEL_SINCE ? logTimeMs - retentionMs : oldestMs;
+    if (!(timeMs >= knownFromMs)) return reply.error(expired(oldestMs));
     // Hash first: the command may take over the record's buffer.
     const key = this.#keyOf(record.user, bytes, idStart, idEnd);
     const command = this.#commandOf(record);
@@ -82,6 +111,7 @@ export class OnceRecords {
       const isReused = ((known.command ^ command) & (isSharded ? COMMAND_BITS_IN_SHARD : -1)) !== 0;
       return isReused ? reply.error(REUSED) : replyAgain(reply, known, record.protocol);
     }
+    if (timeMs < oldestMs) return reply.error((oldestMs > logTimeMs ? elsewhere : expired)(oldestMs));
     if (timeMs > logTimeMs + retentionMs) return reply.error(ahead(logTimeMs));
     if (this.ids.bytes >= settings['once-bytes-max']) return reply.error(FULL);
 
@@ -98,7 +128,8 @@ export class OnceRecords {
     if (wasRefused) return;
     const protocol = recorded.dependsOnProtocol ? record.protocol : 0;
     const stored = isSharded ? withSlot(command, context.slot) : command;
-    this.ids.add(timeMs, key, stored, protocol, recorded.bytes, recorded.length);
+    this.#addedTimeMs = timeMs;
+    this.#addedBytes = this.ids.add(timeMs, key, stored, protocol, recorded.bytes, recorded.length);
   }
 
   /** Returns a key that is valid until the next call. */

@@ -17,6 +17,7 @@ import { commandFrame } from '../../resp/frame.ts';
 import type { ServerHost } from '../host.ts';
 import { KeyCopy } from '../links/key-copy.ts';
 import { Backlog } from './backlog.ts';
+import { addedIdFrame, IdCopy, idsHead } from './id-pages.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'keyspace' | 'monotonicMs' | 'options' | 'replicas' | 'sessions'>;
 
@@ -56,7 +57,7 @@ export class FollowSource {
   /** Time at which this cluster was last seen as a primary, or as one that has yielded. */
   #primaryMs = 0;
   /** Copies by session. */
-  readonly #copies = new Map<number, { readonly copy: KeyCopy; askedMs: number }>();
+  readonly #copies = new Map<number, { readonly copy: KeyCopy; readonly ids: IdCopy; askedMs: number }>();
 
   constructor(server: Host) {
     this.#server = server;
@@ -75,6 +76,8 @@ export class FollowSource {
     this.#seen = state;
     const { role, handover } = state;
     if (role.kind !== 'primary') this.#backlog?.end();
+    // A follower's ids may be replaced, which no copy would notice.
+    if (role.kind === 'follower') for (const session of this.#copies.keys()) this.#endCopy(session);
     const isFollowed =
       role.kind === 'primary' && role.followers.some(({ heardMs }) => machine.timeMs - heardMs < BACKLOG_MS);
     if (isFollowed && this.#backlog?.isRecording !== true)
@@ -100,6 +103,8 @@ export class FollowSource {
     const { machine } = this.#server.engine;
     if (this.#backlog?.isRecording === true) {
       if (machine.recordKind === RecordKind.setting) this.#backlog.hearUnit([{ db: 0, frame: settingsFrame(machine) }]);
+      const id = addedIdFrame(machine);
+      if (id !== undefined) this.#backlog.hearUnit([{ db: 0, frame: id }]);
       this.#backlog.recordEnded();
     }
     // The backlog of a new primary must begin right behind its takeover.
@@ -145,14 +150,16 @@ export class FollowSource {
 
   #changesFrom(from: LogPlace, nowMs: number): PulledPage[] | string {
     const end = this.#end;
-    if (isSamePlace(from, end)) return [{ head: this.#headAt(end, nowMs), commands: NO_COMMANDS }];
+    const ids = idsHead(this.#server.engine.machine);
+    if (isSamePlace(from, end)) return [{ head: { ...this.#headAt(end, nowMs), ids }, commands: NO_COMMANDS }];
     const pages: PulledPage[] = [];
     for (let at = from, bytes = 0; isBefore(at, end) && bytes < REPLY_BYTES;) {
       const page = this.#backlog?.page(at, end);
       if (page === undefined) break;
       at = page.to;
       bytes += page.commands.length;
-      pages.push({ head: this.#headAt(at, isSamePlace(at, end) ? nowMs : page.timeMs), commands: page.commands });
+      const head = { ...this.#headAt(at, isSamePlace(at, end) ? nowMs : page.timeMs), ids };
+      pages.push({ head, commands: page.commands });
     }
     return pages.length === 0 ? GONE : pages;
   }
@@ -160,7 +167,11 @@ export class FollowSource {
   #beginCopy(session: number): PulledPage {
     const { machine } = this.#server.engine;
     this.#endCopy(session);
-    this.#copies.set(session, { copy: new KeyCopy(this.#server), askedMs: this.#server.monotonicMs() });
+    this.#copies.set(session, {
+      copy: new KeyCopy(this.#server),
+      ids: new IdCopy(machine),
+      askedMs: this.#server.monotonicMs(),
+    });
     const commands = Buffer.concat([
       commandFrame(['FLUSHALL', 'ASYNC']),
       commandFrame(['FUNCTION', 'FLUSH']),
@@ -177,11 +188,11 @@ export class FollowSource {
       return 'ERR the copy has ended: its changes came faster than they were fetched, or this node has loaded a snapshot';
     }
     under.askedMs = this.#server.monotonicMs();
-    const page = under.copy.take();
-    if (!under.copy.isWhole) return { head: this.#headAt(undefined, 0), commands: page };
+    const page = Buffer.concat([under.copy.take(), ...under.ids.take()]);
+    if (!under.copy.isWhole || !under.ids.isWhole) return { head: this.#headAt(undefined, 0), commands: page };
     this.#endCopy(session);
     const { machine } = this.#server.engine;
-    const commands = Buffer.concat([page, settingsFrame(machine), usersFrame(machine)]);
+    const commands = Buffer.concat([page, settingsFrame(machine), usersFrame(machine), ...under.ids.end()]);
     return { head: this.#headAt(this.#end, nowMs), commands };
   }
 

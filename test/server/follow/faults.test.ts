@@ -33,7 +33,7 @@ describe('a planned change', () => {
     expect([a.ask(once), b.ask('HOLDFAST PROMOTE')]).toEqual([2, 'OK']);
     await regions.until('the takeover', () => b.role === 'primary');
     expect([b.ask('INCR k'), b.ask('HOLDFAST PROMOTE')]).toEqual([3, 'OK']);
-    expect(b.ask(once)).toMatch(/^IDEXPIRED /);
+    expect(b.ask(once)).toBe(2);
     for (const other of [a, c]) {
       await regions.caughtUp(other, b);
       expect(other.ask('GET k')).toBe('3');

@@ -245,7 +245,6 @@ test('each role is in snapshots and in the digest, and a cluster restored from a
     expect(machine.digest()).not.toEqual(node.machine.digest());
     beginNewCluster(machine);
     expect([machine.following.record, machine.following.writeRefusal]).toEqual([undefined, undefined]);
-    if (role === 'follower') expect(machine.once.ids.forgottenBeforeMs).toBeGreaterThan(machine.timeMs);
     roles.push(state.fencing === undefined ? role : 'fencing');
   };
   look(a);

@@ -27,6 +27,7 @@ export class Region {
       members: [1, 2, 3].map((id) => ({ id, name: `n${id}`, host: name, peerPort: 16379, clientPort: 6379 })),
       dial: (address) => regions.dial(address),
     };
+    ManualNode.hashKey = new Uint8Array(Buffer.alloc(16, name));
     this.node = ManualNode.leader(...directives); // at most 4: two directives
     ManualNode.serverOptions = {};
     this.#client = this.node.connect();
