@@ -8,6 +8,7 @@ import {
   type FollowReport,
   isFollowReport,
   nameOf,
+  type OtherCluster,
   type Primary,
   type Takeover,
 } from '../commands/following/state.ts';
@@ -150,10 +151,12 @@ export async function promote(args: readonly string[]): Promise<void> {
   await AnyMember.during(words, 'promote', async (cluster) => {
     // A cluster that has just yielded can be promoted again once it follows.
     const untilMs = performance.now() + (ways.length === 0 ? OTHER_SIDE_MS : 0);
-    const { state } = await cluster.watch(
+    const { state, machineVersion } = await cluster.watch(
       LOOK_MS,
       (each) => each.state.role.kind !== 'yielded' || performance.now() > untilMs,
     );
+    const older = state.role.kind === 'follower' ? olderText(state.role.primary, machineVersion) : undefined;
+    if (older !== undefined && ways.length === 0) process.stderr.write(`warning: ${older}\n`);
     if (state.role.kind === 'primary') print('this cluster is a primary already.');
     else await cluster.ask(['PROMOTE', ...way, ...(mayBeIncomplete ? ['INCOMPLETE'] : [])]);
     const { takeover } = await untilPrimary(cluster);
@@ -161,6 +164,15 @@ export async function promote(args: readonly string[]): Promise<void> {
     print(takeoverText(takeover));
     if (takeover.kind !== 'detached') print(await otherSideText(cluster, takeover));
   });
+}
+
+/** Says that the cluster cannot follow one of this machine version; undefined if it can, for all that is known. */
+function olderText(other: OtherCluster, ownVersion: number): string | undefined {
+  if ((other.machineVersion ?? ownVersion) >= ownVersion) return undefined;
+  return (
+    `${nameOf(other)} has machine version ${other.machineVersion}, and cannot follow this cluster, which has ` +
+    `${ownVersion}. Upgrade it: until then it gets no changes, and is no standby.`
+  );
 }
 
 async function untilPrimary(cluster: AnyMember): Promise<Primary> {
@@ -190,17 +202,21 @@ async function otherSideText(cluster: AnyMember, { kind, of }: Takeover): Promis
   const isSettled = ({ state: { role, fencing } }: FollowReport): boolean =>
     fencing?.cluster.id !== of.id &&
     !(role.kind === 'primary' && role.followers.some(({ id, hasReported }) => id === of.id && !hasReported));
-  const untilMs = performance.now() + OTHER_SIDE_MS;
+  const older = olderText(of, (await cluster.report()).machineVersion);
+  // An older cluster never reports, so there is nothing to wait for.
+  const untilMs = performance.now() + (kind === 'planned' && older !== undefined ? 0 : OTHER_SIDE_MS);
   const report = await cluster.watch(
     LOOK_MS,
     (each) => isSettled(each) || each.state.problem !== undefined || performance.now() > untilMs,
   );
   const name = nameOf(of);
+  if (kind === 'planned' && older !== undefined && !isSettled(report))
+    return `${name} refuses writes, and keeps its data. ${older}`;
   if (kind === 'planned')
     return isSettled(report)
       ? `${name} follows this cluster.`
       : `${name} refuses writes, but has not reached this cluster yet: INFO following there says why.`;
-  const next = `To make it a follower: holdfast follow ${report.addresses[0] ?? 'HOST:PORT'} --to ${name} --flush`;
+  const next = `To make it a follower${older === undefined ? '' : ', upgrade it first'}: holdfast follow ${report.addresses[0] ?? 'HOST:PORT'} --to ${name} --flush`;
   return isSettled(report)
     ? `${name} is fenced, and keeps its data. ${next}`
     : `${name} is not fenced yet: ${report.state.problem ?? 'no answer'}. This cluster keeps trying; until then keep clients away from there. ${next}`;

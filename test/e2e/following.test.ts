@@ -4,6 +4,7 @@ import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
 import { type Cluster, dumpOf, startCluster } from './lib/cluster.ts';
+import { addressOf, caughtUp, DEBUG, fieldOf, holdfast, sameDigests } from './lib/following.ts';
 import { Load } from './lib/load.ts';
 import { HoldfastProcess, runHoldfast, type TestNode } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
@@ -13,37 +14,6 @@ import { pause, spreadText, until } from './lib/until.ts';
 const SECONDS = Number(process.env['FOLLOW_SECONDS'] ?? 0);
 const SWAPS = Number(process.env['FOLLOW_SWAPS'] ?? 2);
 const TIMEOUT_MS = 300_000 + SECONDS * 2000 + SWAPS * 10_000;
-
-const DEBUG = ['--enable-debug-command', 'yes'];
-
-const addressOf = ({ port }: { readonly port: number }): string => `127.0.0.1:${port}`;
-const fieldOf = async (node: TestNode, name: string): Promise<string | undefined> =>
-  (await node.info('following')).get(name);
-
-async function holdfast(...args: string[]): Promise<string> {
-  const { exit, output } = await runHoldfast(args, 120_000);
-  expect(exit.code, output).toBe(0);
-  return output;
-}
-
-/** Waits until the follower has a write that the primary takes now. */
-async function caughtUp(follower: Cluster, primary: Cluster): Promise<void> {
-  const mark = String(performance.now());
-  await until('a write', () => primary.alive[0]!.ask('SET', 'mark', mark));
-  await until('the follower to catch up', async () => (await follower.alive[0]!.ask('GET', 'mark')) === mark, {
-    timeoutMs: 120_000,
-  });
-}
-
-async function sameDigests(...clusters: Cluster[]): Promise<string> {
-  return until('the same digest on every node of both clusters', async () => {
-    const digests = await Promise.all(
-      clusters.flatMap(({ nodes }) => nodes.map((node) => node.ask('DEBUG', 'DIGEST'))),
-    );
-    if (new Set(digests).size > 1) throw new Error(digests.join(', '));
-    return String(digests[0]);
-  });
-}
 
 /** Proxies in front of a cluster's client ports. */
 class Way {

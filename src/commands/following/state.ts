@@ -18,6 +18,8 @@ export interface OtherCluster {
   readonly isTls: boolean;
   /** The addresses after the first are replaced by those that the cluster tells. */
   readonly learns: boolean;
+  /** Machine version that a primary last reported to this cluster, which only warns operators. */
+  readonly machineVersion?: number | undefined;
 }
 
 /** Place in the log of a cluster, up to which its changes are applied. */
@@ -143,7 +145,7 @@ const isFlag: Check = (value) => typeof value === 'boolean';
 
 const CLUSTER = { id: textThat(isClusterId), addresses: listOf(textThat(isAddress)), isTls: isFlag, learns: isFlag };
 const PLACE = { index: isCount, record: isCount };
-const isCluster = shape(CLUSTER);
+const isCluster = shape({ ...CLUSTER, machineVersion: optional(isCount) });
 const isPosition = shape({ ...PLACE, cluster: CLUSTER.id });
 const isHandover = shape({ to: isCluster, place: shape(PLACE), askedMs: isCount });
 const ROLES: readonly Check[] = [

@@ -40,6 +40,8 @@ export class Follow implements FollowApi {
   readonly #server: Host;
   readonly source: FollowSource;
   readonly #jobs: readonly LeaderJobs[];
+  /** Machine version in the first report to each session: the one that a follower has checked. */
+  readonly #checkedVersions = new WeakMap<object, number>();
   #attempts = 0;
   /** Progress of the question to the followers after the start. */
   #asking: 'not-yet' | 'now' | 'over' = 'not-yet';
@@ -137,13 +139,21 @@ export class Follow implements FollowApi {
   report(session: number, nowMs: number): FollowReport {
     const { engine, options, sessions } = this.#server;
     const { keyspace, version } = engine.machine;
-    const socket = sessions.get(session)?.socket;
+    const asker = sessions.get(session);
+    if (asker !== undefined && !this.#checkedVersions.has(asker)) this.#checkedVersions.set(asker, version);
+    const socket = asker?.socket;
     const { addresses } = ownCluster(this.#server, addressOf(socket?.localAddr ?? '').host, socket?.isTls === true);
     const { databases } = keyspace;
     return { cluster: options.clusterId, addresses, databases, machineVersion: version, nowMs, state: this.#state };
   }
 
   pull(session: number, request: PullRequest, nowMs: number): readonly PulledPage[] | string {
+    const { engine, sessions } = this.#server;
+    const asker = sessions.get(session);
+    const checked = asker && this.#checkedVersions.get(asker);
+    // A follower of an older release would fail at the first command that it lacks, and lose its position.
+    if (checked !== undefined && checked !== engine.machine.version)
+      return `ERR this cluster has moved to machine version ${engine.machine.version}: connect again`;
     return this.source.pull(session, request, nowMs);
   }
 

@@ -148,14 +148,15 @@ class Visit implements CopyLink {
     }
   }
 
-  /** Tells the primary of this follower, so that it keeps a backlog, and learns its members. */
-  *#report({ addresses: members }: FollowReport): Job {
+  /** Tells the primary of this follower, so that it keeps a backlog, and learns its members and version. */
+  *#report({ addresses: members, machineVersion }: FollowReport): Job {
     const primary = this.primary;
     yield* tell(this.remote, ['LINK', 'JOIN', ...this.#ownWords]);
     this.#reportedMs = this.#server.monotonicMs();
-    const addresses = [...new Set([...primary.addresses.slice(0, 1), ...members])].slice(0, ADDRESSES_MAX);
-    if (primary.learns && addresses.join() !== primary.addresses.join())
-      yield* this.step({ kind: 'primary', primary: { ...primary, addresses } });
+    const learned = [...new Set([...primary.addresses.slice(0, 1), ...members])].slice(0, ADDRESSES_MAX);
+    const addresses = primary.learns ? learned : primary.addresses;
+    if (addresses.join() !== primary.addresses.join() || machineVersion !== primary.machineVersion)
+      yield* this.step({ kind: 'primary', primary: { ...primary, addresses, machineVersion } });
   }
 
   *reportIfDue(): Job {
