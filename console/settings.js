@@ -35,7 +35,7 @@ export function settings(app) {
     const wanted = filter['value'].trim().toLowerCase();
     const rows = directives.filter(
       (one) =>
-        values.has(one.name) &&
+        (values.has(one.name) || one.sensitive) &&
         (!changed['checked'] || isChanged(one)) &&
         `${one.name} ${one.docs} ${one.group}`.toLowerCase().includes(wanted),
     );
@@ -50,8 +50,11 @@ export function settings(app) {
     );
   };
 
+  /** Patterns leave out Holdfast's own secrets, and the page never asks for them. @param {string | undefined} value */
+  const secretText = (value) => (value === undefined ? 'not shown' : value === '' ? 'not set' : 'set, not shown');
+
   /** @param {Directive} one */
-  const isChanged = (one) => !one.fixed && values.get(one.name) !== one.defaultText;
+  const isChanged = (one) => !one.fixed && (values.get(one.name) ?? one.defaultText) !== one.defaultText;
 
   /** @param {Directive} one */
   const row = (one) => {
@@ -62,13 +65,13 @@ export function settings(app) {
         place,
         h(
           isChanged(one) ? 'code.own' : 'code',
-          one.sensitive ? (value === '' ? 'not set' : 'set, not shown') : value === '' ? '(empty)' : value,
+          one.sensitive ? secretText(values.get(one.name)) : value === '' ? '(empty)' : value,
         ),
         one.canChange ? h('button.small', { onclick: () => void app.attempt(edit) }, 'Change') : null,
       );
     const edit = async () => {
       // Read the value again: it may have changed since the page was loaded.
-      const [, value = ''] = await run(['CONFIG', 'GET', one.name]);
+      const [, value = ''] = one.sensitive ? [] : await run(['CONFIG', 'GET', one.name]);
       const input = h('input', {
         value: one.sensitive ? '' : value,
         type: one.sensitive ? 'password' : 'text',

@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
+import { savedText } from '../platform/text-file.ts';
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
@@ -20,13 +21,13 @@ export async function takeSecret(words: string[], prefix: '' | 'source-' | 'targ
 function firstLineOf(file: string, option: string): string {
   let text: string;
   try {
-    text = readFileSync(file, 'utf8');
+    text = savedText(readFileSync(file));
   } catch (thrown) {
     throw new OperationalError('CONFIG', `command line: ${option}: ${file} cannot be read: ${errorText(thrown)}`, {
       cause: thrown,
     });
   }
-  const [line = ''] = text.split(/\r?\n/);
+  const [line = ''] = text.split('\n');
   if (line === '') throw wrong(`${option}: the first line of ${file} must be the password, but is empty`);
   return line;
 }

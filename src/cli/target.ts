@@ -7,6 +7,7 @@ import { nodeConfigFiles } from '../node/config-files.ts';
 import { parseAddress, type RespAddress } from '../node/resp-client.ts';
 import { ownClientAddress } from '../node/snapshotter-members.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
+import { savedText } from '../platform/text-file.ts';
 import { loadConfig } from '../server/config/load-config.ts';
 import { takeSecret } from './password.ts';
 
@@ -67,7 +68,7 @@ function fileOf(words: string[], option: string, name: 'ca' | 'cert' | 'key'): S
   const file = takeOption(words, option);
   if (file === undefined) return {};
   try {
-    return { [name]: readFileSync(file) };
+    return { [name]: savedText(readFileSync(file)) };
   } catch (thrown) {
     throw new OperationalError('CONFIG', `command line: --${option}: ${file} cannot be read: ${errorText(thrown)}`, {
       cause: thrown,

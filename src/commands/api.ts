@@ -325,7 +325,7 @@ export interface GroupApi {
 }
 
 export interface ConfigApi {
-  get(patterns: readonly string[]): ReadonlyArray<readonly [string, string]>;
+  get(patterns: readonly string[], hasAllRights?: boolean): ReadonlyArray<readonly [string, string]>;
   /**
    * Checks all pairs, then applies the local ones and has the replicated ones logged. Calls back once all are in force,
    * or with an error text.

@@ -10,7 +10,8 @@ import { Errors } from './errors.ts';
 import { replyFields, replyOutcome, replyOutcomeLater } from './reply-forms.ts';
 import { family, type CommandFlag, type CommandSpec } from './spec.ts';
 
-const SECRET = /pass|secret|masterauth/i;
+/** Longer than any directive's name. */
+const NAME_BYTES_MAX = 256;
 
 const HELP = [
   'GET <pattern> [<pattern> ...]',
@@ -23,10 +24,10 @@ const HELP = [
   '    Write the values in force into the configuration file.',
 ];
 
-function get({ args, reply, server }: CommandContext): void {
+function get({ args, reply, server, session }: CommandContext): void {
   const patterns: string[] = [];
   for (let i = 2; i < args.count; i++) patterns.push(args.latin1(i));
-  replyFields(reply, server.config.get(patterns));
+  replyFields(reply, server.config.get(patterns, server.accounts.userOf(session).isFree));
 }
 
 function set(context: CommandContext): void {
@@ -70,9 +71,12 @@ function set(context: CommandContext): void {
   });
 }
 
-/** Includes passwords in directives that only Redis has. */
-function secretValues(args: Args, push: (position: number) => void): void {
-  for (let i = 2; i + 1 < args.count; i += 2) if (SECRET.test(args.latin1(i))) push(i + 1);
+function secretValues(args: Args, push: (position: number) => void, isSecret: (directive: string) => boolean): void {
+  // With a word missing or too many, names and values can't be told apart.
+  if (args.count % 2 !== 0) for (let i = 3; i < args.count; i++) push(i);
+  else
+    for (let i = 2; i < args.count; i += 2)
+      if (args.length(i) > NAME_BYTES_MAX || isSecret(args.latin1(i))) push(i + 1);
 }
 
 function rewrite({ reply, server }: CommandContext): void {

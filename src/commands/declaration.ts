@@ -65,6 +65,11 @@ export interface LaterOptions {
   readonly arityBefore?: number;
 }
 
+/** Full names of commands, each with a test for the arguments with which another command does its work. */
+export type ActsAs = Readonly<Record<string, (args: Args) => boolean>>;
+
+export const always = (): boolean => true;
+
 /** Type with every field of T present: an optional one may be undefined. */
 export type Complete<T> = {
   readonly [K in keyof Required<T>]: Required<T>[K] | (undefined extends T[K] ? undefined : never);
@@ -98,6 +103,8 @@ interface CommandTraits {
   readonly keyFlagsFrom?: (args: Args, ordinal: number) => readonly string[];
   /** ACL categories without @. table.ts adds those that follow from flags. */
   readonly categories: readonly string[];
+  /** Commands whose work this one does under a name of its own. ACL rules about them hold for it too (acl/rights.ts). */
+  readonly actsAs?: ActsAs;
   readonly group: string;
   readonly since: string;
   readonly summary: string;
@@ -131,8 +138,12 @@ interface CommandTraits {
   readonly readsWhen?: (args: Args) => boolean;
   /** The command may log in, so it waits for the current users. */
   readonly logsIn?: boolean;
-  /** Pushes the positions of passwords. */
-  readonly secretsFrom?: (args: Args, push: (position: number) => void) => void;
+  /** Pushes the positions of passwords. `isSecret` judges the name of a directive. */
+  readonly secretsFrom?: (
+    args: Args,
+    push: (position: number) => void,
+    isSecret: (directive: string) => boolean,
+  ) => void;
 }
 
 export interface CommandDeclaration extends Complete<CommandTraits> {

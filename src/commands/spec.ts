@@ -70,6 +70,7 @@ function specOf(
     since: fields.since,
     summary: fields.summary,
     handler: fields.handler,
+    actsAs: fields.actsAs,
     keysFrom: fields.keysFrom,
     keysCountedAt: fields.keysCountedAt,
     countedStep: fields.countedStep,

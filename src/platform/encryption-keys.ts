@@ -10,6 +10,7 @@
 // refused, since anyone with write access could forge them.
 import * as fs from 'node:fs';
 import { OperationalError, errorText } from '../base/errors.ts';
+import { savedText } from './text-file.ts';
 
 const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 const KEY_BYTES = 32;
@@ -28,7 +29,7 @@ export class EncryptionKeys {
     const keys = new Map<string, Uint8Array>();
     let newest: { id: string; key: Uint8Array } | undefined;
     let plain: EncryptionKeys['plain'] = 'refused';
-    text.split(/\r?\n/).forEach((line, at) => {
+    text.split(/\r\n?|\n/).forEach((line, at) => {
       const words = line.replace(/#.*/, '').trim().split(/\s+/);
       if (words[0] === '') return;
       if (words.length === 1 && words[0] === 'plain') {
@@ -62,7 +63,7 @@ export class EncryptionKeys {
 export function readEncryptionKeys(path: string): EncryptionKeys {
   let text: string;
   try {
-    text = fs.readFileSync(path, 'utf8');
+    text = savedText(fs.readFileSync(path));
   } catch (thrown) {
     throw refuse(
       `the key file ${path} cannot be read: ${errorText(thrown)}; check the path and its permissions`,

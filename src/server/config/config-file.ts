@@ -9,7 +9,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import { globMatchText } from '../../commands/glob.ts';
-import { byteAsText, bytesOf, fileText, joined, strayByte } from './config-text.ts';
+import { byteAsText, bytesOf, fileText, joined, LINE_END, strayByte } from './config-text.ts';
 import {
   DIRECTIVE_NAMES,
   defaultValues,
@@ -21,6 +21,7 @@ import {
 } from './directives.ts';
 import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
 import { logDiskBytesOn, relationMistakes } from './relations.ts';
+import { mayBeSecret } from './secrets.ts';
 import type { GivenUser } from './user-lines.ts';
 
 /** File access for the server. `read` and `replace` throw the system's errors. */
@@ -61,6 +62,7 @@ export function hasOwnStore({ values, sources }: Pick<LoadedConfig, 'values' | '
 }
 
 const INCLUDE_DEPTH_MAX = 16;
+const NOT_SHOWN = '(not shown)';
 
 /** Splits a line into words, or returns its mistake. */
 export function splitWords(line: string): readonly string[] | { readonly error: string } {
@@ -204,7 +206,7 @@ class Loader {
       return;
     }
     const chain = [...above, path];
-    text.split('\n').forEach((line, i) => this.#line(line, path, i + 1, chain));
+    text.split(LINE_END).forEach((line, i) => this.#line(line, path, i + 1, chain));
   }
 
   #line(line: string, file: string, number: number, chain: readonly string[]): void {
@@ -212,8 +214,13 @@ class Loader {
     if (trimmed === '' || trimmed.startsWith('#')) return;
     const where = `${file}:${number}`;
     const words = splitWords(trimmed);
+    // Lines of users have passwords too. Like any name that is no directive's, `user` counts as a secret's.
+    const first = /^\S*/.exec(trimmed)![0];
+    const isSecret = first.toLowerCase() !== 'include' && mayBeSecret(first);
     if ('error' in words) {
-      this.mistakes.push(`${where}: ${words.error}: ${trimmed}`);
+      this.mistakes.push(
+        `${where}: ${words.error}: ${isSecret ? `${/^[\w-]*/.exec(first)![0]} ${NOT_SHOWN}` : trimmed}`,
+      );
       return;
     }
     const [name = '', ...rest] = words;
@@ -225,7 +232,9 @@ class Loader {
           'valid UTF-8: save the file as UTF-8',
       );
     } else if (comment > 0 && name.toLowerCase() !== 'user') {
-      this.mistakes.push(`${where}: ${name}: a comment must be on a line of its own: ${rest.slice(comment).join(' ')}`);
+      this.mistakes.push(
+        `${where}: ${name}: a comment must be on a line of its own: ${isSecret ? NOT_SHOWN : rest.slice(comment).join(' ')}`,
+      );
     } else if (name.toLowerCase() === 'include') this.include(rest, file, where, chain);
     else this.set(name, rest, where, { kind: 'file', file, line: number }, chain.length > 1);
   }
@@ -286,11 +295,7 @@ class Loader {
       (this.values as Record<string, unknown>)[name] = parsed.value;
       return;
     }
-    const shown = declaration.sensitive
-      ? '(not shown)'
-      : words.length === 0
-        ? 'nothing'
-        : words.map(quoteWord).join(' ');
+    const shown = declaration.sensitive ? NOT_SHOWN : words.length === 0 ? 'nothing' : words.map(quoteWord).join(' ');
     this.mistakes.push(`${where}: ${given}: ${parsed.error}; given: ${shown}; expected: ${declaration.expected}`);
   }
 
@@ -306,8 +311,10 @@ class Loader {
       this.mistakes.push(`${where}: ${given}: Holdfast does not support this Redis directive: ${fate.why}`);
     } else {
       const nearest = nearestDirective(given);
+      // `requirepass=secret` is one word.
+      const shown = given.replace(/[=:][^]*/, (rest) => `${rest[0]}${NOT_SHOWN}`);
       this.mistakes.push(
-        `${where}: ${given}: unknown directive${nearest === undefined ? '' : `; did you mean ${nearest}?`}`,
+        `${where}: ${shown}: unknown directive${nearest === undefined ? '' : `; did you mean ${nearest}?`}`,
       );
     }
   }
@@ -419,8 +426,8 @@ function rewriteText(
   included: ReadonlySet<DirectiveName>,
   currentOf: (name: DirectiveName) => unknown,
 ): string {
-  const lineEnd = before.includes('\r\n') ? '\r\n' : '\n';
-  const lines: Array<string | undefined> = before.split(lineEnd);
+  const lineEnd = LINE_END.exec(before)?.[0] ?? '\n';
+  const lines: Array<string | undefined> = before.split(LINE_END);
   if (lines[lines.length - 1] === '') lines.pop();
   const standing = new Map<DirectiveName, number[]>();
   lines.forEach((line = '', i) => {

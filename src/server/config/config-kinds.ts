@@ -18,8 +18,10 @@ export interface Directive<T> {
   readonly fixed: boolean;
   /** CONFIG GET needs the full name, and the example file leaves the directive out. */
   readonly hidden: boolean;
-  /** Never logged. */
+  /** The value is a secret. No log or message shows it; CONFIG GET gives it only by name, to a user with all rights. */
   readonly sensitive: boolean;
+  /** CONFIG GET gives this secret like any other value, as in Redis, whose tools know that they must hide it. */
+  readonly shownAsInRedis: boolean;
   /** Takes several words; CONFIG SET splits its value at spaces. */
   readonly multiple: boolean;
   /** Lines of the file add up instead of replacing each other. */
@@ -42,6 +44,7 @@ export interface Options {
   readonly replicated?: boolean;
   readonly hidden?: boolean;
   readonly sensitive?: boolean;
+  readonly shownAsInRedis?: boolean;
   readonly aliases?: readonly string[];
 }
 
@@ -76,6 +79,7 @@ export function declare<T>(defaultValue: T, options: Options, codec: Codec<T>): 
     replicated: false,
     hidden: false,
     sensitive: false,
+    shownAsInRedis: false,
     aliases: [],
     fixed: false,
     multiple: false,

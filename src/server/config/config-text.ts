@@ -10,6 +10,9 @@ const STRAY_AT = 0xdc00;
 const BYTE_ORDER_MARK = '\uFEFF';
 const SEQUENCE_BYTES_MAX = 4;
 
+/** Line ends of Windows, classic Mac OS and Unix, which one file may mix. */
+export const LINE_END = /\r\n|\r|\n/;
+
 function decoded(bytes: Uint8Array): string | undefined {
   try {
     return strict.decode(bytes);

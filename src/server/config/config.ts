@@ -62,6 +62,8 @@ const MAXMEMORY_SHARED_SINCE = settingMachineVersion('maxmemory');
 
 const isReplicated = (name: DirectiveName): name is ReplicatedSettingName & DirectiveName => directive(name).replicated;
 
+const isGuarded = (name: DirectiveName): boolean => directive(name).sensitive && !directive(name).shownAsInRedis;
+
 /** Returns how many clients fit into a process with this many descriptors. */
 export function clientsOf(descriptors: number): number {
   return Math.max(descriptors - DESCRIPTORS_KEPT, Math.floor(descriptors / 4), 1);
@@ -165,8 +167,11 @@ export class Config {
     return name === 'maxmemory-policy' ? MAXMEMORY_POLICIES[value] : value;
   }
 
-  /** Answers CONFIG GET. Names stand as the client wrote them, or as declared if a pattern matched. */
-  get(patterns: readonly string[]): Array<readonly [string, string]> {
+  /**
+   * Answers CONFIG GET. Names stand as the client wrote them, or as declared if a pattern matched. No pattern matches a
+   * secret of Holdfast's own, since exporters publish whatever `*` gives.
+   */
+  get(patterns: readonly string[], hasAllRights = false): Array<readonly [string, string]> {
     const found = new Map<string, string>();
     const show = (shown: string, name: DirectiveName): void => {
       if (!found.has(shown)) found.set(shown, directive(name).format(this.#current(name)));
@@ -175,12 +180,13 @@ export class Config {
       if (!/[[*?]/.test(pattern)) {
         const name = directiveNamed(pattern);
         const passedOver = this.#passedOver.get(name ?? pattern.toLowerCase());
+        if (name !== undefined && isGuarded(name) && !hasAllRights) continue;
         if (passedOver !== undefined) found.set(pattern, passedOver);
         else if (name !== undefined) show(pattern, name);
         continue;
       }
       for (const [known, name] of directiveNamesAndAliases()) {
-        if (!directive(name).hidden && globMatchText(pattern, known, true)) show(known, name);
+        if (!directive(name).hidden && !isGuarded(name) && globMatchText(pattern, known, true)) show(known, name);
       }
       for (const [name, value] of this.#passedOver) if (globMatchText(pattern, name, true)) found.set(name, value);
     }

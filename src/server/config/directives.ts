@@ -133,6 +133,7 @@ const network = {
     group: 'network',
     runtime: true,
     sensitive: true,
+    shownAsInRedis: true,
     docs:
       'Password of the user default; empty: none. It applies to this node only, so set it on every node. Once ' +
       'ACL SETUSER changes that user, it no longer applies.',
@@ -152,7 +153,13 @@ const network = {
       "User that this node's snapshotter and tools log in as at the members; empty: default, with requirepass. " +
       'If default is restricted, name a user with +@all, ~* and &*.',
   }),
-  masterauth: text('', { group: 'network', runtime: true, sensitive: true, docs: 'The password of masteruser.' }),
+  masterauth: text('', {
+    group: 'network',
+    runtime: true,
+    sensitive: true,
+    shownAsInRedis: true,
+    docs: 'The password of masteruser.',
+  }),
   'acl-pubsub-default': oneOf('resetchannels', ['allchannels', 'resetchannels'], {
     group: 'network',
     runtime: true,

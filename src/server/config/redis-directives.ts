@@ -35,6 +35,9 @@ const MEANINGLESS = new Set(
   tls-session-cache-size tls-session-cache-timeout vset-force-single-threaded-execution watchdog-period`.split(/\s+/),
 );
 
+/** Ignored directives whose value is a password. */
+export const IGNORED_SECRETS: ReadonlySet<string> = new Set(['primaryauth', 'tls-client-key-file-pass']);
+
 interface Refusal {
   /** Values that ask for nothing special. */
   readonly unless: RegExp;

@@ -18,8 +18,8 @@ export class RunningConfig implements ConfigApi {
     this.#server = server;
   }
 
-  get(patterns: readonly string[]): ReadonlyArray<readonly [string, string]> {
-    return this.#server.options.config.get(patterns);
+  get(patterns: readonly string[], hasAllRights?: boolean): ReadonlyArray<readonly [string, string]> {
+    return this.#server.options.config.get(patterns, hasAllRights);
   }
 
   fault(pairs: ReadonlyArray<readonly [string, string]>): string | undefined {

@@ -18,7 +18,12 @@ export const tlsDirectives = {
       'are reloaded when they change.',
   }),
   'tls-key-file': text('', { ...file, docs: "File with the certificate's private key." }),
-  'tls-key-file-pass': text('', { ...file, sensitive: true, docs: 'Passphrase of the private key; empty: none.' }),
+  'tls-key-file-pass': text('', {
+    ...file,
+    sensitive: true,
+    shownAsInRedis: true,
+    docs: 'Passphrase of the private key; empty: none.',
+  }),
   'tls-ca-cert-file': text('', {
     ...file,
     docs: 'File with the certificates of the CAs that sign client certificates.',

@@ -7,6 +7,7 @@ import { joinedRules, RULES_BYTES_MAX, UserState } from '../../commands/acl/user
 import { tooManyRules, tooManyUsers, USERS_MAX } from '../../commands/acl/users.ts';
 import { allCommands } from '../../commands/all.ts';
 import { CommandTable } from '../../commands/table.ts';
+import { bytesOf, fileText, LINE_END } from './config-text.ts';
 
 /** Words in latin1, and their place. */
 export interface GivenUser {
@@ -59,11 +60,13 @@ function faultsOf(state: UserState, rules: readonly string[], names: CommandName
 export function readUserFile(file: string, bytes: Uint8Array, firstRules: readonly string[]): ReadUsers {
   const given: GivenUser[] = [];
   const mistakes: string[] = [];
-  Buffer.from(bytes)
+  const text = fileText(bytes);
+  if (typeof text !== 'string') return { lines: [], mistakes: [`${file}: ${text.error}.`] };
+  Buffer.from(bytesOf(text))
     .toString('latin1')
-    .split('\n')
+    .split(LINE_END)
     .forEach((line, i) => {
-      const words = line.split(/[ \t\r]+/).filter((word) => word !== '');
+      const words = line.split(/[ \t]+/).filter((word) => word !== '');
       if (words.length === 0) return;
       const where = `${file}:${i + 1}`;
       if (words[0] !== 'user' || words.length < 2)

@@ -122,7 +122,10 @@ describe('CONFIG GET', () => {
       'hash-max-ziplist-value': '64',
     });
     expect(Object.keys(get('*'))).toEqual(
-      [...directiveNamesAndAliases()].map(([name]) => name).filter((name) => name !== 'failpoint'),
+      [...directiveNamesAndAliases()]
+        .map(([name]) => name)
+        .filter((name) => name !== 'cluster-secret' && name !== 'follow-password')
+        .filter((name) => name !== 'failpoint'),
     );
     expect(get('failpoint')).toEqual({ failpoint: 'x 1' });
     expect(get('appendonly', 'appendfsync', 'save')).toEqual({ appendonly: 'yes', appendfsync: 'always', save: '' });

@@ -1,0 +1,59 @@
+// No secret directive leaves by CONFIG GET, the slow log or a message about the configuration. The tests take the
+// directives from their declarations, so they cover later ones.
+import { expect, test } from 'vitest';
+import { directive, DIRECTIVE_NAMES } from '../../../src/server/config/directives.ts';
+import { loadConfig } from '../../../src/server/config/load-config.ts';
+import { ManualNode } from '../manual-node.ts';
+import { Client } from '../memcached/cache-node.ts';
+import { MemoryFiles } from '../memory-files.ts';
+
+const SECRET = 'hunter2-hunter2';
+const SECRETS = DIRECTIVE_NAMES.filter((name) => directive(name).sensitive);
+const OF_REDIS = ['requirepass', 'masterauth', 'tls-key-file-pass'];
+const OWN = SECRETS.filter((name) => !OF_REDIS.includes(name));
+
+test('a directive whose name sounds like a secret is declared one', () => {
+  expect(DIRECTIVE_NAMES.filter((name) => /pass(word)?$|secret|auth$/.test(name))).toEqual(SECRETS);
+  expect(OWN).toEqual(expect.arrayContaining(['cluster-secret', 'follow-password']));
+});
+
+test.each(OWN)('CONFIG GET gives %s only by name, to a user with all rights', (name) => {
+  const admin = new Client(ManualNode.leader(`--${name}`, SECRET));
+  for (const pattern of ['*', `${name}*`, `${name.slice(0, -1)}?`, `[${name[0]}]${name.slice(1)}`])
+    expect(admin.ask(`CONFIG GET ${pattern}`)).not.toContain(SECRET);
+  expect(admin.ask(`CONFIG GET ${name.toUpperCase()}`)).toContain(SECRET);
+  admin.ask('ACL SETUSER exporter on >pw ~* &* +@all -acl', 'AUTH exporter pw');
+  expect(admin.ask(`CONFIG GET ${name} databases`)).toBe('*2 | $9 | databases | $2 | 16');
+  expect(admin.ask('MULTI', `CONFIG GET ${name}`, 'EXEC')).toBe('+OK | +QUEUED | *1 | *0');
+});
+
+test("CONFIG GET gives Redis's own secrets as Redis does", () => {
+  expect(new Client(ManualNode.leader('--masterauth', SECRET)).ask('CONFIG GET *')).toContain(SECRET);
+});
+
+test.each([
+  ...SECRETS,
+  'primaryauth',
+  'tls-client-key-file-pass',
+  'masterauht',
+  'masterauth two',
+  'timeout masterauth',
+])('the slow log hides the value of CONFIG SET %s', (name) => {
+  const client = new Client(ManualNode.leader('--slowlog-log-slower-than', '0'));
+  client.ask(`CONFIG SET ${name} ${SECRET}`, 'CONFIG SET timeout 777');
+  const log = client.ask('SLOWLOG GET');
+  expect(log).toContain('777');
+  expect(log).not.toContain(SECRET);
+});
+
+test.each([
+  ...SECRETS.flatMap((name) => [`${name} "${SECRET}`, `${name} one #${SECRET}`, `${name} one ${SECRET}`]),
+  `cluster-secret=${SECRET}`,
+  `cluster-secret="${SECRET} '`,
+  `cluster-secert '${SECRET}`,
+  `user app on ">${SECRET}`,
+])('the message about the line %s names its place, and not the secret', (line) => {
+  const load = (): unknown => loadConfig(new MemoryFiles({ '/h.conf': `port 1\n${line}\n` }), '/h.conf', []);
+  expect(load).toThrow('/h.conf:2');
+  expect(load).not.toThrow(SECRET);
+});
