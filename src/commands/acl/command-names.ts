@@ -5,6 +5,8 @@ export class CommandNames {
   readonly #table: CommandTable;
   /** "get", "config", "config|get". */
   readonly all: readonly string[];
+  /** Commands with `actsAs`, and the commands named there. */
+  readonly acting: Array<{ readonly name: string; readonly others: readonly string[] }> = [];
   readonly #byCategory = new Map<string, string[]>();
   readonly #subcommands = new Map<string, readonly string[]>();
 
@@ -17,6 +19,7 @@ export class CommandNames {
       for (const name of names) all.push(name);
       if (spec.subcommands !== undefined) this.#subcommands.set(spec.name, names.slice(1));
       own.forEach((each, i) => {
+        if (each.actsAs !== undefined) this.acting.push({ name: names[i]!, others: Object.keys(each.actsAs) });
         for (const category of aclCategoriesOf(each, machineVersion))
           this.#byCategory.set(category, [...(this.#byCategory.get(category) ?? []), names[i]!]);
       });

@@ -244,7 +244,7 @@ function dryRun(context: CommandContext): void {
     return bulk(reply, `User ${user.name} has no permissions to access database ${inner.latin1(position)}`);
   bulk(
     reply,
-    `This user has no permissions to ${reason === 'command' ? `run the '${name}' command` : `access the '${inner.latin1(position)}' ${reason}`}`,
+    `This user has no permissions to ${reason === 'command' ? `run the '${denial.command ?? name}' command` : `access the '${inner.latin1(position)}' ${reason}`}`,
   );
 }
 

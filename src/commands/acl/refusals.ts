@@ -57,7 +57,7 @@ export function refusalOf(
   const denial = user.denial(table, spec, args, scope);
   if (denial === undefined) return undefined;
   const { reason, position } = denial;
-  const name = table.fullName(spec);
+  const name = denial.command ?? table.fullName(spec);
   const text = TEXTS[where][reason];
   return {
     reason,

@@ -1,4 +1,10 @@
 // Rights of a user as this build understands the rules.
+//
+// A command that does the work of others (`actsAs`) needs the right to its own name, and besides:
+// - no rule may have taken one of the others away by name: `-del` also forbids MEMCACHED REMOVE;
+// - the user must be allowed those that destroy data (@write and @dangerous): MEMCACHED FLUSH needs FLUSHDB.
+// So `+memcached` alone still serves a cache, and gives no way to empty it.
+import { must } from '../../base/assert.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import { globMatchText } from '../glob.ts';
@@ -8,6 +14,15 @@ import { CommandNames } from './command-names.ts';
 import { type DatabaseScope, forbiddenDatabaseAt } from './databases.ts';
 import type { Selector } from './selector.ts';
 
+/** Machine version from which `actsAs` counts. */
+const ACTS_AS_SINCE = 7;
+
+/** Circumstances in which a command is checked. */
+export interface Scope extends DatabaseScope {
+  /** Version of the checked record. */
+  readonly machineVersion: number;
+}
+
 /** Reasons that Redis prefers to report come last. */
 const REASONS = ['database', 'command', 'key', 'channel'] as const;
 export type DenialReason = (typeof REASONS)[number];
@@ -16,11 +31,15 @@ export interface Denial {
   readonly reason: DenialReason;
   /** Argument position of the key, channel or database. */
   readonly position: number;
+  /** Full name of the forbidden command, if it is one that the checked command acts as. */
+  readonly command?: string;
 }
 
 class CommandRights {
   readonly #names: CommandNames;
   readonly #allowed = new Set<string>();
+  /** Commands that a rule has taken away by name, and none has given back. */
+  readonly withheld = new Set<string>();
   /** First arguments that allow an otherwise forbidden command (SELECT|0). */
   readonly #firstArguments = new Map<string, Set<string>>();
 
@@ -39,7 +58,10 @@ class CommandRights {
         (names.inCategory(name.slice(1)) ?? []).flatMap((each) => names.under(each)),
         isAllowed,
       );
-    if (names.has(name)) return this.#change(names.under(name), isAllowed);
+    if (names.has(name)) {
+      if (!isAllowed) for (const each of names.under(name)) this.withheld.add(each);
+      return this.#change(names.under(name), isAllowed);
+    }
     const [command = '', argument = ''] = name.split('|');
     if (!isAllowed || !names.has(command) || names.isContainer(command) || this.#allowed.has(command)) return false;
     this.#firstArguments.set(command, (this.#firstArguments.get(command) ?? new Set()).add(argument));
@@ -50,8 +72,10 @@ class CommandRights {
     let hasChanged = false;
     for (const name of commands) {
       hasChanged = this.#firstArguments.delete(name) || this.#allowed.has(name) !== isAllowed || hasChanged;
-      if (isAllowed) this.#allowed.add(name);
-      else this.#allowed.delete(name);
+      if (isAllowed) {
+        this.#allowed.add(name);
+        this.withheld.delete(name);
+      } else this.#allowed.delete(name);
     }
     return hasChanged;
   }
@@ -69,8 +93,22 @@ class CommandRights {
 
 /** Returns the rules that have an effect in this build, for ACL LIST and ACL GETUSER. */
 export function tellingRules({ commands }: Selector, table: CommandTable): string[] {
-  const rights = new CommandRights(CommandNames.of(table));
-  return commands.filter((rule) => rights.take(rule));
+  const names = CommandNames.of(table);
+  const rights = new CommandRights(names);
+  const changes = commands.map((rule) => rights.take(rule));
+  // `+memcached -del` takes away a command that the user never had, and still forbids something.
+  const actedAs = new Set(
+    names.acting.flatMap(({ name, others }) =>
+      rights.has(name) ? others.filter((one) => rights.withheld.has(one)) : [],
+    ),
+  );
+  const withholds = (rule: string): boolean =>
+    rule.startsWith('-') && names.under(rule.slice(1)).some((name) => actedAs.has(name));
+  return commands.filter((rule, i) => changes[i] === true || withholds(rule));
+}
+
+function destroysData(spec: CommandDeclaration): boolean {
+  return spec.flags.includes('write') && spec.categories.includes('dangerous');
 }
 
 interface KeyUse {
@@ -130,7 +168,7 @@ export class Rights {
   }
 
   /** Returns why the user may not run this command. One selector must allow all of it. */
-  denial(spec: CommandDeclaration, args: Args, scope: DatabaseScope): Denial | undefined {
+  denial(spec: CommandDeclaration, args: Args, scope: Scope): Denial | undefined {
     const found: Denial[] = [];
     let uses: readonly KeyUse[] | undefined;
     for (const { selector, commands } of this.#selectors) {
@@ -142,13 +180,36 @@ export class Rights {
       const isAllowed = spec.flags.includes('no_auth') || commands.allows(this.#table.fullName(spec), args);
       if (isAllowed && !selector.hasAllKeys) uses ??= keyUses(spec, args);
       const denial = isAllowed
-        ? (keyDenial(selector, uses ?? []) ?? channelDenial(selector, spec, args))
+        ? (this.#actingDenial(selector, commands, spec, args, scope) ??
+          keyDenial(selector, uses ?? []) ??
+          channelDenial(selector, spec, args))
         : { reason: 'command' as const, position: 0 };
       if (denial === undefined) return undefined;
       found.push(denial);
     }
     const rank = ({ reason, position }: Denial): number => REASONS.indexOf(reason) * 2 ** 32 + position;
     return found.reduce((worst, next) => (rank(next) > rank(worst) ? next : worst));
+  }
+
+  /** Judges the commands that `spec` acts as. */
+  #actingDenial(
+    { databases }: Selector,
+    commands: CommandRights,
+    { actsAs }: CommandDeclaration,
+    args: Args,
+    scope: Scope,
+  ): Denial | undefined {
+    if (actsAs === undefined || scope.machineVersion < ACTS_AS_SINCE) return undefined;
+    for (const command in actsAs) {
+      if ((databases === undefined && commands.has(command)) || !actsAs[command]!(args)) continue;
+      const other = must(this.#table.lookupName(command), () => `'${command}' of actsAs is a command`);
+      const isNeeded = destroysData(other);
+      if (isNeeded ? !commands.has(command) : commands.withheld.has(command))
+        return { reason: 'command', position: 0, command };
+      if (isNeeded && databases !== undefined && forbiddenDatabaseAt(databases, other, args, scope) !== undefined)
+        return { reason: 'database', position: 0 };
+    }
+    return undefined;
   }
 
   /** Returns the selectors that allow a subcommand, given by its full name. */
@@ -165,7 +226,7 @@ export class Rights {
   }
 
   /** Returns whether the user may run the command and read every key, as SORT's BY and GET do. */
-  mayReadAll(spec: CommandDeclaration, args: Args, scope: DatabaseScope): boolean {
+  mayReadAll(spec: CommandDeclaration, args: Args, scope: Scope): boolean {
     return this.#selectors.some((each) => {
       const { hasAllKeys, keys } = each.selector;
       const readsAll = hasAllKeys || keys.some(({ pattern, reads }) => reads && pattern === '*');

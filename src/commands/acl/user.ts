@@ -5,8 +5,7 @@ import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import type { CommandTable } from '../table.ts';
 import { CommandNames } from './command-names.ts';
-import type { DatabaseScope } from './databases.ts';
-import { type Denial, Rights, tellingRules } from './rights.ts';
+import { type Denial, Rights, type Scope, tellingRules } from './rights.ts';
 import { commandsText, type RuleCheck, RuleFault, Selector, selectorText } from './selector.ts';
 
 export const DEFAULT_USER = 'default';
@@ -16,11 +15,7 @@ const HASH = /^[0-9a-f]{64}$/;
 /** Limit for a user's rules: every node parses them for each new rule, and checks them for each command. */
 export const RULES_BYTES_MAX = 64 * KiB;
 
-/** Circumstances in which a command is checked. */
-export interface Scope extends DatabaseScope {
-  /** Version of the checked record. */
-  readonly machineVersion: number;
-}
+export type { Scope };
 
 export const hashOf = (password: string): string => sha256Hex(password);
 

@@ -4,6 +4,7 @@ import { must } from '../../base/assert.ts';
 import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-settings.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
+import { always } from '../declaration.ts';
 import { Errors } from '../errors.ts';
 import { replyOutcome, replyOutcomeLater } from '../reply-forms.ts';
 import { family, type CommandSpec } from '../spec.ts';
@@ -33,6 +34,11 @@ export const FOLLOWING_HELP = [
 
 const followingOf = ({ following }: CommandContext): Following => must(following, 'the machine has a role');
 const wordAt = (args: Args, i: number): string => (args.length(i) > WORD_BYTES_MAX ? ' ' : args.latin1(i));
+
+function hasFlush(args: Args): boolean {
+  for (let i = 3; i < args.count; i++) if (args.is(i, 'FLUSH')) return true;
+  return false;
+}
 
 function follow({ args, reply, server, session }: CommandContext): void {
   const addresses = addressesFrom(wordAt(args, 2));
@@ -162,6 +168,8 @@ export const followingSubcommands: readonly CommandSpec[] = [
   command('follow', {
     usage: 'addresses [TLS] [FLUSH]',
     arity: -3,
+    // A standby takes the users of its primary.
+    actsAs: { replicaof: always, 'acl|setuser': always, flushall: hasFlush },
     summary: 'Makes this cluster a follower of another',
     handler: follow,
   }),
@@ -192,6 +200,7 @@ export const followingSubcommands: readonly CommandSpec[] = [
     usage: '(FROM index:int record:int|COPY|MORE)',
     arity: -3,
     class: 'read',
+    actsAs: { sync: always, psync: always },
     summary: 'The next commands for a cluster that follows this one',
     complexity: 'O(N) where N is the size of the reply',
     handler: pull,

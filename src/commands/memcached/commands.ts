@@ -3,15 +3,18 @@
 //
 // What must hold: no client sees a key between two of these commands in one record, since a cas names a record. So
 // they run neither in transactions nor in scripts.
+import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ITEM_BYTES_MAX, ItemMark, type ItemTrailer } from '../../store/keyspace/item.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
+import type { ServerApi, SessionApi } from '../api.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, NO_KEYS, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
 import { isString, stringsOf } from '../string/values.ts';
+import { ACTS_AS } from './acts-as.ts';
 import { delayFlush, fitsItem, isItem, newCas, setTrailer, trailerOf } from './items.ts';
 import {
   deadlineOf,
@@ -30,7 +33,7 @@ const VALUE = 3;
 const NO_BYTES = new Uint8Array(0);
 
 const HELP = [
-  'READ, FETCH, VIVIFY, STORE, COUNT, REMOVE, FLAGS, FLUSH, NOOP',
+  'READ, FETCH, VIVIFY, STORE, COUNT, REMOVE, FLAGS, FLUSH, NOOP, STATS, RESETSTAT',
   '    Requests of clients on memcached-port. Applications do not send them here.',
 ];
 
@@ -261,6 +264,14 @@ function flush(context: CommandContext): void {
   reply.ok();
 }
 
+/** Keeps FLUSH in memcached-database. Only the client's node can check that, since the directive is its own. */
+function flushForLog(args: Args, server: ServerApi, _users: unknown, session: SessionApi): readonly string[] | string {
+  const database = server.config.get(['memcached-database'])[0]?.[1];
+  if (String(session.db) !== database)
+    return `ERR MEMCACHED FLUSH is only for memcached-database, which is ${database}`;
+  return Number.isNaN(args.integer(2)) ? Errors.outOfRange : ['MEMCACHED', 'FLUSH', args.latin1(2)];
+}
+
 const ALONE: readonly CommandFlag[] = ['noscript', 'no_multi'];
 const shared = { group: 'memcached', since: '0.1.0', machineVersion: 6 };
 const command = family({
@@ -272,6 +283,16 @@ const command = family({
   keys: { first: KEY, last: KEY, step: 1 },
 });
 
+/** Requests that the port answers itself. Their command keeps the reply's place, and checks the user's rights. */
+const placeholder = family({
+  group: shared.group,
+  since: shared.since,
+  arity: 2,
+  ahead: true,
+  handler: ({ reply }: CommandContext) => reply.ok(),
+});
+const ANY_TIME: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast', 'skip_monitor'];
+
 export const memcachedCommand: CommandSpec = family(shared)('memcached', {
   arity: -2,
   summary: 'Requests of memcached clients',
@@ -279,24 +300,28 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
   handler: replyUnknownSubcommand,
   subcommands: [
     command('read', {
+      actsAs: ACTS_AS.read,
       flags: ['readonly', 'fast', ...ALONE],
       keyFlags: ['RO', 'access'],
       summary: 'Returns a string with its flags and cas',
       handler: withOptions('vclu', read),
     }),
     command('fetch', {
+      actsAs: ACTS_AS.fetch,
       flags: ['write', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Returns a string with its flags and cas, and changes its deadline or marks',
       handler: withOptions('vclutTRW', fetch),
     }),
     command('vivify', {
+      actsAs: ACTS_AS.vivify,
       flags: ['write', 'denyoom', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Does what FETCH does, and creates a missing key',
       handler: withOptions('vclutTRWN', fetch),
     }),
     command('store', {
+      actsAs: ACTS_AS.store,
       usage: 'key value [option...]',
       arity: -4,
       flags: ['write', 'denyoom', ...ALONE],
@@ -305,12 +330,14 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       handler: withOptions('MFTCI', store, VALUE + 1),
     }),
     command('count', {
+      actsAs: ACTS_AS.count,
       flags: ['write', 'denyoom', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Changes an unsigned counter',
       handler: withOptions('MDJCNTt', count),
     }),
     command('remove', {
+      actsAs: ACTS_AS.remove,
       flags: ['write', 'fast', ...ALONE],
       categories: ['keyspace'],
       keyFlags: ['RM', 'delete'],
@@ -318,27 +345,38 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       handler: withOptions('CIT', remove),
     }),
     command('flags', {
+      actsAs: ACTS_AS.flags,
       flags: ['write', ...ALONE],
       keyFlags: ['RW', 'update'],
       summary: 'Sets the flags of a string',
       handler: withOptions('FI', setFlags),
     }),
     command('flush', {
+      actsAs: ACTS_AS.flush,
       usage: 'exptime:int',
       arity: 3,
       flags: ['write', ...ALONE],
       categories: ['keyspace', 'dangerous'],
       keys: NO_KEYS,
       summary: 'Has the database emptied later',
+      forLog: flushForLog,
       handler: flush,
     }),
-    family(shared)('noop', {
-      arity: 2,
-      flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'skip_monitor'],
+    placeholder('noop', {
+      flags: [...ANY_TIME, 'no_auth'],
       categories: ['connection'],
-      ahead: true,
       summary: 'Keeps the place of a reply that needs no data',
-      handler: ({ reply }) => reply.ok(),
+    }),
+    placeholder('stats', {
+      flags: ANY_TIME,
+      categories: ['read'],
+      actsAs: ACTS_AS.stats,
+      summary: 'Checks the right to the statistics of memcached-port',
+    }),
+    placeholder('resetstat', {
+      flags: [...ANY_TIME, 'admin'],
+      actsAs: ACTS_AS.resetstat,
+      summary: 'Checks the right to reset the statistics of memcached-port',
     }),
     family(shared)('help', {
       arity: 2,

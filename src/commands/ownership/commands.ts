@@ -1,5 +1,6 @@
 // Subcommands of HOLDFAST about the slots of a shard.
 import type { CommandContext } from '../context.ts';
+import { always } from '../declaration.ts';
 import { replyOutcome } from '../reply-forms.ts';
 import { NO_SHARDS } from '../shard-commands.ts';
 import { family, type CommandSpec } from '../spec.ts';
@@ -87,6 +88,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     usage: 'to from attempt:int step:int kind [arg...]',
     arity: -7,
     flags: ['write', 'denyoom', 'admin', 'noscript', 'no_multi', 'skip_monitor'],
+    actsAs: { restore: always },
     summary: 'Stores keys of slots that move here',
     complexity: 'O(N) where N is the size of the values',
     handler: receive,

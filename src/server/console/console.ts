@@ -7,10 +7,11 @@ import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
+import { commandFault } from './command-guard.ts';
 import { requestFault, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
 import { type HotKeysHost, watchHotKeys } from './hot-keys.ts';
-import { argsOf, jsonOf, wordsOf } from './json-replies.ts';
+import { jsonOf, wordsOf } from './json-replies.ts';
 import { KeyHistory, type StartReplay } from './key-history.ts';
 import type { Words } from './local-client.ts';
 import { type Login, Logins, type Seen } from './logins.ts';
@@ -55,26 +56,6 @@ export interface ConsoleOptions {
   /** Absent if the node has no object store. */
   readonly startReplay?: StartReplay | undefined;
 }
-
-/** Commands that are refused: they change the connection, or don't have one reply in order. */
-const ALONE = new Set([
-  'monitor',
-  'subscribe',
-  'psubscribe',
-  'ssubscribe',
-  'unsubscribe',
-  'punsubscribe',
-  'sunsubscribe',
-  'sync',
-  'psync',
-  'replconf',
-  'client|reply',
-  'hello',
-  'auth',
-  'quit',
-  'reset',
-  'select',
-]);
 
 interface Question {
   readonly db: number;
@@ -258,9 +239,10 @@ export class Console implements HttpApp {
     const question = questionOf(body);
     if (typeof question === 'string') return json(400, { error: question });
     const { commands, db, seen, write } = question;
+    const { table } = this.#options.server;
     const faults = [
-      ...commands.map((words) => this.#commandFault(words, write)),
-      seen && this.#commandFault(seen.read, false),
+      ...commands.map((words) => commandFault(table, words, write)),
+      seen && commandFault(table, seen.read, false),
     ];
     const fault = faults.find((one) => one !== undefined);
     if (fault !== undefined) return json(400, { error: fault });
@@ -274,18 +256,6 @@ export class Console implements HttpApp {
     } catch (thrown) {
       return json(login.isOver ? 401 : 413, { error: (thrown as Error).message });
     }
-  }
-
-  #commandFault(words: Words, mayWrite: boolean): string | undefined {
-    const { table } = this.#options.server;
-    const spec = table.lookup(argsOf(words));
-    if (spec === undefined) return undefined;
-    const name = table.fullName(spec);
-    if (ALONE.has(name) || spec.flags.includes('blocking'))
-      return `${name.toUpperCase()} needs a connection of its own: use redis-cli.`;
-    return !mayWrite && (spec.class === 'write' || spec.flags.includes('write'))
-      ? `${name.toUpperCase()} writes, and this request does not allow writes.`
-      : undefined;
   }
 }
 

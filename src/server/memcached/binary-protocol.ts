@@ -30,6 +30,7 @@ import {
   QUIT,
   type Request,
   type RequestHost,
+  statsWords,
   storeWords,
   tooLarge,
 } from './request.ts';
@@ -207,13 +208,15 @@ const quit: Operation = {
 const stats: Operation = {
   ...OF_KEY,
   key: 'optional',
-  request: ({ header, key: group }, host) => {
-    const fields = host.stats(group.split(' ')[0]!);
+  request: ({ header, key: asked }, host) => {
+    const group = asked.split(' ')[0]!;
+    const fields = host.stats(group);
     if (fields === undefined) return inTurn(fails(header, Failures.notFound));
-    return inTurn((_outcome, output) => {
+    return inTurn(({ status, error }, output) => {
+      if (status === FAILED) return respondFailure(output, header, failureOf(error));
       for (const [key, value] of fields()) respond(output, header, { key, value: String(value) });
       respond(output, header, {});
-    });
+    }, statsWords(group));
   },
 };
 

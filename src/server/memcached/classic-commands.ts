@@ -14,6 +14,7 @@ import {
   QUIT,
   type Request,
   type RequestHost,
+  statsWords,
   storeWords,
   tooLarge,
 } from './request.ts';
@@ -38,6 +39,9 @@ import {
 type Tokens = readonly string[];
 
 export const BAD_EXPTIME = 'CLIENT_ERROR invalid exptime argument';
+
+/** Key that libraries give their login. */
+const LOGIN_KEY = 'auth';
 
 /** Modes of MEMCACHED STORE, by command. */
 const STORE_MODES: ReadonlyMap<string, string> = new Map([
@@ -136,10 +140,11 @@ function flush(tokens: Tokens, host: RequestHost): Request {
 function stats(group: string, host: RequestHost): Request {
   const fields = host.stats(group);
   if (fields === undefined) return says(ERROR);
-  return inTurn((_outcome, output) => {
+  const answer = unlessFailed((_outcome, output) => {
     for (const [name, value] of fields()) output.rawText(`STAT ${name} ${value}\r\n`);
     output.rawText(group === 'reset' ? 'RESET\r\n' : 'END\r\n');
   });
+  return inTurn(answer, statsWords(group));
 }
 
 /** Returns the request for auto discovery, whose reply begins with `head`. */
@@ -195,8 +200,29 @@ export function parseLogin(tokens: Tokens): Parsed {
     if (value === undefined) return refuse(tokens, 'CLIENT_ERROR bad command line termination');
     const space = value.indexOf(0x20);
     if (space < 1) return refuse(tokens, 'CLIENT_ERROR bad authentication token format');
-    const words = ['AUTH', value.subarray(0, space), value.subarray(space + 1)];
-    return { kind: 'auth', words, answer: orSilence(tokens, loggedIn) };
+    return logIn(tokens, value, space);
   };
   return { length, finish };
+}
+
+function logIn(tokens: Tokens, value: Uint8Array, space: number): Request {
+  const words = ['AUTH', value.subarray(0, space), value.subarray(space + 1)];
+  return { kind: 'auth', words, answer: orSilence(tokens, loggedIn) };
+}
+
+/**
+ * Returns the login that a `set` is, if any, on a connection that needs none. Only the data tell a login from a value.
+ * One with a wrong password must not be stored either, but a value that merely begins with a user's name should be.
+ */
+export function loginIn(tokens: Tokens, value: Uint8Array, host: RequestHost): Request | undefined {
+  const space = value.length > LOGIN_BYTES_MAX ? -1 : value.indexOf(0x20);
+  if (space < 1) return undefined;
+  const text = Buffer.from(value).toString('latin1');
+  const found = host.credentials(text.slice(0, space), text.slice(space + 1));
+  const [, key, flags, exptime] = tokens;
+  const isLogin =
+    found === 'right' ||
+    (found !== undefined && key === LOGIN_KEY) ||
+    (found === 'wrong' && flags === '0' && exptime === '0' && !isSilent(tokens));
+  return isLogin ? logIn(tokens, value, space) : undefined;
 }

@@ -26,6 +26,7 @@ const FLUSHDB = commandFrame(['FLUSHDB']);
 
 export class MemcachedPort implements Port {
   readonly #server: Host;
+  #userName: string | undefined;
   counters = new Counters();
   /** A delayed flush is on its way through the log. */
   #isFlushing = false;
@@ -36,6 +37,10 @@ export class MemcachedPort implements Port {
 
   get #values(): Readonly<ConfigValues> {
     return this.#server.options.config.values;
+  }
+
+  get userName(): string {
+    return (this.#userName ??= Buffer.from(this.#values['memcached-user']).toString('latin1'));
   }
 
   has({ localAddr }: ClientSocket): boolean {

@@ -42,7 +42,15 @@ export interface Protocol {
 
 /** Connection and node, as the parsers see them. */
 export interface RequestHost {
+  /** The connection has a user: by a login, by memcached-user, or because the default user needs no password. */
   readonly isLoggedIn: boolean;
+  /**
+   * Judges "name password" in the first `set` of a connection that has a user without a login. right: a user's
+   * password, or a token. wrong: the user has other passwords. none: the user has no password. Undefined: no such user.
+   */
+  credentials(name: string, password: string): 'right' | 'wrong' | 'none' | undefined;
+  /** The client has logged in. */
+  readonly hasChosenUser: boolean;
   /** True while a write of this connection is not answered. */
   readonly isWriting: boolean;
   wallMs(): number;
@@ -62,6 +70,9 @@ export const QUIT: Words = ['QUIT'];
 
 /** Returns a request whose answer needs no command. It still takes its turn among the replies. */
 export const inTurn = (answer: Answer, words: Words = NOOP): Request => ({ kind: 'none', words, answer });
+
+/** Returns the command that checks the right to a group of `stats`. */
+export const statsWords = (group: string): Words => ['MEMCACHED', group === 'reset' ? 'RESETSTAT' : 'STATS'];
 
 /** Returns the command for `flush_all`. */
 export function flushWords(exptime: number, host: RequestHost): Words {

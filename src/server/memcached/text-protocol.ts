@@ -7,7 +7,7 @@
 //   and its replies wait for the client like those of a pipeline.
 import { KiB, MiB } from '../../base/limits.ts';
 import { Status } from '../../commands/memcached/outcomes.ts';
-import { BAD_EXPTIME, discovery, parseClassic, parseLogin } from './classic-commands.ts';
+import { BAD_EXPTIME, discovery, loginIn, parseClassic, parseLogin } from './classic-commands.ts';
 import type { Input } from './input.ts';
 import { MetaCommands } from './meta-commands.ts';
 import { FAILED } from './outcome.ts';
@@ -92,6 +92,8 @@ export class TextProtocol implements Protocol {
   #searched = 0;
   #announced: Announced | undefined;
   #retrieval: Retrieval | undefined;
+  /** No `set` has stored a value yet. */
+  #mayLogIn = true;
 
   constructor(input: Input, host: RequestHost) {
     this.#input = input;
@@ -134,9 +136,23 @@ export class TextProtocol implements Protocol {
     input.at = next;
     const parsed = isLoggedIn ? (this.#meta.parse(tokens) ?? parseClassic(tokens, this.#host)) : parseLogin(tokens);
     if ('words' in parsed) return parsed;
-    if ('finish' in parsed) return this.#block(parsed);
+    if ('finish' in parsed) {
+      const mayBeLogin = this.#mayLogIn && isLoggedIn && tokens[0] === 'set' && !this.#host.hasChosenUser;
+      return this.#block(mayBeLogin ? this.#orLogin(tokens, parsed) : parsed);
+    }
     input.skip(parsed.length + 2);
     return parsed.request;
+  }
+
+  #orLogin(tokens: readonly string[], { length, finish }: Announced): Announced {
+    return {
+      length,
+      finish: (value) => {
+        const login = value && loginIn(tokens, value, this.#host);
+        this.#mayLogIn = login !== undefined;
+        return login ?? finish(value);
+      },
+    };
   }
 
   #block(announced: Announced): Request | undefined {

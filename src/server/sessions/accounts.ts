@@ -29,11 +29,21 @@ import { LINEARIZABLE } from './waiting-reads.ts';
 
 type Host = Pick<
   ServerHost,
-  'blocked' | 'engine' | 'flush' | 'monotonicMs' | 'options' | 'pubsub' | 'resumeSoon' | 'sessions' | 'table'
+  | 'blocked'
+  | 'engine'
+  | 'flush'
+  | 'memcached'
+  | 'monotonicMs'
+  | 'options'
+  | 'pubsub'
+  | 'resumeSoon'
+  | 'sessions'
+  | 'table'
 >;
 
 /** First machine version with users. */
 const USERS_SINCE = 3;
+const UNKNOWN_USER = '(unknown)';
 const SEED_RETRY_MS = 1000;
 /** Age up to which a change counts as known at once: clocks differ, and a write takes time. */
 const AT_ONCE_MS = 1000;
@@ -146,7 +156,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const found = by === 'token' ? this.#byToken(connection, name, password) : this.#byPassword(name, password);
     if ('reason' in found) {
       if (!this.knowsUsers) return Errors.loading;
-      const { reason, username = name } = found;
+      // On memcached-port any `set` before a login counts as one, so a name that no user has may be a piece of data.
+      const mayBeData = this.#server.memcached.has(connection.socket) && this.#users.find(name) === undefined;
+      const { reason, username = mayBeData ? UNKNOWN_USER : name } = found;
       this.#note(session, {
         reason: 'auth',
         context: session.inMulti || session.inExec ? 'multi' : 'toplevel',

@@ -195,6 +195,18 @@ test('a write is known as one however its name is written', async () => {
   expect(await run(cookie, [['DBSIZE']])).toEqual([0]);
 });
 
+test('a command that writes under another name is known as a write, also as a precondition', async () => {
+  admin('SET k 1');
+  const cookie = await logIn();
+  const once = ['HOLDFAST', 'ONCE', `${Math.floor(node.clock.wallMs())}-a`, 'DEL', 'k'];
+  for (const command of [once, ['HOLDFAST', 'FOLLOW', '127.0.0.1:1', 'FLUSH'], ['MEMCACHED', 'REMOVE', 'k']]) {
+    expect(await run(cookie, [command])).toMatch(/writes, and this request does not allow writes/);
+    expect(await run(cookie, [['PING']], { seen: { key: 'k', read: command, reply: 1 } })).toMatch(/ writes, /);
+  }
+  expect(await run(cookie, [['HOLDFAST', 'SHARDLOGIN']])).toMatch(/needs a connection of its own/);
+  expect(await run(cookie, [once], { write: true })).toEqual([1]);
+});
+
 test('where the database is refused, no command runs', async () => {
   admin('ACL SETUSER ada on >secret +@all -select ~*', 'SET a 1');
   const ada = await logIn('ada', 'secret');
