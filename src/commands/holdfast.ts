@@ -10,6 +10,7 @@ import { onceCommand } from './once.ts';
 import { OWNERSHIP_HELP, ownershipSubcommands } from './ownership/commands.ts';
 import type { ReadConsistency } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
+import { PARTS_HELP, partSubcommands } from './parts/commands.ts';
 import { SHARDS_HELP, shardSubcommands } from './shard-commands.ts';
 import { snapshotSubcommands } from './snapshots.ts';
 import { family, type CommandFlag, type CommandSpec } from './spec.ts';
@@ -27,6 +28,7 @@ const HELP = [
   'ONCE <id> <command> [<arg> ...]',
   '    Run a write, or EXEC, once: sent again with the same id, it gets the same reply',
   '    and changes nothing. An id is <Unix time in ms>-<anything>.',
+  ...PARTS_HELP,
   'READ',
   "    This connection's read level.",
   'READ linearizable',
@@ -182,6 +184,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
       ...memberSubcommands,
       ...followingSubcommands,
       ...importSubcommands,
+      ...partSubcommands,
       ...shardSubcommands,
       ...ownershipSubcommands,
       ...snapshotSubcommands,

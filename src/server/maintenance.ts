@@ -127,7 +127,9 @@ export class Maintenance {
     if (isFull) return nowMs - this.#lastCheckpointMs >= CHECKPOINT_MS;
     const { machine } = this.#engine;
     const since = machine.appliedIndex - machine.lastCheckpointIndex;
-    return since >= CHECKPOINT_ENTRIES || (since > 1 && nowMs - this.#lastCheckpointMs >= CHECKPOINT_MS);
+    // Checkpoints also delete the parts of values that a client has abandoned.
+    const isNeeded = since > 1 || machine.keyspace.hidden.partCounts.volatileSize > 0;
+    return since >= CHECKPOINT_ENTRIES || (isNeeded && nowMs - this.#lastCheckpointMs >= CHECKPOINT_MS);
   }
 
   /** Logs a record that makes every node compare digests (see Machine). */

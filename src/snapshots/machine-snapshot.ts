@@ -21,6 +21,7 @@ import { CHECKSUM_BYTES } from '../store/rdb/format.ts';
 import { RdbReader, WRONG_CHECKSUM } from '../store/rdb/reader.ts';
 import type { RdbReport } from '../store/rdb/report.ts';
 import { RdbWriter } from '../store/rdb/writer.ts';
+import { hiddenFields, HiddenReader } from './hidden-data.ts';
 import { decodeSidecar, encodeSidecar, KeyList, KeyListReader, type Sidecar, sidecarFault } from './sidecar.ts';
 import { VarintReader, VarintWriter } from './varints.ts';
 
@@ -59,11 +60,9 @@ export class SnapshotWriter {
       [AuxField.digest, digestText(machine.digest())],
     ] as const;
     const functions = machine.scripting.libraries.records.map(({ source }) => source);
-    this.#rdb = new RdbWriter(machine.keyspace, {
-      aux,
-      functions,
-      onKey: (database, position, h) => this.#note(database, position, h),
-    });
+    const onKey = (database: Database, position: number, h: Handle): void => this.#note(database, position, h);
+    const lastFields = hiddenFields(machine.keyspace, onKey);
+    this.#rdb = new RdbWriter(machine.keyspace, { aux, functions, onKey, lastFields });
   }
 
   /** Returns the next chunk of the RDB file, which the caller may keep; undefined after the last. */
@@ -144,6 +143,7 @@ export class SnapshotRestore {
   readonly #sidecar: Sidecar;
   readonly #machine: Machine;
   readonly #reader: RdbReader;
+  readonly #hidden: HiddenReader;
   readonly #isSummedElsewhere: boolean;
   /**
    * Arrival time of the chunk being loaded; undefined once all are. In its own object, since the machine keeps a
@@ -172,7 +172,8 @@ export class SnapshotRestore {
     this.#machine.restore(this.#sidecar.state);
     this.#accessClockMs = accessClockMs;
     this.#isSummedElsewhere = options.isSummedElsewhere;
-    this.#reader = new RdbReader(this.#machine.keyspace, options);
+    this.#hidden = new HiddenReader(this.#machine.keyspace);
+    this.#reader = new RdbReader(this.#machine.keyspace, { ...options, lastFields: this.#hidden });
   }
 
   /** Expected length of the RDB file. */
@@ -195,6 +196,7 @@ export class SnapshotRestore {
   *endInSteps(sums?: FileSums): Generator<void, Machine> {
     const machine = this.#machine;
     const report = this.#reader.end();
+    this.#hidden.end();
     this.#loading.ms = undefined;
     if (this.#isSummedElsewhere) {
       assert(sums !== undefined, "the file's checksums must be provided");
@@ -243,17 +245,16 @@ export class SnapshotRestore {
   }
 
   #keyAt(database: number, position: number): Handle {
-    const { keyspace } = this.#machine;
-    if (database >= keyspace.databases || position >= keyspace.database(database).size)
-      throw sidecarFault('it names a key that does not exist');
-    return keyspace.database(database).at(position);
+    const db = this.#machine.keyspace.allDatabases[database];
+    if (db === undefined || position >= db.size) throw sidecarFault('it names a key that does not exist');
+    return db.at(position);
   }
 
   *#restoreEncodings(): Generator<void, void> {
     const { keyspace } = this.#machine;
     const list = new KeyListReader(this.#sidecar.enlarged, 0);
     for (let keys = 1; list.next(); keys++) {
-      keyspace.enlarge(keyspace.database(list.database), this.#keyAt(list.database, list.position));
+      keyspace.enlarge(keyspace.allDatabases[list.database]!, this.#keyAt(list.database, list.position));
       if (keys % KEYS_IN_A_STEP === 0) yield;
     }
   }
@@ -267,7 +268,7 @@ export class SnapshotRestore {
       if (keyspace.type(h) !== ValueType.string || !fitsItem(keyspace, h))
         throw sidecarFault('it has flags for a key that cannot have any');
       bytes += keyspace.memoryUsage(h);
-      setTrailer(keyspace, keyspace.database(list.database), h, { flags, cas, marks });
+      setTrailer(keyspace, keyspace.allDatabases[list.database]!, h, { flags, cas, marks });
       if (keys % KEYS_IN_A_STEP !== 0 && bytes < BYTES_IN_A_STEP) continue;
       bytes = 0;
       yield;

@@ -12,6 +12,7 @@ import { entryIndex, entryKind, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import { dropParts } from '../commands/parts/hidden.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
 import { noteUnsentIds } from '../engine/machine/follower-records.ts';
 import { digestText, Machine, type MachineState } from '../engine/machine/machine.ts';
@@ -445,4 +446,6 @@ export function beginNewCluster(machine: Machine): void {
   machine.publishing.restore(undefined);
   machine.waiters.clear();
   machine.ownership.restored(machine.timeMs);
+  machine.keyspace.hidden.dropStaged();
+  dropParts(machine.keyspace, () => true);
 }

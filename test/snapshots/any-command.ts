@@ -481,6 +481,15 @@ export const WRITES: Readonly<Record<string, Make>> = {
       ['setting', 'maxmemory-samples', 0, at.timeMs, 7],
     ]),
   ],
+  'holdfast|part': ({ random }) => [
+    ...['HOLDFAST', 'PART', 'k', random.below(2), random.pick([0, 0, 1])],
+    ...random.pick([
+      ['APPEND', 'x'],
+      ['HSET', 'f', random.below(9)],
+      ['RPUSH', 'a', 'b'],
+    ]),
+  ],
+  'holdfast|install': ({ random }) => ['HOLDFAST', 'INSTALL', `s${random.below(10)}`, random.below(2), 1, -1],
   'holdfast|imported': () => ['HOLDFAST', 'IMPORTED'],
   // A group without shards refuses these. test/server/ownership has the snapshots of shards.
   'holdfast|handover': () => ['HOLDFAST', 'HANDOVER', 'REFUSE', 'a', 'b', 1],

@@ -33,7 +33,7 @@ import {
 } from './layout.ts';
 import type { Streams } from './streams.ts';
 
-const TIME_MS_MAX = 2 ** 48 - 1;
+export const TIME_MS_MAX = 2 ** 48 - 1;
 
 /** Name of the consumer that gets released entries below machine version 5. */
 const NOBODY = new Uint8Array(0);
@@ -187,7 +187,7 @@ export class StreamReader implements ValueReader {
     const { bytes, start, end } = packed;
     if (end - start > STREAM_ENTRY_BYTES_MAX)
       throw new ValueFault(`a stream with a block of ${end - start} bytes; ${STREAM_ENTRY_BYTES_MAX} are the most`);
-    const entries = isListpack(bytes, start, end) ? this.#liveEntries(packed) : -1;
+    const entries = isListpack(bytes, start, end) ? liveEntries(this.#list, packed) : -1;
     if (entries < 0) throw new ValueFault('a stream in a damaged listpack');
     if (!this.#streams.load(this.#id, bytes, start, end, entries))
       throw new ValueFault('a stream that has a block twice');
@@ -199,47 +199,6 @@ export class StreamReader implements ValueReader {
       const at = start + 4 * i;
       this.#id[i] = (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
     }
-  }
-
-  /** Counts a block's live entries; −1: invalid (layout.ts). */
-  #liveEntries({ bytes, start, end }: ByteSpan): number {
-    const list = this.#list;
-    list.open(bytes, start, end - start);
-    let p = start + 6;
-    let isSound = true;
-    /** Reads the next listpack entry, an integer from 0 on. */
-    const count = (): number => {
-      isSound &&= p !== list.end && list.isInteger(p) && list.integer(p).high === 0;
-      const value = isSound ? list.integer(p).low : 0;
-      if (isSound) p = list.after(p);
-      return value;
-    };
-    const skip = (number: number): void => {
-      for (let left = number; left > 0 && isSound; left--) {
-        isSound = p !== list.end;
-        if (isSound) p = list.after(p);
-      }
-    };
-    const live = count();
-    const deleted = count();
-    const shared = count();
-    skip(shared);
-    isSound &&= count() === 0 && p !== list.end;
-    const found = [0, 0];
-    while (isSound && p !== list.end) {
-      const flags = count();
-      isSound &&= flags <= (DELETED | SAME_FIELDS);
-      for (let i = 0; i < 2; i++) {
-        isSound &&= p !== list.end && list.isInteger(p);
-        skip(1);
-      }
-      const isSame = (flags & SAME_FIELDS) !== 0;
-      const fields = isSame ? shared : count();
-      skip(isSame ? fields : 2 * fields);
-      isSound &&= count() === (isSame ? fields + 3 : 2 * fields + 4);
-      found[flags & DELETED]!++;
-    }
-    return isSound && found[0] === live && found[1] === deleted ? live : -1;
   }
 
   #readNumbers(input: ValueInput): void {
@@ -401,6 +360,46 @@ export class StreamReader implements ValueReader {
       groups.see(words, root, group, cursor.handle, groups.seenMsOf(cursor.handle), keptActive(numberAt(i) - 1));
     streams.endQuietly(this.#db!, h);
   }
+}
+
+/** Counts a block's live entries; −1: invalid (layout.ts). */
+export function liveEntries(list: Listpack, { bytes, start, end }: ByteSpan): number {
+  list.open(bytes, start, end - start);
+  let p = start + 6;
+  let isSound = true;
+  /** Reads the next listpack entry, an integer from 0 on. */
+  const count = (): number => {
+    isSound &&= p !== list.end && list.isInteger(p) && list.integer(p).high === 0;
+    const value = isSound ? list.integer(p).low : 0;
+    if (isSound) p = list.after(p);
+    return value;
+  };
+  const skip = (number: number): void => {
+    for (let left = number; left > 0 && isSound; left--) {
+      isSound = p !== list.end;
+      if (isSound) p = list.after(p);
+    }
+  };
+  const live = count();
+  const deleted = count();
+  const shared = count();
+  skip(shared);
+  isSound &&= count() === 0 && p !== list.end;
+  const found = [0, 0];
+  while (isSound && p !== list.end) {
+    const flags = count();
+    isSound &&= flags <= (DELETED | SAME_FIELDS);
+    for (let i = 0; i < 2; i++) {
+      isSound &&= p !== list.end && list.isInteger(p);
+      skip(1);
+    }
+    const isSame = (flags & SAME_FIELDS) !== 0;
+    const fields = isSame ? shared : count();
+    skip(isSame ? fields : 2 * fields);
+    isSound &&= count() === (isSame ? fields + 3 : 2 * fields + 4);
+    found[flags & DELETED]!++;
+  }
+  return isSound && found[0] === live && found[1] === deleted ? live : -1;
 }
 
 /** Clamps a time to its range. */

@@ -28,6 +28,7 @@ import type { FollowState } from '../../commands/following/state.ts';
 import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
 import type { OwnershipRecord } from '../../commands/ownership/record.ts';
 import { Ownership } from '../../commands/ownership/state.ts';
+import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
 import { Publishing, type PublishedRecord, publishedText } from '../../commands/publishing.ts';
 import { Scripting, type ScriptingRecord } from '../../commands/scripting.ts';
 import { keySlot } from '../../commands/slots.ts';
@@ -48,6 +49,7 @@ import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
 import { endForeignWaits, recordSlotFault, type Redirect, slotOfWaiter } from './record-slots.ts';
+import { transferOf } from './transfers.ts';
 import { type Waiter, Waiters } from './waiters.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
@@ -394,6 +396,7 @@ export class Machine {
       context.user = record.session === 0 ? undefined : this.users.restricted(record.user);
       context.random.reseed(index, term * 0x1_0000 + number);
       const { changes } = ownership;
+      const transfer = transferOf(this);
       try {
         const elsewhere = ownership.isSharded ? recordSlotFault(context, record, this.table, this.redirect) : undefined;
         if (elsewhere !== undefined) context.reply.error(elsewhere);
@@ -418,6 +421,7 @@ export class Machine {
       }
       if (ownership.changes !== changes) endForeignWaits(this.waiters, ownership, sink, this.redirect);
       if (this.following.writeRefusal !== writeRefusal) afterRoleChange(this, sink);
+      if (transfer !== '' && transfer !== transferOf(this)) dropTransfer(context.keyspace);
       // Serve waiting clients before this reply is sent: its client's next read must see them served.
       if (this.waiters.hasReady) {
         this.marker?.begins(index, number + SERVING);
@@ -638,6 +642,7 @@ export class Machine {
       if (own.low === low && own.high === high) this.confirmedIndex = previous;
       else this.#report.diverged(previous, digestText(own), digestText({ low, high }));
     }
+    dropIdleParts(this.keyspace, this.timeMs);
     this.lastCheckpointIndex = index;
     this.#checkpointDigest = this.digest();
   }

@@ -4,11 +4,13 @@
 // What must hold: a receiver that applies all pages in order has the wanted keys as they are here whenever `isWhole`.
 // Before that a page may end inside a value or a transaction, so the receiver must not serve its keys.
 import { KiB, MiB } from '../../base/limits.ts';
+import { PARTS_SINCE } from '../../commands/parts/part.ts';
 import { commandFrame } from '../../resp/frame.ts';
+import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { KeyWalk } from '../replicas/key-walk.ts';
 import type { Follower, ReplicaStream, Told } from '../replicas/stream.ts';
-import { commandsOfFlags, commandsOfKey } from '../replicas/whole-keys.ts';
+import { commandsOfFlags, commandsOfKey, wholeKeyCommands } from '../replicas/whole-keys.ts';
 import { unitBytes } from './units.ts';
 
 /** Size from which a page gets no more commands. The receiver applies a page without a pause. */
@@ -19,6 +21,7 @@ const PAGE_KEYS_MAX = 4096;
 const WAITING_BYTES_MAX = 256 * MiB;
 
 interface Host {
+  readonly engine: { readonly machine: { readonly version: number } };
   readonly keyspace: Keyspace;
   readonly replicas: { readonly stream: ReplicaStream; watch(keyspace: Keyspace): void };
 }
@@ -102,12 +105,19 @@ export class KeyCopy implements Follower {
     for (let keys = 0; db >= 0 && keys < PAGE_KEYS_MAX && this.#pages.length === 0; keys++) {
       const h = this.#walk.nextKey(db);
       if (h === 0) db = this.#walk.nextDatabase();
-      else if (this.wants?.(keyspace.keyText(h)) !== false)
-        for (const commands of [commandsOfKey(keyspace, h), commandsOfFlags(keyspace, h)])
-          for (const words of commands) this.#put({ db, frame: commandFrame(words) });
+      else if (this.wants?.(keyspace.keyText(h)) !== false) this.#putKey(db, h);
     }
     // A command that reads an unwanted key can't be repeated, so such a copy keeps getting whole values.
     if (db < 0 && this.wants === undefined) this.#host.replicas.stream.dumped(this);
+  }
+
+  #putKey(db: number, h: Handle): void {
+    const keyspace = this.#keyspace;
+    const lists =
+      this.#host.engine.machine.version >= PARTS_SINCE
+        ? [wholeKeyCommands(keyspace, h, 'copy')]
+        : [commandsOfKey(keyspace, h), commandsOfFlags(keyspace, h)];
+    for (const commands of lists) for (const words of commands) this.#put({ db, frame: commandFrame(words) });
   }
 
   #put(told: Told): void {

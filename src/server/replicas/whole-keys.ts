@@ -1,18 +1,72 @@
 // Commands that create a key in another server.
-import { KiB } from '../../base/limits.ts';
 import type { Repeated as Word } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { isItem, trailerOf } from '../../commands/memcached/items.ts';
+import { partsOf } from '../../commands/parts/cut.ts';
+import { copyOf, PART_BYTES } from '../../commands/parts/part.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ItemMark } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { TypeValues } from '../../store/keyspace/value-type.ts';
 
-/** Limits for one command; larger values take several. */
+/** Most elements in one of Redis's commands; larger values take several. */
 const PART_ELEMENTS = 256;
-const PART_BYTES = 256 * KiB;
 
-/** Returns commands that create the key, in place of an existing one. */
+/**
+ * Yields the commands that recreate a key on a Holdfast of machine version 7 or later, with all that a client can
+ * observe, in place of any key of that name. The keyspace must not change until the last one is taken.
+ *
+ * A small key is one command. A large one is many HOLDFAST PART (`isPart`), and then HOLDFAST INSTALL. A memcached item
+ * with flags gets one more command.
+ *
+ * Parts change nothing that a client can see, and depend on no key and no selected database. So the commands of one
+ * record may be cut into several steps: first all its parts, in their order, in any number of steps that leave the
+ * position before the record; then one step with the installs and all other commands, in their order, which moves the
+ * position. After a break the record is sent again from its first part.
+ *
+ * `id` names the hidden value, in at most 128 bytes. Values that may wait for their installs at the same time need
+ * different ids, such as their ordinals in the record. Part 0 replaces what an earlier attempt has left under its id.
+ */
+export function* wholeKeyCommands(
+  keyspace: Keyspace,
+  h: Handle,
+  id: string | number,
+  partBytes = PART_BYTES,
+): Generator<readonly Word[]> {
+  if (isLarge(keyspace, h, partBytes)) yield* commandsInParts(keyspace, h, id, partBytes);
+  else if (keyspace.values(keyspace.type(h)).isSetWhole === true) yield* commandsOfKey(keyspace, h);
+  else {
+    // RESTORE reads the deadline 0 as none.
+    const deadlineMs = keyspace.expiryMs(h) === NO_EXPIRY ? 0 : Math.max(1, keyspace.expiryMs(h));
+    yield ['RESTORE', copyOf(keyspace.keySpan(h)), deadlineMs, payloadOf(keyspace, h), 'REPLACE', 'ABSTTL'];
+  }
+  yield* commandsOfFlags(keyspace, h);
+}
+
+export const isPart = (words: readonly Word[]): boolean => words[0] === 'HOLDFAST' && words[1] === 'PART';
+
+/** Returns whether the value travels in parts. A long key is in every part, so it raises the limit. */
+export const isLarge = (keyspace: Keyspace, h: Handle, partBytes = PART_BYTES): boolean =>
+  keyspace.memoryUsage(h) > partBytes + 2 * keyspace.keyLength(h);
+
+function* commandsInParts(
+  keyspace: Keyspace,
+  h: Handle,
+  id: string | number,
+  partBytes: number,
+): Generator<readonly Word[]> {
+  const key = copyOf(keyspace.keySpan(h));
+  let count = 0;
+  for (const part of partsOf(keyspace, h, partBytes + key.length))
+    yield ['HOLDFAST', 'PART', key, id, count++, ...part];
+  yield ['HOLDFAST', 'INSTALL', key, id, count, keyspace.expiryMs(h)];
+}
+
+/**
+ * Returns Redis's own commands that create the key, in place of an existing one. A large value is visible before it is
+ * whole, or is one command: this is for small values, and for clusters below machine version 7.
+ */
 export function* commandsOfKey(keyspace: Keyspace, h: Handle): Generator<readonly Word[]> {
   const key = copyOf(keyspace.keySpan(h));
   const expiryMs = keyspace.expiryMs(h);
@@ -60,16 +114,4 @@ export function* parts(head: readonly Word[], values: TypeValues, h: Handle): Ge
     bytes = places = 0;
   }
   if (places > 0) yield words;
-}
-
-function copyOf({
-  bytes,
-  start,
-  end,
-}: {
-  readonly bytes: Uint8Array;
-  readonly start: number;
-  readonly end: number;
-}): Uint8Array {
-  return bytes.slice(start, end);
 }

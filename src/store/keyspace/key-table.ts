@@ -73,7 +73,7 @@ export class KeyTable {
     return this.#keyBytes[0]!;
   }
 
-  /** For Keyspace.swap only. */
+  /** For those that exchange databases only. */
   renumber(number: number): void {
     this.#number = number;
   }
@@ -316,6 +316,19 @@ export class KeyTable {
     records.setClock(next, access.initial());
     target.#bringIn(next);
     return next;
+  }
+
+  /** Gives a record that another database has detached a key here, which must be absent, and a deadline. */
+  takeIn(h: Handle, key: Uint8Array, start: number, end: number, expiryMs: number): void {
+    const { records, memory, hasher, access, fields } = this.internals;
+    assertKey(start, end);
+    assertExpiry(expiryMs);
+    const next = records.derive(h, hasher.hash(key, start, end), key, start, end, expiryMs, true);
+    memory.free(h);
+    records.setClock(next, access.initial());
+    // The search for expiring elements may have cleared this while the value was hidden.
+    if (records.hasRunOut(next, Infinity)) fields.mayHaveDeadlines = true;
+    this.#bringIn(next);
   }
 
   /** Moves a key to another database, where it must be absent. */

@@ -9,6 +9,7 @@ import { SEGMENT_SHIFT } from '../memory/segments.ts';
 import { AccessClock, type AccessPolicy } from './access.ts';
 import { Database } from './database.ts';
 import { Lanes } from './digest.ts';
+import { HiddenDatabases } from './hidden.ts';
 import { AllChanges, KeyspaceContext, type KeyChanges } from './keyspace-context.ts';
 import type { ByteSpan, Digest, Encoding, Handle, ValueType } from './types.ts';
 import { EVACUATE_FROM_START } from './value-kinds.ts';
@@ -32,7 +33,9 @@ const ENTRIES_PER_CHUNK = 8;
 const LOOK_BYTES = 64;
 
 export class Keyspace {
+  /** Number of visible databases. */
   readonly databases: number;
+  readonly hidden: HiddenDatabases;
   /** Counters for INFO, increased by callers. */
   expiredKeys = 0;
   evictedKeys = 0;
@@ -43,7 +46,7 @@ export class Keyspace {
   readonly #names: string[] = [];
   readonly #internals: KeyspaceContext;
   readonly #span: ByteSpan = { bytes: new Uint8Array(0), start: 0, end: 0 };
-  /** Databases by number; SWAPDB exchanges two of them. */
+  /** Databases by number, the visible ones first; SWAPDB exchanges two of them. */
   readonly #all: Database[] = [];
   #hearers: readonly KeyChanges[] = [];
   /** Position of the defragmentation cycle, which goes from the last key to the first in each database in turn. */
@@ -67,6 +70,7 @@ export class Keyspace {
       this.#names[definition.type] = definition.name;
     }
     for (let i = 0; i < options.databases; i++) this.#all.push(new Database(i, this.#internals));
+    this.hidden = new HiddenDatabases(this.#all, this.#internals);
   }
 
   get policy(): AccessPolicy {
@@ -128,8 +132,17 @@ export class Keyspace {
   /** Returns the database that has this number now. */
   database(number: number): Database {
     const database = this.#all[number];
-    assert(database !== undefined, () => `database ${number} is below ${this.databases}`);
+    assert(database !== undefined && number < this.databases, () => `database ${number} is below ${this.databases}`);
     return database;
+  }
+
+  /** Visible and hidden databases by number, for snapshots. */
+  get allDatabases(): readonly Database[] {
+    return this.#all;
+  }
+
+  get visibleDatabases(): readonly Database[] {
+    return this.#all.slice(0, this.databases);
   }
 
   swap(a: number, b: number): void {
@@ -359,7 +372,7 @@ export class Keyspace {
   }
 
   flushAll(): void {
-    for (const database of this.#all) database.clear();
+    for (const database of this.visibleDatabases) database.clear();
   }
 
   /** Returns the digest of all keys, values and deadlines, kept up to date by every change. */

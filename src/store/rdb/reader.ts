@@ -46,6 +46,8 @@ type State = (typeof State)[keyof typeof State];
 
 export class RdbReader {
   readonly #keyspace: Keyspace;
+  readonly #databases: readonly Database[];
+  readonly #lastFields: RdbReadOptions['lastFields'];
   readonly #nowMs: number | undefined;
   /** Readers by RDB type, made when their first value comes. */
   readonly #readers = new Map<number, () => ValueReader | ValueLoader>();
@@ -89,6 +91,8 @@ export class RdbReader {
   /** `keyspace` must be empty. */
   constructor(keyspace: Keyspace, options: RdbReadOptions) {
     this.#keyspace = keyspace;
+    this.#databases = options.databases ?? keyspace.visibleDatabases;
+    this.#lastFields = options.lastFields;
     this.#nowMs = options.nowMs;
     this.#isSummedElsewhere = options.isSummedElsewhere === true;
     this.#input = new RdbInput(!this.#isSummedElsewhere);
@@ -151,7 +155,7 @@ export class RdbReader {
       this.#settle();
       throw new RdbError('the file ends too early', offset);
     }
-    for (let number = 0; number < this.#keyspace.databases; number++) this.#keyspace.database(number).trim();
+    for (const db of this.#databases) db.trim();
     return {
       version: this.#version,
       bytes: this.#input.offset,
@@ -222,11 +226,11 @@ export class RdbReader {
         return this.#readAux();
       case Opcode.selectDb: {
         const number = input.length();
-        if (number >= this.#keyspace.databases) {
-          throw new RdbError(`database ${number}, where there are ${this.#keyspace.databases}`, input.unitOffset);
+        if (number >= this.#databases.length) {
+          throw new RdbError(`database ${number}, where there are ${this.#databases.length}`, input.unitOffset);
         }
         this.#settle();
-        this.#db = this.#keyspace.database(number);
+        this.#db = this.#databases[number]!;
         this.#expectedKeys = 0;
         return;
       }
@@ -282,10 +286,13 @@ export class RdbReader {
   #readAux(): void {
     this.#input.string(this.#key);
     this.#input.string(this.#value);
-    if (this.#key.text(AUX_TEXT_BYTES_MAX) === VALUE_NOTE) {
+    const name = this.#key.text(AUX_TEXT_BYTES_MAX);
+    if (name === VALUE_NOTE) {
       if (this.#noted !== 0) this.#reader?.note?.(this.#noted, this.#value);
-    } else if (this.#aux.size < AUX_FIELDS_MAX)
-      this.#aux.set(this.#key.text(AUX_TEXT_BYTES_MAX), this.#value.text(AUX_TEXT_BYTES_MAX));
+    } else if (name === this.#lastFields?.name) {
+      this.#settle();
+      this.#lastFields.take(this.#value.bytes.subarray(this.#value.start, this.#value.end));
+    } else if (this.#aux.size < AUX_FIELDS_MAX) this.#aux.set(name, this.#value.text(AUX_TEXT_BYTES_MAX));
   }
 
   #readTemplate(): void {

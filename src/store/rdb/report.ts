@@ -1,4 +1,5 @@
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Database } from '../keyspace/database.ts';
 import type { LeftOut } from './left-out.ts';
 
 export interface RdbReadOptions {
@@ -20,6 +21,10 @@ export interface RdbReadOptions {
   readonly leavesOut?: boolean;
   /** Ignores bytes after the file's end, as redis-server does. Without it they are an error. */
   readonly mayBeFollowed?: boolean;
+  /** Databases by their numbers in the file. Default: the visible ones. */
+  readonly databases?: readonly Database[];
+  /** Takes the values of the AUX fields with its name, and may load other databases meanwhile. */
+  readonly lastFields?: { readonly name: string; take(value: Uint8Array): void };
 }
 
 export interface RdbReport {

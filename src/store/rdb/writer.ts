@@ -16,6 +16,10 @@ export interface RdbWriteOptions {
   readonly functions?: readonly string[];
   /** Called for every key with its position in the dense order. */
   readonly onKey?: (database: Database, position: number, h: Handle) => void;
+  /** Default: the visible ones. */
+  readonly databases?: readonly Database[];
+  /** Names and values of AUX fields behind the last key. They are taken one at a time. */
+  readonly lastFields?: Iterator<readonly [string, Uint8Array], void, void>;
 }
 
 /** Writes everything before the first database. `header` has RDB_HEADER_BYTES. */
@@ -68,6 +72,7 @@ export function putKeyHead(keyspace: Keyspace, output: RdbOutput, rdbType: numbe
 export class RdbWriter {
   keys = 0;
   readonly #keyspace: Keyspace;
+  readonly #databases: readonly Database[];
   readonly #options: RdbWriteOptions;
   readonly #output = new RdbOutput();
   readonly #values: ValueWriter;
@@ -79,6 +84,7 @@ export class RdbWriter {
 
   constructor(keyspace: Keyspace, options: RdbWriteOptions) {
     this.#keyspace = keyspace;
+    this.#databases = options.databases ?? keyspace.visibleDatabases;
     this.#options = options;
     this.#values = new ValueWriter(keyspace, this.#output);
   }
@@ -89,8 +95,8 @@ export class RdbWriter {
     if (!this.#begun) this.#writeHead();
     while (ready.length === 0 && !this.#ended) {
       if (!this.#values.isDone) this.#values.more();
-      else if (this.#database === this.#keyspace.databases) this.#writeEnd();
-      else this.#writeSome(this.#keyspace.database(this.#database));
+      else if (this.#database === this.#databases.length) this.#writeEnd();
+      else this.#writeSome(this.#databases[this.#database]!);
     }
     return ready.shift();
   }
@@ -113,7 +119,15 @@ export class RdbWriter {
     putHead(this.#output, this.#options);
   }
 
+  /** Writes the next of the last fields, or ends the file. */
   #writeEnd(): void {
+    const field = this.#options.lastFields?.next().value;
+    if (field) {
+      const [name, value] = field;
+      this.#output.byte(Opcode.aux);
+      this.#output.text(name);
+      return this.#output.string(value, 0, value.length);
+    }
     this.#output.byte(Opcode.end);
     this.#output.end();
     this.#ended = true;

@@ -1,0 +1,116 @@
+// HOLDFAST PART and HOLDFAST INSTALL, by which a large value arrives from another cluster or from `holdfast import`.
+// The parts are joined in a hidden database, under an id that the sender chooses. INSTALL gives the value its key.
+//
+// What must hold: a value is installed only with every one of its parts, each added once and in order.
+import { Args } from '../../resp/args.ts';
+import { KEY_BYTES_MAX, NO_EXPIRY } from '../../store/keyspace/record.ts';
+import type { ByteSpan } from '../../store/keyspace/types.ts';
+import type { CommandContext } from '../context.ts';
+import { Errors } from '../errors.ts';
+import { replyOutcome } from '../reply-forms.ts';
+import { family, type CommandSpec } from '../spec.ts';
+import { stringsOf } from '../string/values.ts';
+import { addPart } from './add.ts';
+import { aside, dropValue } from './hidden.ts';
+import { PARTS_SINCE } from './part.ts';
+
+export const PARTS_HELP = [
+  'PART <key> <id> <number> <verb> [<arg> ...]',
+  '    Add to a large value that stays hidden (for holdfast import and other clusters).',
+  'INSTALL <key> <id> <parts> <unix-time-milliseconds | -1>',
+  '    Make that value the key, with this deadline.',
+];
+
+/** Time after a client's last part from which a checkpoint deletes its parts. */
+export const PARTS_IDLE_MS = 600_000;
+const ID_BYTES_MAX = 128;
+const PARTS_MISSING = 'ERR earlier parts of this value are missing: send it again from part 0';
+
+/** Argument positions. */
+const KEY = 2;
+const ID = 3;
+const NUMBER = 4;
+const VERB = 5;
+const DEADLINE = 5;
+
+const idOf = (args: Args): ByteSpan => ({ bytes: args.bytes, start: args.start(ID), end: args.end(ID) });
+
+function partsSoFar({ args, keyspace }: CommandContext): number {
+  const h = keyspace.hidden.partCounts.find(args.bytes, args.start(ID), args.end(ID));
+  return h === 0 ? 0 : stringsOf(keyspace).integer(h);
+}
+
+/** Returns the part as a command whose key is the id. */
+function asCommand(args: Args): Args {
+  const command = new Args();
+  command.reset(args.bytes);
+  for (const i of [VERB, ID]) command.push(args.start(i), args.end(i));
+  for (let i = VERB + 1; i < args.count; i++) command.push(args.start(i), args.end(i));
+  return command;
+}
+
+function part(context: CommandContext): string | undefined {
+  const { args, keyspace } = context;
+  const { hidden } = keyspace;
+  const number = args.integer(NUMBER);
+  if (!(number >= 0) || args.length(ID) > ID_BYTES_MAX) return Errors.syntax;
+  if (number === 0) dropValue(keyspace, idOf(args));
+  if (number !== partsSoFar(context)) return PARTS_MISSING;
+  // Another cluster's transfer ends by a record (src/engine/machine/transfers.ts). A client may just go away.
+  const deadlineMs = context.isOwnRecord || context.isFromShard ? NO_EXPIRY : context.nowMs + PARTS_IDLE_MS;
+  return hidden.unheard(() => {
+    hidden.partCounts.setInteger(args.bytes, args.start(ID), args.end(ID), number + 1, deadlineMs);
+    const error = aside(context, asCommand(args), () => {
+      context.db = hidden.parts;
+      return addPart(context);
+    });
+    if (error !== undefined) dropValue(keyspace, idOf(args));
+    return error;
+  });
+}
+
+function install(context: CommandContext): string | undefined {
+  const { args, db, keyspace } = context;
+  const { hidden } = keyspace;
+  const deadlineMs = args.integer(DEADLINE);
+  if (!(deadlineMs >= NO_EXPIRY) || args.length(KEY) > KEY_BYTES_MAX) return Errors.syntax;
+  const h = hidden.parts.find(args.bytes, args.start(ID), args.end(ID));
+  if (h === 0 || args.integer(NUMBER) !== partsSoFar(context)) return PARTS_MISSING;
+  const old = context.lookupWrite(KEY);
+  if (old !== 0) db.remove(old);
+  if (deadlineMs === NO_EXPIRY || deadlineMs >= context.overMs) {
+    hidden.unheard(() => hidden.parts.detach(h));
+    db.takeIn(h, args.bytes, args.start(KEY), args.end(KEY), deadlineMs);
+  }
+  dropValue(keyspace, idOf(args));
+  context.dirty++;
+  return undefined;
+}
+
+// The categories are not RESTORE's: a user who may import small values by HSET and the like may import large ones.
+const command = family({
+  group: 'holdfast',
+  since: '0.1.0',
+  machineVersion: PARTS_SINCE,
+  keys: { first: KEY, last: KEY, step: 1 },
+  keyFlags: ['OW', 'update'],
+  categories: ['keyspace'],
+});
+
+export const partSubcommands: readonly CommandSpec[] = [
+  command('part', {
+    usage: 'key id number:int verb [arg...]',
+    arity: -6,
+    flags: ['write', 'denyoom', 'noscript', 'skip_monitor'],
+    summary: 'Adds a part to a large value that stays hidden',
+    complexity: 'O(N) where N is the size of the part',
+    handler: (context) => replyOutcome(context.reply, part(context)),
+  }),
+  command('install', {
+    usage: 'key id parts:int deadline:int',
+    arity: 6,
+    flags: ['write', 'noscript'],
+    summary: 'Makes a key of a value whose parts have arrived',
+    handler: (context) => replyOutcome(context.reply, install(context)),
+  }),
+];

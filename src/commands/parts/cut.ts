@@ -1,0 +1,69 @@
+// Cuts a value into parts (part.ts). The keyspace must not change until the last one is taken.
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { type Handle, ValueType } from '../../store/keyspace/types.ts';
+import type { BloomFilters } from '../bloom/filters.ts';
+import { headerOf } from '../bloom/header.ts';
+import { hashesOf } from '../hash/values.ts';
+import { streamParts } from '../stream/parts.ts';
+import { streamsOf } from '../stream/values.ts';
+import { stringsOf } from '../string/values.ts';
+import { copyOf, type Part, partsFrom } from './part.ts';
+
+type Cutter = (keyspace: Keyspace, h: Handle, partBytes: number) => Iterable<Part>;
+
+function* stringParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator<Part> {
+  const { bytes, start, end } = stringsOf(keyspace).span(h);
+  let at = start;
+  do yield ['APPEND', bytes.slice(at, Math.min(end, (at += partBytes)))];
+  while (at < end);
+}
+
+function* elementsOf(keyspace: Keyspace, h: Handle): Generator<Part> {
+  const values = keyspace.values(keyspace.type(h));
+  let element: Uint8Array[] = [];
+  for (const span of values.elements(h)) {
+    if (element.push(copyOf(span)) < values.partsOfElement) continue;
+    yield element;
+    element = [];
+  }
+}
+
+const addedBy =
+  (verb: string): Cutter =>
+  (keyspace, h, partBytes) =>
+    partsFrom([verb], elementsOf(keyspace, h), partBytes);
+
+function* deadlinesOf(keyspace: Keyspace, h: Handle): Generator<Part> {
+  const hashes = hashesOf(keyspace);
+  if (!hashes.hasDeadlines(h)) return;
+  for (hashes.walk(h); hashes.next();) if (hashes.deadline() !== 0) yield [copyOf(hashes.field()), hashes.deadline()];
+}
+
+function* hashParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator<Part> {
+  yield* addedBy('HSET')(keyspace, h, partBytes);
+  yield* partsFrom(['DEADLINES'], deadlinesOf(keyspace, h), partBytes);
+}
+
+/** Yields what BF.SCANDUMP replies, in smaller chunks. A chunk's cursor is 1 + the position of its end. */
+function* filterParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator<Part> {
+  const filters = keyspace.values(ValueType.bloom) as BloomFilters;
+  let cursor = 1;
+  yield ['BF.LOADCHUNK', cursor, headerOf(filters.open(h).shape)];
+  for (const { bytes, start, end } of filters.elements(h))
+    for (let at = start; at < end; at += partBytes) {
+      const chunk = bytes.slice(at, Math.min(end, at + partBytes));
+      yield ['BF.LOADCHUNK', (cursor += chunk.length), chunk];
+    }
+}
+
+const CUTTERS: Readonly<Record<ValueType, Cutter>> = {
+  [ValueType.string]: stringParts,
+  [ValueType.list]: addedBy('RPUSH'),
+  [ValueType.set]: addedBy('SADD'),
+  [ValueType.zset]: addedBy('ZADD'),
+  [ValueType.hash]: hashParts,
+  [ValueType.stream]: (keyspace, h, partBytes) => streamParts(streamsOf(keyspace), h, partBytes),
+  [ValueType.bloom]: filterParts,
+};
+
+export const partsOf: Cutter = (keyspace, h, partBytes) => CUTTERS[keyspace.type(h)](keyspace, h, partBytes);

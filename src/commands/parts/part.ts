@@ -1,0 +1,35 @@
+// Part of a value that is too large for one command. cut.ts makes the parts, and add.ts joins them.
+//
+// What must hold: after each part the value is a valid one of its type, since a snapshot may have to hold it.
+import { KiB } from '../../base/limits.ts';
+import type { ByteSpan } from '../../store/keyspace/types.ts';
+import type { Repeated } from '../context.ts';
+
+export const PARTS_SINCE = 7;
+/** Size from which a part gets no more elements: a few milliseconds of work. Smaller values travel whole. */
+export const PART_BYTES = 256 * KiB;
+/** Weight of an element beyond its bytes, so that many small ones end a part too. */
+export const ELEMENT_BYTES = 32;
+
+/** Verb and its arguments, without a key. They are copies, and stay valid when the value changes. */
+export type Part = readonly Repeated[];
+
+export const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(start, end);
+
+/** Yields parts that begin with `head` and together have all elements, each of which is some words. */
+export function* partsFrom(head: Part, elements: Iterable<Part>, partBytes: number): Generator<Part> {
+  let words = [...head];
+  let bytes = 0;
+  for (const element of elements) {
+    bytes += ELEMENT_BYTES;
+    for (const word of element) {
+      words.push(word);
+      bytes += typeof word === 'number' ? 8 : word.length;
+    }
+    if (bytes < partBytes) continue;
+    yield words;
+    words = [...head];
+    bytes = 0;
+  }
+  if (bytes > 0) yield words;
+}

@@ -1,0 +1,17 @@
+// Drops the hidden data of a transfer from another cluster once that has ended, by whatever record: a promotion, a
+// refusal, a new copy. No handler has to think of it.
+import type { Following } from '../../commands/following/following.ts';
+import type { Ownership } from '../../commands/ownership/state.ts';
+
+interface State {
+  readonly following: Following;
+  readonly ownership: Ownership;
+}
+
+/** Returns the name of what another cluster is sending to this one; '' for nothing. Hidden data last as long as it. */
+export function transferOf({ following, ownership: { taking } }: State): string {
+  if (taking !== undefined) return `slots ${taking.from} ${taking.attempt}`;
+  const { role } = following.state;
+  if (role.kind !== 'follower') return '';
+  return role.position === undefined ? `copy ${role.copies}` : `changes ${role.primary.id}`;
+}
