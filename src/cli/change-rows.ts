@@ -98,7 +98,7 @@ export function rowOf(change: KeyChange, keyspace: Keyspace, timeMs: number, ind
     client: sender.client === 0 ? null : sender.client,
     db: db ?? null,
     key: name === undefined ? null : keyValue(name),
-    command: words === undefined ? null : commandText(words),
+    command: commandText(words),
     cause,
     type: after === 0 ? null : keyspace.typeName(after),
     count: after === 0 || isString ? null : keyspace.values(keyspace.type(after)).count(after),

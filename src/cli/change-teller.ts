@@ -67,11 +67,7 @@ export class Teller implements Onlooker {
       if (isReached && this.#firstIndex === 0) this.#firstIndex = machine.seenIndex;
       return isReached;
     };
-    machine.listener = new KeyChangeListener(
-      () => machine.timeMs,
-      isWanted,
-      (change) => this.#changed(machine, change),
-    );
+    machine.listener = new KeyChangeListener(machine, isWanted, (change) => this.#changed(machine, change));
     const comesFrom = ({ node, boot, session, sequence }: WaitingSession, user: string | undefined): undefined =>
       void (this.#origin = { node, boot, session, sequence, user });
     this.#sink = {

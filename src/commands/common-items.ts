@@ -9,6 +9,8 @@ import {
 } from '../base/replicated-settings.ts';
 import { splitRules, type Users } from './acl/users.ts';
 import type { CommandContext } from './context.ts';
+import { noEvents } from './effects/events.ts';
+import { changesNoKey } from './effects/propagation.ts';
 import { Errors } from './errors.ts';
 import { replyOutcome } from './reply-forms.ts';
 import type { Scripting } from './scripting.ts';
@@ -68,7 +70,7 @@ function putLibrary(
     }
   }
   const repeated = source === undefined ? ['DELETE', name] : ['LOAD', 'REPLACE', source];
-  context.listener?.repeat?.(['FUNCTION', ...repeated].map((word) => Buffer.from(word, 'latin1')));
+  context.effects?.addOfFunctions(['FUNCTION', ...repeated]);
   return undefined;
 }
 
@@ -130,5 +132,7 @@ export const takeSubcommand: CommandSpec = family({ group: 'holdfast' })('shardt
   secretsFrom: (args, push) => {
     if (args.count > 6 && args.is(2, 'USER')) push(6);
   },
+  propagates: changesNoKey,
+  events: noEvents,
   handler: take,
 });

@@ -5,7 +5,6 @@
 // - In `apply` mode everything that a handler reads here is replicated or derived from replicated state.
 // - `reply`, `session` and `server` never influence the state. Write handlers never use `session` or `server`.
 import { must } from '../base/assert.ts';
-import type { NotificationClass } from '../base/notification-classes.ts';
 import type { Prng } from '../base/prng.ts';
 import type { ReplicatedSettings } from '../base/replicated-settings.ts';
 import type { Args } from '../resp/args.ts';
@@ -17,6 +16,7 @@ import type { User } from './acl/user.ts';
 import type { Users } from './acl/users.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
+import type { Effects } from './effects/effects.ts';
 import { Ownership } from './ownership/state.ts';
 import type { Following } from './following/following.ts';
 import type { FollowedIds } from './following/ids.ts';
@@ -57,8 +57,7 @@ export interface LocalWait {
   readonly look: (context: CommandContext, i: number) => boolean;
 }
 
-/** Word of a command for replicas; text is latin1. */
-export type Repeated = string | number | Uint8Array;
+export type { Word as Repeated } from './effects/effects.ts';
 
 /** Tells this node's clients about applied commands. Never influences the state. */
 export interface ApplyListener {
@@ -72,13 +71,8 @@ export interface ApplyListener {
   ran(context: CommandContext, cause?: 'expired' | 'evicted'): void;
   /** Called after all commands of a record. */
   recordEnded(): void;
-  /** Reports an event that does not follow from the command's name; the letter is its class. */
-  also(letter: NotificationClass, event: string, context: CommandContext, key: Handle): void;
-  /**
-   * Gives replicas a command in place of the current one, whose outcome does not follow from its arguments. Copies the
-   * words. Undefined without replicas.
-   */
-  readonly repeat: ((words: readonly Repeated[]) => void) | undefined;
+  /** Effects of the running write; undefined while nobody listens for them. */
+  readonly effects: Effects | undefined;
   /** Called when a key is missing, also by reads. */
   missed(context: CommandContext, bytes: Uint8Array, start: number, end: number): void;
 }
@@ -210,6 +204,11 @@ export class CommandContext {
   attach(session: SessionApi | undefined, server: ServerApi | undefined): void {
     this.#session = session;
     this.#server = server;
+  }
+
+  /** apply: takes the commands and events that a handler states. Undefined while nobody listens for them. */
+  get effects(): Effects | undefined {
+    return this.listener?.effects;
   }
 
   /** Time before which deadlines have passed. */

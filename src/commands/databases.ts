@@ -2,6 +2,8 @@
 import type { Args } from '../resp/args.ts';
 import { int32 } from './arguments.ts';
 import type { CommandContext } from './context.ts';
+import { noEvents } from './effects/events.ts';
+import { ofDatabases } from './effects/propagation.ts';
 import { Errors } from './errors.ts';
 import { family, type CommandSpec } from './spec.ts';
 
@@ -67,6 +69,8 @@ export const databaseCommands: readonly CommandSpec[] = [
     summary: 'Removes all keys from all databases',
     complexity: 'O(N) where N is the number of keys in all databases',
     validate: validateFlush,
+    propagates: ofDatabases,
+    events: noEvents,
     handler: handleFlushall,
   }),
   command('flushdb', {
@@ -76,6 +80,8 @@ export const databaseCommands: readonly CommandSpec[] = [
     summary: 'Removes all keys from the database',
     complexity: 'O(N) where N is the number of keys in the database',
     validate: validateFlush,
+    propagates: ofDatabases,
+    events: noEvents,
     handler: handleFlushdb,
   }),
   command('swapdb', {
@@ -84,6 +90,8 @@ export const databaseCommands: readonly CommandSpec[] = [
     flags: ['write', 'fast'],
     since: '4.0.0',
     summary: 'Exchanges the contents of two databases',
+    propagates: ofDatabases,
+    events: noEvents,
     handler: handleSwapdb,
   }),
 ];

@@ -4,6 +4,8 @@ import { encodingName } from '../store/keyspace/types.ts';
 import { replyHelp } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import { DatasetDigest } from './debug-digest.ts';
+import { noEvents } from './effects/events.ts';
+import { changesNoKey } from './effects/propagation.ts';
 import { Errors } from './errors.ts';
 import type { ServerApi, SessionApi } from './api.ts';
 import { family, type CommandSpec } from './spec.ts';
@@ -57,6 +59,8 @@ const record = command('debug', {
       ? ['DEBUG', 'RECORD', kind, node!, word!]
       : `ERR DEBUG RECORD takes one of ${RECORD_FAULTS.join(', ').toUpperCase()}, and the name of a node`;
   },
+  propagates: changesNoKey,
+  events: noEvents,
   handler: ({ args, reply, debugFault }) => {
     debugFault?.(args.latin1(2), args.latin1(3));
     reply.ok();

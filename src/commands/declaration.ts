@@ -1,6 +1,7 @@
 // All that the server, COMMAND, ACL categories, key extraction and the docs table know about a command. CommandSpec
 // (spec.ts) adds the handler.
 import type { Args } from '../resp/args.ts';
+import type { EventRule, Propagation } from './effects/effects.ts';
 import type { FunctionLibraries } from './function-libraries.ts';
 import type { KnownScripts } from './known-scripts.ts';
 
@@ -114,6 +115,10 @@ interface CommandTraits {
    * handler checks everything again: declare it where it is cheap.
    */
   readonly validate?: (args: Args) => string | undefined;
+  /** How replicas, standbys and the feed learn what a write has done (effects/propagation.ts). Every write has this. */
+  readonly propagates?: Propagation;
+  /** Keyspace notifications of a write (effects/events.ts). Every write has this. */
+  readonly events?: EventRule;
   /** Write that is accepted even when the leader's log is full, since it helps to shorten it. */
   readonly essential?: boolean;
   /** Version that every member must run before the command is accepted, if not the first. */

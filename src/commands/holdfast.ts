@@ -2,6 +2,7 @@
 import { CHANGES_HELP, changesSubcommand } from './changes.ts';
 import { replyHelp, replyUnknownSubcommand, textArgument } from './connection.ts';
 import type { CommandContext } from './context.ts';
+import { effectSubcommand } from './effects/bookkeeping.ts';
 import { Errors, wrongArity } from './errors.ts';
 import { FOLLOWING_HELP, followingSubcommands } from './following/commands.ts';
 import { importSubcommands } from './importing.ts';
@@ -183,6 +184,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
       changesSubcommand,
       ...memberSubcommands,
       ...followingSubcommands,
+      effectSubcommand,
       ...importSubcommands,
       ...partSubcommands,
       ...shardSubcommands,

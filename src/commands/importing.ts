@@ -8,6 +8,8 @@
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../store/keyspace/record.ts';
 import { type Handle, ValueType } from '../store/keyspace/types.ts';
+import { noEvents } from './effects/events.ts';
+import { changesNoKey } from './effects/propagation.ts';
 import { family, type CommandSpec } from './spec.ts';
 
 export const IMPORT_KEY = 'holdfast:import';
@@ -50,6 +52,8 @@ export const importSubcommands: readonly CommandSpec[] = [
     since: '0.1.0',
     machineVersion: 3,
     summary: 'What follows in this transaction comes from a server that says itself when a key is over',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: (context) => {
       context.isImported = true;
       context.reply.ok();

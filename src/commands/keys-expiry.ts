@@ -3,6 +3,8 @@
 import type { Args } from '../resp/args.ts';
 import { deadline, deadlineFault, keptDeadline, printed, SPAN_BASE_MS_MAX } from './arguments.ts';
 import type { CommandContext } from './context.ts';
+import { eventThenDel, expireEvent } from './effects/events.ts';
+import { asDeadline } from './effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from './spec.ts';
 
 const NX = 1;
@@ -87,6 +89,8 @@ export const expiryCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Sets the time to live of a key in seconds',
     validate: (args) => validateExpire(args, 1000, SPAN_BASE_MS_MAX, 'expire'),
+    propagates: asDeadline,
+    events: expireEvent,
     handler: (context) => handleExpire(context, 1000, context.nowMs, 'expire'),
   }),
 
@@ -98,6 +102,8 @@ export const expiryCommands: readonly CommandSpec[] = [
     since: '1.2.0',
     summary: 'Sets the deadline of a key as a Unix time in seconds',
     validate: (args) => validateExpire(args, 1000, 0, 'expireat'),
+    propagates: asDeadline,
+    events: expireEvent,
     handler: (context) => handleExpire(context, 1000, 0, 'expireat'),
   }),
 
@@ -109,6 +115,8 @@ export const expiryCommands: readonly CommandSpec[] = [
     since: '2.6.0',
     summary: 'Sets the time to live of a key in milliseconds',
     validate: (args) => validateExpire(args, 1, SPAN_BASE_MS_MAX, 'pexpire'),
+    propagates: asDeadline,
+    events: expireEvent,
     handler: (context) => handleExpire(context, 1, context.nowMs, 'pexpire'),
   }),
 
@@ -120,6 +128,8 @@ export const expiryCommands: readonly CommandSpec[] = [
     since: '2.6.0',
     summary: 'Sets the deadline of a key as a Unix time in milliseconds',
     validate: (args) => validateExpire(args, 1, 0, 'pexpireat'),
+    propagates: asDeadline,
+    events: expireEvent,
     handler: (context) => handleExpire(context, 1, 0, 'pexpireat'),
   }),
 
@@ -130,6 +140,8 @@ export const expiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     since: '2.2.0',
     summary: 'Removes the deadline of a key',
+    propagates: asDeadline,
+    events: eventThenDel('g', 'persist'),
     handler: handlePersist,
   }),
 

@@ -1,7 +1,11 @@
 // Commands on single keys of any type: existence, deletion, names, copies.
 import type { Database } from '../store/keyspace/database.ts';
+import { ValueType } from '../store/keyspace/types.ts';
 import { int32 } from './arguments.ts';
 import type { CommandContext } from './context.ts';
+import { Audience, type Propagation } from './effects/effects.ts';
+import { copyEvents, delEvent, moveEvents, renameEvents } from './effects/events.ts';
+import { asDeletions, jointly, wholeKeys } from './effects/propagation.ts';
 import { Errors } from './errors.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from './spec.ts';
 
@@ -87,6 +91,13 @@ function handleMove(context: CommandContext): void {
   reply.integer(1);
 }
 
+/** Redis cannot copy a Bloom filter, so it gets that whole. */
+const asCopy: Propagation = (effects, running) => {
+  const isBloom = effects.keyspace.type(effects.keys.all[0]!.handle) === ValueType.bloom;
+  wholeKeys(effects, running);
+  effects.writeArgs(undefined, running.args, Audience.holdfast | (isBloom ? 0 : Audience.redis));
+};
+
 function handleCopy(context: CommandContext): void {
   const { args, reply, db } = context;
   let target = db;
@@ -124,6 +135,8 @@ export const keyCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     summary: 'Copies the value of a key to another key',
     complexity: 'O(N) where N is the number of elements; O(1) for strings',
+    propagates: asCopy,
+    events: copyEvents,
     handler: handleCopy,
   }),
   command('del', {
@@ -134,6 +147,8 @@ export const keyCommands: readonly CommandSpec[] = [
     keyFlags: ['RM', 'delete'],
     summary: 'Deletes keys',
     complexity: 'O(N) where N is the number of keys, plus the elements of each',
+    propagates: asDeletions,
+    events: delEvent,
     handler: handleDel,
   }),
   command('unlink', {
@@ -145,6 +160,8 @@ export const keyCommands: readonly CommandSpec[] = [
     since: '4.0.0',
     summary: 'Deletes keys, as DEL does',
     complexity: 'O(N) where N is the number of keys',
+    propagates: asDeletions,
+    events: delEvent,
     handler: handleDel,
   }),
   command('exists', {
@@ -184,6 +201,8 @@ export const keyCommands: readonly CommandSpec[] = [
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'update'],
     summary: 'Gives a key another name, in place of what had it',
+    propagates: jointly(wholeKeys),
+    events: renameEvents,
     handler: (context) => handleRename(context, false),
   }),
   command('renamenx', {
@@ -193,6 +212,8 @@ export const keyCommands: readonly CommandSpec[] = [
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'insert'],
     summary: 'Gives a key another name, only if no key has it',
+    propagates: jointly(wholeKeys),
+    events: renameEvents,
     handler: (context) => handleRename(context, true),
   }),
   command('move', {
@@ -202,6 +223,8 @@ export const keyCommands: readonly CommandSpec[] = [
     keys: ONE_KEY,
     keyFlags: ['RW', 'access', 'update'],
     summary: 'Moves a key to another database',
+    propagates: jointly(wholeKeys),
+    events: moveEvents,
     handler: handleMove,
   }),
 ];

@@ -6,6 +6,8 @@ import type { Reply } from '../resp/reply.ts';
 import { replyHelp, replyUnknownSubcommand, replyWrongForm } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from './api.ts';
+import { noEvents } from './effects/events.ts';
+import { changesNoKey } from './effects/propagation.ts';
 import { replyLatin1 } from './reply-forms.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandFlag, type CommandSpec } from './spec.ts';
 
@@ -221,6 +223,8 @@ export const pubsubCommands: readonly CommandSpec[] = [
       'O(N+M) where N is the number of clients subscribed to the receiving channel and M is the total number of subscribed patterns (by any client).',
     inTurn: true,
     alone: publish,
+    propagates: changesNoKey,
+    events: noEvents,
     handler: publishInApply('channel'),
   }),
   command('spublish', {
@@ -236,6 +240,8 @@ export const pubsubCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of clients subscribed to the receiving shard channel.',
     inTurn: true,
     alone: shardPublish,
+    propagates: changesNoKey,
+    events: noEvents,
     handler: publishInApply('shard'),
   }),
   command('pubsub', {

@@ -1,6 +1,8 @@
 // Commands about snapshots. The snapshotter, a separate process, makes them. A node only requests them, receives
 // reports, and learns from the log which one is published.
 import type { CommandContext } from './context.ts';
+import { noEvents } from './effects/events.ts';
+import { changesNoKey } from './effects/propagation.ts';
 import { Errors } from './errors.ts';
 import { publishArguments } from './publishing.ts';
 import { replyFields, replyOutcome, replyOutcomeLater } from './reply-forms.ts';
@@ -117,6 +119,8 @@ export const snapshotSubcommands: readonly CommandSpec[] = [
       const record = publishArguments(args, 0);
       return typeof record === 'string' ? record : undefined;
     },
+    propagates: changesNoKey,
+    events: noEvents,
     handler: publish,
   }),
   command('snapshots', {

@@ -79,6 +79,8 @@ function specOf(
     keyFlags: fields.keyFlags,
     keyFlagsFrom: fields.keyFlagsFrom,
     validate: fields.validate,
+    propagates: fields.propagates,
+    events: fields.events,
     essential: fields.essential,
     machineVersion: fields.machineVersion,
     laterOptions: fields.laterOptions,

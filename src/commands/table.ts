@@ -1,7 +1,8 @@
 // Finds the declaration of a decoded command without making a string, and derives full names, errors, key positions and
 // ACL categories.
 //
-// What must hold: names are lower case and unique among their siblings; subcommands have no subcommands.
+// What must hold: names are lower case and unique among their siblings; subcommands have no subcommands; every
+// write declares its effects.
 // `lookup` is a hot path and indexes typed arrays directly.
 import { assert, must } from '../base/assert.ts';
 import type { Args } from '../resp/args.ts';
@@ -70,6 +71,13 @@ class NameIndex {
   }
 }
 
+function assertEffects(spec: CommandSpec | undefined): void {
+  assert(
+    spec?.class !== 'write' || (spec.propagates !== undefined && spec.events !== undefined),
+    () => `the write '${spec?.name}' does not declare how it propagates, and which events it sends`,
+  );
+}
+
 export class CommandTable {
   readonly specs: readonly CommandSpec[];
   readonly #commands: NameIndex;
@@ -82,6 +90,7 @@ export class CommandTable {
     this.specs = families.flat();
     this.#commands = new NameIndex(this.specs);
     for (const spec of this.specs) {
+      for (const each of [spec, spec.instead?.spec, ...(spec.subcommands ?? [])]) assertEffects(each);
       this.#fullNames.set(spec, spec.name);
       if (spec.alone !== undefined) this.#fullNames.set(spec.alone, spec.name);
       if (spec.instead !== undefined) this.#fullNames.set(spec.instead.spec, spec.name);

@@ -13,6 +13,7 @@ import { KeyEvents } from './pubsub/key-events.ts';
 type Host = Pick<
   ServerHost,
   | 'changes'
+  | 'effects'
   | 'engine'
   | 'failed'
   | 'follow'
@@ -74,20 +75,22 @@ export function listenerFaultsOf(server: Host): ListenerFaults {
   };
 }
 
-function keyEvents({ engine, pubsub, tracking }: Host, failed: (thrown: unknown) => void): KeyEvents {
+function keyEvents({ effects, engine, pubsub, tracking }: Host, failed: (thrown: unknown) => void): KeyEvents {
   const { machine } = engine;
-  return new KeyEvents({
-    // Clients were told of entries from before this start when those were committed.
-    hasListeners: () => (pubsub.local.clients > 0 || tracking.clients > 0) && !engine.loading,
-    hasCaches: () => tracking.clients > 0,
-    changed: (key, by) => tracking.changed(key, by),
-    allChanged: () => tracking.invalidateAll(),
-    classes: () => machine.settings['notify-keyspace-events'],
-    logTimeMs: () => machine.timeMs,
-    isForeign: (key) => machine.ownership.isForeign(key),
-    tell: (channel, message, everywhere) => pubsub[everywhere ? 'publish' : 'tellOwn']('channel', channel, message),
-    failed,
-  });
+  return new KeyEvents(
+    {
+      // Clients were told of entries from before this start when those were committed.
+      hasListeners: () => (pubsub.local.clients > 0 || tracking.clients > 0) && !engine.loading,
+      hasCaches: () => tracking.clients > 0,
+      changed: (key, by) => tracking.changed(key, by),
+      allChanged: () => tracking.invalidateAll(),
+      classes: () => machine.settings['notify-keyspace-events'],
+      isForeign: (key) => machine.ownership.isForeign(key),
+      tell: (channel, message, everywhere) => pubsub[everywhere ? 'publish' : 'tellOwn']('channel', channel, message),
+      failed,
+    },
+    effects,
+  );
 }
 
 export function guarded(run: () => void, failed: (thrown: unknown) => void): void {
@@ -99,25 +102,20 @@ export function guarded(run: () => void, failed: (thrown: unknown) => void): voi
 }
 
 export function applyListener(server: Host, faults: ListenerFaults): ApplyListener {
-  const { changes, follow, pubsub, replicas, tracking, watching } = server;
+  const { changes, effects, follow, pubsub, replicas, tracking, watching } = server;
   const { stream } = replicas;
   const reads = new ReadNotes(server);
   const events = keyEvents(server, faults.ofChanges);
-  const repeat: NonNullable<ApplyListener['repeat']> = (words) => {
-    guarded(() => stream.repeat(words), replicas.failed);
-    guarded(() => changes.recorder?.repeat(words), changes.failed);
-  };
-  const recordEnded = (): void => follow.source.recordEnded();
   return {
     watch: (keyspace) => {
       guarded(() => events.watch(keyspace), faults.ofChanges);
       guarded(() => replicas.watch(keyspace), replicas.failed);
       guarded(() => follow.source.watch(), replicas.failed);
-      if (changes.recorder !== undefined) guarded(() => changes.watch(), changes.failed);
+      guarded(() => changes.watch(), changes.failed);
+      effects.watch(keyspace);
     },
     starts: (context) => {
-      changes.recorder?.starts(context);
-      if (stream.size > 0) guarded(() => stream.starts(context), replicas.failed);
+      stream.starts();
       try {
         watching.starts(context);
       } catch (thrown) {
@@ -134,26 +132,12 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       guarded(() => (hearers = pubsub.tellOwn(kind, channel, message)), faults.ofChanges);
       return hearers;
     },
-    get repeat() {
-      return stream.size > 0 || changes.recorder !== undefined ? repeat : undefined;
+    get effects() {
+      return effects.effects;
     },
     ran: (context, cause) => {
-      try {
-        events.ran(context, cause);
-      } catch (thrown) {
-        events.forget();
-        faults.ofChanges(thrown);
-      }
-      if (stream.size > 0)
-        guarded(() => {
-          stream.ran(context, cause);
-          follow.source.ran(context);
-        }, replicas.failed);
-      try {
-        changes.recorder?.ran(context, cause);
-      } catch (thrown) {
-        changes.failed(thrown);
-      }
+      effects.ran(context, cause);
+      follow.source.ran(context);
       if (context.sessionId !== 0 && (context.isInScript || context.command?.group === 'scripting'))
         server.stats.crossSlot.ranScript(context);
       if (tracking.clients > 0 && context.sessionId !== 0)
@@ -169,17 +153,14 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       }
     },
     recordEnded: () => {
-      changes.recorder?.recordEnded();
+      effects.recordEnded();
       try {
         tracking.recordEnded();
       } catch (thrown) {
         faults.ofChanges(thrown);
       }
-      if (stream.size > 0) guarded(() => stream.recordEnded(), replicas.failed);
-      guarded(recordEnded, replicas.failed);
+      follow.source.recordEnded();
     },
-    also: (letter, event, context, key) =>
-      guarded(() => events.also(context.db.number, key, letter, event), faults.ofChanges),
     missed: (context, bytes, start, end) => {
       try {
         events.missed(context, bytes, start, end);

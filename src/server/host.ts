@@ -30,8 +30,8 @@ import type { ReplySocket } from '../resp/reply-writer.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { OlderSource } from './changes/older-changes.ts';
-import type { ChangeRecorder } from './changes/recorder.ts';
 import type { Config } from './config/config.ts';
+import type { EffectStream } from './effects/effect-stream.ts';
 import type { Expiry } from './expiry.ts';
 import type { Dial } from './follow/dial.ts';
 import type { ProcessFacts, TlsFacts } from './info/process-facts.ts';
@@ -245,8 +245,8 @@ export interface ServerHost extends ServerApi {
       slotsChanged(): void;
     };
   };
+  readonly effects: EffectStream;
   readonly changes: ChangesApi & {
-    readonly recorder: ChangeRecorder | undefined;
     readonly bufferBytes: number;
     watch(): void;
     readonly failed: (thrown: unknown) => void;

@@ -27,6 +27,7 @@ import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from '.
 import { ClientMoves } from './client-moves.ts';
 import { ChangeFeed } from './changes/feed.ts';
 import { RunningConfig } from './config/running-config.ts';
+import { EffectStream } from './effects/effect-stream.ts';
 import { cacheLimit, Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
 import { Follow } from './follow/follow.ts';
@@ -115,6 +116,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly accounts: Accounts;
   readonly local: LocalCommands;
   readonly watching: CommandWatch;
+  readonly effects: EffectStream;
   readonly replicas: Replicas;
   readonly changes: ChangeFeed;
   readonly follow: Follow = new Follow(this);
@@ -138,6 +140,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.questions = new PeerQuestions(options.clock, (to, bytes) => this.engine.requests.toEngine(to, bytes));
     this.tracking = makeTracking(this);
     this.watching = new CommandWatch(this);
+    this.effects = new EffectStream(
+      () => this.engine.machine,
+      () => this.monotonicMs(),
+    );
     this.replicas = new Replicas(this);
     this.changes = new ChangeFeed(this);
     this.version = options.version;

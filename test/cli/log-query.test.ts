@@ -176,7 +176,7 @@ describe('whatever was written', () => {
         from: from === undefined ? undefined : ({ kind: 'index', index: from } as const),
         begin: (machine: LogModel['machine']) => {
           machine.listener = new KeyChangeListener(
-            () => machine.timeMs,
+            machine,
             () => machine.seenIndex >= (from ?? 0),
             (change) =>
               rows.push(rowOf(change, machine.keyspace, machine.timeMs, machine.seenIndex, { node: '1', client: 1 })),

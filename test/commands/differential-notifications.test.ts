@@ -2,8 +2,6 @@
 // a key.
 import { expect, onTestFinished, test } from 'vitest';
 import { formatNotificationClasses, parseNotificationClasses } from '../../src/base/notification-classes.ts';
-import { allCommands } from '../../src/commands/all.ts';
-import { EVENT_RULES } from '../../src/server/pubsub/event-names.ts';
 import { besideRedis } from './beside-redis.ts';
 import { OneNode } from './one-node.ts';
 import type { Oracle } from './oracle.ts';
@@ -119,19 +117,6 @@ besideRedis('notifications', ['--databases', '4'], (oracle) => {
     }
     expect(differences).toEqual([]);
   });
-});
-
-test('no command that writes is forgotten', () => {
-  // Scripts, functions and users have no events of their own.
-  const named = allCommands
-    .flatMap((spec) => spec.subcommands ?? [spec])
-    .filter(
-      (spec) =>
-        spec.class === 'write' &&
-        !['scripting', 'holdfast', 'pubsub'].includes(spec.group) &&
-        !spec.flags.includes('admin'),
-    );
-  expect(named.map(({ name }) => name).filter((name) => !(name in EVENT_RULES))).toEqual([]);
 });
 
 test('classes are written as Redis writes them', () => {

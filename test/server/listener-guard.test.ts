@@ -21,7 +21,7 @@ function write(node: ManualNode, ...commands: string[]): ManualSocket {
 describe('a part of the listener that fails', () => {
   const listeners: ReadonlyArray<readonly [who: string, begin: string, breaks: (node: ManualNode) => void]> = [
     ['monitors', 'MONITOR', (node) => vi.spyOn(node.server.watching.monitors, 'tell').mockImplementation(fails)],
-    ['replicas', 'SYNC', (node) => vi.spyOn(node.server.replicas.stream, 'ran').mockImplementation(fails)],
+    ['replicas', 'SYNC', (node) => vi.spyOn(node.server.replicas.stream, 'hear').mockImplementation(fails)],
     ['subscribers', 'SUBSCRIBE c', (node) => vi.spyOn(node.server.pubsub.local, 'deliver').mockImplementation(fails)],
     [
       'clients that cache',
@@ -31,7 +31,7 @@ describe('a part of the listener that fails', () => {
     [
       'subscribers (a change cannot be noted)',
       'SUBSCRIBE c',
-      (node) => vi.spyOn(node.machine.keyspace, 'keyText').mockImplementation(fails),
+      (node) => vi.spyOn(node.machine.keyspace, 'keySpan').mockImplementation(fails),
     ],
   ];
 
@@ -66,7 +66,7 @@ describe('a part of the listener that fails', () => {
     const node = ManualNode.leader('--notify-keyspace-events', 'KEA');
     node.connect().send('SUBSCRIBE c');
     write(node, 'SET a 1');
-    vi.spyOn(node.machine.keyspace, 'keyText').mockImplementation(() => {
+    vi.spyOn(node.machine.keyspace, 'keySpan').mockImplementation(() => {
       throw new LocalFault('a handle is of no record');
     });
     expect(() => write(node, 'SET a 2')).toThrow(/cannot be applied on this node/);

@@ -490,6 +490,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
     ]),
   ],
   'holdfast|install': ({ random }) => ['HOLDFAST', 'INSTALL', `s${random.below(10)}`, random.below(2), 1, -1],
+  'holdfast|effect': (at) => ['HOLDFAST', 'EFFECT', 'DUPLICATE', x(at)],
   'holdfast|imported': () => ['HOLDFAST', 'IMPORTED'],
   // A group without shards refuses these. test/server/ownership has the snapshots of shards.
   'holdfast|handover': () => ['HOLDFAST', 'HANDOVER', 'REFUSE', 'a', 'b', 1],

@@ -5,6 +5,8 @@ import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents } from '../effects/events.ts';
+import { changesNoKey } from '../effects/propagation.ts';
 import { unknownSubcommand, wrongArity } from '../errors.ts';
 import type { ServerApi } from '../api.ts';
 import { replyLatin1 as bulk, replyOutcome } from '../reply-forms.ts';
@@ -326,6 +328,8 @@ export const aclCommand: CommandSpec = command('acl', {
       complexity: 'O(1) amortized time considering the typical user.',
       forLog: (args) => argumentsFrom(args, 0),
       secretsFrom: hideRules,
+      propagates: changesNoKey,
+      events: noEvents,
       handler: deleteUsers,
     }),
     command('dryrun', {
@@ -373,6 +377,8 @@ export const aclCommand: CommandSpec = command('acl', {
       complexity: 'O(N). Where N is the number of configured users.',
       forLog: loadForLog,
       secretsFrom: hideRules,
+      propagates: changesNoKey,
+      events: noEvents,
       handler: load,
     }),
     command('log', {
@@ -401,6 +407,8 @@ export const aclCommand: CommandSpec = command('acl', {
       },
       forLog: setUserForLog,
       secretsFrom: hideRules,
+      propagates: changesNoKey,
+      events: noEvents,
       handler: setUser,
     }),
     command('users', {

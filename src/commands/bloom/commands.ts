@@ -4,6 +4,8 @@ import type { Args } from '../../resp/args.ts';
 import { type ByteSpan, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { onlyNewEvent } from '../effects/events.ts';
+import { asSent, wordsOf } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { formatGeneral } from '../lua/numbers.ts';
 import { replyOutcome } from '../reply-forms.ts';
@@ -123,7 +125,7 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
   db.endChange(key);
   context.dirty++;
   // Replicas get no refused item: they have no limit of size, and they count an error as a lost change.
-  if (refusal !== undefined) context.listener?.repeat?.(Array.from({ length: added + 1 }, (_, n) => args.view(n)));
+  if (refusal !== undefined) context.effects?.addFor(context, key, wordsOf(args, 0, added + 1));
   return i - first;
 }
 
@@ -255,7 +257,13 @@ function handleLoadchunk(context: CommandContext): void {
 }
 
 const shared = { group: 'bf', categories: ['bloom'], keys: ONE_KEY, since: '8.0.0', machineVersion: 5 } as const;
-const write = family({ ...shared, flags: ['write', 'denyoom'], keyFlags: ['RW', 'insert'] });
+const write = family({
+  ...shared,
+  flags: ['write', 'denyoom'],
+  keyFlags: ['RW', 'insert'],
+  propagates: asSent,
+  events: onlyNewEvent,
+});
 const read = family({ ...shared, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] });
 
 const PER_ITEM = 'O(K) for each item, where K is the number of hashes of all sub-filters';

@@ -1,10 +1,16 @@
 // Commands DUMP and RESTORE: values as bytes that Redis understands too.
 import type { Args } from '../../resp/args.ts';
-import { footerFault } from '../../store/rdb/payload-footer.ts';
+import { RDB_VERSION } from '../../store/rdb/format.ts';
+import { footerFault, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { ALL_BUT_HOLDFAST } from '../effects/effects.ts';
+import { hasWord, restoreEvents } from '../effects/events.ts';
+import { outcome, wordsOf } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import { isDatedHash } from '../hash/values.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { RdbStream } from '../stream/layout.ts';
 import { PayloadReader, payloadOf } from './payload.ts';
 
 const busyKey = 'BUSYKEY Target key name already exists.';
@@ -88,6 +94,21 @@ function handleRestore(context: CommandContext): void {
   reply.ok();
 }
 
+/** Makes the deadline absolute. A payload that Redis 7.0 or Valkey may not know goes only to other clusters. */
+const asRestore = outcome((effects, key, { args }) => {
+  const { keyspace } = effects;
+  const rdbType = args.bytes[args.start(3)];
+  const isNewer =
+    payloadVersion(args.bytes, args.end(3)) > RDB_VERSION ||
+    isDatedHash(keyspace, key.handle) ||
+    rdbType === RdbStream.version4 ||
+    rdbType === RdbStream.version5;
+  const deadlineMs = Math.max(0, keyspace.expiryMs(key.handle));
+  const absolute = deadlineMs === 0 || hasWord(args, 4, 'ABSTTL') ? [] : ['ABSTTL'];
+  if (isNewer) effects.writeWhole(key, ALL_BUT_HOLDFAST);
+  effects.write(key, [...wordsOf(args, 0, 2), deadlineMs, ...wordsOf(args, 3), ...absolute]);
+});
+
 const command = family({
   group: 'generic',
   keys: ONE_KEY,
@@ -113,6 +134,8 @@ export const dumpCommands: readonly CommandSpec[] = [
     categories: ['keyspace', 'dangerous'],
     machineVersion: 2,
     summary: "Makes a key of what DUMP gave, Redis's too",
+    propagates: asRestore,
+    events: restoreEvents,
     handler: handleRestore,
   }),
 ];

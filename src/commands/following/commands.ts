@@ -5,6 +5,8 @@ import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-set
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import { always } from '../declaration.ts';
+import { noEvents } from '../effects/events.ts';
+import { changesNoKey } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { replyOutcome, replyOutcomeLater } from '../reply-forms.ts';
 import { family, type CommandSpec } from '../spec.ts';
@@ -186,6 +188,8 @@ export const followingSubcommands: readonly CommandSpec[] = [
     class: 'write',
     essential: true,
     summary: 'Tells this cluster of a follower or a successor',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: (context) => replyOutcome(context.reply, link(context)),
   }),
   command('promote', {
@@ -194,6 +198,8 @@ export const followingSubcommands: readonly CommandSpec[] = [
     class: 'write',
     essential: true,
     summary: 'Makes this cluster a primary',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: (context) => replyOutcome(context.reply, promote(context)),
   }),
   command('pull', {
@@ -214,6 +220,8 @@ export const followingSubcommands: readonly CommandSpec[] = [
     secretsFrom: (args, push) => {
       if (args.is(2, 'USERS') || args.is(2, 'IDS')) for (let i = 4; i < args.count; i++) push(i);
     },
+    propagates: changesNoKey,
+    events: noEvents,
     handler: (context) => replyOutcome(context.reply, step(context)),
   }),
 ];

@@ -4,6 +4,8 @@ import type { Args } from '../../resp/args.ts';
 import { newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import type { LaterOptions } from '../declaration.ts';
+import { eventOrDel, eventThenDel } from '../effects/events.ts';
+import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { editZset, isZset, MEMBER_BYTES_MAX, memberTooLong, readZset } from '../zset/values.ts';
@@ -141,6 +143,8 @@ export const geoCommands: readonly CommandSpec[] = [
     summary: 'Adds members to a sorted set whose scores are places, or moves them',
     complexity: 'O(log(N)) for each member, where N is the number of members in the set',
     validate: parseAdd,
+    propagates: asSent,
+    events: eventThenDel('z', 'zadd'),
     handler: handleGeoadd,
   }),
   command('geodist', {
@@ -184,6 +188,8 @@ export const geoCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Returns members within a distance from a place, or stores them',
     readsWhen: (args) => storeKeyAt(args) === 0,
+    propagates: wholeKeys,
+    events: eventOrDel('z', 'georadiusstore'),
     handler: (context) => handleSearch(context, { source: 1, center: 'place', options: 6, stores: 'by option' }),
   }),
   command('georadius_ro', {
@@ -210,6 +216,8 @@ export const geoCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Returns members within a distance from one of them, or stores them',
     readsWhen: (args) => storeKeyAt(args) === 0,
+    propagates: wholeKeys,
+    events: eventOrDel('z', 'georadiusstore'),
     handler: (context) => handleSearch(context, { source: 1, center: 'member', options: 5, stores: 'by option' }),
   }),
   command('georadiusbymember_ro', {
@@ -243,6 +251,8 @@ export const geoCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Stores members within a circle, a box or a polygon under another key',
     laterOptions: polygonFrom(3),
+    propagates: wholeKeys,
+    events: eventOrDel('z', 'geosearchstore'),
     handler: (context) => handleSearch(context, { source: 2, center: 'option', options: 3, stores: 'always' }),
   }),
 ];

@@ -1,11 +1,14 @@
 // Commands HGETDEL, HGETEX and HSETEX of Redis 8.0, which combine access to fields with their deadlines or deletion.
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents, setFieldsEvents } from '../effects/events.ts';
+import { byHandler } from '../effects/propagation.ts';
 import { wrongArity } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { pairsFault, setPairs } from './commands.ts';
 import { fieldDeadline, fieldsFault, TIME_FORMS, type TimeForm } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
+import { asFields } from './propagation.ts';
 import { dropRunOut, findField, isHash } from './values.ts';
 
 const oneTime = 'ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified';
@@ -105,6 +108,13 @@ function parseSetex(args: Args, nowMs: number, machineVersion: number): SetOptio
   return wrongArity('hsetex');
 }
 
+/** Returns the position of the first field of a valid HSETEX. No time can be the word FIELDS. */
+function firstSetField(args: Args): number {
+  let i = 2;
+  while (!args.is(i, 'FIELDS')) i++;
+  return i + 2;
+}
+
 function handleSetex(context: CommandContext): void {
   const { args, reply, db, nowMs } = context;
   const options = parseSetex(args, nowMs, context.machineVersion);
@@ -128,7 +138,7 @@ function handleSetex(context: CommandContext): void {
     // A field given twice may be gone already.
     if (nextMs !== 0 && change.deadline(i) !== undefined) change.setDeadline(i, nextMs);
   });
-  change.end(deadlineMs !== undefined);
+  change.endUnstated(deadlineMs !== undefined);
   context.dirty += places.length;
   reply.integer(1);
 }
@@ -150,6 +160,8 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Returns the values of fields of a hash and deletes the fields',
     validate: (args) => fieldsFault(args, 2),
+    propagates: byHandler,
+    events: noEvents,
     handler: handleGetdel,
   }),
   command('hgetex', {
@@ -164,6 +176,8 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
       const fields = getexFields(args, 0);
       return typeof fields === 'string' ? fields : undefined;
     },
+    propagates: byHandler,
+    events: noEvents,
     handler: handleGetex,
   }),
   command('hsetex', {
@@ -178,6 +192,8 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
       const options = parseSetex(args, 0, Infinity);
       return typeof options === 'string' ? options : undefined;
     },
+    propagates: asFields(firstSetField),
+    events: setFieldsEvents,
     handler: handleSetex,
   }),
 ];

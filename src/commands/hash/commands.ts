@@ -6,9 +6,12 @@ import { FIELD_AND_VALUE_BYTES_MAX } from '../../store/keyspace/field-table.ts';
 import { PACKED_BYTES_MAX } from '../../store/keyspace/value-kinds.ts';
 import { isInteger64 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel } from '../effects/events.ts';
+import { asSent } from '../effects/propagation.ts';
 import { Errors, longPair, wrongArity } from '../errors.ts';
 import { addLongDoubles, formatLongDouble, longDoubleZero, parseLongDouble } from '../float.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { asField } from './propagation.ts';
 import { dropRunOut, findField, hashesOf, isHash } from './values.ts';
 
 /**
@@ -141,6 +144,8 @@ function handleHdel(context: CommandContext): void {
     if (deleted === 0) hashes.begin(db, key);
     hashes.remove(key, bytes, starts[i]!, ends[i]!);
     if (hashes.changed) deleted++;
+    // As sent, the command would also delete expired fields, which stay here.
+    if (hasRunOut) context.effects?.add(context, ['HDEL', args.view(1), args.view(i)]);
   }
   if (deleted > 0) hashes.end(db, key);
   context.dirty += deleted;
@@ -211,6 +216,8 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'delete'],
     summary: 'Deletes fields of a hash',
     complexity: 'O(N) where N is the number of fields given',
+    propagates: asSent,
+    events: eventThenDel('h', 'hdel'),
     handler: handleHdel,
   }),
   command('hincrby', {
@@ -220,6 +227,8 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'update'],
     summary: 'Adds a whole number to the number in a field of a hash',
     validate: (args) => (isInteger64(args, 3) ? undefined : Errors.notInteger),
+    propagates: asField,
+    events: eventThenDel('h', 'hincrby'),
     handler: handleHincrby,
   }),
   command('hincrbyfloat', {
@@ -229,6 +238,8 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'update'],
     since: '2.6.0',
     summary: 'Adds a decimal number to the number in a field of a hash',
+    propagates: asField,
+    events: eventThenDel('h', 'hincrbyfloat'),
     handler: handleHincrbyfloat,
   }),
   command('hmset', {
@@ -239,6 +250,8 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     summary: 'Sets fields of a hash; HSET does the same',
     complexity: 'O(N) where N is the number of fields set',
     validate: (args) => validatePairs(args, 'hmset'),
+    propagates: asSent,
+    events: eventThenDel('h', 'hset'),
     handler: (context) => handleHset(context, 'hmset'),
   }),
   command('hset', {
@@ -249,6 +262,8 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     summary: 'Sets fields of a hash',
     complexity: 'O(N) where N is the number of fields set',
     validate: (args) => validatePairs(args, 'hset'),
+    propagates: asSent,
+    events: eventThenDel('h', 'hset'),
     handler: (context) => handleHset(context, 'hset'),
   }),
   command('hsetnx', {
@@ -258,6 +273,8 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'insert'],
     summary: 'Sets a field of a hash, only if it does not exist',
     validate: (args) => pairsFault(args, Infinity),
+    propagates: asField,
+    events: eventThenDel('h', 'hset'),
     handler: handleHsetnx,
   }),
 ];

@@ -2,6 +2,8 @@
 // it (docs/guarantees.md). Setting a deadline converts a packed hash to a table.
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents } from '../effects/events.ts';
+import { byHandler } from '../effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { fieldDeadline, fieldsFault, TIME_FORMS, type TimeForm } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
@@ -113,6 +115,8 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Has fields of a hash run out in so many seconds',
     validate: (args) => expireFault(args, 'hexpire', TIME_FORMS.hexpire!, 0),
+    propagates: byHandler,
+    events: noEvents,
     handler: (context) => handleExpire(context, 'hexpire', TIME_FORMS.hexpire!),
   }),
   command('hexpireat', {
@@ -123,6 +127,8 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Has fields of a hash run out at a time in seconds',
     validate: (args) => expireFault(args, 'hexpireat', TIME_FORMS.hexpireat!, 0),
+    propagates: byHandler,
+    events: noEvents,
     handler: (context) => handleExpire(context, 'hexpireat', TIME_FORMS.hexpireat!),
   }),
   command('hexpiretime', {
@@ -141,6 +147,8 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Removes the deadlines of fields of a hash',
     validate: (args) => fieldsFault(args, 2),
+    propagates: byHandler,
+    events: noEvents,
     handler: handlePersist,
   }),
   command('hpexpire', {
@@ -151,6 +159,8 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Has fields of a hash run out in so many milliseconds',
     validate: (args) => expireFault(args, 'hpexpire', TIME_FORMS.hpexpire!, 0),
+    propagates: byHandler,
+    events: noEvents,
     handler: (context) => handleExpire(context, 'hpexpire', TIME_FORMS.hpexpire!),
   }),
   command('hpexpireat', {
@@ -161,6 +171,8 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Has fields of a hash run out at a time in milliseconds',
     validate: (args) => expireFault(args, 'hpexpireat', TIME_FORMS.hpexpireat!, 0),
+    propagates: byHandler,
+    events: noEvents,
     handler: (context) => handleExpire(context, 'hpexpireat', TIME_FORMS.hpexpireat!),
   }),
   command('hpexpiretime', {

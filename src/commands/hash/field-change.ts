@@ -3,6 +3,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
 import type { Hashes } from './hashes.ts';
+import { fieldWords } from './propagation.ts';
 import { findField, hashesOf } from './values.ts';
 
 export class FieldChange {
@@ -13,6 +14,9 @@ export class FieldChange {
   #isBegun = false;
   /** Event for subscribers. As in Redis, there is one for all fields. */
   #event: 'hexpire' | 'hpersist' | 'hdel' = 'hexpire';
+  /** Argument positions of the changed fields, and their new deadline. A command makes one kind of change. */
+  readonly #places: number[] = [];
+  #deadlineMs = 0;
 
   constructor(context: CommandContext, key: Handle) {
     this.#context = context;
@@ -31,15 +35,16 @@ export class FieldChange {
       this.remove(i);
       return false;
     }
-    this.#begin();
+    this.#begin(i);
     this.key = this.#hashes.unpack(this.#context.db, this.key);
+    this.#deadlineMs = deadlineMs;
     this.#set(i, deadlineMs);
     return true;
   }
 
   /** Removes the deadline of a field that has one. */
   persist(i: number): void {
-    this.#begin();
+    this.#begin(i);
     this.#event = 'hpersist';
     this.#set(i, 0);
   }
@@ -47,17 +52,29 @@ export class FieldChange {
   /** Requires an existing field. */
   remove(i: number): void {
     const { args } = this.#context;
-    this.#begin();
+    this.#begin(i);
     this.#event = 'hdel';
     this.#hashes.remove(this.key, args.bytes, args.start(i), args.end(i));
   }
 
-  /** Ends the change. `isTold`: subscribers get the event. */
-  end(isTold = true): void {
+  /** Ends the change, and states it as the command's effect. */
+  end(): void {
+    const { args, effects } = this.#context;
+    if (this.#isBegun && effects !== undefined) {
+      const [key, fields] = [args.view(1), fieldWords(args, this.#places)];
+      if (this.#event === 'hexpire') effects.add(this.#context, ['HPEXPIREAT', key, this.#deadlineMs, ...fields]);
+      else if (this.#event === 'hpersist') effects.add(this.#context, ['HPERSIST', key, ...fields]);
+      else effects.add(this.#context, ['HDEL', key, ...fields.slice(2)]);
+    }
+    this.endUnstated(true);
+  }
+
+  /** Ends the change of a command whose declaration states its effect. `isTold`: subscribers get the event. */
+  endUnstated(isTold: boolean): void {
     if (!this.#isBegun) return;
-    const { db, listener } = this.#context;
-    if (isTold) listener?.also('h', this.#event, this.#context, this.key);
-    if (this.#hashes.count(this.key) === 0) listener?.also('g', 'del', this.#context, this.key);
+    const { db, effects } = this.#context;
+    if (isTold) effects?.notify(this.#context, this.key, 'h', this.#event);
+    if (this.#hashes.count(this.key) === 0) effects?.notify(this.#context, this.key, 'g', 'del');
     this.#hashes.end(db, this.key);
   }
 
@@ -66,7 +83,8 @@ export class FieldChange {
     this.#hashes.setDeadline(this.key, args.bytes, args.start(i), args.end(i), deadlineMs);
   }
 
-  #begin(): void {
+  #begin(i: number): void {
+    this.#places.push(i);
     if (!this.#isBegun) this.key = this.#hashes.begin(this.#context.db, this.key);
     this.#isBegun = true;
     this.#context.dirty++;

@@ -11,7 +11,7 @@ import type { FieldTable } from '../../store/keyspace/field-table.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { PackedValue } from '../../store/keyspace/packed.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
-import type { TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import type { ExpiryHearer, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, writeEmptyListpack } from '../../store/memory/listpack.ts';
 
 /** RDB types; `dated`, since Redis 7.4, has field deadlines. */
@@ -338,14 +338,18 @@ export class Hashes implements TypeValues {
   }
 
   /** Deletes up to `max` expired fields, and the key with the last one. Returns how many. */
-  dropRunOut(db: Database, h: Handle, nowMs: number, max: number): number {
+  dropRunOut(db: Database, h: Handle, nowMs: number, max: number, hearer?: ExpiryHearer): number {
     if (!this.#internals.records.hasRunOut(h, nowMs)) return 0;
     const { records } = this.#internals;
     const [words, root] = [records.rootWords(h), records.rootAt(h)];
     let dropped = 0;
     db.beginChange(h);
-    for (; dropped < max && this.#fields.hasRunOut(words, root, nowMs); dropped++)
-      this.#fields.remove(words, root, this.#fields.firstToRunOut(words, root));
+    for (; dropped < max && this.#fields.hasRunOut(words, root, nowMs); dropped++) {
+      const record = this.#fields.firstToRunOut(words, root);
+      this.#fields.fieldSpan(record, this.#span);
+      hearer?.field(this.#span);
+      this.#fields.remove(words, root, record);
+    }
     this.end(db, h);
     return dropped;
   }

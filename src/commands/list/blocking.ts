@@ -11,9 +11,12 @@ import {
   waitFor,
 } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
+import { eventByEnd, eventThenDel, lmoveEvents, rpoplpushEvents } from '../effects/events.ts';
+import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { moveElement, parseMultiPop, popSome } from './commands.ts';
+import { asLmove, asRpoplpush } from './propagation.ts';
 import { endAt, popElements } from './values.ts';
 
 function handlePop(context: CommandContext, atHead: boolean): void {
@@ -22,7 +25,7 @@ function handlePop(context: CommandContext, atHead: boolean): void {
     reply.array(2);
     reply.bulk(args.bytes, args.start(i), args.end(i));
     popElements(context, key, atHead, 1);
-    context.listener?.repeat?.([atHead ? 'LPOP' : 'RPOP', args.view(i)]);
+    context.effects?.add(context, [atHead ? 'LPOP' : 'RPOP', args.view(i)]);
   });
 }
 
@@ -61,6 +64,8 @@ export const blockingListCommands: readonly CommandSpec[] = [
     summary: 'Takes the first element of the first list that there is, or waits for one',
     complexity: 'O(N) where N is the number of keys',
     validate: (args) => timeoutFault(args, args.count - 1),
+    propagates: byHandler,
+    events: eventThenDel('l', 'lpop'),
     handler: (context) => handlePop(context, true),
   }),
   command('brpop', {
@@ -74,6 +79,8 @@ export const blockingListCommands: readonly CommandSpec[] = [
     summary: 'Takes the last element of the first list that there is, or waits for one',
     complexity: 'O(N) where N is the number of keys',
     validate: (args) => timeoutFault(args, args.count - 1),
+    propagates: byHandler,
+    events: eventThenDel('l', 'rpop'),
     handler: (context) => handlePop(context, false),
   }),
   command('blmpop', {
@@ -87,6 +94,8 @@ export const blockingListCommands: readonly CommandSpec[] = [
     summary: 'Takes elements from the first list that there is, or waits for some',
     complexity: 'O(N+M) where N is the number of keys and M the number of elements returned',
     validate: (args) => multiPopFault(args, parseMultiPop),
+    propagates: byHandler,
+    events: eventThenDel('l', eventByEnd(2, 'LEFT', 'lpop', 'rpop')),
     handler: (context) => multiPopOrWait(context, ValueType.list, parseMultiPop, popSome),
   }),
   command('brpoplpush', {
@@ -99,6 +108,8 @@ export const blockingListCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Moves the last element of a list to the head of another, or waits for one',
     validate: (args) => timeoutFault(args, 3),
+    propagates: asRpoplpush,
+    events: rpoplpushEvents,
     handler: (context) => handleMove(context, false, true),
   }),
   command('blmove', {
@@ -111,6 +122,8 @@ export const blockingListCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Moves an element from an end of a list to an end of another, or waits for one',
     validate: moveFault,
+    propagates: asLmove,
+    events: lmoveEvents,
     handler: handleBlmove,
   }),
 ];

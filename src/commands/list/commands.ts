@@ -6,8 +6,11 @@ import { ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
+import { eventByEnd, eventThenDel, lmoveEvents, rpoplpushEvents } from '../effects/events.ts';
+import { asSent, byHandler } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { asLmove, asRpoplpush } from './propagation.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
 import { blockFill, elementTooLong, endAt, isList, listsOf, popElements } from './values.ts';
 
@@ -88,7 +91,7 @@ export function popSome(context: CommandContext, i: number, key: Handle, { atHea
   reply.bulk(args.bytes, args.start(i), args.end(i));
   reply.array(count);
   popElements(context, key, atHead, count);
-  context.listener?.repeat?.([atHead ? 'LPOP' : 'RPOP', args.view(i), count]);
+  context.effects?.add(context, [atHead ? 'LPOP' : 'RPOP', args.view(i), count]);
 }
 
 function handleMove(context: CommandContext, fromHead: boolean, toHead: boolean): void {
@@ -149,6 +152,8 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Puts elements at the head of a list, one after another',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsFault,
+    propagates: asSent,
+    events: eventThenDel('l', 'lpush'),
     handler: (context) => handlePush(context, true, false),
   }),
   command('rpush', {
@@ -161,6 +166,8 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Puts elements at the tail of a list',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsFault,
+    propagates: asSent,
+    events: eventThenDel('l', 'rpush'),
     handler: (context) => handlePush(context, false, false),
   }),
   command('lpushx', {
@@ -173,6 +180,8 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Puts elements at the head of a list, if there is one',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsFault,
+    propagates: asSent,
+    events: eventThenDel('l', 'lpush'),
     handler: (context) => handlePush(context, true, true),
   }),
   command('rpushx', {
@@ -185,6 +194,8 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Puts elements at the tail of a list, if there is one',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsFault,
+    propagates: asSent,
+    events: eventThenDel('l', 'rpush'),
     handler: (context) => handlePush(context, false, true),
   }),
   command('lpop', {
@@ -196,6 +207,8 @@ export const listCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes the first elements of a list and returns them',
     complexity: 'O(N) where N is the number of elements returned',
+    propagates: asSent,
+    events: eventThenDel('l', 'lpop'),
     handler: (context) => handlePop(context, true),
   }),
   command('rpop', {
@@ -207,6 +220,8 @@ export const listCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes the last elements of a list and returns them',
     complexity: 'O(N) where N is the number of elements returned',
+    propagates: asSent,
+    events: eventThenDel('l', 'rpop'),
     handler: (context) => handlePop(context, false),
   }),
   command('lmpop', {
@@ -224,6 +239,8 @@ export const listCommands: readonly CommandSpec[] = [
       const parsed = parseMultiPop(args, 1);
       return typeof parsed === 'string' ? parsed : undefined;
     },
+    propagates: byHandler,
+    events: eventThenDel('l', eventByEnd(1, 'LEFT', 'lpop', 'rpop')),
     handler: handleLmpop,
   }),
   command('rpoplpush', {
@@ -235,6 +252,8 @@ export const listCommands: readonly CommandSpec[] = [
     since: '1.2.0',
     machineVersion: 2,
     summary: 'Moves the last element of a list to the head of another and returns it',
+    propagates: asRpoplpush,
+    events: rpoplpushEvents,
     handler: (context) => handleMove(context, false, true),
   }),
   command('lmove', {
@@ -246,6 +265,8 @@ export const listCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     machineVersion: 2,
     summary: 'Moves an element from an end of a list to an end of another and returns it',
+    propagates: asLmove,
+    events: lmoveEvents,
     handler: handleLmove,
   }),
 ];

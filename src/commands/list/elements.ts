@@ -3,6 +3,8 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel } from '../effects/events.ts';
+import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
@@ -273,6 +275,8 @@ export const listElementCommands: readonly CommandSpec[] = [
     summary: 'Leaves a range of a list, and takes the other elements out',
     complexity: 'O(N) where N is the number of elements taken out',
     validate: rangeFault,
+    propagates: asSent,
+    events: eventThenDel('l', 'ltrim'),
     handler: handleLtrim,
   }),
   command('lset', {
@@ -284,6 +288,8 @@ export const listElementCommands: readonly CommandSpec[] = [
     summary: 'Sets the element at an index of a list',
     complexity: ofPosition,
     validate: (args) => elementFault(args, 3),
+    propagates: asSent,
+    events: eventThenDel('l', 'lset'),
     handler: handleLset,
   }),
   command('linsert', {
@@ -296,6 +302,8 @@ export const listElementCommands: readonly CommandSpec[] = [
     summary: 'Puts an element before or after another one',
     complexity: 'O(N) where N is the number of elements before that one',
     validate: insertFault,
+    propagates: asSent,
+    events: eventThenDel('l', 'linsert'),
     handler: handleLinsert,
   }),
   command('lrem', {
@@ -306,6 +314,8 @@ export const listElementCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes elements out of a list that match',
     complexity: 'O(N) where N is the length of the list',
+    propagates: asSent,
+    events: eventThenDel('l', 'lrem'),
     handler: handleLrem,
   }),
 ];

@@ -11,6 +11,7 @@ import { ValueType } from '../../store/keyspace/types.ts';
 import type { ServerApi, SessionApi } from '../api.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents, removeItemEvents, storeItemEvents, touchItemEvents, vivifyItemEvents } from '../effects/events.ts';
 import { Errors } from '../errors.ts';
 import { family, NO_KEYS, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
 import { isString, stringsOf } from '../string/values.ts';
@@ -27,6 +28,7 @@ import {
   secondsLeft,
 } from './options.ts';
 import { CREATED, ITEM_FIELDS, Status, WINS } from './outcomes.ts';
+import { asItem, asStoredItem, asTouchedItem } from './propagation.ts';
 
 const KEY = 2;
 const VALUE = 3;
@@ -311,6 +313,8 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Returns a string with its flags and cas, and changes its deadline or marks',
+      propagates: asTouchedItem,
+      events: touchItemEvents,
       handler: withOptions('vclutTRW', fetch),
     }),
     command('vivify', {
@@ -318,6 +322,8 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', 'denyoom', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Does what FETCH does, and creates a missing key',
+      propagates: asTouchedItem,
+      events: vivifyItemEvents,
       handler: withOptions('vclutTRWN', fetch),
     }),
     command('store', {
@@ -327,6 +333,8 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', 'denyoom', ...ALONE],
       keyFlags: ['RW', 'update'],
       summary: 'Stores a string with flags',
+      propagates: asStoredItem,
+      events: storeItemEvents('set'),
       handler: withOptions('MFTCI', store, VALUE + 1),
     }),
     command('count', {
@@ -334,6 +342,8 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', 'denyoom', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Changes an unsigned counter',
+      propagates: asItem,
+      events: storeItemEvents('incrby'),
       handler: withOptions('MDJCNTt', count),
     }),
     command('remove', {
@@ -342,6 +352,8 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       categories: ['keyspace'],
       keyFlags: ['RM', 'delete'],
       summary: 'Deletes a key, or marks it stale',
+      propagates: asTouchedItem,
+      events: removeItemEvents,
       handler: withOptions('CIT', remove),
     }),
     command('flags', {
@@ -349,6 +361,8 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', ...ALONE],
       keyFlags: ['RW', 'update'],
       summary: 'Sets the flags of a string',
+      propagates: asTouchedItem,
+      events: noEvents,
       handler: withOptions('FI', setFlags),
     }),
     command('flush', {
@@ -360,6 +374,8 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       keys: NO_KEYS,
       summary: 'Has the database emptied later',
       forLog: flushForLog,
+      propagates: asItem,
+      events: noEvents,
       handler: flush,
     }),
     placeholder('noop', {

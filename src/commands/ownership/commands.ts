@@ -1,6 +1,8 @@
 // Subcommands of HOLDFAST about the slots of a shard.
 import type { CommandContext } from '../context.ts';
 import { always } from '../declaration.ts';
+import { noEvents } from '../effects/events.ts';
+import { changesNoKey, wholeKeys } from '../effects/propagation.ts';
 import { replyOutcome } from '../reply-forms.ts';
 import { NO_SHARDS } from '../shard-commands.ts';
 import { family, type CommandSpec } from '../spec.ts';
@@ -68,12 +70,16 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     usage: '(shard slots|CANCEL)',
     arity: -3,
     summary: 'Gives slots to another shard',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: moveSlots,
   }),
   command('takeslots', {
     usage: 'slots',
     arity: 3,
     summary: 'Takes slots that no shard has',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: takeSlots,
   }),
   command('handover', {
@@ -82,6 +88,8 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     // A full log must not keep slots closed.
     essential: true,
     summary: 'Logs a step of a move of slots',
+    propagates: wholeKeys,
+    events: noEvents,
     handler: handover,
   }),
   command('receive', {
@@ -91,6 +99,8 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     actsAs: { restore: always },
     summary: 'Stores keys of slots that move here',
     complexity: 'O(N) where N is the size of the values',
+    propagates: wholeKeys,
+    events: noEvents,
     handler: receive,
   }),
 ];

@@ -6,6 +6,8 @@ import { Args } from '../../resp/args.ts';
 import { KEY_BYTES_MAX, NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents, restoreEvents } from '../effects/events.ts';
+import { changesNoKey, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { replyOutcome } from '../reply-forms.ts';
 import { family, type CommandSpec } from '../spec.ts';
@@ -104,6 +106,8 @@ export const partSubcommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'noscript', 'skip_monitor'],
     summary: 'Adds a part to a large value that stays hidden',
     complexity: 'O(N) where N is the size of the part',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: (context) => replyOutcome(context.reply, part(context)),
   }),
   command('install', {
@@ -111,6 +115,8 @@ export const partSubcommands: readonly CommandSpec[] = [
     arity: 6,
     flags: ['write', 'noscript'],
     summary: 'Makes a key of a value whose parts have arrived',
+    propagates: wholeKeys,
+    events: restoreEvents,
     handler: (context) => replyOutcome(context.reply, install(context)),
   }),
 ];

@@ -11,6 +11,8 @@ import { endPayload, FOOTER_BYTES, footerFault } from '../../store/rdb/payload-f
 import { printed } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents } from '../effects/events.ts';
+import { changesNoKey, wordsOf } from '../effects/propagation.ts';
 import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.ts';
 import { globMatchText } from '../glob.ts';
 import { family, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
@@ -115,7 +117,7 @@ function load(context: CommandContext): void {
   }
   const fault = libraries.add([library], true);
   if (fault !== undefined) return reply.error(fault);
-  context.dirty++;
+  changed(context);
   reply.bulkText(library.name);
 }
 
@@ -144,14 +146,20 @@ function restore(context: CommandContext): void {
     libraries.restore(before);
     return reply.error(fault);
   }
-  context.dirty++;
+  changed(context);
   reply.ok();
+}
+
+/** Counts a change of the libraries, and propagates the command that has made it. */
+function changed(context: CommandContext): void {
+  context.dirty++;
+  context.effects?.addOfFunctions(wordsOf(context.args));
 }
 
 function remove(context: CommandContext): void {
   const { args, reply } = context;
   const name = args.latin1(2);
-  if (librariesOf(context).delete(name)) context.dirty++;
+  if (librariesOf(context).delete(name)) changed(context);
   else if (context.stamps.find('library', name)?.isTaken === true)
     context.stamps.changed(context, 'library', name, true);
   else return reply.error('ERR Library not found');
@@ -163,7 +171,7 @@ function flush(context: CommandContext): void {
   if (args.count > 3) return reply.error(wrongSubcommand(context));
   if (!isFlushMode(context)) return reply.error('ERR FUNCTION FLUSH only supports SYNC|ASYNC option');
   scripting?.libraries.clear();
-  context.dirty++;
+  changed(context);
   reply.ok();
 }
 
@@ -245,6 +253,8 @@ const subcommands: readonly CommandSpec[] = [
     flags: ['write', 'noscript'],
     machineVersion: 3,
     summary: 'Deletes a library and its functions',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: stamping(remove),
   }),
   command('dump', {
@@ -261,6 +271,8 @@ const subcommands: readonly CommandSpec[] = [
     flags: ['write', 'noscript'],
     summary: 'Deletes all libraries',
     complexity: 'O(N) with N functions',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: stamping(flush),
   }),
   command('help', {
@@ -291,6 +303,8 @@ const subcommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Makes a library',
     complexity: 'O(1), and the time that it takes to compile',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: stamping(load),
   }),
   command('restore', {
@@ -300,6 +314,8 @@ const subcommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Adds the libraries that FUNCTION DUMP has given',
     complexity: 'O(N) with N functions',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: stamping(restore),
   }),
   command('stats', {
@@ -324,6 +340,8 @@ export const functionCommands: readonly CommandSpec[] = [
     complexity: 'Depends on the function',
     writesWhen: (args, known) =>
       known?.libraries.findFunction(args.latin1(1))?.function.flags.includes('no-writes') !== true,
+    propagates: changesNoKey,
+    events: noEvents,
     handler: (context) => functionsOf(context).call(context, false),
   }),
   command('fcall_ro', {
@@ -342,6 +360,8 @@ export const functionCommands: readonly CommandSpec[] = [
     categories: [],
     summary: 'Manages functions',
     complexity: 'By subcommand',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: replyUnknownSubcommand,
     subcommands,
   }),

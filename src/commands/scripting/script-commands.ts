@@ -2,6 +2,8 @@
 // ones run only on the client's node, without the log.
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents } from '../effects/events.ts';
+import { changesNoKey } from '../effects/propagation.ts';
 import { replyLatin1 } from '../reply-forms.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { scriptsOf } from './scripts.ts';
@@ -67,6 +69,8 @@ export const scriptCommands: readonly CommandSpec[] = [
     summary: 'Runs a Lua script',
     complexity: 'Depends on the script',
     writesWhen: (args) => mayWrite(args.latin1(1)),
+    propagates: changesNoKey,
+    events: noEvents,
     handler: (context) => scriptsOf(context).eval(context, false),
   }),
   command('evalsha', {
@@ -80,6 +84,8 @@ export const scriptCommands: readonly CommandSpec[] = [
     summary: 'Runs a Lua script that is known, by its SHA-1',
     complexity: 'Depends on the script',
     writesWhen: (args, known) => mayWrite(known?.scripts.find(args.latin1(1).toLowerCase())?.source),
+    propagates: changesNoKey,
+    events: noEvents,
     handler: (context) => scriptsOf(context).evalSha(context, false),
   }),
   command('eval_ro', {
@@ -113,6 +119,8 @@ export const scriptCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Manages the scripts that are known',
     complexity: 'By subcommand',
+    propagates: changesNoKey,
+    events: noEvents,
     handler: replyUnknownSubcommand,
     subcommands: [
       command('debug', {
@@ -145,6 +153,8 @@ export const scriptCommands: readonly CommandSpec[] = [
         machineVersion: 3,
         summary: 'Forgets all scripts',
         complexity: 'O(N) with N scripts',
+        propagates: changesNoKey,
+        events: noEvents,
         handler: flush,
       }),
       command('help', {
@@ -170,6 +180,8 @@ export const scriptCommands: readonly CommandSpec[] = [
         machineVersion: 3,
         summary: 'Makes a script known without running it',
         complexity: 'O(N) with N bytes of the script',
+        propagates: changesNoKey,
+        events: noEvents,
         handler: (context) => scriptsOf(context).load(context),
       }),
       command('show', {

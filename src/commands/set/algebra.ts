@@ -3,6 +3,8 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventOrDel } from '../effects/events.ts';
+import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { ALL_KEYS, family, NO_KEYS, type CommandSpec } from '../spec.ts';
 import type { SetDraft } from './set-draft.ts';
@@ -173,6 +175,8 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Stores the members of any of several sets at a key',
     complexity: ofAll,
+    propagates: wholeKeys,
+    events: eventOrDel('s', 'sunionstore'),
     handler: (context) => handleStore(context, 'union'),
   }),
   command('sinterstore', {
@@ -184,6 +188,8 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Stores the members that several sets have in common at a key',
     complexity: ofSmallest,
+    propagates: wholeKeys,
+    events: eventOrDel('s', 'sinterstore'),
     handler: (context) => handleStore(context, 'inter'),
   }),
   command('sdiffstore', {
@@ -194,6 +200,8 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Stores the members of the first set that no other has at a key',
     complexity: ofAll,
+    propagates: wholeKeys,
+    events: eventOrDel('s', 'sdiffstore'),
     handler: (context) => handleStore(context, 'diff'),
   }),
   command('sintercard', {

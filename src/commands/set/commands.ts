@@ -2,6 +2,8 @@
 import type { Args } from '../../resp/args.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../store/keyspace/field-table.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel, setMoveEvents } from '../effects/events.ts';
+import { asSent, jointly } from '../effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { intsMax, isSet, lookupSet, replyEmptySet, replyMember, replyZero, setsOf } from './values.ts';
 
@@ -110,6 +112,13 @@ function handleSmembers(context: CommandContext): void {
   for (sets.walk(key); sets.next();) replyMember(context, sets);
 }
 
+const asSetMove = jointly((effects, { args }) => {
+  for (const key of effects.keys.all) {
+    const isSource = key.isNamed(key.db, args.bytes, args.start(1), args.end(1));
+    effects.write(key, [isSource ? 'SREM' : 'SADD', args.view(isSource ? 1 : 2), args.view(3)]);
+  }
+});
+
 const command = family({ group: 'set', categories: ['set'], keys: ONE_KEY, since: '1.0.0' });
 
 export const setCommands: readonly CommandSpec[] = [
@@ -122,6 +131,8 @@ export const setCommands: readonly CommandSpec[] = [
     summary: 'Adds members to a set',
     complexity: 'O(N) where N is the number of members given',
     validate: membersFault,
+    propagates: asSent,
+    events: eventThenDel('s', 'sadd'),
     handler: handleSadd,
   }),
   command('srem', {
@@ -132,6 +143,8 @@ export const setCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes members out of a set',
     complexity: 'O(N) where N is the number of members given',
+    propagates: asSent,
+    events: eventThenDel('s', 'srem'),
     handler: handleSrem,
   }),
   command('smove', {
@@ -142,6 +155,8 @@ export const setCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     machineVersion: 2,
     summary: 'Moves a member from one set to another',
+    propagates: asSetMove,
+    events: setMoveEvents,
     handler: handleSmove,
   }),
   command('sismember', {

@@ -3,7 +3,10 @@
 import { copyBytes } from '../../base/bytes.ts';
 import { Encoding } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
-import type { CommandContext, Repeated } from '../context.ts';
+import type { CommandContext } from '../context.ts';
+import type { Word } from '../effects/effects.ts';
+import { eventThenDel } from '../effects/events.ts';
+import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { globMatch } from '../glob.ts';
 import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
@@ -26,12 +29,12 @@ const MEMBERS_PER_SREM = 1000;
 class TakenMembers {
   readonly #context: CommandContext;
   readonly #isTold: boolean;
-  #words: Repeated[] = [];
+  #words: Word[] = [];
 
   /** `isTold`: replicas can't derive the members from the command. */
   constructor(context: CommandContext, isTold: boolean) {
     this.#context = context;
-    this.#isTold = isTold && context.listener?.repeat !== undefined;
+    this.#isTold = isTold && context.effects !== undefined;
   }
 
   add(sets: ReturnType<typeof setsOf>): void {
@@ -42,8 +45,8 @@ class TakenMembers {
 
   end(): void {
     if (this.#words.length === 0) return;
-    const { args, listener } = this.#context;
-    listener?.repeat?.(['SREM', args.view(1), ...this.#words]);
+    const { args, effects } = this.#context;
+    effects?.add(this.#context, ['SREM', args.view(1), ...this.#words]);
     this.#words = [];
   }
 }
@@ -150,6 +153,8 @@ export const randomSetCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes random members out of a set and returns them',
     complexity: 'O(N) where N is the number of members taken',
+    propagates: byHandler,
+    events: eventThenDel('s', 'spop'),
     handler: handleSpop,
   }),
   command('srandmember', {

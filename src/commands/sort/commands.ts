@@ -6,6 +6,8 @@ import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
 import { mayReadAll } from '../acl/refusals.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventOrDel } from '../effects/events.ts';
+import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { ELEMENT_BYTES_MAX } from '../list/reader.ts';
 import { blockFill, elementTooLong, listsOf } from '../list/values.ts';
@@ -271,6 +273,8 @@ export const sortCommands: readonly CommandSpec[] = [
       const query = parse(args, true);
       return typeof query === 'string' ? query : undefined;
     },
+    propagates: wholeKeys,
+    events: eventOrDel('l', 'sortstore'),
     handler: (context) => handle(context, true),
   }),
   command('sort_ro', {

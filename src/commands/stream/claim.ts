@@ -4,9 +4,12 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { integerClamped, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { EFFECTS_SINCE } from '../effects/effects.ts';
+import { noEvents } from '../effects/events.ts';
+import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { groupToWrite, type OpenGroup, repeatPending, repeatPosition } from './groups.ts';
+import { groupToWrite, type OpenGroup, propagatePending, propagatePosition } from './groups.ts';
 import { compareIds, copyId, ID_MIN, type Id, newId } from './ids.ts';
 import { GROUP_LAST_ID, GROUP_PENDING, limitDeliveries } from './layout.ts';
 import { badId, boundAt, idAt, idText, replyEntry, replyId } from './values.ts';
@@ -83,20 +86,23 @@ function handleClaim(context: CommandContext): void {
     group.begin(db);
     group.change(() => copyId(lastId, 0, group.own, group.at + GROUP_LAST_ID));
   }
-  if (claim.deliveredMs < 0 || claim.deliveredMs > nowMs) claim.deliveredMs = nowMs;
+  // The clock of an import's source may be ahead of this cluster's.
+  const mayBeAhead = context.isImported && context.machineVersion >= EFFECTS_SINCE;
+  if (claim.deliveredMs < 0 || (claim.deliveredMs > nowMs && !mayBeAhead)) claim.deliveredMs = nowMs;
   const changesBefore = context.dirty;
   const mark = reply.beginArray();
   let claimed = 0;
   for (const id of claim.ids) if (claimOne(context, group, claim, id)) claimed++;
   reply.endArray(mark, claimed);
   if (isAhead && context.dirty === changesBefore) context.dirty++;
-  if (isAhead) repeatPosition(context, group, PLACES);
-  group.end(db);
+  if (isAhead) propagatePosition(context, group, PLACES);
+  group.end(context);
 }
 
-/** Tells replicas that a deleted entry is no longer pending. */
-function repeatGone({ args, listener }: CommandContext, id: Id): void {
-  listener?.repeat?.(['XACK', args.view(PLACES.key), args.view(PLACES.group), idText(id, 0)]);
+/** States that a deleted entry is no longer pending. */
+function propagateGone(context: CommandContext, id: Id): void {
+  const { args, effects } = context;
+  effects?.add(context, ['XACK', args.view(PLACES.key), args.view(PLACES.group), idText(id, 0)]);
 }
 
 /** Gives an entry to the consumer and replies it. Returns false if it can't. */
@@ -109,7 +115,7 @@ function claimOne(context: CommandContext, group: OpenGroup, claim: Claim, id: I
       group.begin(db);
       form.removePending(words, root, handle, entry);
       context.dirty++;
-      repeatGone(context, id);
+      propagateGone(context, id);
     }
     return false;
   }
@@ -122,7 +128,7 @@ function claimOne(context: CommandContext, group: OpenGroup, claim: Claim, id: I
   const count = claim.count >= 0n ? claim.count : form.countOf(entry) + (claim.isIdOnly ? 0n : 1n);
   form.deliver(words, root, handle, entry, consumer, claim.deliveredMs, limitDeliveries(count, context.machineVersion));
   context.dirty++;
-  repeatPending(context, group, PLACES, entry);
+  propagatePending(context, group, PLACES, entry);
   replyClaimed(context, group, id, claim.isIdOnly);
   return true;
 }
@@ -185,13 +191,13 @@ function handleAutoClaim(context: CommandContext): void {
     if (!isIdle(group, entry, claim, nowMs) || !streams.has(group.key, id)) return;
     const count = limitDeliveries(form.countOf(entry) + (claim.isIdOnly ? 0n : 1n), context.machineVersion);
     form.deliver(words, root, handle, entry, consumer, nowMs, count);
-    repeatPending(context, group, PLACES, entry);
+    propagatePending(context, group, PLACES, entry);
     replyClaimed(context, group, id, claim.isIdOnly);
   });
   reply.array(reach.gone);
   if (reach.gone > 0) removeGone(context, group, claim.start, reach);
   context.dirty += reach.claimed + reach.gone;
-  group.end(db);
+  group.end(context);
 }
 
 /** Returns whether an entry has been idle long enough. A released one always has. */
@@ -248,7 +254,7 @@ function removeGone(context: CommandContext, group: OpenGroup, start: Id, reach:
       if (streams.has(key, id)) continue;
       replyId(reply, id, 0);
       form.removePending(words, root, handle, entry);
-      repeatGone(context, id);
+      propagateGone(context, id);
       left--;
       break;
     }
@@ -267,6 +273,8 @@ export const claimCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Makes pending entries those of another consumer',
     complexity: 'O(log(N)) an id, with N entries pending',
+    propagates: byHandler,
+    events: noEvents,
     handler: handleClaim,
   }),
   command('xautoclaim', {
@@ -281,6 +289,8 @@ export const claimCommands: readonly CommandSpec[] = [
       const claim = parseAutoClaim(args);
       return typeof claim === 'string' ? claim : undefined;
     },
+    propagates: byHandler,
+    events: noEvents,
     handler: handleAutoClaim,
   }),
 ];

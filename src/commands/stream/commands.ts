@@ -2,6 +2,8 @@
 import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel } from '../effects/events.ts';
+import { asSent, byHandler, wordsOf } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { streamDeleteCommands } from './delete.ts';
@@ -33,7 +35,19 @@ import {
   trimOf,
   type TrimOptions,
 } from './trim-options.ts';
-import { badId, boundAt, idAt, idsAt, idText, isStream, replyId, replyRange, streamsOf, tooLarge } from './values.ts';
+import {
+  badId,
+  boundAt,
+  endUnchanged,
+  idAt,
+  idsAt,
+  idText,
+  isStream,
+  replyId,
+  replyRange,
+  streamsOf,
+  tooLarge,
+} from './values.ts';
 
 const zeroId = 'ERR The ID specified in XADD must be greater than 0-0';
 const exhausted = 'ERR The stream has exhausted the last possible ID, unable to add more items';
@@ -86,20 +100,20 @@ function handleAdd(context: CommandContext): void {
   else streams.begin(db, key);
   const entries = settings['stream-node-max-entries'];
   streams.append(id, args, options.at + 1, { bytes: settings['stream-node-max-bytes'], entries });
-  if (identity !== undefined) remember(context, h, identity, id);
   const trim = options.strategy === 'none' ? undefined : trimOf(options, entries);
   let trimmed = trim !== undefined && policy === 'KEEPREF' ? streams.trim(trim) : 0;
   // How much `~` trims depends on the server's blocks: tell replicas the length.
-  context.listener?.repeat?.([
+  context.effects?.add(context, [
     'XADD',
     args.view(1),
     ...(trimmed > 0 ? ['MAXLEN', '=', streams.count(h)] : []),
     idText(id, 0),
-    ...Array.from({ length: args.count - options.at - 1 }, (_, i) => args.view(options.at + 1 + i)),
+    ...wordsOf(args, options.at + 1),
   ]);
+  if (identity !== undefined) remember(context, h, identity, id);
   if (trim !== undefined && policy !== 'KEEPREF') trimmed = trimBy(context, h, trim, policy);
   streams.end(db, h);
-  if (trimmed > 0) context.listener?.also('t', 'xtrim', context, h);
+  if (trimmed > 0) context.effects?.notify(context, h, 't', 'xtrim');
   context.dirty++;
   replyId(reply, id, 0);
 }
@@ -117,9 +131,9 @@ function handleTrim(context: CommandContext): void {
   if (policy === 'KEEPREF' && !streams.trims(key, trim)) return reply.integer(0);
   streams.begin(db, key);
   const deleted = policy === 'KEEPREF' ? streams.trim(trim) : trimBy(context, key, trim, policy);
-  if (policy === 'KEEPREF') context.listener?.repeat?.(['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)]);
+  if (policy === 'KEEPREF') context.effects?.add(context, ['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)]);
   if (policy === 'KEEPREF' || deleted > 0) streams.end(db, key);
-  else streams.endQuietly(db, key);
+  else endUnchanged(context, key);
   context.dirty += deleted;
   reply.integer(deleted);
 }
@@ -239,6 +253,8 @@ export const streamCommands: readonly CommandSpec[] = [
     laterOptions: laterTrimOptions(true),
     // The gate can't tell an import from a client, so it refuses only what both get an error for.
     validate: (args) => faultOf(parseAdd(args, OF_IMPORT)) && faultOf(parseAdd(args, OF_CLIENT)),
+    propagates: byHandler,
+    events: eventThenDel('t', 'xadd'),
     handler: handleAdd,
   }),
   command('xdel', {
@@ -249,6 +265,8 @@ export const streamCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Deletes entries by their ids',
     complexity: 'O(log(N)) an entry, with N blocks in the stream',
+    propagates: asSent,
+    events: eventThenDel('t', 'xdel'),
     handler: handleDelete,
   }),
   command('xtrim', {
@@ -261,6 +279,8 @@ export const streamCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of entries deleted, which go by whole blocks',
     laterOptions: laterTrimOptions(false),
     validate: (args) => faultOf(parseTrimOptions(args, false, OF_CLIENT)),
+    propagates: byHandler,
+    events: eventThenDel('t', 'xtrim'),
     handler: handleTrim,
   }),
   command('xsetid', {
@@ -271,6 +291,8 @@ export const streamCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Sets the last id of a stream',
     validate: (args) => faultOf(parseSetId(args)),
+    propagates: asSent,
+    events: eventThenDel('t', 'xsetid'),
     handler: handleSetId,
   }),
   command('xlen', {

@@ -3,12 +3,14 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents } from '../effects/events.ts';
+import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { findGroup, type OpenGroup } from './groups.ts';
 import type { Id } from './ids.ts';
 import { type Policy, policyAt, References } from './references.ts';
-import { badId, idsAt, idText, streamsOf, streamToWrite } from './values.ts';
+import { badId, endUnchanged, idsAt, idText, streamsOf, streamToWrite } from './values.ts';
 
 /** Reply for each id. */
 const Outcome = { missing: -1, deleted: 1, kept: 2 } as const;
@@ -66,7 +68,7 @@ function deleteEntries(
   policy: Policy,
   group: OpenGroup | undefined,
 ): void {
-  const { args, db, keyspace, listener, reply } = context;
+  const { args, db, effects, keyspace, reply } = context;
   const streams = streamsOf(keyspace);
   const references = new References(context, key, policy);
   let deleted = 0;
@@ -77,21 +79,21 @@ function deleteEntries(
       if (entry === 0) return Outcome.missing;
       group.form.removePending(group.words, group.root, group.handle, entry);
       acknowledged++;
-      listener?.repeat?.(['XACK', args.view(1), args.view(2), idText(id, 0)]);
+      effects?.add(context, ['XACK', args.view(1), args.view(2), idText(id, 0)]);
     }
     if (!references.admits(id)) return Outcome.kept;
     if (!streams.remove(id)) return group === undefined ? Outcome.missing : Outcome.deleted;
     deleted++;
-    listener?.repeat?.(['XDEL', args.view(1), idText(id, 0)]);
+    effects?.add(context, ['XDEL', args.view(1), idText(id, 0)]);
     return Outcome.deleted;
   };
   streams.begin(db, key);
   reply.array(ids.length);
   for (const id of ids) reply.integer(outcomeOf(id));
-  if (deleted + acknowledged + references.removed === 0) return streams.endQuietly(db, key);
+  if (deleted + acknowledged + references.removed === 0) return endUnchanged(context, key);
   streams.end(db, key);
   context.dirty += group === undefined ? deleted : acknowledged;
-  if (deleted > 0) listener?.also('t', 'xdel', context, key);
+  if (deleted > 0) effects?.notify(context, key, 't', 'xdel');
 }
 
 const command = family({
@@ -110,6 +112,8 @@ export const streamDeleteCommands: readonly CommandSpec[] = [
     arity: -5,
     keyFlags: ['RW', 'delete'],
     summary: 'Deletes entries, with a choice about the groups that refer to them',
+    propagates: byHandler,
+    events: noEvents,
     handler: (context) => handleDeletion(context, false),
   }),
   command('xackdel', {
@@ -117,6 +121,8 @@ export const streamDeleteCommands: readonly CommandSpec[] = [
     arity: -6,
     keyFlags: ['RW', 'update', 'delete'],
     summary: 'Acknowledges pending entries and deletes them',
+    propagates: byHandler,
+    events: noEvents,
     handler: (context) => handleDeletion(context, true),
   }),
 ];

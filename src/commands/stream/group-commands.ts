@@ -5,10 +5,12 @@ import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { integerClamped, printed } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel, noEvents } from '../effects/events.ts';
+import { asSent, byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { claimCommands } from './claim.ts';
-import { findGroup, noKeyOrGroup, noSuchGroup, type OpenGroup } from './groups.ts';
+import { findGroup, noKeyOrGroup, noSuchGroup, type OpenGroup, propagateConsumer } from './groups.ts';
 import { compareIds, copyId, type Id, newId, parseId } from './ids.ts';
 import {
   CONSUMER_PENDING,
@@ -117,7 +119,7 @@ function handleSetId(context: CommandContext): void {
   else if (!parseId(args.bytes, args.start(4), args.end(4), id, false, false)) return reply.error(badId);
   group.begin(db);
   setGroup(group, id, options.read);
-  group.end(db);
+  group.end(context);
   context.dirty++;
   reply.ok();
 }
@@ -130,7 +132,7 @@ function handleDestroy(context: CommandContext): void {
   if (group === undefined) return reply.integer(0);
   group.begin(db);
   group.streams.cutGroup(group.handle);
-  group.end(db);
+  group.end(context);
   context.dirty++;
   reply.integer(1);
 }
@@ -142,7 +144,8 @@ function handleCreateConsumer(context: CommandContext): void {
   if (group.findConsumer(context, 4) !== 0) return reply.integer(0);
   group.begin(db);
   group.seenConsumer(context, 4, false);
-  group.end(db);
+  propagateConsumer(context, { key: 2, group: 3, consumer: 4 });
+  group.end(context);
   reply.integer(1);
 }
 
@@ -156,7 +159,7 @@ function handleDeleteConsumer(context: CommandContext): void {
   const pending = form.pending.size(form.words(consumer), form.at(consumer) + CONSUMER_PENDING);
   group.begin(db);
   form.removeConsumer(group.words, group.root, group.handle, consumer);
-  group.end(db);
+  group.end(context);
   context.dirty++;
   reply.integer(pending);
 }
@@ -177,7 +180,7 @@ function handleAck(context: CommandContext): void {
     group.form.removePending(group.words, group.root, group.handle, entry);
     acknowledged++;
   }
-  group.end(db);
+  group.end(context);
   context.dirty += acknowledged;
   reply.integer(acknowledged);
 }
@@ -321,6 +324,8 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         keyFlags: ['RW', 'insert'],
         machineVersion: 3,
         summary: 'Makes a group',
+        propagates: asSent,
+        events: eventThenDel('t', 'xgroup-create'),
         handler: handleCreate,
       }),
       command('createconsumer', {
@@ -332,6 +337,8 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         since: '6.2.0',
         machineVersion: 3,
         summary: 'Makes a consumer of a group',
+        propagates: byHandler,
+        events: noEvents,
         handler: handleCreateConsumer,
       }),
       command('delconsumer', {
@@ -343,6 +350,8 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         machineVersion: 3,
         summary: 'Deletes a consumer of a group',
         complexity: 'O(N*log(M)) with N entries pending for the consumer and M for the group',
+        propagates: asSent,
+        events: eventThenDel('t', 'xgroup-delconsumer'),
         handler: handleDeleteConsumer,
       }),
       command('destroy', {
@@ -354,6 +363,8 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         machineVersion: 3,
         summary: 'Deletes a group',
         complexity: 'O(N) with N consumers in it',
+        propagates: asSent,
+        events: eventThenDel('t', 'xgroup-destroy'),
         handler: handleDestroy,
       }),
       command('help', {
@@ -371,6 +382,8 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         keyFlags: ['RW', 'update'],
         machineVersion: 3,
         summary: 'Sets where a group goes on',
+        propagates: asSent,
+        events: eventThenDel('t', 'xgroup-setid'),
         handler: handleSetId,
       }),
     ],
@@ -384,6 +397,8 @@ export const streamGroupCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Says that entries are dealt with: they are pending no more',
     complexity: 'O(log(N)) an id, with N entries pending',
+    propagates: asSent,
+    events: noEvents,
     handler: handleAck,
   }),
   command('xpending', {

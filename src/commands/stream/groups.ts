@@ -2,8 +2,9 @@
 import type { Database, Handle } from '../../store/keyspace/database.ts';
 import { NEWER_COMMANDS_SINCE, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import type { Word } from '../effects/effects.ts';
 import type { GroupForm } from './group-form.ts';
-import { bigintAt, GROUP_LAST_ID, GROUP_READ, NEVER } from './layout.ts';
+import { bigintAt, CONSUMER_WORDS, GROUP_LAST_ID, GROUP_READ, GROUP_WORDS, NEVER } from './layout.ts';
 import { type Streams } from './streams.ts';
 import { idText, streamsOf, streamToWrite } from './values.ts';
 
@@ -17,6 +18,8 @@ export class OpenGroup {
   readonly words: Uint32Array;
   readonly root: number;
   #isChanging = false;
+  /** Consumer whose times the present change has set; 0: none. */
+  #seen: Handle = 0;
 
   constructor(streams: Streams, key: Handle, handle: Handle) {
     this.streams = streams;
@@ -44,10 +47,26 @@ export class OpenGroup {
   }
 
   /** Ends the change, if any. */
-  end(db: Database): void {
+  end(context: CommandContext): void {
     if (!this.#isChanging) return;
     this.#isChanging = false;
-    this.streams.end(db, this.key);
+    this.streams.end(context.db, this.key);
+    this.#propagateSeen(context);
+  }
+
+  /** States the times of the consumer that was seen. They come last, since a propagated XCLAIM sets them too. */
+  #propagateSeen(context: CommandContext): void {
+    const { form } = this;
+    const consumer = this.#seen;
+    this.#seen = 0;
+    if (consumer === 0 || context.effects === undefined) return;
+    const nameOf = (record: Handle, words: number): Uint8Array => {
+      const { bytes, start, end } = form.nameOf(record, words);
+      return bytes.subarray(start, end);
+    };
+    const names = [nameOf(this.handle, GROUP_WORDS), nameOf(consumer, CONSUMER_WORDS)];
+    const times = [form.seenMsOf(consumer), form.activeMsOf(consumer)];
+    context.effects.addBookkeeping(context, this.key, 'CONSUMER', [...names, ...times]);
   }
 
   /** Runs `change`, which sets the group's numbers, and updates the digest. */
@@ -78,10 +97,10 @@ export class OpenGroup {
     if (consumer === 0) {
       consumer = this.form.addConsumer(this.words, this.root, this.handle, args.bytes, args.start(i), args.end(i));
       context.dirty++;
-      context.listener?.also('t', 'xgroup-createconsumer', context, this.key);
+      context.effects?.notify(context, this.key, 't', 'xgroup-createconsumer');
     }
     this.form.see(this.words, this.root, this.handle, consumer, nowMs, activeMs);
-    return consumer;
+    return (this.#seen = consumer);
   }
 
   /**
@@ -93,9 +112,12 @@ export class OpenGroup {
     const isKnown = this.findConsumer(context, places.consumer) !== 0;
     this.streams.begin(context.db, this.key);
     this.seenConsumer(context, places.consumer, false);
-    if (isKnown) return this.streams.endQuietly(context.db, this.key);
-    this.streams.end(context.db, this.key);
-    repeatConsumer(context, places);
+    if (isKnown) this.streams.endQuietly(context.db, this.key);
+    else {
+      this.streams.end(context.db, this.key);
+      propagateConsumer(context, places);
+    }
+    this.#propagateSeen(context);
   }
 }
 
@@ -133,44 +155,39 @@ export interface GroupPlaces {
   readonly consumer: number;
 }
 
-/** Tells replicas that the consumer exists. */
-export function repeatConsumer({ args, listener }: CommandContext, { key, group, consumer }: GroupPlaces): void {
-  listener?.repeat?.(['XGROUP', 'CREATECONSUMER', args.view(key), args.view(group), args.view(consumer)]);
+/** States a subcommand of XGROUP for the group. */
+function propagateOfGroup(context: CommandContext, places: GroupPlaces, name: string, words: readonly Word[]): void {
+  const { args, db, effects } = context;
+  const key = db.find(args.bytes, args.start(places.key), args.end(places.key));
+  effects?.addFor(context, key, ['XGROUP', name, args.view(places.key), args.view(places.group), ...words]);
 }
 
-/** Tells replicas the state of a pending entry. */
-export function repeatPending(
-  { args, listener }: CommandContext,
+/** States that the consumer exists. */
+export function propagateConsumer(context: CommandContext, places: GroupPlaces): void {
+  if (context.effects !== undefined)
+    propagateOfGroup(context, places, 'CREATECONSUMER', [context.args.view(places.consumer)]);
+}
+
+/** States the group's position, from which its lag follows. */
+export function propagatePosition(context: CommandContext, { at, own }: OpenGroup, places: GroupPlaces): void {
+  if (context.effects === undefined) return;
+  const read = String(bigintAt(own, at + GROUP_READ));
+  propagateOfGroup(context, places, 'SETID', [idText(own, at + GROUP_LAST_ID), 'ENTRIESREAD', read]);
+}
+
+/** States a pending entry as it is now. */
+export function propagatePending(
+  context: CommandContext,
   { at, form, own }: OpenGroup,
   places: GroupPlaces,
   entry: Handle,
 ): void {
-  listener?.repeat?.([
-    ...[
-      'XCLAIM',
-      args.view(places.key),
-      args.view(places.group),
-      args.view(places.consumer),
-      0,
-      idText(form.words(entry), form.at(entry)),
-    ],
-    ...[
-      'TIME',
-      form.timeOf(entry),
-      'RETRYCOUNT',
-      String(form.countOf(entry)),
-      'FORCE',
-      'JUSTID',
-      'LASTID',
-      idText(own, at + GROUP_LAST_ID),
-    ],
-  ]);
-}
-
-/** Tells replicas the group's position. */
-export function repeatPosition({ args, listener }: CommandContext, { at, own }: OpenGroup, places: GroupPlaces): void {
-  listener?.repeat?.([
-    ...['XGROUP', 'SETID', args.view(places.key), args.view(places.group), idText(own, at + GROUP_LAST_ID)],
-    ...['ENTRIESREAD', String(bigintAt(own, at + GROUP_READ))],
+  const { args } = context;
+  context.effects?.add(context, [
+    'XCLAIM',
+    args.view(places.key),
+    ...[args.view(places.group), args.view(places.consumer), 0, idText(form.words(entry), form.at(entry))],
+    ...['TIME', form.timeOf(entry), 'RETRYCOUNT', String(form.countOf(entry))],
+    ...['FORCE', 'JUSTID', 'LASTID', idText(own, at + GROUP_LAST_ID)],
   ]);
 }

@@ -1,16 +1,21 @@
 // Idempotent adds: XADD's options IDMP and IDMPAUTO, and the commands XCFGSET and XIDMPRECORD. producer-form.ts stores
-// the receipts. Their changes are quiet: Redis has no event for them, and stock replicas take no writes, so need none.
+// the receipts. Their changes are quiet: Redis has no event for them. They propagate only to other clusters, since stock
+// replicas take no writes.
 import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
 import { xxh128 } from '../../base/xxh3.ts';
 import type { Args } from '../../resp/args.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { Audience } from '../effects/effects.ts';
+import { noEvents } from '../effects/events.ts';
+import { byHandler, wordsOf } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { compareIds, type Id } from './ids.ts';
 import { addOne, IDMP_ADDED, IDMP_DUPLICATES, RECEIPT_ID, STREAM_ENTRY_BYTES_MAX } from './layout.ts';
-import { badId, idAt, replyId, streamsOf, streamToWrite, tooLarge } from './values.ts';
+import { badId, endUnchanged, idAt, idText, replyId, streamsOf, streamToWrite, tooLarge } from './values.ts';
 
 /** Expired receipts that each new one drops, so that they cannot pile up while an import holds expiry back. */
 const DROPPED_BY_ADD = 2;
@@ -21,7 +26,11 @@ export interface Identity {
   readonly ownId: ByteSpan;
 }
 
-const spanAt = (args: Args, i: number): ByteSpan => ({ bytes: args.bytes, start: args.start(i), end: args.end(i) });
+export const spanAt = (args: Args, i: number): ByteSpan => ({
+  bytes: args.bytes,
+  start: args.start(i),
+  end: args.end(i),
+});
 
 /** Returns what IDMP or IDMPAUTO at argument `at` names. The entry's fields begin at `from`. */
 export function identityOf(args: Args, at: number, from: number): Identity {
@@ -48,18 +57,41 @@ function contentId(args: Args, from: number): ByteSpan {
   return { bytes, start: 0, end: bytes.length };
 }
 
+const bytesOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.subarray(start, end);
+
+/**
+ * Drops up to `max` receipts that have expired at this time, the oldest first, within a change: those of one producer,
+ * or of all. Returns how many.
+ */
+export function forgetReceipts(keyspace: Keyspace, key: Handle, timeMs: number, max: number, name?: ByteSpan): number {
+  const streams = streamsOf(keyspace);
+  const { producers } = streams.form;
+  const [words, root] = [streams.words(key), streams.root(key)];
+  if (name === undefined) return producers.dropExpired(words, root, timeMs, max);
+  const producer = producers.findProducer(words, root, name);
+  let dropped = 0;
+  for (let isLeft = producer !== 0; isLeft && dropped < max; dropped++) {
+    if (!producers.hasExpired(words, root, producer, timeMs)) break;
+    isLeft = producers.dropFirst(words, root, producer);
+  }
+  return dropped;
+}
+
+/** Does what `forgetReceipts` does, and states it. */
+function forget(context: CommandContext, key: Handle, timeMs: number, max: number, name?: ByteSpan): void {
+  const dropped = forgetReceipts(context.keyspace, key, timeMs, max, name);
+  if (dropped > 0)
+    context.effects?.addBookkeeping(context, key, 'FORGET', [timeMs, dropped, ...(name ? [bytesOf(name)] : [])]);
+}
+
 /**
  * Drops the producer's expired receipts, within a change, and returns the one asked for; 0: none. The source of an
  * import has judged the time itself.
  */
-function liveReceipt({ keyspace, overMs }: CommandContext, key: Handle, { producer: name, ownId }: Identity): Handle {
-  const streams = streamsOf(keyspace);
-  const { producers } = streams.form;
-  const [words, root] = [streams.words(key), streams.root(key)];
-  const producer = producers.findProducer(words, root, name);
-  if (producer === 0) return 0;
-  while (producers.hasExpired(words, root, producer, overMs)) if (!producers.dropFirst(words, root, producer)) return 0;
-  return producers.findReceipt(words, root, name, ownId);
+function liveReceipt(context: CommandContext, key: Handle, { producer, ownId }: Identity): Handle {
+  const streams = streamsOf(context.keyspace);
+  forget(context, key, context.overMs, Infinity, producer);
+  return streams.form.producers.findReceipt(streams.words(key), streams.root(key), producer, ownId);
 }
 
 /**
@@ -73,29 +105,45 @@ export function refusesDuplicate(context: CommandContext, key: Handle, identity:
   streams.begin(db, key);
   const receipt = liveReceipt(context, key, identity);
   const isDuplicate = receipt !== 0 || context.isImported;
-  if (isDuplicate) addOne(streams.words(key), streams.root(key) + IDMP_DUPLICATES);
-  streams.endQuietly(db, key);
+  if (isDuplicate) {
+    addOne(streams.words(key), streams.root(key) + IDMP_DUPLICATES);
+    context.effects?.addBookkeeping(context, key, 'DUPLICATE', []);
+  }
+  endUnchanged(context, key);
   if (receipt !== 0) replyId(reply, producers.words(receipt), producers.at(receipt) + RECEIPT_ID);
   else if (isDuplicate) reply.null();
   return isDuplicate;
 }
 
-/** Adds a receipt, within a change. */
-export function remember(
-  { keyspace, nowMs }: CommandContext,
-  key: Handle,
-  { producer, ownId }: Identity,
-  id: Id,
-): void {
+/** Drops a receipt of the same id, within a change. Only an import has one: its source has dropped it, and all before. */
+function dropRepeated(keyspace: Keyspace, key: Handle, { producer, ownId }: Identity): void {
   const streams = streamsOf(keyspace);
   const { producers } = streams.form;
   const [words, root] = [streams.words(key), streams.root(key)];
-  // Only an import can repeat an id: its source has dropped that receipt, and so all earlier ones.
   while (producers.findReceipt(words, root, producer, ownId) !== 0)
     producers.dropFirst(words, root, producers.findProducer(words, root, producer));
-  producers.dropExpired(words, root, nowMs, DROPPED_BY_ADD);
-  producers.add(words, root, producer, ownId, id, 0);
+}
+
+/** Adds a receipt, within a change. */
+export function addReceipt(keyspace: Keyspace, key: Handle, identity: Identity, id: Id): void {
+  const streams = streamsOf(keyspace);
+  const [words, root] = [streams.words(key), streams.root(key)];
+  dropRepeated(keyspace, key, identity);
+  streams.form.producers.add(words, root, identity.producer, identity.ownId, id, 0);
   addOne(words, root + IDMP_ADDED);
+}
+
+/** Adds a receipt in place of some expired ones, within a change, and states it. */
+export function remember(context: CommandContext, key: Handle, identity: Identity, id: Id): void {
+  const { effects, keyspace, nowMs } = context;
+  dropRepeated(keyspace, key, identity);
+  forget(context, key, nowMs, DROPPED_BY_ADD);
+  addReceipt(keyspace, key, identity, id);
+  effects?.addBookkeeping(context, key, 'RECEIPT', [
+    bytesOf(identity.producer),
+    bytesOf(identity.ownId),
+    idText(id, 0),
+  ]);
 }
 
 /** Returns the stream at argument 1. Replies an error if there is none. */
@@ -131,7 +179,7 @@ function handleRecord(context: CommandContext): void {
     remember(context, key, identity, id);
     context.dirty++;
   }
-  streams.endQuietly(db, key);
+  endUnchanged(context, key);
   if (receipt === 0 || compareIds(id, 0, producers.words(receipt), producers.at(receipt) + RECEIPT_ID) === 0)
     reply.ok();
   else reply.error('ERR IID already exists for this producer with a different stream ID');
@@ -176,6 +224,7 @@ function handleLimits(context: CommandContext): void {
     producers.dropExpired(words, root, Infinity, Infinity);
     producers.setLimits(words, root, seconds, size);
     streams.endQuietly(db, key);
+    context.effects?.addFor(context, key, wordsOf(args), Audience.holdfast);
     context.dirty++;
   }
   reply.ok();
@@ -197,6 +246,8 @@ export const idempotenceCommands: readonly CommandSpec[] = [
     since: '8.6.0',
     summary: 'Sets for how long a stream remembers idempotent adds, and how many',
     complexity: 'O(1), and O(N) to forget N adds if a limit changes',
+    propagates: byHandler,
+    events: noEvents,
     handler: handleLimits,
   }),
   command('xidmprecord', {
@@ -206,6 +257,8 @@ export const idempotenceCommands: readonly CommandSpec[] = [
     since: '8.6.2',
     summary: 'Remembers an existing entry as an idempotent add',
     complexity: 'O(log(N)) with N adds remembered',
+    propagates: byHandler,
+    events: noEvents,
     handler: handleRecord,
   }),
 ];

@@ -8,15 +8,17 @@ import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { waitFor } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
+import { noEvents } from '../effects/events.ts';
+import { byHandler } from '../effects/propagation.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import {
   findGroup,
   type GroupPlaces,
   noKeyOrGroup,
   type OpenGroup,
-  repeatConsumer,
-  repeatPending,
-  repeatPosition,
+  propagateConsumer,
+  propagatePending,
+  propagatePosition,
 } from './groups.ts';
 import { claimableFromMs, idleEntries } from './idle.ts';
 import { compareIds, copyId, ID_MAX, type Id, increment, newId } from './ids.ts';
@@ -178,9 +180,9 @@ function give(context: CommandContext, options: ReadOptions, source: Source, cou
     reply.endArray(mark, given);
   } else given = deliverAgain(context, receiver, after, count);
   // Otherwise the entries' own commands create the consumer on replicas.
-  if (given === 0 || !isPending) repeatConsumer(context, places);
-  if (!isPending) repeatPosition(context, group, places);
-  group.end(context.db);
+  if (given === 0 || !isPending) propagateConsumer(context, places);
+  if (after === undefined) propagatePosition(context, group, places);
+  group.end(context);
   context.dirty++;
 }
 
@@ -200,7 +202,7 @@ function claim(context: CommandContext, receiver: Receiver, entry: Handle): void
 function redeliver(context: CommandContext, { group, places, consumer }: Receiver, entry: Handle): void {
   const count = limitDeliveries(group.form.countOf(entry) + 1n, context.machineVersion);
   group.form.deliver(group.words, group.root, group.handle, entry, consumer, context.nowMs, count);
-  repeatPending(context, group, places, entry);
+  propagatePending(context, group, places, entry);
 }
 
 /** Returns how many. `claims`: entries have the form of claimed ones, with zeros for idle time and deliveries. */
@@ -234,7 +236,7 @@ function deliverNew(
         let entry = form.pending.size(own, at + GROUP_PENDING) === 0 ? 0 : form.findPending(group.handle, id, 0);
         if (entry === 0) entry = form.addPending(words, root, group.handle, consumer, id, 0, nowMs, 1n);
         else form.deliver(words, root, group.handle, entry, consumer, nowMs, 1n);
-        repeatPending(context, group, places, entry);
+        propagatePending(context, group, places, entry);
       }
     });
   }
@@ -299,6 +301,8 @@ export const streamReadGroupCommands: readonly CommandSpec[] = [
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
     waitsWhen: (args) => readWaits(args, true),
     validate: fault,
+    propagates: byHandler,
+    events: noEvents,
     handler: handleReadGroup,
   }),
 ];

@@ -3,6 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import type { CommandContext } from '../context.ts';
+import { ALL_BUT_HOLDFAST, Audience } from '../effects/effects.ts';
 import type { GroupForm } from './group-form.ts';
 import { compareIds, copyId, ID_MAX, type Id, newId } from './ids.ts';
 import { GROUP_LAST_ID, GROUP_PENDING, GROUP_WORDS, GROUPS } from './layout.ts';
@@ -76,11 +77,11 @@ export class References implements TrimFilter {
   }
 
   #removePending(group: Handle, entry: Handle, id: Id): void {
-    const { args, listener } = this.#context;
+    const { args, effects } = this.#context;
     const { bytes, start, end } = this.#form.nameOf(group, GROUP_WORDS);
     this.#form.removePending(this.#words, this.#root, group, entry);
     this.removed++;
-    listener?.repeat?.(['XACK', args.view(1), bytes.subarray(start, end), idText(id, 0)]);
+    effects?.add(this.#context, ['XACK', args.view(1), bytes.subarray(start, end), idText(id, 0)]);
   }
 }
 
@@ -90,10 +91,11 @@ function lowerTo(id: Id, words: Uint32Array, at: number): void {
 
 /**
  * Trims the stream at argument 1 by DELREF or ACKED, within a change. Returns how many entries it deleted. Replicas get
- * commands of Redis 7.0: XDEL for entries behind one that stays, and XTRIM for those before.
+ * commands of Redis 7.0: XDEL for entries behind one that stays, and XTRIM for those before. Another cluster gets the
+ * policy, since XDEL would raise its max-deleted-entry-id.
  */
 export function trimBy(context: CommandContext, key: Handle, trim: Trim, policy: Policy): number {
-  const { args, keyspace, listener } = context;
+  const { args, effects, keyspace } = context;
   const streams = streamsOf(keyspace);
   const references = new References(context, key, policy);
   let hasKept = false;
@@ -102,10 +104,14 @@ export function trimBy(context: CommandContext, key: Handle, trim: Trim, policy:
     admits: (id) => {
       const isAdmitted = references.admits(id);
       if (!isAdmitted) hasKept = true;
-      else if (hasKept) listener?.repeat?.(['XDEL', args.view(1), idText(id, 0)]);
+      else if (hasKept) effects?.add(context, ['XDEL', args.view(1), idText(id, 0)], ALL_BUT_HOLDFAST);
       return isAdmitted;
     },
   });
-  if (deleted > 0) listener?.repeat?.(['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)]);
+  if (deleted === 0 || effects === undefined) return deleted;
+  const { limit, lengthMax, minId } = trim;
+  const threshold = minId === undefined ? ['MAXLEN', '~', lengthMax] : ['MINID', '~', idText(minId, 0)];
+  effects.add(context, ['XTRIM', args.view(1), ...threshold, 'LIMIT', limit, policy], Audience.holdfast);
+  effects.add(context, ['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)], ALL_BUT_HOLDFAST);
   return deleted;
 }

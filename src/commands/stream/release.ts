@@ -2,6 +2,9 @@
 import type { Args } from '../../resp/args.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE, printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { ALL_BUT_HOLDFAST, Audience } from '../effects/effects.ts';
+import { noEvents } from '../effects/events.ts';
+import { byHandler, wordsOf } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { groupToWrite, type OpenGroup } from './groups.ts';
@@ -68,22 +71,24 @@ function handleRelease(context: CommandContext): void {
     const deliveries = release.recount(entry === 0 ? 0n : form.countOf(entry));
     if (entry === 0) form.addPending(words, root, handle, 0, id, 0, 0, deliveries);
     else form.deliver(words, root, handle, entry, 0, 0, deliveries);
-    repeatReleased(context, group, id, deliveries);
+    if (context.effects !== undefined) propagateReleased(context, group, id, deliveries);
     released++;
   }
-  group.end(db);
+  group.end(context);
+  if (released > 0) context.effects?.addFor(context, key, wordsOf(args), Audience.holdfast);
   context.dirty += released;
   reply.integer(released);
 }
 
-/** Gives the entry to the consumer with the empty name on replicas, which may not know XNACK. */
-function repeatReleased({ args, listener }: CommandContext, group: OpenGroup, id: Id, deliveries: bigint): void {
-  const repeat = listener?.repeat;
-  if (repeat === undefined) return;
+/** Gives the entry to the consumer with the empty name on other servers, which may not know XNACK. */
+function propagateReleased(context: CommandContext, group: OpenGroup, id: Id, deliveries: bigint): void {
+  const { args, effects } = context;
   const names = [args.view(1), args.view(2), ''];
   // XCLAIM would remove a deleted entry from the group, so that keeps its consumer there.
-  if (!group.streams.has(group.key, id)) repeat(['XGROUP', 'CREATECONSUMER', ...names]);
-  else repeat(['XCLAIM', ...names, 0, idText(id, 0), 'TIME', 0, 'RETRYCOUNT', String(deliveries), 'FORCE', 'JUSTID']);
+  const words = group.streams.has(group.key, id)
+    ? ['XCLAIM', ...names, 0, idText(id, 0), 'TIME', 0, 'RETRYCOUNT', String(deliveries), 'FORCE', 'JUSTID']
+    : ['XGROUP', 'CREATECONSUMER', ...names];
+  effects?.addFor(context, group.key, words, ALL_BUT_HOLDFAST);
 }
 
 const command = family({ group: 'stream', categories: ['stream'], keys: ONE_KEY });
@@ -98,6 +103,8 @@ export const releaseCommands: readonly CommandSpec[] = [
     since: '8.8.0',
     summary: 'Gives pending entries back to their group, for any consumer to claim',
     complexity: 'O(log(N)) an id, with N entries pending',
+    propagates: byHandler,
+    events: noEvents,
     handler: handleRelease,
   }),
 ];

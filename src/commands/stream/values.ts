@@ -126,3 +126,9 @@ export function nameStream(reply: Reply, bytes: Uint8Array, start: number, end: 
   if (reply.protocol === 2) reply.array(2);
   reply.bulk(bytes, start, end);
 }
+
+/** Ends a change of a stream in which nothing has changed but what was stated as an effect. */
+export function endUnchanged(context: CommandContext, key: Handle): void {
+  streamsOf(context.keyspace).endQuietly(context.db, key);
+  context.effects?.addFor(context, key);
+}

@@ -2,6 +2,8 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel } from '../effects/events.ts';
+import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { lengthened, offsetFault } from './bits.ts';
@@ -214,6 +216,8 @@ export const bitfieldCommands: readonly CommandSpec[] = [
     since: '3.2.0',
     machineVersion: 2,
     summary: 'Reads, sets and increments whole numbers of any width in a string',
+    propagates: asSent,
+    events: eventThenDel('$', 'setbit'),
     handler: (context) => handle(context, false),
   }),
   command('bitfield_ro', {

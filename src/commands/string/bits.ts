@@ -4,6 +4,8 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { countOnes, findOther } from '../../store/memory/bits.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventOrDel, eventThenDel } from '../effects/events.ts';
+import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isString, stringsOf } from './values.ts';
@@ -252,6 +254,8 @@ export const bitCommands: readonly CommandSpec[] = [
     since: '2.2.0',
     machineVersion: 2,
     summary: 'Sets or clears a bit of a string and returns what it was',
+    propagates: asSent,
+    events: eventThenDel('$', 'setbit'),
     handler: handleSetbit,
   }),
   command('getbit', {
@@ -294,6 +298,8 @@ export const bitCommands: readonly CommandSpec[] = [
     summary: 'Combines strings bit by bit and stores the result',
     complexity: 'O(N) where N is the length of the longest',
     laterOptions: newerOptions(newerOperation),
+    propagates: wholeKeys,
+    events: eventOrDel('$', 'set'),
     handler: handleBitop,
   }),
 ];

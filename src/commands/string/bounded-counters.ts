@@ -11,6 +11,7 @@ import {
   type TimeOption,
 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventOrDel, hasWord } from '../effects/events.ts';
 import { Errors } from '../errors.ts';
 import {
   addLongDoubles,
@@ -23,6 +24,7 @@ import {
   parseLongDouble,
 } from '../float.ts';
 import { type CommandSpec, family, ONE_KEY } from '../spec.ts';
+import { asString } from './propagation.ts';
 import { isString, stringsOf } from './values.ts';
 
 /** Arithmetic and error texts of one kind of number. */
@@ -170,7 +172,7 @@ function passedBound<T>(numbers: Numbers<T>, sum: T | undefined, { by, lower, up
 
 /** Stores the new number. A deadline that has passed deletes the key. */
 function store(context: CommandContext, key: Handle, text: string, options: Options, askedMs: number): void {
-  const { args, db, keyspace, listener } = context;
+  const { args, db, keyspace } = context;
   const oldMs = key === 0 ? NO_EXPIRY : keyspace.expiryMs(key);
   const setsDeadline = askedMs !== NO_EXPIRY && !(options.keepsDeadline && oldMs !== NO_EXPIRY);
   if (setsDeadline && askedMs <= context.overMs) {
@@ -180,8 +182,8 @@ function store(context: CommandContext, key: Handle, text: string, options: Opti
     const deadlineMs = setsDeadline || options.persists ? askedMs : oldMs;
     const value = Buffer.from(text, 'latin1');
     const stored = db.setString(args.bytes, args.start(1), args.end(1), value, 0, value.length, deadlineMs);
-    if (setsDeadline) listener?.also('g', 'expire', context, stored);
-    else if (deadlineMs !== oldMs) listener?.also('g', 'persist', context, stored);
+    if (setsDeadline) context.effects?.notify(context, stored, 'g', 'expire');
+    else if (deadlineMs !== oldMs) context.effects?.notify(context, stored, 'g', 'persist');
   }
   context.dirty++;
 }
@@ -236,6 +238,8 @@ export const boundedCounterCommands: readonly CommandSpec[] = [
     since: '8.8.0',
     summary: 'Adds to the number at a key within bounds, and sets or removes its deadline',
     validate: validateIncrex,
+    propagates: asString,
+    events: eventOrDel('$', (args) => (hasWord(args, 2, 'BYFLOAT') ? 'incrbyfloat' : 'incrby')),
     handler: handleIncrex,
   }),
 ];

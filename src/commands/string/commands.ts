@@ -15,9 +15,20 @@ import {
   stringOptions,
 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import {
+  delEvent,
+  eventOrDel,
+  hasWord,
+  plainSetEvents,
+  setAndExpireEvents,
+  setEvents,
+  setManyEvents,
+} from '../effects/events.ts';
+import { asDeadline, asDeletion, jointly } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { ALL_KEYS, NO_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { compare } from './comparisons.ts';
+import { asSet, asString } from './propagation.ts';
 import { isString, lookupWriteCounted, replyString, setTo } from './values.ts';
 
 const validateDeadline = (
@@ -204,7 +215,6 @@ function handleMsetex(context: CommandContext): void {
     const old = keepTtl ? context.lookupWrite(i) : 0;
     const expiryMs = old === 0 ? askedMs : keyspace.expiryMs(old);
     db.setString(bytes, starts[i]!, ends[i]!, bytes, starts[i + 1]!, ends[i + 1]!, expiryMs);
-    context.listener?.repeat?.(['SET', args.view(i), args.view(i + 1), ...(expiryMs === -1 ? [] : ['PXAT', expiryMs])]);
     context.dirty++;
   }
   reply.integer(1);
@@ -235,6 +245,8 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'delete'],
     since: '6.2.0',
     summary: 'Returns the string at a key and deletes the key',
+    propagates: asDeletion,
+    events: delEvent,
     handler: handleGetdel,
   }),
 
@@ -246,6 +258,8 @@ export const stringCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     summary: 'Returns the string at a key and sets or removes its deadline',
     validate: (args) => (parseStringOptions(args, 2, 'getex') ? undefined : Errors.syntax),
+    propagates: asDeadline,
+    events: eventOrDel('g', (args) => (hasWord(args, 2, 'PERSIST') ? 'persist' : 'expire')),
     handler: handleGetex,
   }),
 
@@ -256,6 +270,8 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'update'],
     since: '1.0.0',
     summary: 'Sets a key and returns the string that it held',
+    propagates: asString,
+    events: plainSetEvents,
     handler: handleGetset,
   }),
 
@@ -281,6 +297,8 @@ export const stringCommands: readonly CommandSpec[] = [
     summary: 'Sets several keys',
     complexity: 'O(N) where N is the number of keys',
     validate: (args) => (args.count % 2 === 0 ? wrongArity('mset') : undefined),
+    propagates: jointly(asString),
+    events: setManyEvents,
     handler: handleMset,
   }),
 
@@ -298,6 +316,8 @@ export const stringCommands: readonly CommandSpec[] = [
     summary: 'Sets several keys with one deadline, all or none',
     complexity: 'O(N) where N is the number of keys',
     validate: validateMsetex,
+    propagates: asString,
+    events: setManyEvents,
     handler: handleMsetex,
   }),
 
@@ -311,6 +331,8 @@ export const stringCommands: readonly CommandSpec[] = [
     summary: 'Sets several keys, only if none of them exists',
     complexity: 'O(N) where N is the number of keys',
     validate: (args) => (args.count % 2 === 0 ? wrongArity('msetnx') : undefined),
+    propagates: jointly(asString),
+    events: setManyEvents,
     handler: handleMsetnx,
   }),
 
@@ -322,6 +344,8 @@ export const stringCommands: readonly CommandSpec[] = [
     since: '2.6.0',
     summary: 'Sets a key with a time to live in milliseconds',
     validate: (args) => validateDeadline(args, 2, 1, false, 'psetex'),
+    propagates: asString,
+    events: setAndExpireEvents,
     handler: (context) => handleSetWithTtl(context, 1, 'psetex'),
   }),
 
@@ -336,6 +360,8 @@ export const stringCommands: readonly CommandSpec[] = [
     summary: 'Sets a key, whatever it held',
     laterOptions: newerOptions((args) => setComparison(args)?.word),
     validate: validateSet,
+    propagates: asSet,
+    events: setEvents,
     handler: handleSet,
   }),
 
@@ -347,6 +373,8 @@ export const stringCommands: readonly CommandSpec[] = [
     since: '2.0.0',
     summary: 'Sets a key with a time to live in seconds',
     validate: (args) => validateDeadline(args, 2, 1000, false, 'setex'),
+    propagates: asString,
+    events: setAndExpireEvents,
     handler: (context) => handleSetWithTtl(context, 1000, 'setex'),
   }),
 
@@ -357,6 +385,8 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlags: ['OW', 'insert'],
     since: '1.0.0',
     summary: 'Sets a key, only if it does not exist',
+    propagates: asString,
+    events: plainSetEvents,
     handler: handleSetnx,
   }),
 ];

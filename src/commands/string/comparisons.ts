@@ -5,6 +5,8 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { type Comparison, comparisonAt, NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { delEvent } from '../effects/events.ts';
+import { asDeletion } from '../effects/propagation.ts';
 import { wrongArity } from '../errors.ts';
 import { type CommandSpec, family, ONE_KEY } from '../spec.ts';
 import { isString, stringsOf } from './values.ts';
@@ -99,6 +101,8 @@ export const comparisonCommands: readonly CommandSpec[] = [
     summary: 'Deletes a key, or only a string that meets a condition',
     complexity: 'O(N) where N is the length of the string that is compared',
     validate: validateDelex,
+    propagates: asDeletion,
+    events: delEvent,
     handler: handleDelex,
   }),
 
@@ -110,6 +114,8 @@ export const comparisonCommands: readonly CommandSpec[] = [
     since: '9.0.0',
     summary: 'Deletes a string if it equals a value',
     complexity: 'O(N) where N is the length of the value',
+    propagates: asDeletion,
+    events: delEvent,
     handler: handleDelifeq,
   }),
 ];

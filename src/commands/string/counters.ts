@@ -4,9 +4,12 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { isInteger64 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel } from '../effects/events.ts';
+import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { addLongDoubles, formatLongDouble, longDoubleZero, parseLongDouble, type LongDouble } from '../float.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { asStringKeepingDeadline } from './propagation.ts';
 import { isString, stringsOf } from './values.ts';
 
 const INT64_MIN = -9223372036854775808n;
@@ -98,6 +101,8 @@ export const counterCommands: readonly CommandSpec[] = [
     usage: 'key',
     arity: 2,
     summary: 'Adds one to the number at a key',
+    propagates: asSent,
+    events: eventThenDel('$', 'incrby'),
     handler: (context) => increment(context, 1),
   }),
   command('incrby', {
@@ -105,12 +110,16 @@ export const counterCommands: readonly CommandSpec[] = [
     arity: 3,
     summary: 'Adds a whole number to the number at a key',
     validate: validateAmount,
+    propagates: asSent,
+    events: eventThenDel('$', 'incrby'),
     handler: handleIncrby,
   }),
   command('decr', {
     usage: 'key',
     arity: 2,
     summary: 'Takes one from the number at a key',
+    propagates: asSent,
+    events: eventThenDel('$', 'incrby'),
     handler: (context) => increment(context, -1),
   }),
   command('decrby', {
@@ -118,6 +127,8 @@ export const counterCommands: readonly CommandSpec[] = [
     arity: 3,
     summary: 'Takes a whole number from the number at a key',
     validate: validateDecrement,
+    propagates: asSent,
+    events: eventThenDel('$', 'incrby'),
     handler: handleDecrby,
   }),
   command('incrbyfloat', {
@@ -125,6 +136,8 @@ export const counterCommands: readonly CommandSpec[] = [
     arity: 3,
     since: '2.6.0',
     summary: 'Adds a decimal number to the number at a key',
+    propagates: asStringKeepingDeadline,
+    events: eventThenDel('$', 'incrbyfloat'),
     handler: handleIncrbyfloat,
   }),
 ];

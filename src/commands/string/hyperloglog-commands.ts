@@ -4,6 +4,8 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import { printed } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel, noEvents } from '../effects/events.ts';
+import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { estimate } from './hyperloglog-estimate.ts';
 import { selfTestFault } from './hyperloglog-self-test.ts';
@@ -156,6 +158,8 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Adds elements to a HyperLogLog, made if there is none',
     complexity: 'O(1) for each element',
+    propagates: asSent,
+    events: eventThenDel('$', 'pfadd'),
     handler: handlePfadd,
   }),
   command('pfcount', {
@@ -177,6 +181,8 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Merges HyperLogLogs into one',
     complexity: 'O(N) where N is the number of keys',
+    propagates: wholeKeys,
+    events: eventThenDel('$', 'pfadd'),
     handler: handlePfmerge,
   }),
   command('pfdebug', {
@@ -187,6 +193,8 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access'],
     machineVersion: 2,
     summary: 'Shows how a HyperLogLog is kept, or makes it dense',
+    propagates: wholeKeys,
+    events: noEvents,
     handler: handlePfdebug,
   }),
   command('pfselftest', {

@@ -2,6 +2,8 @@
 import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventThenDel } from '../effects/events.ts';
+import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isString, setTo, stringsOf } from './values.ts';
@@ -80,6 +82,8 @@ export const stringPartCommands: readonly CommandSpec[] = [
     since: '2.0.0',
     summary: 'Adds bytes at the end of a string',
     complexity: 'O(1) amortised',
+    propagates: asSent,
+    events: eventThenDel('$', 'append'),
     handler: handleAppend,
   }),
   command('getrange', {
@@ -111,6 +115,8 @@ export const stringPartCommands: readonly CommandSpec[] = [
     summary: 'Overwrites a part of a string, lengthening it with zero bytes as needed',
     complexity: 'O(1) for short values, otherwise O(N) where N is the length of the value',
     validate: validateSetrange,
+    propagates: asSent,
+    events: eventThenDel('$', 'setrange'),
     handler: handleSetrange,
   }),
   command('strlen', {

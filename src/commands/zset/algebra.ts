@@ -5,6 +5,8 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import type { LaterOptions } from '../declaration.ts';
+import { eventOrDel } from '../effects/events.ts';
+import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
@@ -279,6 +281,8 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     complexity: UNION_COST,
     validate: (args) => validate(args, ZUNIONSTORE),
     laterOptions: countOption(ZUNIONSTORE),
+    propagates: wholeKeys,
+    events: eventOrDel('z', 'zunionstore'),
     handler: (context) => handle(context, ZUNIONSTORE),
   }),
   command('zinter', {
@@ -305,6 +309,8 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     complexity: INTER_COST,
     validate: (args) => validate(args, ZINTERSTORE),
     laterOptions: countOption(ZINTERSTORE),
+    propagates: wholeKeys,
+    events: eventOrDel('z', 'zinterstore'),
     handler: (context) => handle(context, ZINTERSTORE),
   }),
   command('zintercard', {
@@ -340,6 +346,8 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores what is in the first sorted set and in none of the others',
     complexity: DIFF_COST,
     validate: (args) => validate(args, ZDIFFSTORE),
+    propagates: wholeKeys,
+    events: eventOrDel('z', 'zdiffstore'),
     handler: (context) => handle(context, ZDIFFSTORE),
   }),
 ];

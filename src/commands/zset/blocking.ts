@@ -2,6 +2,8 @@
 import { ValueType } from '../../store/keyspace/types.ts';
 import { multiPopFault, multiPopOrWait, popOrWait, timeoutFault } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
+import { eventByEnd, eventThenDel } from '../effects/events.ts';
+import { byHandler } from '../effects/propagation.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { parseMultiPop, popMembers, popSome } from './commands.ts';
 
@@ -11,7 +13,7 @@ function handlePop(context: CommandContext, fromMax: boolean): void {
     reply.array(3);
     reply.bulk(args.bytes, args.start(i), args.end(i));
     popMembers(context, i, key, fromMax, 1, false);
-    context.listener?.repeat?.([fromMax ? 'ZPOPMAX' : 'ZPOPMIN', args.view(i)]);
+    context.effects?.add(context, [fromMax ? 'ZPOPMAX' : 'ZPOPMIN', args.view(i)]);
   });
 }
 
@@ -28,6 +30,8 @@ export const blockingZsetCommands: readonly CommandSpec[] = [
     summary: 'Takes the member with the lowest score from the first sorted set that there is, or waits for one',
     complexity: 'O(log(N)) with N members in the set',
     validate: (args) => timeoutFault(args, args.count - 1),
+    propagates: byHandler,
+    events: eventThenDel('z', 'zpopmin'),
     handler: (context) => handlePop(context, false),
   }),
   command('bzpopmax', {
@@ -40,6 +44,8 @@ export const blockingZsetCommands: readonly CommandSpec[] = [
     summary: 'Takes the member with the highest score from the first sorted set that there is, or waits for one',
     complexity: 'O(log(N)) with N members in the set',
     validate: (args) => timeoutFault(args, args.count - 1),
+    propagates: byHandler,
+    events: eventThenDel('z', 'zpopmax'),
     handler: (context) => handlePop(context, true),
   }),
   command('bzmpop', {
@@ -52,6 +58,8 @@ export const blockingZsetCommands: readonly CommandSpec[] = [
     summary: 'Takes members from the first sorted set that there is, or waits for some',
     complexity: 'O(K) + O(M*log(N)) with K keys, N members in the set and M to be popped',
     validate: (args) => multiPopFault(args, parseMultiPop),
+    propagates: byHandler,
+    events: eventThenDel('z', eventByEnd(2, 'MIN', 'zpopmin', 'zpopmax')),
     handler: (context) => multiPopOrWait(context, ValueType.zset, parseMultiPop, popSome),
   }),
 ];

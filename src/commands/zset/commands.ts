@@ -6,6 +6,8 @@ import { ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import { popFirst } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
+import { eventByEnd, eventThenDel, hasWord } from '../effects/events.ts';
+import { asSent, byHandler } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
@@ -276,7 +278,7 @@ export function popSome(context: CommandContext, i: number, key: Handle, { fromM
   reply.bulk(args.bytes, args.start(i), args.end(i));
   reply.array(count);
   popMembers(context, i, key, fromMax, count, true);
-  context.listener?.repeat?.([fromMax ? 'ZPOPMAX' : 'ZPOPMIN', args.view(i), count]);
+  context.effects?.add(context, [fromMax ? 'ZPOPMAX' : 'ZPOPMIN', args.view(i), count]);
 }
 
 const validatePop = (args: Args): string | undefined => {
@@ -296,6 +298,8 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Adds members to a sorted set, or changes their scores',
     complexity: 'O(log(N)) for each member, where N is the number of members in the set',
     validate: (args) => parseAdd(args, false),
+    propagates: asSent,
+    events: eventThenDel('z', (args) => (hasWord(args, 2, 'INCR') ? 'zincr' : 'zadd')),
     handler: (context) => add(context, false),
   }),
   command('zincrby', {
@@ -307,6 +311,8 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Adds to the score of a member',
     complexity: 'O(log(N)) where N is the number of members in the set',
     validate: (args) => parseAdd(args, true),
+    propagates: asSent,
+    events: eventThenDel('z', 'zincr'),
     handler: (context) => add(context, true),
   }),
   command('zrem', {
@@ -317,6 +323,8 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     since: '1.2.0',
     summary: 'Removes members from a sorted set',
     complexity: 'O(M*log(N)) with N members in the set and M to be removed',
+    propagates: asSent,
+    events: eventThenDel('z', 'zrem'),
     handler: handleZrem,
   }),
   command('zcard', {
@@ -378,6 +386,8 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Removes and returns the members with the lowest scores',
     complexity: 'O(log(N)*M) with N members in the set and M to be popped',
     validate: validatePop,
+    propagates: asSent,
+    events: eventThenDel('z', 'zpopmin'),
     handler: (context) => handlePop(context, false),
   }),
   command('zpopmax', {
@@ -389,6 +399,8 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Removes and returns the members with the highest scores',
     complexity: 'O(log(N)*M) with N members in the set and M to be popped',
     validate: validatePop,
+    propagates: asSent,
+    events: eventThenDel('z', 'zpopmax'),
     handler: (context) => handlePop(context, true),
   }),
   command('zmpop', {
@@ -405,6 +417,8 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
       const parsed = parseMultiPop(args, 1);
       return typeof parsed === 'string' ? parsed : undefined;
     },
+    propagates: byHandler,
+    events: eventThenDel('z', eventByEnd(1, 'MIN', 'zpopmin', 'zpopmax')),
     handler: handleZmpop,
   }),
 ];

@@ -3,6 +3,8 @@
 import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import { eventOrDel, eventThenDel } from '../effects/events.ts';
+import { asSent, byHandler, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec, type Handler } from '../spec.ts';
 import {
@@ -191,7 +193,7 @@ function handleRemoval(context: CommandContext, kind: RangeKind): void {
   editor.close();
   context.dirty += to - from;
   // Ranges of members are undefined if scores differ: tell replicas the ranks.
-  if (to > from && kind === 'lex') context.listener?.repeat?.(['ZREMRANGEBYRANK', args.view(1), from, to - 1]);
+  if (to > from && kind === 'lex') context.effects?.add(context, ['ZREMRANGEBYRANK', args.view(1), from, to - 1]);
   reply.integer(to - from);
 }
 
@@ -294,6 +296,8 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     summary: 'Removes the members in a range of members',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
     validate: (args) => removalFault(args, 'lex'),
+    propagates: byHandler,
+    events: eventThenDel('z', 'zremrangebylex'),
     handler: (context) => handleRemoval(context, 'lex'),
   }),
   command('zremrangebyrank', {
@@ -305,6 +309,8 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     summary: 'Removes the members in a range of ranks',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
     validate: (args) => removalFault(args, 'rank'),
+    propagates: asSent,
+    events: eventThenDel('z', 'zremrangebyrank'),
     handler: (context) => handleRemoval(context, 'rank'),
   }),
   command('zremrangebyscore', {
@@ -316,6 +322,8 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     summary: 'Removes the members in a range of scores',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
     validate: (args) => removalFault(args, 'score'),
+    propagates: asSent,
+    events: eventThenDel('z', 'zremrangebyscore'),
     handler: (context) => handleRemoval(context, 'score'),
   }),
   command('zrangestore', {
@@ -331,6 +339,8 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
       const query = parseQuery(args, STORE);
       return typeof query === 'string' ? query : undefined;
     },
+    propagates: wholeKeys,
+    events: eventOrDel('z', 'zrangestore'),
     handler: (context) => handleRange(context, STORE),
   }),
 ];

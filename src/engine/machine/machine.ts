@@ -241,7 +241,12 @@ export class Machine {
 
   /** Place of the next record: everything before it is applied, or is being applied. */
   get place(): LogPlace {
-    return { index: this.appliedIndex + 1, record: this.isOpen ? this.#openNumber : 0 };
+    return { index: this.appliedIndex + 1, record: this.recordsBegun };
+  }
+
+  /** Number of records of the open entry that are applied, or being applied. */
+  get recordsBegun(): number {
+    return this.isOpen ? this.#openNumber : 0;
   }
 
   /** User of the record that is being applied; undefined for a node's own record. */
@@ -252,6 +257,11 @@ export class Machine {
   /** Returns whether the record that is being applied came in through this process. */
   isRecordOf({ node, boot }: Origin): boolean {
     return this.#record.node === node && this.#record.boot === boot;
+  }
+
+  /** See CommandContext.isImported. */
+  get isImported(): boolean {
+    return this.#context?.isImported === true;
   }
 
   /** Kind of the record that is being applied. */
@@ -452,7 +462,9 @@ export class Machine {
           parseRequestInto(this.#args, record.bytes, record.payload, record.end),
           () => `a command in entry ${index} cannot be parsed`,
         );
-        if (this.ownsEntry && record.end === record.bytes.length) context.keyspace.offer(record.bytes);
+        // A value that takes over the entry's buffer may move in it, and spoil the arguments before they are propagated.
+        if (this.ownsEntry && record.end === record.bytes.length && !context.effects?.audience)
+          context.keyspace.offer(record.bytes);
         context.mayWait = record.session !== 0;
         this.#runCommand(context, index, undefined);
         context.mayWait = false;

@@ -2,6 +2,7 @@
 // CONFIG SET.
 import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-settings.ts';
 import type { CommandContext } from '../../commands/context.ts';
+import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/importing.ts';
 import { PayloadReader, type RecordView } from './record-codec.ts';
 
@@ -15,7 +16,7 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
   const now = Math.max(context.logTimeMs, reader.uint53());
   if (context.machineVersion >= 3 && isImporting(context.keyspace, context.logTimeMs)) return context.reply.ok();
   if (context.following?.writeRefusal !== undefined) return context.reply.ok();
-  const db = context.keyspace.database(record.db);
+  const db = (context.db = context.keyspace.database(record.db));
   let elements = ELEMENTS_MAX;
   for (let left = reader.uint32(); left > 0; left--) {
     const deadline = reader.uint53();
@@ -29,7 +30,7 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
       context.keyspace.expiredKeys++;
       context.dirty++;
     } else if (elements > 0) {
-      const dropped = context.keyspace.dropRunOut(db, key, now, elements);
+      const dropped = dropExpiredElements(context, key, now, elements);
       elements -= dropped;
       context.dirty += dropped;
     }

@@ -8,8 +8,8 @@
 //   16  f64  log time
 //   24  f64  size of the key's value afterwards
 //   32  i32  database; -1: all
-//   36  words: user, event, key, type, value, then those of the command up to the end. Each is an i32 length and its
-//       bytes; ABSENT and AS_SET have none.
+//   36  words: user, event, key, type, value. Each is an i32 length and its bytes; ABSENT and AS_SET have none.
+//       Then the command in RESP up to the end, if there is one.
 //
 // What must hold:
 // - Blocks cover one range of the log without a hole: each begins where the one before it ends.
@@ -17,6 +17,7 @@
 import { KiB } from '../../base/limits.ts';
 import { isBefore, type LogPlace } from '../../base/log-place.ts';
 import type { ChangesStart } from '../../commands/changes.ts';
+import type { FrameBuffer } from '../../resp/frame-buffer.ts';
 
 export const At = { record: 4, index: 8, timeMs: 16, size: 24, db: 32, words: 36 } as const;
 /** Length of a word that is not there. */
@@ -158,6 +159,19 @@ export class ChangeBuffer {
     const { bytes } = this.#last;
     if (end - start > LOOP_BYTES_MAX) bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, end - start), at);
     else for (let i = start; i < end; i++) bytes[at++] = from[i]!;
+  }
+
+  /** Writes a command's name in lower case. */
+  lowerCase(from: Uint8Array, start: number, end: number): void {
+    let at = this.#word(end - start);
+    const { bytes } = this.#last;
+    for (let i = start; i < end; i++) bytes[at++] = from[i]! >= 0x41 && from[i]! <= 0x5a ? from[i]! | 0x20 : from[i]!;
+  }
+
+  /** Writes the command, behind the last word. */
+  command(frames: FrameBuffer, start: number, end: number): void {
+    const at = this.#reserve(end - start);
+    frames.copyTo(start, end, this.#last.bytes, this.#view, at);
   }
 
   endChange(): void {

@@ -30,7 +30,7 @@ import { ChangeRecorder } from './recorder.ts';
 
 type Host = Pick<
   ServerHost,
-  'blocked' | 'engine' | 'flush' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'table'
+  'blocked' | 'effects' | 'engine' | 'flush' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'table'
 >;
 
 /** Topic by which a node tells the others that it has a consumer. */
@@ -95,9 +95,9 @@ export class ChangeFeed implements ChangesApi {
     this.#stop();
   };
 
-  /** Runs before records are applied, while there is a recorder. */
+  /** Runs before records are applied. */
   watch(): void {
-    this.#record()?.watch();
+    if (this.recorder !== undefined) this.#record();
   }
 
   read(context: CommandContext, query: ChangesQuery): void {
@@ -173,18 +173,19 @@ export class ChangeFeed implements ChangesApi {
     return this.#server.monotonicMs() - lastMs < this.#server.options.config.values['changes-idle-seconds'] * 1000;
   }
 
-  /** Returns a recorder of the present keyspace. Must run between two records. */
-  #record(): ChangeRecorder | undefined {
+  /** Has the present keyspace recorded. Must run between two records. */
+  #record(): void {
     const { machine } = this.#server.engine;
-    if (!machine.bootstrapped || this.recorder?.keyspace === machine.keyspace) return this.recorder;
+    if (!machine.bootstrapped || this.recorder?.keyspace === machine.keyspace) return;
     this.#stop();
     const { config } = this.#server.options;
     const buffer = new ChangeBuffer(machine.place, machine.timeMs, () => config.values['changes-buffer-bytes']);
-    return (this.recorder = new ChangeRecorder(machine, buffer, this.failed));
+    this.recorder = new ChangeRecorder(machine, buffer, this.failed);
+    this.#server.effects.add(this.recorder, machine.keyspace);
   }
 
   #stop(): void {
-    this.recorder?.stop();
+    if (this.recorder !== undefined) this.#server.effects.remove(this.recorder);
     this.recorder = undefined;
   }
 

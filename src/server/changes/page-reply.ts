@@ -4,6 +4,8 @@ import type { LogPlace } from '../../base/log-place.ts';
 import type { Selector } from '../../commands/acl/selector.ts';
 import type { ChangesQuery } from '../../commands/changes.ts';
 import { globMatch, isMatchAll } from '../../commands/glob.ts';
+import { Args } from '../../resp/args.ts';
+import { parseMultibulk } from '../../resp/multibulk.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { ABSENT, AS_SET, At, type Page, placeAt, viewOf } from './change-buffer.ts';
 
@@ -42,6 +44,7 @@ export class PickedChanges {
   readonly #query: ChangesQuery;
   readonly #sights: readonly Sight[] | undefined;
   readonly #picked: { readonly bytes: Uint8Array; readonly offsets: readonly number[] }[] = [];
+  readonly #command = new Args();
   #examinedBytes = 0;
   count = 0;
 
@@ -118,16 +121,18 @@ export class PickedChanges {
     for (let i = 0; i < 3; i++) typeAt = replyWord(reply, bytes, view, typeAt);
     const valueAt = behindWord(view, typeAt);
     const commandAt = behindWord(view, valueAt);
-    let words = 0;
-    for (let word = commandAt; word < end; word = behindWord(view, word)) words++;
-    if (words === 0) reply.null();
-    else reply.array(words);
-    for (let word = commandAt; word < end;) word = replyWord(reply, bytes, view, word);
+    const command = this.#command;
+    if (commandAt === end) reply.null();
+    else {
+      parseMultibulk(command, bytes, commandAt, end, Infinity, Infinity);
+      reply.array(command.count);
+      for (let i = 0; i < command.count; i++) reply.bulk(bytes, command.start(i), command.end(i));
+    }
     if (!this.#query.hasValues) return;
     replyWord(reply, bytes, view, typeAt);
     reply.integer(view.getFloat64(at + At.size, true));
-    const isAsSet = view.getInt32(valueAt, true) === AS_SET;
-    replyWord(reply, bytes, view, isAsSet ? behindWord(view, behindWord(view, commandAt)) : valueAt);
+    if (view.getInt32(valueAt, true) === AS_SET) reply.bulk(bytes, command.start(2), command.end(2));
+    else replyWord(reply, bytes, view, valueAt);
   }
 }
 

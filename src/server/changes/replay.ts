@@ -5,6 +5,7 @@ import { MiB } from '../../base/limits.ts';
 import { isBefore } from '../../base/log-place.ts';
 import type { ChangesStart } from '../../commands/changes.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
+import { EffectStream } from '../effects/effect-stream.ts';
 import { ChangeBuffer, type Page } from './change-buffer.ts';
 import type { OlderRequest } from './older-changes.ts';
 import { ChangeRecorder } from './recorder.ts';
@@ -55,9 +56,11 @@ export class ChangeReplay {
     const isFirst = !precedes(machine.appliedIndex, machine.timeMs, start);
     const [from, afterMs] = isFirst ? [{ index: 1, record: 0 }, -1] : [machine.place, machine.timeMs];
     const buffer = new ChangeBuffer(from, afterMs, () => BUFFER_BYTES, PAGE_BYTES);
-    machine.listener = this.#recorder = new ChangeRecorder(machine, buffer, (thrown) => {
+    this.#recorder = new ChangeRecorder(machine, buffer, (thrown) => {
       throw thrown;
     });
+    const stream = (machine.listener = new EffectStream(() => machine));
+    stream.add(this.#recorder, machine.keyspace);
   }
 
   #isAhead(start: ChangesStart): boolean {

@@ -27,7 +27,17 @@ import { FollowSource } from './source.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'flush' | 'group' | 'keyspace' | 'log' | 'monotonicMs' | 'options' | 'replicas' | 'resumeSoon' | 'sessions'
+  | 'effects'
+  | 'engine'
+  | 'flush'
+  | 'group'
+  | 'keyspace'
+  | 'log'
+  | 'monotonicMs'
+  | 'options'
+  | 'replicas'
+  | 'resumeSoon'
+  | 'sessions'
 >;
 
 const ASK_MS_MAX = 2000;

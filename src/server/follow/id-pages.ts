@@ -7,7 +7,7 @@ import type { IdsHead } from '../../commands/following/state.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
 import type { SpanPart } from '../../engine/machine/once-ids.ts';
 import { commandFrame } from '../../resp/frame.ts';
-import { PAGE_BYTES } from '../links/key-copy.ts';
+import { PAGE_BYTES } from '../links/steps.ts';
 
 const idsFrame = (words: ReadonlyArray<string | number | Uint8Array>): Uint8Array =>
   commandFrame(['HOLDFAST', 'STEP', 'IDS', ...words]);

@@ -4,6 +4,8 @@
 // - Nothing here influences the state.
 // - Pages have only changes that this cluster made as a primary, since it last became one.
 // - The last page of a cluster that has yielded ends at the place where it did, and says so.
+import { LocalFault } from '../../base/assert.ts';
+import { errorText } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
 import { isBefore, isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import { settingNamesAt } from '../../base/replicated-settings.ts';
@@ -19,7 +21,10 @@ import { KeyCopy } from '../links/key-copy.ts';
 import { Backlog } from './backlog.ts';
 import { addedIdFrame, IdCopy, idsHead } from './id-pages.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'keyspace' | 'monotonicMs' | 'options' | 'replicas' | 'sessions'>;
+type Host = Pick<
+  ServerHost,
+  'effects' | 'engine' | 'keyspace' | 'log' | 'monotonicMs' | 'options' | 'replicas' | 'sessions'
+>;
 
 /** Time after the last report of a follower at which changes are no longer kept: repl-backlog-ttl of Redis. */
 const BACKLOG_MS = 3_600_000;
@@ -29,6 +34,8 @@ const ENDED_BACKLOG_MS = 60_000;
 const COPY_IDLE_MS = 300_000;
 /** Size from which a reply gets no more pages. A far follower gets this much in each round trip. */
 const REPLY_BYTES = 4 * MiB;
+/** Most pages in a reply. Pages of slow writes have few bytes, and the follower asks again only behind the last. */
+const REPLY_PAGES = 128;
 const GONE = 'GONE this node does not have the changes after that place';
 const NO_COMMANDS = new Uint8Array(0);
 
@@ -67,9 +74,9 @@ export class FollowSource {
     return this.#backlog?.usedBytes ?? 0;
   }
 
-  /** Begins or ends the backlog. Must run between two records, and after Replicas.watch. */
+  /** Begins or ends the backlog. Must run between two records. */
   watch(): void {
-    const { engine, options, replicas } = this.#server;
+    const { effects, engine, options } = this.#server;
     const { machine } = engine;
     const { state } = machine.following;
     if (state === ALONE && this.#backlog === undefined) return;
@@ -80,10 +87,19 @@ export class FollowSource {
     if (role.kind === 'follower') for (const session of this.#copies.keys()) this.#endCopy(session);
     const isFollowed =
       role.kind === 'primary' && role.followers.some(({ heardMs }) => machine.timeMs - heardMs < BACKLOG_MS);
+    if (this.#backlog?.isLost === true || (!isFollowed && handover === undefined)) this.#dropBacklog();
     if (isFollowed && this.#backlog?.isRecording !== true)
-      this.#backlog = new Backlog(machine, replicas.stream, () => options.config.values['follow-backlog-bytes']);
-    else if (!isFollowed && (handover === undefined || this.#backlog?.isLost === true)) this.#dropBacklog();
+      this.#backlog = new Backlog(machine, effects, () => options.config.values['follow-backlog-bytes'], this.#failed);
   }
+
+  /** Reports a change that the backlog has missed. */
+  readonly #failed = (thrown: unknown): void => {
+    if (thrown instanceof LocalFault) throw thrown;
+    this.#server.log.error(
+      { error: errorText(thrown) },
+      'internal error in the link to another cluster: please report this',
+    );
+  };
 
   #dropBacklog(): void {
     this.#backlog?.end();
@@ -95,17 +111,30 @@ export class FollowSource {
     if (this.#backlog?.isRecording !== true || command?.class !== 'write' || !args.is(0, 'ACL')) return;
     const count = command.name === 'setuser' ? 1 : args.count - 2;
     const names = command.name === 'load' ? undefined : Array.from({ length: count }, (_, i) => args.latin1(2 + i));
-    this.#backlog.hearUnit([{ db: 0, frame: usersFrame(this.#server.engine.machine, names) }]);
+    try {
+      this.#backlog.add(usersFrame(this.#server.engine.machine, names));
+    } catch (thrown) {
+      this.#backlog.failed(thrown);
+    }
   }
 
   /** Runs after the stream has told the record's changes. */
   recordEnded(): void {
+    try {
+      this.#recordEnded();
+    } catch (thrown) {
+      if (this.#backlog === undefined) this.#failed(thrown);
+      else this.#backlog.failed(thrown);
+    }
+  }
+
+  #recordEnded(): void {
     const { machine } = this.#server.engine;
     if (this.#backlog?.isRecording === true) {
-      if (machine.recordKind === RecordKind.setting) this.#backlog.hearUnit([{ db: 0, frame: settingsFrame(machine) }]);
+      if (machine.recordKind === RecordKind.setting) this.#backlog.add(settingsFrame(machine));
       const id = addedIdFrame(machine);
-      if (id !== undefined) this.#backlog.hearUnit([{ db: 0, frame: id }]);
-      this.#backlog.recordEnded();
+      if (id !== undefined) this.#backlog.add(id);
+      this.#backlog.seal();
     }
     // The backlog of a new primary must begin right behind its takeover.
     if (machine.following.state !== this.#seen) this.watch();
@@ -153,9 +182,13 @@ export class FollowSource {
     const ids = idsHead(this.#server.engine.machine);
     if (isSamePlace(from, end)) return [{ head: { ...this.#headAt(end, nowMs), ids }, commands: NO_COMMANDS }];
     const pages: PulledPage[] = [];
-    for (let at = from, bytes = 0; isBefore(at, end) && bytes < REPLY_BYTES;) {
+    for (let at = from, bytes = 0; isBefore(at, end) && bytes < REPLY_BYTES && pages.length < REPLY_PAGES;) {
       const page = this.#backlog?.page(at, end);
       if (page === undefined) break;
+      for (const commands of page.parts) {
+        pages.push({ head: { ...this.#headAt(at, page.timeMs), ids }, commands });
+        bytes += commands.length;
+      }
       at = page.to;
       bytes += page.commands.length;
       const head = { ...this.#headAt(at, isSamePlace(at, end) ? nowMs : page.timeMs), ids };

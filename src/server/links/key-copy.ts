@@ -3,18 +3,16 @@
 //
 // What must hold: a receiver that applies all pages in order has the wanted keys as they are here whenever `isWhole`.
 // Before that a page may end inside a value or a transaction, so the receiver must not serve its keys.
-import { KiB, MiB } from '../../base/limits.ts';
-import { PARTS_SINCE } from '../../commands/parts/part.ts';
+import { MiB } from '../../base/limits.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { KeyWalk } from '../replicas/key-walk.ts';
 import type { Follower, ReplicaStream, Told } from '../replicas/stream.ts';
-import { commandsOfFlags, commandsOfKey, wholeKeyCommands } from '../replicas/whole-keys.ts';
+import { keyForHoldfast } from '../replicas/whole-keys.ts';
+import { PAGE_BYTES, PAGE_WORK_MS } from './steps.ts';
 import { unitBytes } from './units.ts';
 
-/** Size from which a page gets no more commands. The receiver applies a page without a pause. */
-export const PAGE_BYTES = 512 * KiB;
 /** Most keys that are visited for one page: a few milliseconds. */
 const PAGE_KEYS_MAX = 4096;
 /** Most bytes of changes that wait for the receiver. */
@@ -43,6 +41,7 @@ export class KeyCopy implements Follower {
   #open: Told[] = [];
   #openBytes = 0;
   #openChangeBytes = 0;
+  #openWorkMs = 0;
   #changeBytes = 0;
 
   /**
@@ -83,7 +82,7 @@ export class KeyCopy implements Follower {
     this.#open = [];
   }
 
-  hearUnit(unit: readonly Told[]): void {
+  hearUnit(unit: readonly Told[], workMs: number): void {
     for (const told of unit) {
       if (this.wants !== undefined && told.about === 'databases') return this.close();
       if (this.wants !== undefined && told.about === 'functions') continue;
@@ -91,6 +90,8 @@ export class KeyCopy implements Follower {
       this.#openChangeBytes += told.frame.length;
       this.#put(told);
     }
+    this.#openWorkMs += workMs;
+    if (this.#openWorkMs >= PAGE_WORK_MS) this.#endPage();
     if (!this.takes(0)) this.close();
   }
 
@@ -112,12 +113,8 @@ export class KeyCopy implements Follower {
   }
 
   #putKey(db: number, h: Handle): void {
-    const keyspace = this.#keyspace;
-    const lists =
-      this.#host.engine.machine.version >= PARTS_SINCE
-        ? [wholeKeyCommands(keyspace, h, 'copy')]
-        : [commandsOfKey(keyspace, h), commandsOfFlags(keyspace, h)];
-    for (const commands of lists) for (const words of commands) this.#put({ db, frame: commandFrame(words) });
+    for (const words of keyForHoldfast(this.#keyspace, this.#host.engine.machine.version, h, 'copy'))
+      this.#put({ db, frame: commandFrame(words) });
   }
 
   #put(told: Told): void {
@@ -129,6 +126,6 @@ export class KeyCopy implements Follower {
   #endPage(): void {
     this.#pages.push({ bytes: unitBytes(this.#open), changeBytes: this.#openChangeBytes });
     this.#open = [];
-    this.#openBytes = this.#openChangeBytes = 0;
+    this.#openBytes = this.#openChangeBytes = this.#openWorkMs = 0;
   }
 }

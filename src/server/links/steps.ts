@@ -12,6 +12,14 @@ import { begun, type Job } from './jobs.ts';
 /** Leaves room for the envelope and the guard. */
 export const STEP_BYTES_MAX = RECORD_BYTES_MAX - 64 * KiB;
 
+/** Size from which a page gets no more commands. The receiver applies a page as one step, without a pause. */
+export const PAGE_BYTES = 512 * KiB;
+/**
+ * Time that the sender took for a page's writes, from which the page gets no more. A few bytes may be much work, and a
+ * step that takes too long would be a poison record for the receiver.
+ */
+export const PAGE_WORK_MS = 25;
+
 /** Returns the number of commands; undefined if the bytes are not whole commands. */
 function countOf(commands: Uint8Array): number | undefined {
   const args = new Args();

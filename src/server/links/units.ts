@@ -5,12 +5,10 @@ import type { Told } from '../replicas/stream.ts';
 
 const SELECT_FIRST = commandFrame(['SELECT', 0]);
 
-/** Leaves out publications, which are no part of the data. */
 export function unitBytes(unit: readonly Told[]): Uint8Array {
   const frames: Uint8Array[] = [];
   let selected: number | undefined = 0;
-  for (const { db, frame, about } of unit) {
-    if (about === 'channel') continue;
+  for (const { db, frame } of unit) {
     if (db !== undefined && db !== selected) frames.push(commandFrame(['SELECT', db]));
     // SWAPDB has no database, and may give the selected one another number.
     selected = db;

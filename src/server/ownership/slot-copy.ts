@@ -154,6 +154,10 @@ export class SlotCopy implements KeyChanges {
     if (this.#changedBytes > CHANGED_BYTES_MAX) this.#failure = TOO_BUSY;
   }
 
+  changedQuietly(db: number, key: Handle): void {
+    this.changed(db, key);
+  }
+
   removed(db: number, key: Handle): void {
     this.changed(db, key);
   }

@@ -23,6 +23,7 @@ import { type Follower, ReplicaStream } from './stream.ts';
 type Host = Pick<
   ServerHost,
   | 'clientMemory'
+  | 'effects'
   | 'engine'
   | 'failed'
   | 'flush'
@@ -82,7 +83,7 @@ export class Replicas implements ReplicaApi<SessionView> {
 
   constructor(server: Host) {
     this.#server = server;
-    this.stream = new ReplicaStream(() => server.engine.machine.timeMs, this.failed);
+    this.stream = new ReplicaStream(server.effects, this.failed);
   }
 
   /** Disconnects all replicas after a change that could not be sent: they must start again. */

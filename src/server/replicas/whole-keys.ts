@@ -3,7 +3,7 @@ import type { Repeated as Word } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { isItem, trailerOf } from '../../commands/memcached/items.ts';
 import { partsOf } from '../../commands/parts/cut.ts';
-import { copyOf, PART_BYTES } from '../../commands/parts/part.ts';
+import { copyOf, PART_BYTES, PARTS_SINCE } from '../../commands/parts/part.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ItemMark } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
@@ -18,7 +18,7 @@ const PART_ELEMENTS = 256;
  * observe, in place of any key of that name. The keyspace must not change until the last one is taken.
  *
  * A small key is one command. A large one is many HOLDFAST PART (`isPart`), and then HOLDFAST INSTALL. A memcached item
- * with flags gets one more command.
+ * gets one more command.
  *
  * Parts change nothing that a client can see, and depend on no key and no selected database. So the commands of one
  * record may be cut into several steps: first all its parts, in their order, in any number of steps that leave the
@@ -41,7 +41,20 @@ export function* wholeKeyCommands(
     const deadlineMs = keyspace.expiryMs(h) === NO_EXPIRY ? 0 : Math.max(1, keyspace.expiryMs(h));
     yield ['RESTORE', copyOf(keyspace.keySpan(h)), deadlineMs, payloadOf(keyspace, h), 'REPLACE', 'ABSTTL'];
   }
-  yield* commandsOfFlags(keyspace, h);
+  if (!isItem(keyspace, h)) return;
+  const { flags, cas, marks } = trailerOf(keyspace, h, false);
+  yield ['HOLDFAST', 'EFFECT', 'ITEM', copyOf(keyspace.keySpan(h)), flags, cas, marks];
+}
+
+/** Does what `wholeKeyCommands` does, in commands that a cluster of this machine version has. */
+export function* keyForHoldfast(
+  keyspace: Keyspace,
+  machineVersion: number,
+  h: Handle,
+  id: string | number,
+): Generator<readonly Word[]> {
+  if (machineVersion >= PARTS_SINCE) yield* wholeKeyCommands(keyspace, h, id);
+  else for (const commands of [commandsOfKey(keyspace, h), commandsOfFlags(keyspace, h)]) yield* commands;
 }
 
 export const isPart = (words: readonly Word[]): boolean => words[0] === 'HOLDFAST' && words[1] === 'PART';

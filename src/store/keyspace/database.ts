@@ -134,6 +134,7 @@ export class Database extends KeyTable {
     records.locate(h);
     writeTrailer(records.valueBytes, records.valueAt + at, trailer);
     this.addPart(h, firstChunk, chunks);
+    this.internals.changes?.changedQuietly?.(this.number, h);
   }
 
   /** Visits the positions of keys in the order of their table: see `LinearHashTable.scan`. */

@@ -28,6 +28,14 @@ export class GuardedChanges implements KeyChanges {
     }
   }
 
+  changedQuietly(db: number, key: Handle): void {
+    try {
+      this.#changes.changedQuietly?.(db, key);
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
   removed(db: number, key: Handle): void {
     try {
       this.#changes.removed(db, key);

@@ -26,6 +26,8 @@ export const ItemMark = {
   flush: 8,
 } as const;
 
+export const ITEM_MARKS_MAX = 15;
+
 export interface ItemTrailer {
   readonly flags: number;
   readonly cas: number;

@@ -234,13 +234,18 @@ export class KeyTable {
   }
 
   endChange(h: Handle): void {
-    this.endQuietChange(h);
+    this.#account(h);
     this.stamp(h);
     this.internals.freeSomeDiscarded();
   }
 
-  /** Ends a change of bookkeeping only. The key keeps its version for WATCH, and no listener hears of it. */
+  /** Ends a change of bookkeeping only. The key keeps its version for WATCH, and no client is told. */
   endQuietChange(h: Handle): void {
+    this.#account(h);
+    this.internals.changes?.changedQuietly?.(this.#number, h);
+  }
+
+  #account(h: Handle): void {
     const { memory, records, usedBefore } = this.internals;
     if (records.kind(h) !== undefined) records.addRootBytes(h, memory.usedBytes - usedBefore[0]!);
     this.add(h);

@@ -29,6 +29,8 @@ export interface KeyChanges {
   /** Reports a new key, whose value may not be there yet. `changed` follows. */
   added(db: number, key: Handle): void;
   changed(db: number, key: Handle): void;
+  /** Reports a change of bookkeeping only, such as the time at which a stream's consumer was last seen. */
+  changedQuietly?(db: number, key: Handle): void;
   /** Reports a key that is about to go; its record can still be read. */
   removed(db: number, key: Handle): void;
   cleared(db: number): void;
@@ -49,6 +51,10 @@ export class AllChanges implements KeyChanges {
 
   changed(db: number, key: Handle): void {
     for (const hearer of this.#hearers) hearer.changed(db, key);
+  }
+
+  changedQuietly(db: number, key: Handle): void {
+    for (const hearer of this.#hearers) hearer.changedQuietly?.(db, key);
   }
 
   removed(db: number, key: Handle): void {

@@ -13,7 +13,7 @@ import { HiddenDatabases } from './hidden.ts';
 import { AllChanges, KeyspaceContext, type KeyChanges } from './keyspace-context.ts';
 import type { ByteSpan, Digest, Encoding, Handle, ValueType } from './types.ts';
 import { EVACUATE_FROM_START } from './value-kinds.ts';
-import type { TypeValues, ValueTypeDefinition } from './value-type.ts';
+import type { ExpiryHearer, TypeValues, ValueTypeDefinition } from './value-type.ts';
 
 export interface KeyspaceOptions {
   databases: number;
@@ -231,8 +231,8 @@ export class Keyspace {
   }
 
   /** Deletes up to `max` elements whose deadline has passed, and the key if none is left. Returns how many. */
-  dropRunOut(db: Database, h: Handle, nowMs: number, max: number): number {
-    return this.values(this.type(h)).dropRunOut?.(db, h, nowMs, max) ?? 0;
+  dropRunOut(db: Database, h: Handle, nowMs: number, max: number, hearer?: ExpiryHearer): number {
+    return this.values(this.type(h)).dropRunOut?.(db, h, nowMs, max, hearer) ?? 0;
   }
 
   /** False only if no value has elements with deadlines. Set to false by a search of all keys that finds none. */

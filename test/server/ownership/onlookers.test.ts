@@ -65,7 +65,7 @@ test('the history of a key names its arrival', () => {
   const { machine } = shards.node('to');
   const told: string[] = [];
   machine.listener = new KeyChangeListener(
-    () => machine.timeMs,
+    machine,
     () => true,
     ({ name, cause, words }) => void told.push(`${cause} ${name} ${String(words?.[0])}`),
   );

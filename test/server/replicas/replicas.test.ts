@@ -118,7 +118,6 @@ test('what a record brings is not gathered for a replica beyond its limit', () =
   const { listener } = node.machine;
   node.machine.listener = {
     ...listener!,
-    repeat: undefined,
     ran: (context, cause) => (listener!.ran(context, cause), void sizes.push(stream.size)),
   };
   node.commitAll();

@@ -3,10 +3,10 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
-import type { ApplyListener } from '../../../src/commands/context.ts';
 import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseMultibulk } from '../../../src/resp/multibulk.ts';
+import { EffectStream } from '../../../src/server/effects/effect-stream.ts';
 import { Dump } from '../../../src/server/replicas/dump.ts';
 import { type Follower, ReplicaStream } from '../../../src/server/replicas/stream.ts';
 import { RdbReader } from '../../../src/store/rdb/reader.ts';
@@ -24,38 +24,27 @@ const makes: ReadonlyArray<readonly [string, Make]> = Object.entries(WRITES).fil
 
 /** A server whose writes are told. */
 class Source extends Harness {
-  readonly stream = new ReplicaStream(
-    () => this.nowMs,
-    (thrown) => {
-      throw thrown;
-    },
-  );
+  readonly #effects = new EffectStream(() => this);
+  readonly stream = new ReplicaStream(this.#effects, (thrown) => {
+    throw thrown;
+  });
   readonly #words: string[] = [];
+  readonly isImported = false;
 
   constructor() {
     super();
-    const nothing = (): undefined => undefined;
-    const { stream } = this;
-    this.context.listener = {
-      watch: nothing,
-      publish: () => 0,
-      starts: nothing,
-      ran: (context) => stream.ran(context),
-      recordEnded: nothing,
-      also: nothing,
-      missed: nothing,
-      get repeat() {
-        return stream.size > 0 ? stream.repeat : undefined;
-      },
-    } satisfies ApplyListener;
+    this.context.listener = this.#effects;
+  }
+
+  get timeMs(): number {
+    return this.nowMs;
   }
 
   write(words: readonly (string | number | Uint8Array)[]): void {
     this.#words.push(words.map(String).join(' ').slice(0, 100));
     this.wire(...words);
-    if (this.stream.size === 0) return;
-    this.stream.ran(this.context);
-    this.stream.recordEnded();
+    this.#effects.ran(this.context);
+    this.#effects.recordEnded();
   }
 
   get last(): string {

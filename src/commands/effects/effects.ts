@@ -1,0 +1,254 @@
+// Effects of one write: the keys that it has changed, and commands that repeat those changes elsewhere. Replicas,
+// standbys, the feed of changes, key histories and keyspace notifications all read this, and nothing else. The keyspace
+// reports the keys. The commands come from the write's declaration (propagation.ts) or from its handler.
+//
+// What must hold:
+// - Nothing here influences the state, and nothing that a handler calls throws.
+// - A propagated command depends neither on a clock, nor on chance, nor on an expired key or field.
+// - Every change reaches every audience. A key for which the write has stated nothing is sent whole.
+// - A command with a key names no other, so that a receiver can leave out the keys that it does not have.
+//
+// Hot: the object and its buffers are used again for every command.
+import type { NotificationClass } from '../../base/notification-classes.ts';
+import type { Args } from '../../resp/args.ts';
+import { FrameBuffer } from '../../resp/frame-buffer.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import type { Handle } from '../../store/keyspace/types.ts';
+import { type ChangedKey, ChangedKeys, type ExpiryJudge } from './changed-keys.ts';
+
+/**
+ * Readers of a propagated command, as bits.
+ * redis: a stock server, as old as the feature that the command uses.
+ * holdfast: another cluster, which must get all that a client can observe.
+ * feed: consumers of HOLDFAST CHANGES, and key histories.
+ */
+export const Audience = { redis: 1, holdfast: 2, feed: 4 } as const;
+export const EVERYONE = Audience.redis | Audience.holdfast | Audience.feed;
+export const ALL_BUT_HOLDFAST = EVERYONE & ~Audience.holdfast;
+
+/** First machine version with HOLDFAST EFFECT (bookkeeping.ts). */
+export const EFFECTS_SINCE = 7;
+
+/** Word of a propagated command; text is latin1. */
+export type Word = string | number | Uint8Array;
+
+/** Part of CommandContext that names the running command's keys. */
+export interface Running {
+  readonly args: Args;
+  readonly db: { readonly number: number };
+  readonly machineVersion: number;
+}
+
+/** States the effects of a write that has changed keys, after its handler has run. */
+export type Propagation = (effects: Effects, running: Running) => void;
+
+/** Publishes a keyspace event; the letter is its class. */
+export type Tell = (letter: NotificationClass, event: string, key: ChangedKey) => void;
+/** Publishes the events of a write that has changed these keys. */
+export type EventRule = (tell: Tell, args: Args, keys: readonly ChangedKey[]) => void;
+
+/** Command that repeats a change: `Effects.frames` from `start` to `end`. */
+export interface Propagated {
+  /** Undefined: the command stands for all changes of the write. */
+  key: ChangedKey | undefined;
+  audience: number;
+  start: number;
+  end: number;
+}
+
+/** Keyspace event that a handler reports itself. */
+export interface ExtraEvent {
+  readonly letter: NotificationClass;
+  readonly event: string;
+  readonly key: ChangedKey;
+}
+
+/** Receiver of the effects for one audience. */
+export interface EffectSink {
+  /** Takes the command frames[start, end). Without a database, it may have changed the databases' numbers. */
+  command(db: number | undefined, frames: FrameBuffer, start: number, end: number): void;
+  /** Takes a key that must be created as it is now, or deleted. */
+  whole(key: ChangedKey): void;
+}
+
+/** Returns whether this audience gets a command of one key. */
+export const isFor = ({ audience: readers, key }: Propagated, audience: number): boolean =>
+  key !== undefined && !key.isExpired && (readers & ~key.wholeFor & audience) !== 0;
+
+/** Number of `Propagated` objects that are kept for the next write. */
+const COMMANDS_KEPT = 1024;
+
+export class Effects {
+  readonly keyspace: Keyspace;
+  readonly keys: ChangedKeys;
+  readonly frames = new FrameBuffer();
+  /** The first `count` belong to the running write. */
+  readonly commands: Propagated[] = [];
+  count = 0;
+  events: ExtraEvent[] = [];
+  /** Audiences that somebody listens for. Commands for others are not written. */
+  audience = 0;
+  /** Size of the commands from which no more are written. Changed keys are then sent whole. */
+  bytesMax = Infinity;
+  isCut = false;
+  /** Set for the nodes' own records that delete keys. */
+  cause: 'expired' | 'evicted' | undefined;
+  /** Number of keys so far that were sent whole although no declaration said so: each is a bug. */
+  unstated = 0;
+  /** Database of the write. */
+  #db = 0;
+  readonly #failed: (thrown: unknown) => void;
+
+  /** `failed` is called if an effect could not be noted. */
+  constructor(keyspace: Keyspace, judge: ExpiryJudge, failed: (thrown: unknown) => void) {
+    this.keyspace = keyspace;
+    this.keys = new ChangedKeys(keyspace, judge);
+    this.#failed = failed;
+  }
+
+  get isEmpty(): boolean {
+    return this.keys.isEmpty && this.count === 0 && !this.isCut;
+  }
+
+  clear(): void {
+    this.keys.clear();
+    this.frames.clear();
+    if (this.count > COMMANDS_KEPT) this.commands.length = 0;
+    if (this.events.length > 0) this.events = [];
+    this.count = 0;
+    this.isCut = false;
+  }
+
+  // --- For handlers
+
+  /** States a command whose first argument is its key. The write's declared propagation then leaves that key alone. */
+  add({ db }: Running, words: readonly [Word, Uint8Array, ...Word[]], audience: number = EVERYONE): void {
+    const [, name] = words;
+    try {
+      this.write(this.keys.named(db.number, name, 0, name.length), words, audience);
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
+  /** Does what `add` does, for a key that exists. Without words, says that nothing has changed after all. */
+  addFor({ db }: Running, h: Handle, words?: readonly Word[], audience: number = EVERYONE): void {
+    try {
+      this.write(this.keys.of(db.number, h), words ?? [], words === undefined ? 0 : audience);
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
+  /** States HOLDFAST EFFECT, for other clusters only. Before its machine version they may not know it. */
+  addBookkeeping(running: Running, h: Handle, kind: string, words: readonly Word[]): void {
+    if (running.machineVersion < EFFECTS_SINCE || (this.audience & Audience.holdfast) === 0)
+      return this.addFor(running, h);
+    const { bytes, start, end } = this.keyspace.keySpan(h);
+    this.addFor(running, h, ['HOLDFAST', 'EFFECT', kind, bytes.subarray(start, end), ...words], Audience.holdfast);
+  }
+
+  /** States a command that changes the libraries of functions. */
+  addOfFunctions(words: readonly Word[]): void {
+    try {
+      this.write(undefined, words, EVERYONE & ~Audience.feed);
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
+  /** Reports an event that the write's declaration does not give; the letter is its class. */
+  notify({ db }: Running, h: Handle, letter: NotificationClass, event: string): void {
+    try {
+      this.events.push({ letter, event, key: this.keys.of(db.number, h) });
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
+  // --- For declared propagations
+
+  /** Begins a command. If this returns true, the caller writes that many words to `frames`, and calls `end`. */
+  begin(key: ChangedKey | undefined, words: number, audience: number): boolean {
+    if (key !== undefined) key.isStated = true;
+    if ((audience & this.audience) === 0) return false;
+    this.isCut ||= this.frames.length > this.bytesMax;
+    if (this.isCut) return false;
+    const command = (this.commands[this.count] ??= { key, audience, start: 0, end: 0 });
+    command.key = key;
+    command.audience = audience;
+    command.start = this.frames.length;
+    this.frames.frame(words);
+    return true;
+  }
+
+  end(): void {
+    this.commands[this.count++]!.end = this.frames.length;
+  }
+
+  write(key: ChangedKey | undefined, words: readonly Word[], audience: number = EVERYONE): void {
+    if (!this.begin(key, words.length, audience)) return;
+    for (const word of words) this.frames.word(word);
+    this.end();
+  }
+
+  /** Writes the command as it was sent. */
+  writeArgs(key: ChangedKey | undefined, args: Args, audience: number = EVERYONE): void {
+    if (!this.begin(key, args.count, audience)) return;
+    const { bytes, starts, ends, count } = args;
+    for (let i = 0; i < count; i++) this.frames.span(bytes, starts[i]!, ends[i]!);
+    this.end();
+  }
+
+  writeWhole(key: ChangedKey, audience: number = EVERYONE): void {
+    key.isStated = true;
+    key.wholeFor |= audience;
+  }
+
+  // --- After the handler
+
+  /** Completes the effects by the write's declared propagation. */
+  conclude(running: Running, propagation: Propagation | undefined): void {
+    const { keys } = this;
+    this.#db = running.db.number;
+    keys.settle();
+    if (keys.all.length > 0 || keys.areDatabases) propagation?.(this, running);
+    for (const key of keys.all) {
+      if (key.handle === 0 && !key.isGone)
+        key.handle = this.keyspace.database(key.db).find(key.names.bytes, key.start, key.end);
+      if (key.isStated && !this.isCut) continue;
+      if (!key.isStated && !key.isGone) this.unstated++;
+      key.wholeFor = key.isVisible ? EVERYONE : Audience.holdfast;
+    }
+    if (this.isCut) this.count = 0;
+  }
+
+  /** Returns the command that stands for all changes of the write, if this audience has one. */
+  jointFor(audience: number): Propagated | undefined {
+    const last = this.count === 0 ? undefined : this.commands[this.count - 1]!;
+    return last !== undefined && last.key === undefined && (last.audience & audience) !== 0 ? last : undefined;
+  }
+
+  /**
+   * Gives another server all that repeats the write. `has` is for a receiver in the middle of a copy: it returns
+   * whether the receiver has a key that exists here.
+   */
+  propagate(audience: number, sink: EffectSink, has?: (key: ChangedKey) => boolean): void {
+    const { frames } = this;
+    const { all, expired } = this.keys;
+    for (let i = 0; i < expired.length; i++) sink.whole(expired[i]!);
+    const joint = this.jointFor(audience);
+    if (joint !== undefined && (has === undefined || all.length === 0))
+      return sink.command(this.keys.areSwapped ? undefined : this.#db, frames, joint.start, joint.end);
+    for (let i = 0; i < this.count; i++) {
+      const command = this.commands[i]!;
+      const { key } = command;
+      if (key === undefined || !isFor(command, audience)) continue;
+      if (has === undefined || (key.handle !== 0 && has(key))) sink.command(key.db, frames, command.start, command.end);
+    }
+    for (const key of all) {
+      const isWhole = (key.wholeFor & audience) !== 0;
+      if (key.handle === 0 ? isWhole || has !== undefined : isWhole && has?.(key) !== false) sink.whole(key);
+    }
+  }
+}

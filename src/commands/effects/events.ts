@@ -1,0 +1,171 @@
+// EventRules for the keyspace events of a write, for the field `events` of its declaration. They follow Redis 7.0, where most
+// commands have one event for each key that they change.
+// test/commands/differential-notifications.test.ts compares all write commands with redis-server.
+import type { NotificationClass } from '../../base/notification-classes.ts';
+import { parseStringOptions, stringOptions } from '../arguments.ts';
+import type { Args } from '../../resp/args.ts';
+import type { ChangedKey } from './changed-keys.ts';
+import type { EventRule, Tell } from './effects.ts';
+
+/** Publishes the event, and "del" after it if the key is gone. */
+export const eventThenDel =
+  (letter: NotificationClass, event: string | ((args: Args) => string)): EventRule =>
+  (tell, args, keys) => {
+    const name = typeof event === 'string' ? event : event(args);
+    for (const key of keys) {
+      if (key.isNew) tell('n', 'new', key);
+      tell(letter, name, key);
+      if (key.isGone) tell('g', 'del', key);
+    }
+  };
+
+/** Publishes the event, or only "del" if the key is gone. */
+export const eventOrDel =
+  (letter: NotificationClass, event: string | ((args: Args) => string)): EventRule =>
+  (tell, args, keys) => {
+    for (const key of keys) {
+      if (key.isNew) tell('n', 'new', key);
+      if (key.isGone) tell('g', 'del', key);
+      else tell(letter, typeof event === 'string' ? event : event(args), key);
+    }
+  };
+
+export const hasWord = (args: Args, from: number, ...words: string[]): boolean => {
+  for (let i = from; i < args.count; i++) if (words.some((word) => args.is(i, word))) return true;
+  return false;
+};
+
+const setEventsWhen =
+  (expires: (args: Args) => boolean): EventRule =>
+  (tell, args, keys) => {
+    for (const key of keys) {
+      if (key.isNew) tell('n', 'new', key);
+      tell('$', 'set', key);
+      if (expires(args)) tell('g', 'expire', key);
+    }
+  };
+
+export const setFieldsEvents: EventRule = (tell, _args, keys) => {
+  for (const key of keys) {
+    if (key.isNew) tell('n', 'new', key);
+    tell('h', 'hset', key);
+  }
+};
+
+/** Publishes an event for each value, even of the same key. MSETEX counts its pairs, and may set a deadline. */
+export const setManyEvents: EventRule = (tell, args, keys) => {
+  const byName = new Map(keys.map((key) => [key.name, key]));
+  const known = new Set<ChangedKey>();
+  const [from, to] = args.is(0, 'MSETEX') ? [2, 2 + 2 * args.integer(1)] : [1, args.count];
+  const expires = hasWord(args, to, 'EX', 'PX', 'EXAT', 'PXAT');
+  for (let i = from; i < to; i += 2) {
+    const key = byName.get(args.latin1(i));
+    if (key === undefined) continue;
+    if (key.isNew && !known.has(key)) tell('n', 'new', key);
+    known.add(key);
+    if (expires) tell('g', 'expire', key);
+    tell('$', 'set', key);
+  }
+};
+
+/**
+ * Publishes the events of an element that moves between the ends `from` and `to` of two lists, at arguments 1 and 2.
+ * The target's event comes first.
+ */
+const listMoveEvents =
+  (from: (args: Args) => string, to: (args: Args) => string): EventRule =>
+  (tell, args, keys) => {
+    const target = keys.find(({ name }) => name === args.latin1(2));
+    const source = keys.find(({ name }) => name === args.latin1(1));
+    if (target === undefined || source === undefined) return;
+    if (target.isNew) tell('n', 'new', target);
+    tell('l', `${to(args)}push`, target);
+    tell('l', `${from(args)}pop`, source);
+    if (source.isGone) tell('g', 'del', source);
+  };
+
+const arrive = (tell: Tell, letter: NotificationClass, event: string, key: ChangedKey | undefined): void => {
+  if (key === undefined) return;
+  tell('n', 'new', key);
+  tell(letter, event, key);
+};
+
+export const renameEvents: EventRule = (tell, args, keys) => {
+  const target = keys.find(({ name }) => name === args.latin1(2));
+  const source = keys.find(({ name }) => name === args.latin1(1));
+  if (target === undefined || source === undefined || target === source) return;
+  tell('n', 'new', target);
+  tell('g', 'rename_from', source);
+  tell('g', 'rename_to', target);
+};
+
+export const moveEvents: EventRule = (tell, _args, keys) => {
+  const target = keys.find(({ isGone }) => !isGone);
+  const source = keys.find(({ isGone }) => isGone);
+  if (target === undefined || source === undefined) return;
+  tell('n', 'new', target);
+  tell('g', 'move_from', source);
+  tell('g', 'move_to', target);
+};
+
+export const setMoveEvents: EventRule = (tell, args, keys) => {
+  for (const key of keys) eventThenDel('s', key.name === args.latin1(1) ? 'srem' : 'sadd')(tell, args, [key]);
+};
+
+/** Publishes the events of an expired key, or of a hash with expired fields. The key is gone with the last field. */
+export const tellExpired = (tell: Tell, key: ChangedKey): void => {
+  if (key.isGone && key.hasDeadline) return tell('x', 'expired', key);
+  tell('h', 'hexpired', key);
+  if (key.isGone) tell('g', 'del', key);
+};
+
+const left = (): string => 'l';
+const right = (): string => 'r';
+const side =
+  (at: number) =>
+  (args: Args): string =>
+    args.is(at, 'LEFT') ? 'l' : 'r';
+/** Finds the event by the end that LMPOP and its like name after the keys. */
+export const eventByEnd =
+  (from: number, word: string, one: string, other: string) =>
+  (args: Args): string =>
+    args.is(from + 1 + args.integer(from), word) ? one : other;
+
+/** Marks a write without events, or one whose handler reports them (Effects.notify). */
+export const noEvents: EventRule = () => undefined;
+
+/** Bloom filters have no events of their own, as in Redis 8. */
+export const onlyNewEvent: EventRule = (tell, _args, keys) => {
+  for (const key of keys) if (key.isNew) tell('n', 'new', key);
+};
+export const expireEvent = eventOrDel('g', 'expire');
+export const delEvent = eventOrDel('g', 'del');
+
+/** Publishes the events of a value that a memcached client has stored. An exptime in the past deletes the key. */
+export const storeItemEvents =
+  (event: string): EventRule =>
+  (tell, args, keys) => {
+    eventOrDel('$', event)(tell, args, keys);
+    for (const key of keys) if (event === 'set' && key.hasDeadline && !key.isGone) tell('g', 'expire', key);
+  };
+
+/** An item that is only marked stale has no event, unless the option T gives it a deadline. */
+export const removeItemEvents: EventRule = (tell, args, keys) => {
+  const setsDeadline = [3, 4, 5].some((i) => i < args.count && args.latin1(i).startsWith('T'));
+  if (keys[0]?.isGone === true || setsDeadline) touchItemEvents(tell, args, keys);
+};
+
+export const touchItemEvents: EventRule = (tell, args, keys) =>
+  eventOrDel('g', keys[0]?.hasDeadline === true ? 'expire' : 'persist')(tell, args, keys);
+
+export const vivifyItemEvents: EventRule = (tell, args, keys) =>
+  (keys[0]?.isNew === true ? storeItemEvents('set') : touchItemEvents)(tell, args, keys);
+
+export const setEvents = setEventsWhen((args) => parseStringOptions(args, 3, 'set') && stringOptions.expireAt !== 0);
+export const setAndExpireEvents = setEventsWhen(() => true);
+export const plainSetEvents = setEventsWhen(() => false);
+export const lmoveEvents = listMoveEvents(side(3), side(4));
+export const rpoplpushEvents = listMoveEvents(right, left);
+export const copyEvents: EventRule = (tell, _args, keys) => arrive(tell, 'g', 'copy_to', keys[0]);
+export const restoreEvents: EventRule = (tell, args, keys) =>
+  keys[0]?.isGone === true ? delEvent(tell, args, keys) : arrive(tell, 'g', 'restore', keys[0]);

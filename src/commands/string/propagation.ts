@@ -1,0 +1,31 @@
+// Propagation of writes that replace a string: as SET with the value and the deadline that the key has now.
+import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import { parseStringOptions, stringOptions } from '../arguments.ts';
+import type { ChangedKey } from '../effects/changed-keys.ts';
+import { type Effects, EVERYONE, type Propagation } from '../effects/effects.ts';
+import { beginFor, outcome } from '../effects/propagation.ts';
+import { stringsOf } from './values.ts';
+
+/** States the key's value. With `keepsDeadline` the receiver leaves the deadline as it is. */
+export function stateString(effects: Effects, key: ChangedKey, keepsDeadline = false, audience = EVERYONE): void {
+  const { frames, keyspace } = effects;
+  const deadlineMs = keepsDeadline ? NO_EXPIRY : keyspace.expiryMs(key.handle);
+  if (!beginFor(effects, key, 'SET', keepsDeadline ? 4 : deadlineMs === NO_EXPIRY ? 3 : 5, audience)) return;
+  const { bytes, start, end } = stringsOf(keyspace).span(key.handle);
+  frames.span(bytes, start, end);
+  if (keepsDeadline) frames.text('KEEPTTL');
+  if (deadlineMs !== NO_EXPIRY) {
+    frames.text('PXAT');
+    frames.number(deadlineMs);
+  }
+  effects.end();
+}
+
+export const asString: Propagation = outcome((effects, key) => stateString(effects, key));
+
+export const asStringKeepingDeadline: Propagation = outcome((effects, key) => stateString(effects, key, true));
+
+/** Propagates SET itself, which keeps the deadline with the option KEEPTTL. */
+export const asSet: Propagation = outcome((effects, key, { args }) =>
+  stateString(effects, key, args.count > 3 && parseStringOptions(args, 3, 'set') && stringOptions.keepTtl),
+);

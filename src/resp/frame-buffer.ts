@@ -1,0 +1,150 @@
+// Buffer that commands are written into as RESP frames, one behind the other, without an allocation for each. Hot:
+// indexes typed arrays directly.
+import { arbitraryBytes } from '../base/bytes.ts';
+import { KiB, MiB } from '../base/limits.ts';
+
+const LINE_END = 0x0a0d;
+const DIGIT_0 = 0x30;
+const ROOM_MIN = 4 * KiB;
+/** Largest room that `clear` keeps. */
+const ROOM_KEPT = MiB;
+/** Length up to which a loop copies faster than a call into the runtime. */
+const LOOP_BYTES_MAX = 48;
+/** Most bytes of a word's head and line end. */
+const WORD_BYTES = 16;
+const BILLION = 1e9;
+
+const digitsOf = (value: number): number => {
+  let digits = 1;
+  for (let bound = 10; value >= bound; bound *= 10) digits++;
+  return digits;
+};
+
+export class FrameBuffer {
+  bytes: Uint8Array;
+  view: DataView;
+  length = 0;
+
+  constructor(room = ROOM_MIN) {
+    this.bytes = new Uint8Array(room);
+    this.view = new DataView(this.bytes.buffer);
+  }
+
+  clear(): void {
+    this.length = 0;
+    if (this.bytes.length > ROOM_KEPT) this.#take(new Uint8Array(ROOM_MIN));
+  }
+
+  /** Begins a frame. That many words must follow. */
+  frame(words: number): void {
+    this.#reserve(WORD_BYTES);
+    this.#head(0x2a, words);
+  }
+
+  span(from: Uint8Array, start: number, end: number): void {
+    this.#reserve(end - start + WORD_BYTES);
+    this.#head(0x24, end - start);
+    this.#copy(from, start, end);
+    this.#endLine();
+  }
+
+  /** Writes a word in latin1. */
+  text(text: string): void {
+    const { length } = text;
+    this.#reserve(length + WORD_BYTES);
+    this.#head(0x24, length);
+    const { bytes, length: at } = this;
+    if (length > LOOP_BYTES_MAX) Buffer.from(bytes.buffer).write(text, at, 'latin1');
+    else for (let i = 0; i < length; i++) bytes[at + i] = text.charCodeAt(i);
+    this.length += length;
+    this.#endLine();
+  }
+
+  number(value: number): void {
+    if (!Number.isSafeInteger(value) || value < 0) return this.text(String(value));
+    this.#reserve(2 * WORD_BYTES);
+    const digits = digitsOf(value);
+    this.#head(0x24, digits);
+    // Two halves, so that the digits come from 32-bit divisions.
+    const high = Math.floor(value / BILLION);
+    if (high > 0) this.#digits(high, digits - 9);
+    this.#digits(value - high * BILLION, Math.min(digits, 9));
+    this.#endLine();
+  }
+
+  /** Writes a whole frame. Text is latin1. */
+  command(words: ReadonlyArray<string | number | Uint8Array>): void {
+    this.frame(words.length);
+    for (const word of words) this.word(word);
+  }
+
+  word(word: string | number | Uint8Array): void {
+    if (typeof word === 'string') this.text(word);
+    else if (typeof word === 'number') this.number(word);
+    else this.span(word, 0, word.length);
+  }
+
+  /** Appends frames of another buffer. */
+  append(from: FrameBuffer, start: number, end: number): void {
+    this.#reserve(end - start);
+    from.copyTo(start, end, this.bytes, this.view, this.length);
+    this.length += end - start;
+  }
+
+  /** Appends bytes that are no word. */
+  raw(from: Uint8Array, start: number, end: number): void {
+    this.#reserve(end - start);
+    this.#copy(from, start, end);
+  }
+
+  /** Copies [start, end) of this buffer to `at` in another. */
+  copyTo(start: number, end: number, bytes: Uint8Array, view: DataView, at: number): void {
+    if (end - start > 8 * LOOP_BYTES_MAX) return bytes.set(this.bytes.subarray(start, end), at);
+    const { view: from } = this;
+    let [i, to] = [start, at];
+    for (; i + 4 <= end; i += 4, to += 4) view.setInt32(to, from.getInt32(i, true), true);
+    for (; i < end; i++) bytes[to++] = this.bytes[i]!;
+  }
+
+  #copy(from: Uint8Array, start: number, end: number): void {
+    const { bytes } = this;
+    let at = this.length;
+    // Not `subarray`, which is slow on a Buffer.
+    if (end - start > LOOP_BYTES_MAX) bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, end - start), at);
+    else for (let i = start; i < end; i++) bytes[at++] = from[i]!;
+    this.length += end - start;
+  }
+
+  #head(sign: number, count: number): void {
+    this.bytes[this.length++] = sign;
+    if (count < 10) this.bytes[this.length++] = DIGIT_0 + count;
+    else this.#digits(count, digitsOf(count));
+    this.#endLine();
+  }
+
+  /** `value` is below 2^31. */
+  #digits(value: number, digits: number): void {
+    const { bytes, length: start } = this;
+    for (let at = start + digits - 1, rest = value | 0; at >= start; at--, rest = (rest / 10) | 0)
+      bytes[at] = DIGIT_0 + (rest % 10);
+    this.length += digits;
+  }
+
+  #endLine(): void {
+    this.view.setUint16(this.length, LINE_END, true);
+    this.length += 2;
+  }
+
+  #reserve(more: number): void {
+    const { length } = this;
+    if (length + more <= this.bytes.length) return;
+    const larger = arbitraryBytes(2 * length + more + ROOM_MIN);
+    larger.set(this.bytes.subarray(0, length));
+    this.#take(larger);
+  }
+
+  #take(bytes: Uint8Array): void {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer);
+  }
+}

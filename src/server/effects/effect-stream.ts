@@ -1,0 +1,134 @@
+// The one place where the effects of writes leave the machine (src/commands/effects/effects.ts). It gathers them once
+// for each command, and passes them to all hearers.
+//
+// What must hold:
+// - Nothing here influences the state. A hearer that throws is told so, and neither apply nor the others notice.
+// - Without hearers the keyspace reports no changes, and handlers state nothing.
+import { LocalFault } from '../../base/assert.ts';
+import type { ApplyListener, CommandContext } from '../../commands/context.ts';
+import type { ExpiryJudge } from '../../commands/effects/changed-keys.ts';
+import { Audience, Effects } from '../../commands/effects/effects.ts';
+import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
+import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+
+export interface EffectHearer {
+  /** Audiences whose commands it reads; 0: it needs only keys and events. `EffectStream.add` takes a change. */
+  readonly audience: number;
+  /** Size of one write's commands from which it has no use for them. */
+  readonly commandBytesMax: number;
+  /** Takes the effects of a write that has changed something. They are valid only during the call. */
+  hear(effects: Effects, context: CommandContext): void;
+  recordEnded?(): void;
+  /** Reports that it has missed effects. */
+  failed(thrown: unknown): void;
+}
+
+export class EffectStream implements ApplyListener {
+  readonly #machine: () => ExpiryJudge;
+  readonly #monotonicMs: () => number;
+  /** Replaced by each change, since hearers leave while they are called. */
+  #hearers: readonly EffectHearer[] = [];
+  #hearing: KeyChanges | undefined;
+  #lapMs = 0;
+  effects: Effects | undefined;
+  /** Time that this node took to apply the last record; measured only while another cluster listens. */
+  recordMs = 0;
+
+  constructor(machine: () => ExpiryJudge, monotonicMs: () => number = () => 0) {
+    this.#machine = machine;
+    this.#monotonicMs = monotonicMs;
+  }
+
+  /** Adds a hearer, or takes its new audience. A new one must come between two records. */
+  add(hearer: EffectHearer, keyspace: Keyspace): void {
+    if (!this.has(hearer)) this.#hearers = [...this.#hearers, hearer];
+    this.#listenTo(keyspace);
+  }
+
+  has(hearer: EffectHearer): boolean {
+    return this.#hearers.includes(hearer);
+  }
+
+  remove(hearer: EffectHearer): void {
+    this.#hearers = this.#hearers.filter((other) => other !== hearer);
+    this.#listenTo(this.#hearers.length === 0 ? undefined : this.effects?.keyspace);
+  }
+
+  #listenTo(keyspace: Keyspace | undefined): void {
+    if (keyspace !== this.effects?.keyspace) {
+      if (this.#hearing !== undefined) this.effects?.keyspace.hear(this.#hearing, false);
+      this.effects = keyspace && new Effects(keyspace, this.#machine(), this.#failAll);
+      this.#hearing = this.effects && new GuardedChanges(this.effects.keys, this.#failAll);
+      if (this.#hearing !== undefined) keyspace?.hear(this.#hearing, true);
+    }
+    if (this.effects === undefined) return;
+    this.effects.audience = this.#hearers.reduce((all, { audience }) => all | audience, 0);
+    this.effects.bytesMax = this.#hearers.reduce((most, { commandBytesMax }) => Math.max(most, commandBytesMax), 0);
+    this.#lapMs = this.#monotonicMs();
+  }
+
+  readonly #failAll = (thrown: unknown): void => {
+    if (thrown instanceof LocalFault) throw thrown;
+    for (const hearer of this.#hearers) hearer.failed(thrown);
+  };
+
+  // --- ApplyListener
+
+  /** Follows a snapshot that has replaced the keyspace. Each hearer must find out for itself that it has a gap. */
+  watch(keyspace: Keyspace): void {
+    if (this.effects === undefined) return;
+    if (keyspace !== this.effects.keyspace) this.#listenTo(keyspace);
+    else if ((this.effects.audience & Audience.holdfast) !== 0) this.#lapMs = this.#monotonicMs();
+  }
+
+  ran(context: CommandContext, cause?: 'expired' | 'evicted'): void {
+    const { effects } = this;
+    if (effects === undefined || effects.isEmpty) return;
+    effects.cause = cause;
+    try {
+      effects.conclude(context, cause === undefined ? context.command?.propagates : undefined);
+    } catch (thrown) {
+      effects.clear();
+      return this.#failAll(thrown);
+    }
+    const hearers = this.#hearers;
+    for (let i = 0; i < hearers.length; i++) {
+      try {
+        hearers[i]!.hear(effects, context);
+      } catch (thrown) {
+        hearers[i]!.failed(thrown);
+      }
+    }
+    effects.clear();
+  }
+
+  recordEnded(): void {
+    if (this.effects === undefined) return;
+    if ((this.effects.audience & Audience.holdfast) !== 0) {
+      const nowMs = this.#monotonicMs();
+      this.recordMs = nowMs - this.#lapMs;
+      this.#lapMs = nowMs;
+    }
+    const hearers = this.#hearers;
+    for (let i = 0; i < hearers.length; i++) {
+      try {
+        hearers[i]!.recordEnded?.();
+      } catch (thrown) {
+        hearers[i]!.failed(thrown);
+      }
+    }
+  }
+
+  starts(_context: CommandContext): void {
+    // Effects are gathered from the end of one command to the end of the next.
+  }
+
+  publish(): number {
+    return 0;
+  }
+
+  missed(): void {
+    // A missing key is no effect.
+  }
+}
