@@ -1,7 +1,7 @@
 // Runs the deterministic simulation (test/simulation).
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
-//                       [--shards] [--options JSON] [--trace] [--commit-check]
+//                       [--shards | --standby] [--options JSON] [--trace] [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
 //
@@ -10,6 +10,7 @@
 // shrunk for a minute and saved in test/simulation/regressions.json, which the unit tests and --kept run.
 //
 // --shards runs two or three shards whose slots move, in place of one cluster.
+// --standby runs a primary and its standby, which change places.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
@@ -32,6 +33,7 @@ const { values, positionals } = parseArgs({
     nodes: { type: 'string' },
     options: { type: 'string', default: '{}' },
     shards: { type: 'boolean', default: false },
+    standby: { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     tail: { type: 'string', default: '120' },
@@ -62,6 +64,11 @@ const whole = (name, text) => {
 };
 const options = JSON.parse(values.options);
 if (values.shards) options.shards = true;
+if (values.standby) options.standby = true;
+if (options.shards === true && options.standby === true) {
+  console.error('give only one of --shards and --standby: shards can neither follow nor be followed');
+  process.exit(2);
+}
 if (values.nodes !== undefined) {
   options.nodes = whole('nodes', values.nodes);
   if (options.nodes !== 3 && options.nodes !== 5) {

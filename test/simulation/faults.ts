@@ -127,6 +127,11 @@ export class Faults {
       !this.#pointPrng.chance(this.#crashAt === undefined ? POINT_CHANCE : Number(this.#crashAt === what))
     )
       return;
+    this.crashSoon(node, what);
+  }
+
+  /** Crashes the node after the current event, and starts it again later. */
+  crashSoon(node: SimNode, what: string): void {
     const { life } = node;
     this.#sim.scheduler.after(0, () => {
       if (life === undefined || node.life !== life) return;

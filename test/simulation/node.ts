@@ -333,7 +333,7 @@ export class Life {
         nodeVersion: 'none',
       }),
       olderChanges: sim.consumer.olderChangesOf(this),
-      shard: sim.shard?.options(this),
+      ...sim.part?.serverOptions(this),
       onShutdown: () => undefined,
       onStopped: (reason) => this.#stopped(reason),
     });
@@ -360,7 +360,7 @@ export class Life {
       installer: sim.snapshots.installer(this),
     });
     if (node.hasData) this.server.attach(this.engine);
-    sim.shard?.started(this);
+    sim.part?.started(this);
   }
 
   #stopped(reason: string): void {

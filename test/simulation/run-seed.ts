@@ -1,6 +1,9 @@
-// Runs one seed, of one cluster or of several shards.
+// Runs one seed, of one cluster, of several shards, or of a primary with its standby.
 import { ShardSimulator } from './shards/shard-simulator.ts';
 import { type RunOptions, type RunResult, Simulator } from './simulator.ts';
+import { StandbySimulator } from './standby/standby-simulator.ts';
 
-export const runSeed = (options: RunOptions): RunResult =>
-  (options.shards === true ? new ShardSimulator(options) : new Simulator(options)).run();
+export function runSeed(options: RunOptions): RunResult {
+  if (options.shards === true) return new ShardSimulator(options).run();
+  return (options.standby === true ? new StandbySimulator(options) : new Simulator(options)).run();
+}

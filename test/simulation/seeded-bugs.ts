@@ -9,6 +9,7 @@ import type { Machine } from '../../src/engine/machine/machine.ts';
 import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
+import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
 
 export interface SeededBug {
   readonly name: string;
@@ -539,6 +540,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     rules: ['state machine safety', 'log matching'],
   },
   ...SHARD_BUGS,
+  ...STANDBY_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,

@@ -24,6 +24,7 @@ export function shrink(options: RunOptions, result: RunResult, seconds: number):
   };
   smaller({ membership: false });
   smaller({ snapshots: false });
+  if (options.standby === true) smaller({ forces: false });
   if (best.result.nodes > 3) smaller({ nodes: 3 });
   withoutFaults(best.result.faults, (without) => smaller({ without }));
   for (const clients of [1, 2, 4]) if (smaller({ workload: { ...best.options.workload, clients } })) break;

@@ -10,6 +10,7 @@ import type { RunOptions } from './simulator.ts';
 const FIRST_SEED = 837_328_201_520;
 const SEEDS = 10;
 const SHARD_SEEDS = 6;
+const STANDBY_SEEDS = 6;
 const OLD_COPY_SEEDS = 3;
 /** Fixed, so that no run fails because its seeds happen to miss a seeded bug. */
 const HUNT_SEED = 1;
@@ -55,6 +56,20 @@ describe('the cluster in simulation', () => {
     console.log(`simulation of shards: ${describeTotals(totals)}`);
     for (const name of ['slots opened', 'slots reopened', 'late commands', 'popped', 'linearizable'])
       expect(totals.counts[name], name).toBeGreaterThan(0);
+  });
+
+  test('a primary and its standby change places', () => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= STANDBY_SEEDS; seed++)
+      addTo(totals, mustHold({ seed, standby: true, forces: seed % 2 === 0 }));
+    console.log(`simulation of a standby: ${describeTotals(totals)}`);
+    for (const name of ['switchovers', 'fences', 'standby reads', 'ids retried across a promotion', 'linearizable'])
+      expect(totals.counts[name], name).toBeGreaterThan(0);
+  });
+
+  test('the same seed gives the same run of a primary and its standby', () => {
+    const options = { seed: freshSeed(), standby: true, chaosMs: 1500 };
+    expect(runSeed(options).traceHash, `seed ${options.seed}`).toBe(runSeed(options).traceHash);
   });
 
   // Whatever is late, lost, doubled or out of order, it is noticed while the leader stays. So nothing is later than an

@@ -7,7 +7,7 @@ import { MAXMEMORY_POLICIES, type ReplicatedSettingName } from '../../src/base/r
 import { judge } from '../../src/cli/chaos/linearizability.ts';
 import { prefixOf, stringModel } from '../../src/cli/chaos/models.ts';
 import { digestText } from '../../src/engine/machine/machine.ts';
-import type { ShardOptions } from '../../src/server/ownership/shard-options.ts';
+import type { ServerOptions } from '../../src/server/host.ts';
 import { ConsensusChecker } from './checkers/consensus-checker.ts';
 import { History } from './checkers/history.ts';
 import type { Operation } from './checkers/history.ts';
@@ -46,14 +46,14 @@ export interface SeededBugs {
   readonly withoutCutChecks?: boolean;
 }
 
-/** Surroundings of a cluster that is one of several shards (shards/shard-simulator.ts). */
-export interface ShardPart {
+/** Surroundings of a cluster that is one of several (clusters/clusters.ts). */
+export interface ClusterPart {
   readonly scheduler: Scheduler;
   /** Error of the wall clocks of all its nodes. */
   readonly wallSkewMs: number;
   trace(text: string): void;
   committed(entry: Uint8Array): void;
-  options(life: Life): ShardOptions;
+  serverOptions(life: Life): Pick<Partial<ServerOptions>, 'clusterId' | 'dial' | 'shard'>;
   started(life: Life): void;
 }
 
@@ -61,7 +61,11 @@ export interface RunOptions {
   readonly seed: number;
   /** If true, two or three shards move slots between them. */
   readonly shards?: boolean;
-  readonly shard?: ShardPart;
+  /** If true, a primary and its standby change places. */
+  readonly standby?: boolean;
+  /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
+  readonly forces?: boolean;
+  readonly part?: ClusterPart;
   /** 3 or 5; chosen by the seed if absent. */
   readonly nodes?: number;
   /** Simulated time with faults; chosen by the seed if absent. */
@@ -149,7 +153,7 @@ export class Simulator {
   readonly seed: number;
   readonly options: Timing;
   readonly scheduler: Scheduler;
-  readonly shard: ShardPart | undefined;
+  readonly part: ClusterPart | undefined;
   readonly network: SimNetwork;
   readonly nodes: SimNode[] = [];
   readonly checker: ConsensusChecker;
@@ -176,9 +180,9 @@ export class Simulator {
   constructor(options: RunOptions) {
     const { seed, bugs } = options;
     this.seed = seed;
-    this.shard = options.shard;
-    this.scheduler = this.shard?.scheduler ?? new Scheduler();
-    this.history.followsLog = this.shard === undefined;
+    this.part = options.part;
+    this.scheduler = this.part?.scheduler ?? new Scheduler();
+    this.history.followsLog = this.part === undefined;
     this.#onTrace = options.onTrace;
     this.#breakMembership = bugs?.membership ?? (() => () => undefined);
     const prng = new Prng(seed, 1);
@@ -209,7 +213,7 @@ export class Simulator {
       () => this.nodes,
       (entry) => {
         this.members.committed(entry);
-        this.shard?.committed(entry);
+        this.part?.committed(entry);
       },
     );
     this.checker.persistChecks = bugs?.withoutPersistChecks !== true;
@@ -231,7 +235,7 @@ export class Simulator {
         this.scheduler,
         rate,
         draws.unit() * 1e6,
-        this.shard?.wallSkewMs ?? (draws.unit() - 0.5) * (draws.chance(0.5) ? 200 : 60_000),
+        this.part?.wallSkewMs ?? (draws.unit() - 0.5) * (draws.chance(0.5) ? 200 : 60_000),
       );
       const profile = { meanMs: 0.1 + draws.unit() * 2, slowChance: draws.chance(0.5) ? 0.02 : 0, slowMs: 200 };
       const node = new SimNode(this, id, time, new SimDisk(profile, bugs?.disk ?? {}), bugs?.node?.(id) ?? {}, joined);
@@ -297,7 +301,7 @@ export class Simulator {
   }
 
   trace(text: string): void {
-    if (this.shard !== undefined) return this.shard.trace(text);
+    if (this.part !== undefined) return this.part.trace(text);
     this.events.add(this.scheduler.nowMs, text);
     this.#onTrace?.(`${this.scheduler.nowMs.toFixed(3).padStart(11)} ${text}`);
   }

@@ -16,7 +16,7 @@ import {
 } from '../../commands/following/state.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { ServerHost } from '../host.ts';
-import { failureOf, firstOf, type Job, LeaderJobs, sleep, Task } from '../links/jobs.ts';
+import { failureOf, firstResult, type Job, LeaderJobs, sleep, Task } from '../links/jobs.ts';
 import { submitStep } from '../links/steps.ts';
 import { addressOf } from '../shards/connection.ts';
 import type { Remote } from './dial.ts';
@@ -243,7 +243,7 @@ export class Follow implements FollowApi {
     const { clusterId, dial } = server.options;
     const asked = followers.map(({ id, addresses, isTls }) => {
       const questions = addresses.map((address) => withNode(dial, address, isTls, (remote) => reportOf(remote, id)));
-      return firstOf(server, questions, ASK_MS_MAX);
+      return firstResult(server, questions, ASK_MS_MAX);
     });
     for (const [i, follower] of followers.entries()) {
       // A follower that cannot be asked fences this cluster itself, once it reaches it.

@@ -96,7 +96,11 @@ function* restingAfterFailure(server: JobHost, job: Job): Job {
 }
 
 /** Starts all jobs at once. The result is that of the first to succeed; undefined if none does within `msMax`. */
-export function firstOf<Result>(server: JobHost, jobs: readonly Job<Result>[], msMax: number): Job<Result | undefined> {
+export function firstResult<Result>(
+  server: JobHost,
+  jobs: readonly Job<Result>[],
+  msMax: number,
+): Job<Result | undefined> {
   return begun((done) => {
     let [left, isOver] = [jobs.length, false];
     const end = (result?: Result): void => {

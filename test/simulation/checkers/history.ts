@@ -101,7 +101,7 @@ export class History implements ApplySink {
   readonly operations: Operation[] = [];
   /** If false, replies are only recorded, so that another checker must find the bug. */
   judges = true;
-  /** False in a shard, whose clients have a checker of their own. */
+  /** False in one of several clusters, whose clients have a checker of their own. */
   followsLog = true;
   #nextId = 1;
   #shown: LogPlace = { index: 0, record: 0 };

@@ -61,7 +61,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'ids of ONCE stay behind',
     WRONG_DATA,
     'engine/machine/once-ids.ts',
-    'if (slot >= 0 && slots.has(slot))',
+    'if (slot >= 0 && slots?.has(slot) === true)',
     'if (false)',
   ),
   bug(

@@ -1,53 +1,35 @@
-// Runs one seed of two or three shards whose slots move all the time. Each shard is a whole simulated cluster with
-// faults of its own; they share only the scheduler. Commands between shards are lost, doubled, and delivered long after
-// their sender has given up.
+// Runs one seed of two or three shards whose slots move all the time. Commands between shards are lost, doubled, and
+// delivered long after their sender has given up.
 //
-// Rules, besides those of consensus and of ledger.ts:
+// Rules, besides those of consensus and of clusters/ledger.ts:
 // - After every commit in any log, no slot is open in two logs, and every slot is owned in one.
 // - Once the faults stop, every move ends, a new one succeeds, and no shard keeps a key of a foreign slot.
 import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { shareOfSlots, SLOTS } from '../../../src/base/slot-ranges.ts';
-import { allCommands } from '../../../src/commands/all.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
 import { keySlot } from '../../../src/commands/slots.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
-import { Machine } from '../../../src/engine/machine/machine.ts';
+import type { Machine } from '../../../src/engine/machine/machine.ts';
 import type { Word } from '../../../src/server/ownership/shard-options.ts';
+import { Clusters, logMachine } from '../clusters/clusters.ts';
+import { Connection } from '../clusters/connection.ts';
+import { Ledger } from '../clusters/ledger.ts';
 import { FAULT_KINDS } from '../faults.ts';
 import type { Life } from '../node.ts';
-import { Scheduler } from '../scheduler.ts';
-import { type RunOptions, type RunResult, type ShardPart, Simulator } from '../simulator.ts';
-import { Trace, Violation } from '../trace.ts';
-import { ShardClient, type World } from './clients.ts';
-import { Connection } from './connection.ts';
-import { Ledger } from './ledger.ts';
+import type { ClusterPart, RunOptions } from '../simulator.ts';
+import { Violation } from '../trace.ts';
+import { ShardClient, type ShardWorld } from './clients.ts';
 
-const HEAL_LIMIT_MS = 60_000;
 /** Largest error of a shard's clocks. Shards whose times differ by much more refuse to move slots. */
 const SKEW_MS_MAX = 500;
 const LATE_MS_MAX = 3000;
 const HANG_CHANCE = 0.1;
-const TABLE = new CommandTable(allCommands);
-const REPORT = {
-  handlerThrew: (command: string, _index: number, error: unknown): never => {
-    throw new Violation('machine', `${command} threw: ${error instanceof Error ? error.stack : String(error)}`);
-  },
-  diverged: (index: number): never => {
-    throw new Violation('checkpoint', `the log of a shard gives another digest at ${index}`);
-  },
-};
 
-export class ShardSimulator implements World {
-  readonly scheduler = new Scheduler();
-  readonly shards = new Map<string, Simulator>();
+export class ShardSimulator extends Clusters implements ShardWorld {
   readonly tags: readonly string[];
   readonly ledger = new Ledger();
-  isCalm = false;
-  readonly #options: RunOptions;
   readonly #prng: Prng;
-  readonly #events = new Trace();
   /** Machines that follow the committed logs. */
   readonly #logs = new Map<string, Machine>();
   /** Chance of each fault for a command between shards. */
@@ -59,7 +41,7 @@ export class ShardSimulator implements World {
   readonly #counts = { 'slots closed': 0, 'slots opened': 0, 'slots reopened': 0, 'late commands': 0 };
 
   constructor(options: RunOptions) {
-    this.#options = options;
+    super(options);
     const prng = (this.#prng = new Prng(options.seed, 40));
     this.tags = ['{a}', '{b}', '{c}', '{d}'].slice(0, 2 + prng.below(3));
     this.#troubleChance = prng.pick([0, 0.01, 0.05]);
@@ -70,49 +52,27 @@ export class ShardSimulator implements World {
         faults: FAULT_KINDS.filter((kind) => prng.chance(kind === 'crash' ? 0.8 : 0.4) && kind !== 'wall-jump'),
         faultGapMs: 300 + prng.unit() * 1500,
       };
-      const isAlone = (options.nodes ?? drawn.nodes) === 1;
-      const shard = new Simulator({
-        ...drawn,
-        ...options,
-        ...(isAlone
-          ? { faults: ['crash', 'shutdown', 'pause', 'stall-engine'], membership: false, logOnly: false }
-          : {}),
-        seed: options.seed * 4 + place,
-        settings: { replicas: 0, replicated: [] },
-        fatalRecords: false,
-        consumer: false,
-        workload: { clients: 0 },
-        shard: this.#part(name, names, SlotSet.of([shareOfSlots(place, names.length)])),
-      });
-      this.shards.set(name, shard);
-      this.#logs.set(name, new Machine(TABLE, REPORT, () => 0));
+      this.add(name, drawn, this.#part(name, names, SlotSet.of([shareOfSlots(place, names.length)])));
+      this.#logs.set(name, logMachine());
     }
   }
 
-  trace(text: string): void {
-    this.#events.add(this.scheduler.nowMs, text);
-    this.#options.onTrace?.(`${this.scheduler.nowMs.toFixed(3).padStart(11)} ${text}`);
-  }
-
-  #part(name: string, names: readonly string[], firstSlots: SlotSet): ShardPart {
+  #part(name: string, names: readonly string[], firstSlots: SlotSet): Omit<ClusterPart, 'scheduler' | 'trace'> {
     const prng = this.#prng;
     // Small steps make a move of a few keys as long as a real one.
     const stepSize = { bytes: prng.pick([64, 4096]), keys: prng.pick([2, 8, 100]), looks: prng.pick([8, 1000]) };
     const searchesExpired = prng.chance(0.3);
     return {
-      scheduler: this.scheduler,
       wallSkewMs: (prng.unit() * 2 - 1) * SKEW_MS_MAX,
-      trace: (text) => {
-        if (text.includes('internal error')) throw new Violation('machine', text);
-        this.trace(`${name} ${text}`);
-      },
       committed: (entry) => this.#committed(name, entry),
-      options: (life) => ({
-        name,
-        firstSlots,
-        link: {
-          names: () => names.filter((other) => other !== name),
-          ask: (to, words, done) => this.#carry(life, to, words, done),
+      serverOptions: (life) => ({
+        shard: {
+          name,
+          firstSlots,
+          link: {
+            names: () => names.filter((other) => other !== name),
+            ask: (to, words, done) => this.#carry(life, to, words, done),
+          },
         },
       }),
       started: ({ machine: { ownership }, node, server }) => {
@@ -138,7 +98,7 @@ export class ShardSimulator implements World {
       life.node.sim.trace(`n${life.node.id} ${step} ← ${reply.slice(0, 80)}`);
     };
     const deliver = (then: (reply: string) => void): void => {
-      const connection = Connection.to(this.shards.get(to)!, prng, 0.7, true);
+      const connection = Connection.to(this.clusters.get(to)!, prng, 0.7, true);
       if (connection === undefined) return then('-IOERR no node runs');
       connection.ask([words], (replies) => {
         connection.close();
@@ -188,37 +148,16 @@ export class ShardSimulator implements World {
       throw new Violation('one owner', `no shard has ${SlotSet.ALL.without(had).text}`);
   }
 
-  run(): RunResult {
-    let failure: Error | undefined;
-    try {
-      this.#run();
-    } catch (thrown) {
-      failure = thrown instanceof Error ? thrown : new Error(String(thrown));
-      this.trace(`--- FAILED: ${failure.message}`);
-    }
-    const shards = [...this.shards.values()];
-    const sum = (count: (shard: Simulator) => number): number => shards.reduce((all, shard) => all + count(shard), 0);
-    return {
-      seed: this.#options.seed,
-      nodes: sum(({ nodes }) => nodes.length),
-      steps: this.scheduler.steps,
-      simulatedMs: this.scheduler.nowMs,
-      entries: sum(({ checker }) => checker.committed.length),
-      traceHash: this.#events.hash,
-      counts: {
-        ...this.#counts,
-        ...this.ledger.counts,
-        leaders: sum(({ checker }) => checker.leadersElected),
-        'snapshots loaded': sum(({ snapshots }) => snapshots.counts.starts + snapshots.counts.installs),
-      },
-      faults: sum(({ faults }) => faults.struck),
-      failure,
-      tail: this.#events.tail(),
-    };
+  protected get counts(): Readonly<Record<string, number>> {
+    return { ...this.#counts, ...this.ledger.counts };
   }
 
-  #run(): void {
-    const { seed, chaosMs, workload } = this.#options;
+  protected get stateText(): string {
+    return JSON.stringify(Array.from(this.#logs.values(), ({ ownership }) => ownership.record));
+  }
+
+  protected play(): void {
+    const { seed, chaosMs, workload } = this.options;
     const prng = new Prng(seed, 41);
     const [lastsMs, thinkMs, gapMs, count] = [
       2000 + prng.unit() * 3000,
@@ -231,20 +170,19 @@ export class ShardSimulator implements World {
       (_, i) => new ShardClient(this, `c${i}`, new Prng(seed, 100 + i)),
     );
     const operator = clients[0]!;
-    for (const shard of this.shards.values()) shard.begin();
+    for (const shard of this.clusters.values()) shard.begin();
     for (const client of clients) client.start(client === operator ? client.operate(gapMs) : client.work(thinkMs));
     while (this.scheduler.step(chaosMs ?? lastsMs));
 
-    this.isCalm = true;
-    for (const shard of this.shards.values()) shard.heal();
-    this.#await('the clients have their answers', () => clients.every(({ isBusy }) => !isBusy));
-    this.#await('every move has ended', () => this.#isQuiet(false));
+    this.heal();
+    this.await('the clients have their answers', () => clients.every(({ isBusy }) => !isBusy));
+    this.await('every move has ended', () => this.#isQuiet(false));
     operator.start(operator.moveOnce(this.tags[0]!));
-    this.#await('one more move succeeds', () => !operator.isBusy);
+    this.await('one more move succeeds', () => !operator.isBusy);
     operator.start(operator.readAll());
-    this.#await('every key is read', () => !operator.isBusy);
+    this.await('every key is read', () => !operator.isBusy);
     this.ledger.check();
-    this.#await('the keys of foreign slots are deleted', () => this.#isQuiet(true));
+    this.await('the keys of foreign slots are deleted', () => this.#isQuiet(true));
     for (const machine of this.#logs.values()) checkNoForeignKeys(machine);
   }
 
@@ -254,18 +192,6 @@ export class ShardSimulator implements World {
       ({ ownership: { isSharded, move, giving, hasForeignKeys } }) =>
         isSharded && move === undefined && giving === undefined && !(isTidy && hasForeignKeys),
     );
-  }
-
-  #await(what: string, condition: () => boolean): void {
-    const deadlineMs = this.scheduler.nowMs + HEAL_LIMIT_MS;
-    while (!condition()) {
-      if (this.scheduler.nowMs >= deadlineMs) {
-        const states = JSON.stringify(Array.from(this.#logs.values(), ({ ownership }) => ownership.record));
-        throw new Violation('liveness', `after ${HEAL_LIMIT_MS} ms without faults: ${what}; ${states}`);
-      }
-      const untilMs = this.scheduler.nowMs + 20;
-      while (this.scheduler.step(untilMs));
-    }
   }
 }
 

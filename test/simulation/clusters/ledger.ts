@@ -1,4 +1,4 @@
-// Checks what the clients of several shards were told, from their view alone. Each hash tag has:
+// Checks what the clients of several clusters were told, from their view alone. Each hash tag has:
 //   {tag}r          a register: its operations must be linearizable
 //   {tag}x, {tag}y  two counters that only change together: by EXEC, WATCH, a script, or ONCE. Linearizable, and equal
 //   {tag}q          a queue: an acknowledged element is popped once or is still there; a refused one never shows
@@ -84,13 +84,13 @@ export class Ledger {
     written.goneMs = Math.min(written.goneMs, nowMs);
   }
 
-  /** Must be called after every key was read at the end. */
-  check(): void {
+  /** Without `isAllRead`, elements that no client has seen may still be in their queues. */
+  check(isAllRead = true): void {
     for (const [key, { pushed, seen, unknownPops }] of this.#queues) {
       const wrong = [...seen].find((element) => pushed.get(element) === 'refused');
       if (wrong !== undefined) throw new Violation('once', `${wrong} was refused, and was in ${key}`);
       const missing = [...pushed].flatMap(([element, fate]) => (fate === 'done' && !seen.has(element) ? element : []));
-      if (missing.length > unknownPops)
+      if (isAllRead && missing.length > unknownPops)
         throw new Violation('once', `${key} has lost ${missing.join()}, with ${unknownPops} unanswered pops`);
     }
     for (const [key, calls] of this.#calls) {

@@ -1,0 +1,266 @@
+// Simulated client of several clusters. It sends one operation at a time, often to a node that does not lead, and tells
+// the ledger what it was answered. ledger.ts describes the keys.
+import type { Prng } from '../../../src/base/prng.ts';
+import type { Word } from '../../../src/server/ownership/shard-options.ts';
+import type { Plain } from '../checkers/model.ts';
+import type { Scheduler } from '../scheduler.ts';
+import type { Simulator } from '../simulator.ts';
+import { Violation } from '../trace.ts';
+import { Connection } from './connection.ts';
+import type { Fate, Ledger } from './ledger.ts';
+
+export interface World {
+  readonly scheduler: Scheduler;
+  readonly clusters: ReadonlyMap<string, Simulator>;
+  /** True once clients are to begin nothing new. */
+  readonly isCalm: boolean;
+  trace(text: string): void;
+}
+
+/** Steps of a client. Each waits, and goes on with the replies that have come, if any. */
+export type Steps<Result = void> = Generator<
+  (resume: (replies?: readonly Plain[]) => void) => void,
+  Result,
+  readonly Plain[] | undefined
+>;
+
+export type Commands = ReadonlyArray<readonly Word[]>;
+
+export interface Outcome {
+  readonly fate: Fate;
+  /** Reply to the last command. */
+  readonly reply: Plain;
+  /** First error among the replies. */
+  readonly error?: string;
+}
+
+/** Errors that say that nothing was applied. */
+const REFUSAL =
+  /^-(?:MOVED|CLUSTERDOWN|LOADING|MISCONF|EXECABORT|UNBLOCKED|BUSY|TRYAGAIN|READONLY) |machine version|not have the slots|not a shard/;
+const ADD_SCRIPT = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', ARGV[1])}";
+export const RETRY_MS = 20;
+
+export abstract class Client<W extends World> {
+  protected readonly world: W;
+  readonly #name: string;
+  protected readonly prng: Prng;
+  readonly #leaderShare: number;
+  readonly #connections = new Map<string, Connection | undefined>();
+  #values = 0;
+  isBusy = false;
+
+  constructor(world: W, name: string, prng: Prng) {
+    this.world = world;
+    this.#name = name;
+    this.prng = prng;
+    this.#leaderShare = prng.pick([0, 0.5, 1]);
+  }
+
+  /** Hash tags to use now. */
+  protected abstract get tags(): readonly string[];
+  protected abstract ledgerOf(tag: string): Ledger;
+  /** Returns the name of the cluster to ask for the tag. */
+  protected abstract clusterOf(tag: string): string;
+  /** Learns from an error reply. */
+  protected abstract refused(tag: string, error: string): void;
+
+  protected isRefusal(error: string): boolean {
+    return REFUSAL.test(error);
+  }
+
+  start(steps: Steps): void {
+    this.isBusy = true;
+    const resume = (replies?: readonly Plain[]): void => {
+      const step = steps.next(replies);
+      if (step.done === true) this.isBusy = false;
+      else step.value(resume);
+    };
+    resume();
+  }
+
+  protected get nowMs(): number {
+    return this.world.scheduler.nowMs;
+  }
+
+  protected *sleep(delayMs: number): Steps {
+    yield (resume) => void this.world.scheduler.after(delayMs, resume);
+  }
+
+  /** Sends commands to the tag's cluster. With `goesOn` they need the connection of the commands before them. */
+  protected *ask(tag: string, commands: Commands, goesOn = false): Steps<Outcome> {
+    const outcome = yield* this.askCluster(this.clusterOf(tag), commands, goesOn);
+    if (outcome.error !== undefined) this.refused(tag, outcome.error);
+    return outcome;
+  }
+
+  protected *askCluster(name: string, commands: Commands, goesOn = false): Steps<Outcome> {
+    let connection = this.#connections.get(name);
+    if (!goesOn && (connection?.isOpen !== true || this.prng.chance(0.03))) {
+      connection?.close();
+      connection = Connection.to(this.world.clusters.get(name)!, this.prng, this.#leaderShare);
+      this.#connections.set(name, connection);
+    }
+    if (connection?.isOpen !== true) return { fate: 'refused', reply: null };
+    const replies = yield (resume) => connection.ask(commands, resume);
+    this.world.trace(
+      `${this.#name} → ${name} ${commands
+        .map((words) => words.map((word) => String(word).slice(0, 160)).join(' '))
+        .join('; ')
+        .slice(0, 160)} ← ${JSON.stringify(replies)?.slice(0, 120)}`,
+    );
+    if (replies === undefined) return { fate: 'unknown', reply: null };
+    const reply = replies.at(-1)!;
+    const error = replies.find((one): one is string => typeof one === 'string' && one.startsWith('-'));
+    if (error === undefined) return { fate: 'done', reply };
+    // A connection that has seen an error may be inside a transaction.
+    connection.close();
+    if (error.startsWith('-UNCERTAIN ')) return { fate: 'unknown', reply, error };
+    if (!this.isRefusal(error)) throw new Violation('reply', `${commands.join('; ')} was answered ${error}`);
+    // A refused WATCH or MULTI does not stop the commands behind it.
+    return { fate: typeof reply === 'string' && this.isRefusal(reply) ? 'refused' : 'unknown', reply, error };
+  }
+
+  /** Asks until the commands are answered. */
+  protected *insist(tag: string, commands: Commands): Steps<Plain> {
+    for (;;) {
+      const { fate, reply } = yield* this.ask(tag, commands);
+      if (fate === 'done') return reply;
+      yield* this.sleep(RETRY_MS);
+    }
+  }
+
+  /** `more`: operations of the subclass. */
+  *work(thinkMs: number, more: ReadonlyArray<(tag: string) => Steps> = []): Steps {
+    const operations = [this.#useRegister, this.#useCounters, this.#useQueue, this.#useKeys, ...more];
+    while (!this.world.isCalm) {
+      yield* this.prng.pick(operations).call(this, this.prng.pick([...this.tags]));
+      yield* this.sleep(this.prng.unit() * 2 * thinkMs);
+    }
+    this.hangUp();
+  }
+
+  protected hangUp(): void {
+    for (const connection of this.#connections.values()) connection?.close();
+  }
+
+  protected value(): string {
+    return `${this.#name}-${++this.#values}`;
+  }
+
+  *#useRegister(tag: string): Steps {
+    const verb = this.prng.pick(['GET', 'GET', 'GET', 'SET', 'APPEND', 'DEL']);
+    const words = [verb, `${tag}r`, ...(verb === 'SET' || verb === 'APPEND' ? [this.value()] : [])];
+    const calledMs = this.nowMs;
+    const { fate, reply } = yield* this.ask(tag, [words]);
+    this.ledgerOf(tag).call(words, fate, reply, calledMs, this.nowMs);
+  }
+
+  *#useCounters(tag: string): Steps {
+    const ledger = this.ledgerOf(tag);
+    const [x, y] = [`${tag}x`, `${tag}y`];
+    const script = ['EVAL', ADD_SCRIPT, 1, x, y];
+    const calledMs = this.nowMs;
+    const note = (words: readonly string[], { fate, reply }: Outcome): void =>
+      ledger.call(words, fate, fate === 'done' ? ledger.pair(tag, reply) : null, calledMs, this.nowMs);
+    const [read, add] = [
+      ['GET', x],
+      ['INCRBY', x, '1'],
+    ];
+    switch (this.prng.below(6)) {
+      case 0:
+        return note(read, yield* this.ask(tag, [['MGET', x, y]]));
+      case 1:
+        return note(read, yield* this.ask(tag, [['MULTI'], ['GET', x], ['GET', y], ['EXEC']]));
+      case 2:
+        return note(add, yield* this.ask(tag, [['MULTI'], ['INCR', x], ['INCR', y], ['EXEC']]));
+      case 3:
+        return note(add, yield* this.ask(tag, [script]));
+      case 4:
+        return yield* this.addOnce(tag, script, (outcome) => note(add, outcome));
+      default:
+        return note(add, yield* this.#addWatching(tag, x, y));
+    }
+  }
+
+  /** Returns an id for HOLDFAST ONCE, from a clock that is `aheadMs` fast. */
+  protected newId(aheadMs = 0): string {
+    return `${this.world.clusters.values().next().value!.nodes[0]!.time.wallMs() + aheadMs}-${this.value()}`;
+  }
+
+  /** Sends a write with an id until it is answered, and tells `note`. */
+  protected *addOnce(tag: string, write: readonly Word[], note: (outcome: Outcome) => void): Steps {
+    const id = this.newId();
+    const once = [['HOLDFAST', 'ONCE', id, ...write]];
+    const reply = yield* this.insist(tag, once);
+    note({ fate: 'done', reply });
+    // The reply counts as lost now and then, perhaps across a move.
+    if (!this.prng.chance(0.3)) return;
+    yield* this.sleep(this.prng.unit() * 200);
+    const again = yield* this.insist(tag, once);
+    if (String(again) !== String(reply))
+      throw new Violation('once', `${id} gave ${String(reply)}, then ${String(again)}`);
+  }
+
+  /** Sets both counters to one more than it has read. A change that WATCH misses shows as two equal increments. */
+  *#addWatching(tag: string, x: string, y: string): Steps<Outcome> {
+    const seen = yield* this.ask(tag, [
+      ['WATCH', x],
+      ['GET', x],
+    ]);
+    if (seen.fate !== 'done') return { fate: 'refused', reply: null };
+    yield* this.sleep(this.prng.unit() * (this.prng.chance(0.2) ? 300 : 5));
+    const next = Number(seen.reply) + 1;
+    const { fate, reply } = yield* this.ask(tag, [['MULTI'], ['MSET', x, next, y, next], ['EXEC']], true);
+    return { fate: fate === 'done' && reply === null ? 'refused' : fate, reply: [next, next] };
+  }
+
+  *#useQueue(tag: string): Steps {
+    const ledger = this.ledgerOf(tag);
+    const key = `${tag}q`;
+    if (this.prng.chance(0.5)) {
+      const element = this.value();
+      return ledger.pushed(key, element, (yield* this.ask(tag, [['RPUSH', key, element]])).fate);
+    }
+    const { fate, reply } = yield* this.ask(tag, [['BLPOP', key, '0.1']]);
+    if (fate === 'unknown') ledger.popLost(key);
+    if (fate === 'done' && Array.isArray(reply)) ledger.found(key, String(reply[1]));
+  }
+
+  *#useKeys(tag: string): Steps {
+    const ledger = this.ledgerOf(tag);
+    const recent = [...ledger.written.keys()].filter((key) => key.startsWith(tag)).slice(-6);
+    if (recent.length > 0 && this.prng.chance(0.6)) return yield* this.#look(tag, recent, false);
+    const key = `${tag}k${this.value()}`;
+    const expires = this.prng.chance(0.5);
+    const deadline = expires ? ['PX', 1 + this.prng.below(300)] : [];
+    const { fate } = yield* this.ask(tag, [['SET', key, 1, ...deadline]]);
+    ledger.written.set(key, { fate, expires, goneMs: Infinity });
+  }
+
+  *#look(tag: string, keys: readonly string[], insists: boolean): Steps {
+    const calledMs = this.nowMs;
+    const commands = [['MGET', ...keys]];
+    const { fate, reply } = insists
+      ? { fate: 'done', reply: yield* this.insist(tag, commands) }
+      : yield* this.ask(tag, commands);
+    if (fate !== 'done') return;
+    for (const [i, key] of keys.entries())
+      this.ledgerOf(tag).looked(key, (reply as Plain[])[i] !== null, calledMs, this.nowMs);
+  }
+
+  /** Reads every key. */
+  *readAll(): Steps {
+    for (const tag of this.tags) {
+      const ledger = this.ledgerOf(tag);
+      const calledMs = this.nowMs;
+      const register = yield* this.insist(tag, [['GET', `${tag}r`]]);
+      ledger.call(['GET', `${tag}r`], 'done', register, calledMs, this.nowMs);
+      const counters = yield* this.insist(tag, [['MGET', `${tag}x`, `${tag}y`]]);
+      ledger.call(['GET', `${tag}x`], 'done', ledger.pair(tag, counters), calledMs, this.nowMs);
+      for (const element of (yield* this.insist(tag, [['LRANGE', `${tag}q`, 0, -1]])) as string[])
+        ledger.found(`${tag}q`, element);
+      const keys = [...ledger.written.keys()].filter((key) => key.startsWith(tag));
+      if (keys.length > 0) yield* this.#look(tag, keys, true);
+    }
+  }
+}

@@ -1,0 +1,117 @@
+// Common part of the simulations of several clusters: shards, and a primary with its standby. Each is a whole simulated
+// cluster with faults of its own. They share only the scheduler and the trace.
+import { allCommands } from '../../../src/commands/all.ts';
+import { CommandTable } from '../../../src/commands/table.ts';
+import { Machine } from '../../../src/engine/machine/machine.ts';
+import { Scheduler } from '../scheduler.ts';
+import { type ClusterPart, type RunOptions, type RunResult, Simulator } from '../simulator.ts';
+import { Trace, Violation } from '../trace.ts';
+
+const HEAL_LIMIT_MS = 60_000;
+const TABLE = new CommandTable(allCommands);
+const REPORT = {
+  handlerThrew: (command: string, _index: number, error: unknown): never => {
+    throw new Violation('machine', `${command} threw: ${error instanceof Error ? error.stack : String(error)}`);
+  },
+  diverged: (index: number): never => {
+    throw new Violation('checkpoint', `the log of a cluster gives another digest at ${index}`);
+  },
+};
+
+/** Returns a machine for the checkers, which is to apply a cluster's committed log. */
+export const logMachine = (): Machine => new Machine(TABLE, REPORT, () => 0);
+
+export abstract class Clusters {
+  readonly scheduler = new Scheduler();
+  readonly clusters = new Map<string, Simulator>();
+  /** True once faults have ended, and clients are to begin nothing new. */
+  isCalm = false;
+  protected readonly options: RunOptions;
+  readonly #events = new Trace();
+
+  constructor(options: RunOptions) {
+    this.options = options;
+  }
+
+  /** Runs faults, heals them, and checks the end. Throws at a violation. */
+  protected abstract play(): void;
+  protected abstract get counts(): Readonly<Record<string, number>>;
+  /** State for the message of a run that makes no progress. */
+  protected abstract get stateText(): string;
+
+  /** Adds a cluster without clients of its own. The run's options override those that were `drawn`. */
+  protected add(
+    name: string,
+    drawn: Omit<RunOptions, 'seed'>,
+    part: Omit<ClusterPart, 'scheduler' | 'trace'>,
+  ): Simulator {
+    const { options, scheduler } = this;
+    const isAlone = (options.nodes ?? drawn.nodes) === 1;
+    const trace = (text: string): void => {
+      if (text.includes('internal error')) throw new Violation('machine', text);
+      this.trace(`${name} ${text}`);
+    };
+    const cluster = new Simulator({
+      ...drawn,
+      ...options,
+      ...(isAlone ? { faults: ['crash', 'shutdown', 'pause', 'stall-engine'], membership: false, logOnly: false } : {}),
+      seed: options.seed * 4 + this.clusters.size,
+      settings: { replicas: 0, replicated: [] },
+      fatalRecords: false,
+      consumer: false,
+      workload: { clients: 0 },
+      part: { ...part, scheduler, trace },
+    });
+    this.clusters.set(name, cluster);
+    return cluster;
+  }
+
+  trace(text: string): void {
+    this.#events.add(this.scheduler.nowMs, text);
+    this.options.onTrace?.(`${this.scheduler.nowMs.toFixed(3).padStart(11)} ${text}`);
+  }
+
+  run(): RunResult {
+    let failure: Error | undefined;
+    try {
+      this.play();
+    } catch (thrown) {
+      failure = thrown instanceof Error ? thrown : new Error(String(thrown));
+      this.trace(`--- FAILED: ${failure.message}`);
+    }
+    const clusters = [...this.clusters.values()];
+    const sum = (count: (one: Simulator) => number): number => clusters.reduce((all, one) => all + count(one), 0);
+    return {
+      seed: this.options.seed,
+      nodes: sum(({ nodes }) => nodes.length),
+      steps: this.scheduler.steps,
+      simulatedMs: this.scheduler.nowMs,
+      entries: sum(({ checker }) => checker.committed.length),
+      traceHash: this.#events.hash,
+      counts: {
+        ...this.counts,
+        leaders: sum(({ checker }) => checker.leadersElected),
+        'snapshots loaded': sum(({ snapshots }) => snapshots.counts.starts + snapshots.counts.installs),
+      },
+      faults: sum(({ faults }) => faults.struck) + (this.counts['link faults'] ?? 0),
+      failure,
+      tail: this.#events.tail(),
+    };
+  }
+
+  protected heal(): void {
+    this.isCalm = true;
+    for (const cluster of this.clusters.values()) cluster.heal();
+  }
+
+  /** Runs until `condition` holds. Taking too long violates `rule`. */
+  protected await(what: string, condition: () => boolean, rule = 'liveness'): void {
+    const deadlineMs = this.scheduler.nowMs + HEAL_LIMIT_MS;
+    while (!condition()) {
+      if (this.scheduler.nowMs >= deadlineMs)
+        throw new Violation(rule, `after ${HEAL_LIMIT_MS} ms without faults: ${what}; ${this.stateText}`);
+      const untilMs = this.scheduler.nowMs + 20;
+      while (this.scheduler.step(untilMs));
+    }
+  }
+}

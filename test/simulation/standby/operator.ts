@@ -1,0 +1,87 @@
+// Operator of two regions: has one follow the other, orders switchovers and forced promotions, and makes a fenced region
+// follow again. It sees the committed logs, but its orders take the way of any client's, so they may be lost or late.
+import type { Word } from '../../../src/server/ownership/shard-options.ts';
+import type { Steps } from '../clusters/client.ts';
+import { StandbyClient } from './clients.ts';
+import type { RegionLog } from './region-log.ts';
+
+const LOOK_MS = 30;
+/** Errors of HOLDFAST FOLLOW and PROMOTE when the link is down, or the roles have changed meanwhile. */
+const UNTIMELY = /is lost: |answered HOLDFAST FOLLOWING|is no primary|only with FORCE|only a part of its copy|has keys/;
+
+export interface Habits {
+  /** Mean time between promotions. */
+  readonly gapMs: number;
+  /** Share of promotions by force. */
+  readonly forceShare: number;
+  /** Called before a standby is promoted by force, to cause the outage that would be the reason. */
+  beforeForce(primary: RegionLog): void;
+}
+
+export class Operator extends StandbyClient {
+  protected override isRefusal(error: string): boolean {
+    return super.isRefusal(error) || UNTIMELY.test(error);
+  }
+
+  #otherThan(region: RegionLog): RegionLog {
+    return this.world.logs.find((each) => each !== region)!;
+  }
+
+  *#order(region: RegionLog, words: readonly Word[]): Steps {
+    yield* this.askCluster(region.name, [['HOLDFAST', ...words]]);
+  }
+
+  /** Names one member of the other region, whose others are then learned, or all. */
+  *#follow(region: RegionLog, mayDelete: boolean): Steps {
+    const { logOnly, members } = this.world.clusters.get(this.#otherThan(region).name)!;
+    const addresses = members.configuration.members
+      .filter(({ id }) => logOnly.hasData(id))
+      .map(({ host, clientPort }) => `${host}:${clientPort}`);
+    const named = this.prng.chance(0.5) ? addresses.join() : this.prng.pick(addresses);
+    yield* this.#order(region, ['FOLLOW', named, ...(mayDelete ? ['FLUSH'] : [])]);
+  }
+
+  /** Has the second region follow the first. */
+  *#connect(): Steps {
+    const standby = this.world.logs[1]!;
+    while (standby.role === 'primary' && standby.state.epoch === 0) {
+      yield* this.#follow(standby, false);
+      yield* this.sleep(LOOK_MS);
+    }
+  }
+
+  *operate(habits: Habits): Steps {
+    const { logs } = this.world;
+    yield* this.#connect();
+    while (!this.world.isCalm) {
+      // A region that has yielded is in that role only briefly.
+      const untilMs = this.nowMs + this.prng.unit() * 2 * habits.gapMs;
+      while (this.nowMs < untilMs && !(logs.some(({ role }) => role === 'yielded') && this.prng.chance(0.2)))
+        yield* this.sleep(LOOK_MS);
+      const others = logs.filter(({ role }) => role !== 'primary');
+      if (others.length > 0 && !this.world.isCalm) yield* this.#actOn(this.prng.pick(others), habits);
+    }
+  }
+
+  *#actOn(region: RegionLog, habits: Habits): Steps {
+    const { role } = region.state;
+    // A standby without any copy would be promoted without a fence, and the regions would part for good.
+    const hasCopy = role.kind !== 'follower' || role.position !== undefined || role.isPartial;
+    if (role.kind === 'fenced' && this.prng.chance(0.9)) yield* this.#follow(region, true);
+    else if (hasCopy && this.prng.chance(habits.forceShare)) {
+      if (role.kind === 'follower') habits.beforeForce(this.#otherThan(region));
+      yield* this.sleep(this.prng.unit() * 100);
+      yield* this.#order(region, ['PROMOTE', 'FORCE']);
+    } else if (role.kind !== 'fenced' && this.prng.chance(0.1)) yield* this.#follow(region, false);
+    else yield* this.#order(region, ['PROMOTE', 'TIMEOUT', this.prng.pick([30, 300, 30_000, 30_000])]);
+  }
+
+  /** Makes a fenced region follow, and then has the standby take over. */
+  *switchOver(standby: RegionLog): Steps {
+    while (standby.role !== 'primary') {
+      if (standby.role === 'fenced') yield* this.#follow(standby, true);
+      else yield* this.#order(standby, ['PROMOTE']);
+      yield* this.sleep(5 * LOOK_MS);
+    }
+  }
+}

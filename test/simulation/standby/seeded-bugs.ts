@@ -1,0 +1,98 @@
+// Seeded bugs in following, switchovers and fencing.
+import type { SeededBug } from '../seeded-bugs.ts';
+
+const FOLLOWING = 'commands/following/following.ts';
+const LINK = 'server/follow/link.ts';
+
+/** Rules that a write to a region which is no primary violates. */
+const WRONG_WRITE = ['frozen', 'standby state'];
+
+const bug = (name: string, rules: readonly string[], file: string, from: string, to: string): SeededBug => ({
+  name: `standby: ${name}`,
+  edits: [{ file: `src/${file}`, from, to }],
+  options: { standby: true },
+  rules,
+});
+const forced = (seeded: SeededBug): SeededBug => ({ ...seeded, options: { ...seeded.options, forces: true } });
+const quick = (seeded: SeededBug): SeededBug => ({ ...seeded, isQuick: true });
+
+export const STANDBY_BUGS: readonly SeededBug[] = [
+  quick(
+    bug(
+      'a standby takes over without asking its primary to yield',
+      ['one primary'],
+      LINK,
+      'yield* this.#askToYield();',
+      "yield* this.#succeed({ to: ownCluster(this.#server, '', false), place: position, askedMs: 0 });",
+    ),
+  ),
+  bug(
+    'a primary that has yielded goes on taking writes',
+    WRONG_WRITE,
+    FOLLOWING,
+    "if (role.kind === 'primary') return undefined;\n  const why",
+    "if (role.kind === 'primary' || role.kind === 'yielded') return undefined;\n  const why",
+  ),
+  bug(
+    'only the gate judges writes',
+    WRONG_WRITE,
+    'engine/machine/follower-records.ts',
+    'return passes ? undefined : following.refusalOf(spec);',
+    'return undefined;',
+  ),
+  bug('a step counts in any state', ['standby state'], FOLLOWING, 'steps !== this.state.steps || ', ''),
+  bug(
+    'a backlog that has moved on gives what it has',
+    ['standby state'],
+    'server/follow/backlog.ts',
+    'const first = countUpTo(blocks.length, (n) => blocks[n]!.from, from) - 1;',
+    'const first = Math.max(0, countUpTo(blocks.length, (n) => blocks[n]!.from, from) - 1);',
+  ),
+  bug('a part of a copy is served', ['standby read'], FOLLOWING, 'this.isCopying && readsKeys(command)', 'false'),
+  bug(
+    'an old primary forgets where it has yielded',
+    ['needless copy', 'liveness'],
+    LINK,
+    'isSamePlace(takeover.from, position)',
+    'false',
+  ),
+  bug("a standby's time is not raised", ['expiry'], LINK, 'this.#server.engine.logClock.observe(head.asOfMs);', ''),
+  forced(bug('a part of a copy is promoted', ['survivor'], FOLLOWING, 'role.isPartial && !mayBeIncomplete', 'false')),
+  forced(
+    bug(
+      'a replaced primary is told only once',
+      ['fence'],
+      'server/follow/follow.ts',
+      'yield* withAnyNode(server.options.dial, addresses, isTls,',
+      "yield* this.#log(['LINK', 'FORGET', id]);\n    yield* withAnyNode(server.options.dial, addresses, isTls,",
+    ),
+  ),
+  forced(
+    bug('a late fence stops a later primary', ['fence'], FOLLOWING, 'if (epoch <= own) return', 'if (false) return'),
+  ),
+  forced(
+    bug(
+      'a switchover is taken back with the epoch of the successor',
+      ['fence'],
+      FOLLOWING,
+      "(role.kind === 'yielded' ? 2 : 1)",
+      '1',
+    ),
+  ),
+  quick(
+    bug(
+      'ids of ONCE do not travel with their writes',
+      ['once'],
+      'server/follow/id-pages.ts',
+      'return added && addFrame(added);',
+      'return undefined;',
+    ),
+  ),
+  bug(
+    'ids of ONCE are missing from a copy',
+    ['once'],
+    'server/follow/id-pages.ts',
+    'return [...first, ...spans.map(addFrame)];',
+    'return first;',
+  ),
+];
