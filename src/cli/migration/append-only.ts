@@ -4,16 +4,28 @@
 //
 // Line of the manifest: file NAME seq NUMBER type b|i|h, and more pairs in later versions. Files of type h are no
 // longer used.
+//
+// What must hold: a part of an append-only file is never taken for the whole.
 import fs from 'node:fs';
 import path from 'node:path';
 import { OperationalError } from '../../base/errors.ts';
 import { Args } from '../../resp/args.ts';
 import { InlineStatus, rewriteInline } from '../../resp/inline.ts';
+import { bytesOf, fileText, LINE_END } from '../../server/config/config-text.ts';
 
 export interface FileParts {
   /** In reading order. */
   readonly files: readonly string[];
   readonly hasCommands: boolean;
+  /** Data that the files may lack, for the report. */
+  readonly remark?: string;
+}
+
+interface ManifestLine {
+  readonly name: string;
+  /** NaN if the line has none. */
+  readonly sequence: number;
+  readonly type: string;
 }
 
 const MANIFEST = '.manifest';
@@ -21,6 +33,11 @@ const MANIFEST = '.manifest';
 const HEAD_BYTES = 1024;
 /** AUX field, with the value 1, of an RDB file that is followed by commands. */
 const IS_BASE = /aof-(?:base|preamble)\xc0\x01/;
+
+/** Name that Redis gives a part: the append-only file's own name, a sequence number, and the kind. */
+const PART = /\.(\d+)\.(?:(base)\.(?:rdb|aof)|incr\.aof)$/;
+
+export const isDump = (head: string): boolean => /^(REDIS|VALKEY)/.test(head);
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', text);
 
@@ -30,9 +47,36 @@ export function partsOf(name: string): FileParts {
   if (name.endsWith(MANIFEST)) return { files: filesOf(name), hasCommands: true };
   if (/\.\d+\.incr\.aof$/.test(name))
     throw wrong(`${name} is only an incremental part of an append-only file: name its folder, which also has the base`);
+  const isInFolder = checkAlone(fs.realpathSync(name));
   const head = headOf(name);
-  return { files: [name], hasCommands: /^[*#]/.test(head) || IS_BASE.test(head) };
+  const parts = { files: [name], hasCommands: /^[*#]/.test(head) || IS_BASE.test(head) };
+  return !isInFolder && PART.test(name)
+    ? { ...parts, remark: 'all changes after this base, if there were any: they are in the other files of its folder' }
+    : parts;
 }
+
+/** Throws if the file's folder has more data of the same append-only file. Returns whether a manifest names the file. */
+function checkAlone(file: string): boolean {
+  const [folder, name] = [path.dirname(file), path.basename(file)];
+  const stem = stemOf(name) ?? name;
+  const manifest = path.join(folder, `${stem}${MANIFEST}`);
+  const isNamed = fs.existsSync(manifest) && linesOf(manifest).some((line) => line.name === name);
+  if (!isNamed && !PART.test(name)) return false;
+  const all = fs.existsSync(manifest) ? filesOf(manifest) : partsIn(folder, stem).map((part) => path.join(folder, part));
+  const other = all.find((each) => each !== file && fs.statSync(each).size > 0);
+  if (other === undefined) return isNamed;
+  throw wrong(
+    `${file} is only a part of an append-only file, which also has ${path.basename(other)}: ` +
+      (fs.existsSync(manifest) ? `name the folder ${folder}` : `put ${path.basename(manifest)} back, and name the folder`),
+  );
+}
+
+function stemOf(name: string): string | undefined {
+  const found = PART.exec(name);
+  return found === null ? undefined : name.slice(0, found.index);
+}
+
+const partsIn = (folder: string, stem: string): string[] => fs.readdirSync(folder).filter((name) => stemOf(name) === stem);
 
 export function headOf(file: string): string {
   const bytes = Buffer.alloc(HEAD_BYTES);
@@ -53,26 +97,49 @@ function manifestIn(folder: string): string {
 }
 
 function filesOf(manifest: string): string[] {
-  const bases: string[] = [];
-  const later: string[] = [];
-  fs.readFileSync(manifest, 'latin1')
-    .split('\n')
-    .forEach((line, i) => {
-      if (line === '' || line.startsWith('#')) return;
-      const { file, type } = pairsOf(line);
-      if (file === undefined || path.basename(file) !== file || !/^[bih]$/.test(type ?? ''))
-        throw wrong(`${manifest}: line ${i + 1} does not name a file and its type: ${line.slice(0, 200)}`);
-      if (type !== 'h') (type === 'b' ? bases : later).push(path.join(path.dirname(manifest), file));
-    });
+  const lines = linesOf(manifest);
+  const bases = lines.filter(({ type }) => type === 'b');
+  const later = lines.filter(({ type }) => type === 'i');
   if (bases.length > 1) throw wrong(`${manifest} names ${bases.length} bases`);
   if (bases.length + later.length === 0) throw wrong(`${manifest} names no file`);
-  return [...bases, ...later];
+  const early = later.find(({ sequence }, i) => i > 0 && sequence <= later[i - 1]!.sequence);
+  if (early !== undefined) throw wrong(`${manifest} names ${early.name} twice, or out of order`);
+  const folder = path.dirname(manifest);
+  const forgotten = partsIn(folder, path.basename(manifest, MANIFEST)).find((name) => {
+    if (lines.some((line) => line.name === name) || fs.statSync(path.join(folder, name)).size === 0) return false;
+    // A crash during a rewrite leaves an unused base, or increments that the base already has.
+    const [, sequence, base] = PART.exec(name)!;
+    return base === undefined ? !(Number(sequence) < (later[0]?.sequence ?? 0)) : bases.length === 0;
+  });
+  if (forgotten !== undefined)
+    throw wrong(
+      `${manifest} does not name ${forgotten}, so it is outdated or cut off: copy the folder again while the server ` +
+        'is stopped, or remove that file if it is a leftover',
+    );
+  const files = [...bases, ...later].map(({ name }) => path.join(folder, name));
+  if (bases[0]?.name.endsWith('.rdb') === true && !isDump(headOf(files[0]!)))
+    throw wrong(`${files[0]} is empty or damaged: it does not begin as an RDB file`);
+  return files;
 }
 
-function pairsOf(line: string): { readonly file?: string; readonly type?: string } {
-  const bytes = Buffer.from(line, 'latin1');
+function linesOf(manifest: string): ManifestLine[] {
+  const text = fileText(fs.readFileSync(manifest));
+  if (typeof text !== 'string') throw wrong(`${manifest}: ${text.error}`);
+  return text.split(LINE_END).flatMap((line, i) => {
+    if (line.trim() === '' || line.startsWith('#')) return [];
+    const { file, seq, type = '' } = pairsOf(line);
+    if (file === undefined || path.basename(file) !== file || !/^[bih]$/.test(type))
+      throw wrong(`${manifest}: line ${i + 1} does not name a file and its type: ${line.slice(0, 200)}`);
+    return [{ name: file, sequence: Number(seq), type }];
+  });
+}
+
+function pairsOf(line: string): { readonly file?: string; readonly seq?: string; readonly type?: string } {
+  const bytes = bytesOf(line);
   const args = new Args();
   if (rewriteInline(args, bytes, bytes.length) !== InlineStatus.command) return {};
   const words = Array.from({ length: args.count }, (_, i) => Buffer.from(args.view(i)).toString());
+  // Two lines that were joined must not count as the second one.
+  if (words.filter((word, i) => i % 2 === 0 && word.toLowerCase() === 'file').length > 1) return {};
   return Object.fromEntries(words.flatMap((word, i) => (i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]]] : [])));
 }

@@ -10,11 +10,14 @@ import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { LeftOut } from '../../store/rdb/left-out.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import type { RdbReport } from '../../store/rdb/report.ts';
-import { headOf, partsOf } from './append-only.ts';
+import { type FileParts, headOf, isDump, partsOf } from './append-only.ts';
+import { checkTail, findCommand } from './file-tail.ts';
 import { Replay } from './replay.ts';
 import { StreamUnits } from './stream-units.ts';
 
 const READ_BYTES = 1 * MiB;
+/** Mark that a diskless sync leaves behind a dump. */
+const SYNC_MARK_BYTES = 40;
 
 export interface LoadedFile {
   readonly keyspace: Keyspace;
@@ -35,12 +38,20 @@ export async function loadFile(
   databases: number,
   reads: (bytes: number, total: number) => void,
 ): Promise<LoadedFile> {
-  const { files, hasCommands } = partsOf(name);
+  return loadParts(partsOf(name), databases, reads);
+}
+
+async function loadParts(
+  parts: FileParts,
+  databases: number,
+  reads: (bytes: number, total: number) => void,
+): Promise<LoadedFile> {
+  const { files, hasCommands } = parts;
   const sizes = files.map((file) => fs.statSync(file).size);
   const total = sizes.reduce((sum, size) => sum + size, 0);
   const nowMs = Date.now();
   const replay = new Replay(databases, new Uint8Array(randomBytes(16)), nowMs);
-  const remarks: string[] = [];
+  const remarks = parts.remark === undefined ? [] : [parts.remark];
   let report: RdbReport | undefined;
   let before = 0;
   for (const [place, file] of files.entries()) {
@@ -48,9 +59,13 @@ export async function loadFile(
     const isLast = place === files.length - 1;
     const progress = (bytes: number): void => reads(before + bytes, total);
     let from = 0;
-    if (!hasCommands || (place === 0 && /^(REDIS|VALKEY)/.test(headOf(file)))) {
+    if (!hasCommands || (place === 0 && isDump(headOf(file)))) {
       report = await readDump(file, replay.keyspace, hasCommands ? undefined : nowMs, progress);
       from = report.bytes;
+      // A dump that was copied over an append-only file lacks the mark of a base. Its expired keys must be read too.
+      if (!hasCommands && (await findCommand(file, from)) !== undefined)
+        return loadParts({ ...parts, hasCommands: true }, databases, reads);
+      if (!hasCommands && size - from > SYNC_MARK_BYTES) remarks.push(`${size - from} bytes after the end of the dump`);
       if (hasCommands)
         for (const source of report.functionLibraries)
           if (source !== '')
@@ -69,6 +84,8 @@ export async function loadFile(
           `a truncated last command or transaction: ${size - end} bytes after byte ${end} of ${path.basename(file)}`,
         );
     }
+    if (fs.statSync(file).size !== size)
+      remarks.push(`the newest changes: ${path.basename(file)} was written to during the import`);
     before += size;
   }
   const expired = hasCommands ? replay.dropExpired() : report!.expiredKeys;
@@ -141,7 +158,7 @@ async function readCommands(
     units.feed(chunk as Buffer);
     for (let unit = units.next(); unit !== undefined; unit = units.next()) {
       for (const { db, bytes: command } of unit.commands) {
-        if (!(db < databases))
+        if (!(db >= 0 && db < databases))
           throw new OperationalError(
             'CONFIG',
             `${file}: a command after byte ${end} is for database ${db}, but there are only ${databases} ` +
@@ -153,6 +170,8 @@ async function readCommands(
     }
     progress((bytes += (chunk as Buffer).length));
   }
+  // Bytes that came while the file was read are no damage.
+  if (units.offset < bytes && fs.statSync(file).size === bytes) await checkTail(file, units.offset);
   replay.flush();
   return end;
 }

@@ -27,6 +27,8 @@ export interface StreamUnit {
 }
 
 const HASH = 0x23;
+const CR = 0x0d;
+const LF = 0x0a;
 const QUERY_BYTES_MAX = 0x7fff_ffff;
 
 export class StreamUnits {
@@ -53,6 +55,11 @@ export class StreamUnits {
     this.#db = db;
   }
 
+  /** End of the last whole command, which may be inside a transaction. */
+  get offset(): number {
+    return this.#offset;
+  }
+
   feed(chunk: Uint8Array): void {
     this.#fedOffset += chunk.length;
     this.#decoder.feed(chunk);
@@ -64,7 +71,7 @@ export class StreamUnits {
     const decoder = this.#decoder;
     for (;;) {
       const result = decoder.next(args);
-      if (result === 'error' || (result === 'command' && decoder.inline && !isRemark(args))) {
+      if (result === 'error' || (result === 'command' && !(decoder.inline ? isRemark(args) : hasLineEnds(args)))) {
         throw new OperationalError(
           'PEER',
           `${this.#source}: the data after byte ${this.#offset} is not a ` +
@@ -81,6 +88,8 @@ export class StreamUnits {
   #take(args: Args): StreamUnit | undefined {
     const open = this.#open;
     if (args.is(0, 'MULTI')) {
+      if (open !== undefined)
+        throw new OperationalError('PEER', `${this.#source}: a transaction before byte ${this.#offset} has no EXEC`);
       this.#open = [];
       return undefined;
     }
@@ -106,6 +115,12 @@ export class StreamUnits {
   #unit(commands: readonly StreamCommand[], isQuestion: boolean): StreamUnit {
     return { commands, dbAfter: this.#db, endOffset: this.#offset, isQuestion };
   }
+}
+
+/** Finds damage that has overwritten the end of a value. The decoder skips these two bytes unseen, as Redis does. */
+function hasLineEnds(args: Args): boolean {
+  for (let i = 0; i < args.count; i++) if (args.bytes[args.end(i)] !== CR || args.bytes[args.end(i) + 1] !== LF) return false;
+  return true;
 }
 
 /** Recognizes lines in which an append-only file states the time of its commands. */

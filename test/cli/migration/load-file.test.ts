@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { type LoadedFile, loadFile } from '../../../src/cli/migration/load-file.ts';
 import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
@@ -196,7 +196,88 @@ test.each([
 test('a dump ends where it says, as with redis-server: a diskless sync leaves its mark behind it', async () => {
   const dump = new FileBuilder().raw(0).string('a').string('1').end();
   expect(await read(dump, Buffer.from('0123456789'.repeat(4)))).toEqual({ keys: ['0 a=1'], leftOut: [] });
-  expect(await read(dump, commands('SET a 2'))).toEqual({ keys: ['0 a=1'], leftOut: [] });
+  expect(await read(dump, dump, dump, dump)).toEqual({
+    keys: ['0 a=1'],
+    leftOut: [`${3 * dump.length} bytes after the end of the dump`],
+  });
+});
+
+test('commands behind a dump that lacks the mark of a base are read', async () => {
+  const dump = new FileBuilder().raw(252).int64(1000).raw(0).string('a').string('1').end();
+  expect(await read(dump, commands('PERSIST a', 'SET b 2'))).toEqual({ keys: ['0 a=1', '0 b=2'], leftOut: [] });
+});
+
+test('a block of zeros before more commands is an error, wherever it begins', async () => {
+  const whole = commands('SET a 1', 'MULTI', 'SET b 2', 'EXEC', ...Array.from({ length: 8 }, (_, i) => `SET k${i} 1`));
+  for (let at = 1; at < 100; at++)
+    await expect(read(Buffer.from(whole).fill(0, at, at + 30)), `at byte ${at}`).rejects.toThrow(/ after byte \d+ /);
+});
+
+test.each([
+  ['zeros between commands', [Buffer.alloc(4096), commands('SET b 1')], 'more commands follow from byte 4123 on'],
+  ['a length that is too large', [Buffer.from('*2\r\n$3\r\nDEL\r\n$9001\r\na\r\n'), commands('SET b 1')], 'damaged'],
+  ['a transaction without EXEC', [commands('MULTI', 'SET b 1', 'MULTI', 'SET c 1', 'EXEC')], 'has no EXEC'],
+  ['a negative database', [commands('SELECT -1', 'SET b 1')], 'is for database -1'],
+])('%s is no truncated last command', async (_, rest, error) => {
+  await expect(read(commands('SET a 1'), ...rest)).rejects.toThrow(error);
+});
+
+test('zeros up to the end, as a crash leaves them, are left out and named', async () => {
+  expect(await read(commands('SET a 1'), Buffer.alloc(4096))).toMatchObject({
+    keys: ['0 a=1'],
+    leftOut: [expect.stringContaining('4096 bytes after byte 27')],
+  });
+});
+
+describe('a folder', () => {
+  const [BASE, SECOND, THIRD, MANIFEST] = ['x.aof.2.base.rdb', 'x.aof.2.incr.aof', 'x.aof.3.incr.aof', 'x.aof.manifest'];
+  const LINES = [`file ${BASE} seq 2 type b`, `file ${SECOND} seq 2 type i`, `file ${THIRD} seq 3 type i`] as const;
+  const DUMP = new FileBuilder().raw(0).string('a').string('1').end();
+  type Files = Readonly<Record<string, string | Uint8Array | undefined>>;
+
+  /** Loads `name` in a folder with three keys in three files, after these changes. */
+  function loadWith(changed: Files, name = ''): Promise<LoadedFile> {
+    const dir = folder();
+    const whole = { [BASE]: DUMP, [SECOND]: commands('SET b 1'), [THIRD]: commands('SET c 1') };
+    const files: Files = { ...whole, [MANIFEST]: `${LINES.join('\n')}\n`, ...changed };
+    for (const [file, bytes] of Object.entries(files)) if (bytes !== undefined) fs.writeFileSync(path.join(dir, file), bytes);
+    return load(path.join(dir, name));
+  }
+
+  test.each<[string, Files]>([
+    ['CR alone', { [MANIFEST]: LINES.join('\r') }],
+    ['a byte-order mark, CR LF and empty lines', { [MANIFEST]: `\uFEFF${LINES.join('\r\n\r\n')}` }],
+    ['leftovers of rewrites', { 'x.aof.1.incr.aof': 'old', 'x.aof.3.base.rdb': 'new', 'x.aof.4.incr.aof': '' }],
+  ])('with %s is read whole', async (_, changed) => {
+    expect(await loadWith(changed)).toMatchObject({ keys: 3, remarks: [] });
+  });
+
+  test.each<[string, Files, string, string]>([
+    ['its base', {}, BASE, `only a part of an append-only file, which also has ${SECOND}`],
+    ['its base, without the manifest', { [MANIFEST]: undefined }, BASE, `put ${MANIFEST} back`],
+    ['an earlier base', { 'x.aof.1.base.rdb': DUMP }, 'x.aof.1.base.rdb', 'only a part'],
+    [
+      'a base from before Redis 7.0',
+      { 'x.aof': commands('SET a 1'), [MANIFEST]: ['file x.aof seq 1 type b', ...LINES.slice(1)].join('\n') },
+      'x.aof',
+      'only a part',
+    ],
+    ['a manifest that is cut off', { [MANIFEST]: LINES.slice(0, 2).join('\n') }, '', `does not name ${THIRD}`],
+    ['a manifest without its base', { [MANIFEST]: LINES.slice(1).join('\n') }, '', `does not name ${BASE}`],
+    ['a manifest on one line', { [MANIFEST]: LINES.join(' ') }, '', 'line 1 does not name a file'],
+    ['a manifest with a line twice', { [MANIFEST]: [...LINES, LINES[2]].join('\n') }, '', 'twice'],
+    ['an empty base', { [BASE]: '' }, '', 'is empty or damaged'],
+  ])('is not imported in part, given %s', async (_, changed, name, error) => {
+    await expect(loadWith(changed, name)).rejects.toThrow(error);
+  });
+
+  test('may be given by its base if that has everything; a base on its own gets a remark', async () => {
+    expect(await loadWith({ [SECOND]: '', [THIRD]: '' }, BASE)).toMatchObject({ keys: 1, remarks: [] });
+    expect(await loadWith({ [SECOND]: undefined, [THIRD]: undefined, [MANIFEST]: undefined }, BASE)).toMatchObject({
+      keys: 1,
+      remarks: [expect.stringContaining('changes after this base')],
+    });
+  });
 });
 
 test('folders and manifests that do not say what to read', async () => {
