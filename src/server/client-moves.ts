@@ -2,16 +2,22 @@
 //
 // Clients that have sent CLIENT MAINT_NOTIFICATIONS ON act on these pushes:
 //   MOVING id seconds host:port    finish what is in flight, then connect there; null: to the configured address
-//   FAILING_OVER id seconds        a handover begins: extend timeouts
-//   FAILED_OVER id                 the handover is over
+//   FAILING_OVER id seconds shards a handover begins: extend timeouts; shards is a JSON list of their names
+//   FAILED_OVER id shards          the handover is over
 //
 // Invariants:
+// - A push never stays unread. Pools read only while they wait for a reply, and their health check takes a socket with
+//   unread bytes for an open one. So a push goes out just before a reply, unless the library is known to read always.
+// - No client is told to move between MULTI or WATCH and EXEC: Lettuce would reconnect at once, and run the rest of the
+//   transaction without it.
+// - A client that may write here is sent only to a member that takes writes.
 // - A client gets only an address that it can use, as far as this node can tell: node-redis tries it for ever.
 // - By default no client is moved in a way that would keep it from recovering from a later crash.
 // - All clients that came by one address go to one member, because a pool of redis-py keeps one host.
 // - The stop waits only for clients that will leave, and never beyond its deadline.
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Shard, ShardNode } from '../commands/shard.ts';
+import type { CommandSpec } from '../commands/spec.ts';
 import type { ServerHost, SessionView } from './host.ts';
 import { ANSWER_MS_MAX } from './peer-questions.ts';
 import { push } from './pubsub/client-feeds.ts';
@@ -41,6 +47,8 @@ interface Offer {
   /** Time since its client ports opened; -1: it takes no clients. */
   readonly upMs: number;
   readonly hasPlainPort: boolean;
+  /** It leads, or forwards writes. Older releases do not say. */
+  readonly takesWrites?: boolean;
   /** Host of the member, if it has a TLS port whose certificate names that host. */
   readonly tlsHost: string | undefined;
 }
@@ -52,10 +60,14 @@ interface Move {
   /** Members that can take the clients of each local address, the best first. */
   readonly targets: Map<string, readonly ShardNode[]>;
   readonly told: Set<SessionView>;
+  /** Id for the clients that are told now. */
+  id: number;
 }
 
 const TOPIC = 'takes-clients';
 const LOOK_MS = 10;
+/** Silence after which a connection counts as idle: the stop does not wait for its next command. */
+const IDLE_MS = 1000;
 /**
  * Time for which redis-py opens new connections to the address given, instead of the configured one. It should cover a
  * restart, but a Python process can't exit meanwhile.
@@ -66,6 +78,8 @@ const MOVING_BLIND_SECONDS = 2;
 const HANDOVER_SECONDS = 5;
 /** Modes that node-redis loses without notice when it moves, but restores when it reconnects. */
 const MODES_LOST = SessionMode.subscribed | SessionMode.monitor | SessionMode.replica | SessionMode.tracking;
+/** Libraries that read their connections at all times. */
+const ALWAYS_READING = /^(?:node-redis|ioredis|lettuce)/i;
 const PRIVATE_ADDRESS = /^(?:10\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.)/;
 /** First major version of redis-py that by default sends a command again on a new connection. */
 const REDIS_PY_RESENDS_SINCE = 6;
@@ -75,6 +89,12 @@ export class ClientMoves {
   /** Time when the client ports opened; undefined while they are closed. */
   #openedMs: number | undefined;
   #lastId = 0;
+  /** Set once the targets of the stop are known. */
+  #move: Move | undefined;
+  /** Number of handovers under way. */
+  #handovers = 0;
+  /** Clients that got FAILING_OVER, and no FAILED_OVER yet. */
+  readonly #warned = new WeakSet<SessionView>();
 
   constructor(server: Host) {
     this.#server = server;
@@ -88,13 +108,31 @@ export class ClientMoves {
 
   /** Announces a handover of leadership. Returns the function that announces its end. */
   handingOver(): () => void {
-    const told = Array.from(this.#server.sessions.values()).filter(listens);
-    const start = pushFrame('FAILING_OVER', [this.#newId(), HANDOVER_SECONDS]);
-    for (const session of told) push(this.#server, session, start);
-    return () => {
-      const end = pushFrame('FAILED_OVER', [this.#newId()]);
-      for (const session of told.filter(listens)) push(this.#server, session, end);
+    const change = (by: number): void => {
+      this.#handovers += by;
+      for (const session of this.#server.sessions.values())
+        if (listens(session) && (readsAlways(session) || session.order.pendingWrites > 0)) this.#tellHandover(session);
     };
+    change(1);
+    return () => change(-1);
+  }
+
+  /** Pushes what a client has yet to learn, ahead of the reply to the command that it has just sent. */
+  beforeReply(session: SessionView, spec: CommandSpec): void {
+    if (!listens(session) || session.replyMode !== 'on') return;
+    this.#tellHandover(session);
+    if (this.#move !== undefined && mayMoveAfter(session, spec)) this.#tellMoving(session, this.#move);
+  }
+
+  #tellHandover(session: SessionView): void {
+    const isUnderWay = this.#handovers > 0;
+    if (this.#warned.has(session) === isUnderWay) return;
+    const shards = JSON.stringify([this.#server.options.config.values.shard || '1']);
+    this.#warned[isUnderWay ? 'add' : 'delete'](session);
+    const frame = isUnderWay
+      ? pushFrame('FAILING_OVER', [this.#newId(), HANDOVER_SECONDS, shards])
+      : pushFrame('FAILED_OVER', [this.#newId(), shards]);
+    push(this.#server, session, frame);
   }
 
   /** Calls back once the clients that can move have left, or after `waitMs`. Calls back at once if there are none. */
@@ -111,7 +149,8 @@ export class ClientMoves {
       values['cluster-enabled']
     )
       return done();
-    void this.#begin({ deadlineMs: this.#server.monotonicMs() + waitMs, done, targets: new Map(), told: new Set() });
+    const deadlineMs = this.#server.monotonicMs() + waitMs;
+    void this.#begin({ deadlineMs, done, targets: new Map(), told: new Set(), id: 0 });
   }
 
   #offer(): Offer {
@@ -122,13 +161,24 @@ export class ClientMoves {
       name,
       upMs: this.#openedMs === undefined || engine.loading ? -1 : this.#server.monotonicMs() - this.#openedMs,
       hasPlainPort: values.port !== 0,
+      takesWrites: this.#takesWrites,
       tlsHost: values['tls-port'] !== 0 && options.certifies?.(host) === true ? host : undefined,
     };
   }
 
+  get #forwards(): boolean {
+    return this.#server.options.config.values['follower-writes'] === 'forward';
+  }
+
+  get #takesWrites(): boolean {
+    return this.#forwards || this.#server.engine.isLeader;
+  }
+
   async #begin(move: Move): Promise<void> {
     const { sessions, shards } = this.#server;
-    const offers = await this.#askOffers(move.deadlineMs);
+    const offers = (await this.#askOffers(move.deadlineMs)).filter(
+      ({ takesWrites = this.#forwards }) => takesWrites || !this.#takesWrites,
+    );
     const samples = new Map(Array.from(sessions.values(), (session) => [session.socket.localAddr, session]));
     await Promise.all(
       Array.from(samples, async ([address, session]) => {
@@ -136,6 +186,7 @@ export class ClientMoves {
         move.targets.set(address, targetsOf(shard, offers, session.socket));
       }),
     );
+    this.#move = move;
     this.#look(move);
   }
 
@@ -159,9 +210,9 @@ export class ClientMoves {
   #look(move: Move): void {
     const { log, options, sessions } = this.#server;
     // redis-py acts once on each id, for the connections that its pool has then. So later ones get a new id.
-    const id = this.#newId();
+    move.id = this.#newId();
     let staying = 0;
-    for (const session of sessions.values()) if (!session.closing && this.#sendAway(session, move, id)) staying++;
+    for (const session of sessions.values()) if (!session.closing && this.#sendAway(session, move)) staying++;
     this.#server.flush();
     if (staying > 0 && this.#server.monotonicMs() < move.deadlineMs) {
       options.clock.after(LOOK_MS, () => this.#look(move));
@@ -172,21 +223,31 @@ export class ClientMoves {
   }
 
   /** Returns whether the stop should wait for this client. */
-  #sendAway(session: SessionView, { targets, told }: Move, id: number): boolean {
-    if (told.has(session)) return true;
-    const members = targets.get(session.socket.localAddr) ?? [];
-    if (members.length === 0) return false;
-    const movesAll = this.#server.options.config.values['shutdown-moves-clients'] === 'all';
-    const frame = listens(session) ? movingFrame(session, members, id, movesAll) : undefined;
-    if (frame !== undefined) {
-      push(this.#server, session, frame);
-      told.add(session);
-      return true;
+  #sendAway(session: SessionView, move: Move): boolean {
+    if (move.told.has(session)) return true;
+    if (membersFor(session, move).length === 0) return false;
+    if (this.#movingFrame(session, move) !== undefined) {
+      if (session.isInTransaction) return true;
+      if (readsAlways(session)) this.#tellMoving(session, move);
+      return move.told.has(session) || !session.isQuiet || this.#server.monotonicMs() - session.lastActiveMs < IDLE_MS;
     }
     if (!resends(session)) return false;
     // A refused write would reach the application. A command that was never read is sent again, and counts once.
     if (session.isQuiet) session.closeAfterReply();
     return !session.closingWhenAnswered;
+  }
+
+  #movingFrame(session: SessionView, move: Move): Uint8Array | undefined {
+    const members = membersFor(session, move);
+    const movesAll = this.#server.options.config.values['shutdown-moves-clients'] === 'all';
+    return listens(session) && members.length > 0 ? movingFrame(session, members, move.id, movesAll) : undefined;
+  }
+
+  #tellMoving(session: SessionView, move: Move): void {
+    const frame = move.told.has(session) ? undefined : this.#movingFrame(session, move);
+    if (frame === undefined) return;
+    push(this.#server, session, frame);
+    move.told.add(session);
   }
 
   /** Takes ids from the clock, so that those of the next node to stop differ. */
@@ -197,6 +258,18 @@ export class ClientMoves {
 
 const listens = (session: SessionView): boolean =>
   session.maintenance !== undefined && session.protocol === 3 && (session.modes & MODES_LOST) === 0;
+
+const readsAlways = ({ library }: SessionView): boolean => ALWAYS_READING.test(library.name);
+
+const membersFor = ({ socket }: SessionView, { targets }: Move): readonly ShardNode[] =>
+  targets.get(socket.localAddr) ?? [];
+
+/** Returns whether this command leaves nothing on the connection that a move would lose. */
+function mayMoveAfter(session: SessionView, { name, group }: CommandSpec): boolean {
+  if (session.transaction.active) return name === 'exec' || name === 'discard';
+  if (name === 'multi' || name === 'watch' || (group === 'pubsub' && name.endsWith('subscribe'))) return false;
+  return !session.isInTransaction || name === 'unwatch';
+}
 
 const isRedisPy = ({ library }: SessionView): boolean => library.name.startsWith('redis-py');
 

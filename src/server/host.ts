@@ -110,6 +110,8 @@ export interface SessionView extends SessionApi, HasModes {
   readonly unsentBytes: number;
   /** True while the client waits for no reply and is not within a command or a transaction. */
   readonly isQuiet: boolean;
+  /** MULTI or WATCH has come, and nothing has ended it. */
+  readonly isInTransaction: boolean;
   overSoftLimitSinceMs: number;
   /** Input waits until the client reads its replies. */
   readonly waitsForReader: boolean;
@@ -289,6 +291,7 @@ export interface ServerHost extends ServerApi {
   readonly moves: {
     /** Announces a handover of leadership. Returns the function that announces its end. */
     handingOver(): () => void;
+    beforeReply(session: SessionView, spec: CommandSpec): void;
   };
   readonly tracking: Tracking<SessionView>;
   readonly watching: CommandWatcher;

@@ -10,6 +10,7 @@ const redisPy = (version: string): string[] => [
   'CLIENT SETINFO LIB-NAME redis-py',
   `CLIENT SETINFO LIB-VER ${version}`,
 ];
+const LETTUCE = ['HELLO 3', 'CLIENT SETINFO LIB-NAME Lettuce', `${ON} internal-ip`];
 const ALL = ['--shutdown-moves-clients', 'all'];
 
 /** Fields of the other members' answers; undefined: a release that does not know the question. */
@@ -58,6 +59,14 @@ async function stopWith(node: ManualNode, offers: Offers = [{}, {}]): Promise<{ 
 
 const withoutIds = (pushes: string): string => pushes.replace(/:\d{13}\r/g, ':ID\r');
 const moving = (address: string): string => `>4\r\n$6\r\nMOVING\r\n:ID\r\n:30\r\n$${address.length}\r\n${address}\r\n`;
+/** Returns the pushes that come ahead of the reply to a PING. */
+function pushesBeforeReply(client: ManualSocket): string {
+  client.send('PING');
+  const output = client.take();
+  expect(output).toMatch(/\+PONG\r\n$/);
+  return output.slice(0, -'+PONG\r\n'.length);
+}
+
 const MOVING_BLIND = '>4\r\n$6\r\nMOVING\r\n:ID\r\n:2\r\n_\r\n';
 
 test.each([
@@ -79,7 +88,7 @@ describe('a stop', () => {
     const node = ManualNode.leader();
     const client = greeted(node, GO_REDIS);
     const stop = await stopWith(node, [{}, { upMs: 5 }]);
-    expect(withoutIds(client.take())).toBe(moving('127.0.0.1:6381'));
+    expect(withoutIds(pushesBeforeReply(client))).toBe(moving('127.0.0.1:6381'));
     node.clock.pass(100);
     client.send('SET k v');
     node.commitAll();
@@ -93,9 +102,10 @@ describe('a stop', () => {
     const node = ManualNode.leader();
     const early = greeted(node, GO_REDIS);
     const stop = await stopWith(node);
+    const pushes = [pushesBeforeReply(early)];
     const late = greeted(node, GO_REDIS);
     node.clock.pass(WAIT_MS - 20);
-    const pushes = [early.take(), late.take()];
+    pushes.push(pushesBeforeReply(late));
     expect(pushes.map(withoutIds)).toEqual([moving('127.0.0.1:6380'), moving('127.0.0.1:6380')]);
     expect([pushes[0] === pushes[1], stop.isOver]).toEqual([false, false]);
     node.clock.pass(20);
@@ -109,7 +119,69 @@ describe('a stop', () => {
     node.clock.pass(1000);
     await settled();
     await answer(node, [{}, {}]);
+    expect(withoutIds(pushesBeforeReply(client))).toBe(moving('127.0.0.1:6380'));
+  });
+
+  test.each([
+    ['go-redis', GO_REDIS],
+    ['redis-py', ['HELLO 3', `${ON} none`, ...redisPy('8.1.0')]],
+  ])('leaves nothing unread on an idle connection of %s, and does not wait for it', async (_who, greeting) => {
+    const node = ManualNode.leader();
+    const client = greeted(node, greeting);
+    const stop = await stopWith(node);
+    expect(stop.isOver).toBe(false);
+    node.clock.pass(1000);
+    expect([stop.isOver, client.take(), client.closing]).toEqual([true, '', false]);
+  });
+
+  test('tells an idle client at once if it always reads', async () => {
+    const node = ManualNode.leader();
+    const client = greeted(node, LETTUCE);
+    await stopWith(node);
     expect(withoutIds(client.take())).toBe(moving('127.0.0.1:6380'));
+  });
+
+  test.each([
+    ['Lettuce', LETTUCE, ['MULTI'], ['INCR n'], 'EXEC', '*1\r\n:1\r\n'],
+    ['Lettuce', LETTUCE, ['WATCH n'], ['GET n', 'MULTI', 'INCR n'], 'EXEC', '*1\r\n:1\r\n'],
+    ['Lettuce', LETTUCE, ['WATCH n'], ['PING'], 'UNWATCH', '+OK\r\n'],
+    ['go-redis', GO_REDIS, ['PING'], ['WATCH n', 'GET n', 'MULTI', 'INCR n'], 'DISCARD', '+OK\r\n'],
+  ])('lets %s end its transaction first (%#)', async (_who, greeting, before, inside, last, reply) => {
+    const node = ManualNode.leader();
+    const client = greeted(node, [...greeting, ...before]);
+    const stop = await stopWith(node);
+    client.send(...inside);
+    node.clock.pass(1500);
+    expect([client.take().includes('MOVING'), stop.isOver]).toEqual([false, false]);
+    client.send(last);
+    node.commitAll();
+    expect(withoutIds(client.take())).toBe(moving('127.0.0.1:6380') + reply);
+  });
+
+  test('counts a WATCH that still waits for the leader', async () => {
+    const node = ManualNode.follower();
+    const client = greeted(node, LETTUCE);
+    client.send('WATCH n');
+    const stop = await stopWith(node);
+    expect([client.take(), stop.isOver]).toEqual(['', false]);
+  });
+
+  test.each(['error', 'moved'])('with follower-writes %s, sends only readers to a follower', async (mode) => {
+    const followers: Offers = [{ takesWrites: false }, {}];
+    const leader = ManualNode.leader('--follower-writes', mode);
+    const writer = greeted(leader, LETTUCE);
+    expect([(await stopWith(leader, followers)).isOver, writer.take()]).toEqual([true, '']);
+    const follower = ManualNode.follower('--follower-writes', mode);
+    const reader = greeted(follower, LETTUCE);
+    await stopWith(follower, followers);
+    expect(withoutIds(reader.take())).toBe(moving('127.0.0.1:6380'));
+  });
+
+  test('passes over a member that would refuse the writes that this one forwards', async () => {
+    const node = ManualNode.leader();
+    const client = greeted(node, LETTUCE);
+    await stopWith(node, [{ takesWrites: false }, { takesWrites: true }]);
+    expect(withoutIds(client.take())).toBe(moving('127.0.0.1:6381'));
   });
 
   test.each<[string, string[], string[]]>([
@@ -143,7 +215,7 @@ describe('a stop', () => {
   ])('neither tells nor waits: %s', async (_why, { greeting = GO_REDIS, socket, offers, directives = [] }) => {
     const node = ManualNode.leader(...directives);
     const client = greeted(node, greeting, socket);
-    expect([(await stopWith(node, offers)).isOver, client.take()]).toEqual([true, '']);
+    expect([(await stopWith(node, offers)).isOver, pushesBeforeReply(client)]).toEqual([true, '']);
   });
 
   test('neither tells nor waits if the others would have no majority', async () => {
@@ -151,7 +223,7 @@ describe('a stop', () => {
     const client = greeted(node, GO_REDIS);
     const stop = beginStop(node);
     await answer(node, [{}, {}], false);
-    expect([stop.isOver, client.take()]).toEqual([true, '']);
+    expect([stop.isOver, pushesBeforeReply(client)]).toEqual([true, '']);
   });
 
   test('gives a TLS client the TLS port of a member whose certificate fits', async () => {
@@ -159,7 +231,7 @@ describe('a stop', () => {
     const secure = greeted(node, ['hello 3', `${ON} internal-fqdn`], { isTls: true, localAddr: '127.0.0.1:7379' });
     const plain = greeted(node, GO_REDIS);
     await stopWith(node, [{}, { tlsHost: '127.0.0.1' }]);
-    expect([secure.take(), plain.take()].map(withoutIds)).toEqual([moving('127.0.0.1:7381'), moving('127.0.0.1:6380')]);
+    expect([secure, plain].map(pushesBeforeReply).map(withoutIds)).toEqual([moving('127.0.0.1:7381'), moving('127.0.0.1:6380')]);
   });
 
   test.each([
@@ -169,7 +241,7 @@ describe('a stop', () => {
     const node = ManualNode.leader();
     const client = greeted(node, greeting);
     await stopWith(node);
-    expect(withoutIds(client.take())).toBe(MOVING_BLIND);
+    expect(withoutIds(pushesBeforeReply(client))).toBe(MOVING_BLIND);
   });
 
   test.each([
@@ -202,13 +274,22 @@ test('a node offers to take clients only between the opening of its ports and it
   expect(upMs()).toBe(-1);
 });
 
-test('a handover is announced before and after, to those who have asked', () => {
+test('a handover is announced before and after, to those who have asked and will read it', () => {
   const node = ManualNode.leader();
-  const [client, other] = [greeted(node, GO_REDIS), greeted(node, ['HELLO 3'])];
+  const [start, end] = [
+    '>4\r\n$12\r\nFAILING_OVER\r\n:ID\r\n:5\r\n$5\r\n["1"]\r\n',
+    '>3\r\n$11\r\nFAILED_OVER\r\n:ID\r\n$5\r\n["1"]\r\n',
+  ];
+  const [reading, other] = [greeted(node, LETTUCE), greeted(node, ['HELLO 3'])];
+  const [idle, writing, later] = [greeted(node, GO_REDIS), greeted(node, GO_REDIS), greeted(node, GO_REDIS)];
+  const outputs = (): string[] => [reading, other, idle, writing, later].map((client) => withoutIds(client.take()));
+  writing.send('SET k v');
   node.connect().send('HOLDFAST TRANSFER n2');
-  node.server.flush();
-  expect(withoutIds(client.take())).toBe('>3\r\n$12\r\nFAILING_OVER\r\n:ID\r\n:5\r\n');
   const request = node.outbox.find((message) => message.type === 'transfer');
+  later.send('PING');
+  node.commitAll();
+  expect(outputs()).toEqual([start, '', '', `${start}+OK\r\n`, `${start}+PONG\r\n`]);
   node.tell({ type: 'transferred', id: request!.id, error: undefined });
-  expect([withoutIds(client.take()), other.take()]).toEqual(['>2\r\n$11\r\nFAILED_OVER\r\n:ID\r\n', '']);
+  expect(outputs()).toEqual([end, '', '', '', '']);
+  expect([idle, writing, later].map(pushesBeforeReply).map(withoutIds)).toEqual(['', end, end]);
 });

@@ -358,6 +358,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #count(spec: CommandSpec, args: Args): void {
     const { stats } = this.#server;
     this.lastSpec = spec;
+    if (this.maintenance !== undefined) this.#server.moves.beforeReply(this, spec);
     stats.commands++;
     if (this.transaction.active || mayCrossSlots(spec)) stats.crossSlot.accepted(spec, args, this.transaction);
   }
@@ -612,12 +613,14 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     return this.#closeWhenAnswered;
   }
 
+  get isInTransaction(): boolean {
+    return this.transaction.active || this.transaction.watchedCount > 0 || this.#runner.awaitsWatch;
+  }
+
   get isQuiet(): boolean {
     const isAnswered =
       this.order.idle && !this.#holdsInput && this.unsentBytes === 0 && this.socket.bufferedBytes === 0;
-    return (
-      isAnswered && this.decoder.bufferedBytes === 0 && !this.transaction.active && this.transaction.watchedCount === 0
-    );
+    return isAnswered && this.decoder.bufferedBytes === 0 && !this.isInTransaction;
   }
 
   /** Bytes of replies not yet handed to the socket. */

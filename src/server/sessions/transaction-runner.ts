@@ -33,6 +33,10 @@ export class TransactionRunner {
     this.#reads = reads;
   }
 
+  get awaitsWatch(): boolean {
+    return this.#watching > 0;
+  }
+
   holds(spec: CommandSpec | undefined): boolean {
     if (this.#waitsForAll) {
       if (!this.#order.idle) return true;
