@@ -47,7 +47,7 @@ interface Offer {
   /** Time since its client ports opened; -1: it takes no clients. */
   readonly upMs: number;
   readonly hasPlainPort: boolean;
-  /** It leads, or forwards writes. Older releases do not say. */
+  /** The member leads, or forwards writes. Older releases do not say. */
   readonly takesWrites?: boolean;
   /** Host of the member, if it has a TLS port whose certificate names that host. */
   readonly tlsHost: string | undefined;

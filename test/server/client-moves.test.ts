@@ -231,7 +231,10 @@ describe('a stop', () => {
     const secure = greeted(node, ['hello 3', `${ON} internal-fqdn`], { isTls: true, localAddr: '127.0.0.1:7379' });
     const plain = greeted(node, GO_REDIS);
     await stopWith(node, [{}, { tlsHost: '127.0.0.1' }]);
-    expect([secure, plain].map(pushesBeforeReply).map(withoutIds)).toEqual([moving('127.0.0.1:7381'), moving('127.0.0.1:6380')]);
+    expect([secure, plain].map(pushesBeforeReply).map(withoutIds)).toEqual([
+      moving('127.0.0.1:7381'),
+      moving('127.0.0.1:6380'),
+    ]);
   });
 
   test.each([

@@ -62,12 +62,16 @@ function checkAlone(file: string): boolean {
   const manifest = path.join(folder, `${stem}${MANIFEST}`);
   const isNamed = fs.existsSync(manifest) && linesOf(manifest).some((line) => line.name === name);
   if (!isNamed && !PART.test(name)) return false;
-  const all = fs.existsSync(manifest) ? filesOf(manifest) : partsIn(folder, stem).map((part) => path.join(folder, part));
+  const all = fs.existsSync(manifest)
+    ? filesOf(manifest)
+    : partsIn(folder, stem).map((part) => path.join(folder, part));
   const other = all.find((each) => each !== file && fs.statSync(each).size > 0);
   if (other === undefined) return isNamed;
   throw wrong(
     `${file} is only a part of an append-only file, which also has ${path.basename(other)}: ` +
-      (fs.existsSync(manifest) ? `name the folder ${folder}` : `put ${path.basename(manifest)} back, and name the folder`),
+      (fs.existsSync(manifest)
+        ? `name the folder ${folder}`
+        : `put ${path.basename(manifest)} back, and name the folder`),
   );
 }
 
@@ -76,7 +80,8 @@ function stemOf(name: string): string | undefined {
   return found === null ? undefined : name.slice(0, found.index);
 }
 
-const partsIn = (folder: string, stem: string): string[] => fs.readdirSync(folder).filter((name) => stemOf(name) === stem);
+const partsIn = (folder: string, stem: string): string[] =>
+  fs.readdirSync(folder).filter((name) => stemOf(name) === stem);
 
 export function headOf(file: string): string {
   const bytes = Buffer.alloc(HEAD_BYTES);

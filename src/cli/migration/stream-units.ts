@@ -119,7 +119,8 @@ export class StreamUnits {
 
 /** Finds damage that has overwritten the end of a value. The decoder skips these two bytes unseen, as Redis does. */
 function hasLineEnds(args: Args): boolean {
-  for (let i = 0; i < args.count; i++) if (args.bytes[args.end(i)] !== CR || args.bytes[args.end(i) + 1] !== LF) return false;
+  for (let i = 0; i < args.count; i++)
+    if (args.bytes[args.end(i)] !== CR || args.bytes[args.end(i) + 1] !== LF) return false;
   return true;
 }
 

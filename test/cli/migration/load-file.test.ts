@@ -230,7 +230,12 @@ test('zeros up to the end, as a crash leaves them, are left out and named', asyn
 });
 
 describe('a folder', () => {
-  const [BASE, SECOND, THIRD, MANIFEST] = ['x.aof.2.base.rdb', 'x.aof.2.incr.aof', 'x.aof.3.incr.aof', 'x.aof.manifest'];
+  const [BASE, SECOND, THIRD, MANIFEST] = [
+    'x.aof.2.base.rdb',
+    'x.aof.2.incr.aof',
+    'x.aof.3.incr.aof',
+    'x.aof.manifest',
+  ];
   const LINES = [`file ${BASE} seq 2 type b`, `file ${SECOND} seq 2 type i`, `file ${THIRD} seq 3 type i`] as const;
   const DUMP = new FileBuilder().raw(0).string('a').string('1').end();
   type Files = Readonly<Record<string, string | Uint8Array | undefined>>;
@@ -240,7 +245,8 @@ describe('a folder', () => {
     const dir = folder();
     const whole = { [BASE]: DUMP, [SECOND]: commands('SET b 1'), [THIRD]: commands('SET c 1') };
     const files: Files = { ...whole, [MANIFEST]: `${LINES.join('\n')}\n`, ...changed };
-    for (const [file, bytes] of Object.entries(files)) if (bytes !== undefined) fs.writeFileSync(path.join(dir, file), bytes);
+    for (const [file, bytes] of Object.entries(files))
+      if (bytes !== undefined) fs.writeFileSync(path.join(dir, file), bytes);
     return load(path.join(dir, name));
   }
 
