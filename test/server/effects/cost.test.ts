@@ -1,0 +1,146 @@
+// Each write of the command table, on values of two sizes: where it changes as much, it propagates no more bytes and
+// costs its hearers no more time. Only a declaration that chooses the whole key may cost as much as the key.
+import { expect, test } from 'vitest';
+import { Prng } from '../../../src/base/prng.ts';
+import { allCommands } from '../../../src/commands/all.ts';
+import type { Audience } from '../../../src/commands/effects/effects.ts';
+import { wholeKeys } from '../../../src/commands/effects/propagation.ts';
+import { CommandTable } from '../../../src/commands/table.ts';
+import { commandFrame } from '../../../src/resp/frame.ts';
+import { ChangeBuffer } from '../../../src/server/changes/change-buffer.ts';
+import { ChangeRecorder } from '../../../src/server/changes/recorder.ts';
+import { EffectStream } from '../../../src/server/effects/effect-stream.ts';
+import { Backlog } from '../../../src/server/follow/backlog.ts';
+import type { Word } from '../../snapshots/any-command.ts';
+import { ManualNode } from '../manual-node.ts';
+import { DATA_WRITES, KEY_PREFIXES, valueOf, writeOf } from './values.ts';
+
+const SMALL = 60;
+const LARGE = 100 * SMALL;
+const SAMPLES = Number(process.env['EFFECTS_SAMPLES'] ?? 5);
+/** Room for numbers that have more digits, such as a length or an id, and for other random elements. */
+const SLACK_BYTES = 64;
+const SLACK_SHARE = 1.25;
+/** Writes of which the feed shows the whole new key, up to its limit: its commands never name a second key. */
+const NEW_KEY_IN_FEED = ['copy', 'move', 'rename', 'renamenx'];
+/** Redis has no command that prepends to a string. */
+const isPrepend = (words: readonly Word[]): boolean => words[0] === 'MEMCACHED' && words.includes('MP');
+
+interface Cost {
+  readonly changes: number;
+  readonly replyBytes: number;
+  readonly bytes: Record<keyof typeof Audience, number>;
+  readonly hearersMs: number;
+}
+
+/** Node whose keys all have values of one size. */
+class Sized {
+  readonly node = ManualNode.leader();
+  readonly #client = this.node.connect();
+
+  constructor(size: number) {
+    this.#run(['SELECT', 9]);
+    for (const prefix of KEY_PREFIXES)
+      for (const words of valueOf(prefix, size, this.node.machine.timeMs)) this.#run(words);
+  }
+
+  #run(words: readonly Word[], client = this.#client): string {
+    client.sendBytes(commandFrame(words));
+    while (this.node.commitAll().length > 0);
+    return client.take();
+  }
+
+  /** Gives the write fresh values, and runs it with a replica, a standby's backlog and the feed listening. */
+  cost(words: readonly Word[]): Cost {
+    const { machine, server } = this.node;
+    const { effects, replicas } = server;
+    for (const word of words) {
+      const prefix = /^([a-z]+)\d$/.exec(String(word))?.[1] ?? '';
+      if (KEY_PREFIXES.includes(prefix)) this.#run(['COPY', prefix, word, 'DB', 0, 'REPLACE']);
+    }
+    const fail = (thrown: unknown): never => {
+      throw thrown;
+    };
+    const from = machine.place;
+    let redis = 0;
+    const replica = { dump: undefined, takes: () => true, hear: (frame: Uint8Array) => (redis += frame.length) };
+    const backlog = new Backlog(machine, effects, () => Infinity, fail);
+    const recorder = new ChangeRecorder(machine, new ChangeBuffer(from, 0, () => Infinity, 2 ** 22), fail);
+    replicas.stream.add(replica, machine.keyspace);
+    effects.add(recorder, machine.keyspace);
+    let hearersMs = 0;
+    effects.ran = (context, cause) => {
+      const startedMs = performance.now();
+      EffectStream.prototype.ran.call(effects, context, cause);
+      hearersMs += performance.now() - startedMs;
+    };
+    const { dirty } = machine;
+    const client = this.node.connect();
+    const replyBytes = this.#run(words, client).length;
+    backlog.seal();
+    const { commands, parts } = backlog.page(from, machine.place)!;
+    const holdfast = parts.reduce((sum, { length }) => sum + length, commands.length);
+    const feed = recorder.buffer.page(from, machine.place).bytes.length;
+    const changes = machine.dirty - dirty;
+    expect(effects.effects!.unstated, words.join(' ')).toBe(0);
+    client.destroy();
+    backlog.end();
+    replicas.stream.remove(replica);
+    effects.remove(recorder);
+    return { changes, replyBytes, bytes: { redis, holdfast, feed }, hearersMs };
+  }
+}
+
+const least = (costs: readonly Cost[]): number => Math.min(...costs.map(({ hearersMs }) => hearersMs));
+
+test('a write that changes as much of a value 100 times as large costs no more', () => {
+  const seed = Number(process.env['EFFECTS_SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const random = new Prng(seed);
+  const [small, large] = [new Sized(SMALL), new Sized(LARGE)];
+  const { table } = small.node.machine;
+  const faults: string[] = [];
+  const compared = new Set<string>();
+  // The commands that a script calls are compared by themselves.
+  for (const name of DATA_WRITES.filter((each) => table.lookupName(each)!.group !== 'scripting')) {
+    if (table.lookupName(name)!.propagates === wholeKeys || /^(flush|swap)/.test(name)) continue;
+    const pairs: Array<[Cost, Cost]> = [];
+    for (let i = 0; i < SAMPLES; i++) {
+      const words = writeOf(name, random, small.node.machine);
+      const [a, b] = [small.cost(words), large.cost(words)];
+      // Entries that are read, and members that are popped, are changes that only the reply shows.
+      const isAlike = a.changes === b.changes && (!/^(x|spop)/.test(name) || b.replyBytes < 1.2 * a.replyBytes + 16);
+      if (!isAlike || a.changes === 0) continue;
+      compared.add(name);
+      if (!NEW_KEY_IN_FEED.includes(name) && !isPrepend(words)) pairs.push([a, b]);
+      for (const audience of ['redis', 'holdfast', 'feed'] as const) {
+        const isBloomCopy = name === 'copy' && String(words[1]).startsWith('bf');
+        if (audience === 'feed' ? NEW_KEY_IN_FEED.includes(name) : audience === 'redis' && isBloomCopy) continue;
+        if (audience !== 'holdfast' && isPrepend(words)) continue;
+        if (b.bytes[audience] > SLACK_SHARE * a.bytes[audience] + SLACK_BYTES)
+          faults.push(
+            `${words.join(' ').slice(0, 200)}: ${a.bytes[audience]} and ${b.bytes[audience]} bytes for ${audience}`,
+          );
+      }
+    }
+    // The fastest of several runs is not lengthened by a busy machine. Writing a large value out takes a millisecond.
+    if (pairs.length < 3) continue;
+    const [smallMs, largeMs] = [least(pairs.map(([a]) => a)), least(pairs.map(([, b]) => b))];
+    if (largeMs > 5 * smallMs + 0.5) faults.push(`${name}: ${smallMs.toFixed(3)} and ${largeMs.toFixed(3)} ms`);
+  }
+  expect(faults, `seed ${seed}`).toEqual([]);
+  expect(compared.size, `seed ${seed}`).toBeGreaterThan(80);
+});
+
+test('only a write whose own work is the whole key may propagate it whole', () => {
+  const whole = allCommands.flatMap((spec) => spec.subcommands ?? [spec]).filter((s) => s.propagates === wholeKeys);
+  expect(whole.length).toBeGreaterThan(10);
+  expect(whole.filter(({ flags }) => flags.includes('fast')).map(({ name }) => name)).toEqual([]);
+});
+
+test.each(['propagates', 'events'])('the command table does not load a write without `%s`', (field) => {
+  const set = allCommands.find(({ name }) => name === 'set')!;
+  expect(() => new CommandTable([{ ...set, [field]: undefined }])).toThrow(/the write 'set' does not declare/);
+  const xgroup = allCommands.find(({ name }) => name === 'xgroup')!;
+  const subcommands = xgroup.subcommands!.map((spec) => ({ ...spec, [field]: undefined }));
+  expect(() => new CommandTable([{ ...xgroup, subcommands }])).toThrow(/the write 'create' does not declare/);
+});
