@@ -14,6 +14,29 @@ const LOOP_BYTES_MAX = 48;
 const WORD_BYTES = 16;
 const BILLION = 1e9;
 
+/** Bytes that can be read four at a time. */
+export interface Viewed {
+  readonly bytes: Uint8Array;
+  readonly view: DataView;
+}
+
+/** Copies [start, end) of one buffer to `at` in another. */
+export function copyViewed(
+  from: Viewed,
+  start: number,
+  end: number,
+  bytes: Uint8Array,
+  view: DataView,
+  at: number,
+): void {
+  if (end - start > 8 * LOOP_BYTES_MAX) return bytes.set(from.bytes.subarray(start, end), at);
+  const source = from.view;
+  let i = start;
+  let to = at;
+  for (; i + 4 <= end; i += 4, to += 4) view.setInt32(to, source.getInt32(i, true), true);
+  for (; i < end; i++) bytes[to++] = source.getUint8(i);
+}
+
 const digitsOf = (value: number): number => {
   let digits = 1;
   for (let bound = 10; value >= bound; bound *= 10) digits++;
@@ -84,26 +107,33 @@ export class FrameBuffer {
     else this.span(word, 0, word.length);
   }
 
-  /** Appends frames of another buffer. */
-  append(from: FrameBuffer, start: number, end: number): void {
-    this.#reserve(end - start);
-    from.copyTo(start, end, this.bytes, this.view, this.length);
+  /** Does what `span` does, faster. */
+  viewedSpan(from: Viewed, start: number, end: number): void {
+    this.#reserve(end - start + WORD_BYTES);
+    this.#head(0x24, end - start);
+    copyViewed(from, start, end, this.bytes, this.view, this.length);
     this.length += end - start;
+    this.#endLine();
+  }
+
+  /** Appends frames of another buffer. */
+  append(from: Viewed, start: number, end: number): void {
+    this.#reserve(end - start);
+    copyViewed(from, start, end, this.bytes, this.view, this.length);
+    this.length += end - start;
+  }
+
+  /** Appends text that is no word, in latin1. */
+  rawText(text: string): void {
+    this.#reserve(text.length);
+    for (let i = 0; i < text.length; i++) this.bytes[this.length + i] = text.charCodeAt(i);
+    this.length += text.length;
   }
 
   /** Appends bytes that are no word. */
   raw(from: Uint8Array, start: number, end: number): void {
     this.#reserve(end - start);
     this.#copy(from, start, end);
-  }
-
-  /** Copies [start, end) of this buffer to `at` in another. */
-  copyTo(start: number, end: number, bytes: Uint8Array, view: DataView, at: number): void {
-    if (end - start > 8 * LOOP_BYTES_MAX) return bytes.set(this.bytes.subarray(start, end), at);
-    const { view: from } = this;
-    let [i, to] = [start, at];
-    for (; i + 4 <= end; i += 4, to += 4) view.setInt32(to, from.getInt32(i, true), true);
-    for (; i < end; i++) bytes[to++] = this.bytes[i]!;
   }
 
   #copy(from: Uint8Array, start: number, end: number): void {

@@ -55,6 +55,8 @@ export interface Reply {
   endArray(mark: number, count: number): void;
   /** Ends an array that is a set in RESP3. */
   endSet(mark: number, count: number): void;
+  /** Copies bytes that are in the connection's protocol already. Missing in transactions and scripts. */
+  raw?(bytes: Uint8Array, start: number, end: number): void;
   /** True if the reply is discarded, so that a costly one need not be made. No outcome may depend on this. */
   readonly isDropped: boolean;
   /** Bytes that wait for the client, if there is one; callers compare it before and after to measure a reply. */

@@ -17,7 +17,7 @@
 import { KiB } from '../../base/limits.ts';
 import { isBefore, type LogPlace } from '../../base/log-place.ts';
 import type { ChangesStart } from '../../commands/changes.ts';
-import type { FrameBuffer } from '../../resp/frame-buffer.ts';
+import { copyViewed, type FrameBuffer } from '../../resp/frame-buffer.ts';
 
 export const At = { record: 4, index: 8, timeMs: 16, size: 24, db: 32, words: 36 } as const;
 /** Length of a word that is not there. */
@@ -46,6 +46,8 @@ interface Block {
 }
 
 export const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+
+export const behindWord = (view: DataView, at: number): number => at + 4 + Math.max(0, view.getInt32(at, true));
 
 export const placeAt = (view: DataView, at: number): LogPlace => ({
   index: view.getFloat64(at + At.index, true),
@@ -171,7 +173,7 @@ export class ChangeBuffer {
   /** Writes the command, behind the last word. */
   command(frames: FrameBuffer, start: number, end: number): void {
     const at = this.#reserve(end - start);
-    frames.copyTo(start, end, this.#last.bytes, this.#view, at);
+    copyViewed(frames, start, end, this.#last.bytes, this.#view, at);
   }
 
   endChange(): void {

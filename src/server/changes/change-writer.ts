@@ -1,0 +1,104 @@
+// Writes changes of the feed into a reply. Hot: a consumer reads every write, so the bytes are put together here, and
+// the connection's writer gets them in large pieces.
+import { assert } from '../../base/assert.ts';
+import { KiB } from '../../base/limits.ts';
+import { Args } from '../../resp/args.ts';
+import { FrameBuffer, type Viewed } from '../../resp/frame-buffer.ts';
+import { parseMultibulk } from '../../resp/multibulk.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { ABSENT, AS_SET, At, behindWord } from './change-buffer.ts';
+
+const PIECE_BYTES = 12 * KiB;
+const DIGIT_0 = 0x30;
+
+export class ChangeWriter {
+  readonly #reply: Reply;
+  readonly #cluster: string;
+  readonly #hasValues: boolean;
+  readonly #null: string;
+  readonly #out = new FrameBuffer();
+  readonly #command = new Args();
+  /**
+   * Start of a change, up to its database. Changes in a row differ there only in the digits of their record, so it is
+   * made anew only for another entry, database or number of digits.
+   */
+  readonly #head = new FrameBuffer(256);
+  #index = 0;
+  #db = 0;
+  /** Lowest record with as many digits as the head has room for, and the end of these digits. */
+  #recordMin = 0;
+  #digitsEnd = 0;
+
+  /** `cluster`: tag for the positions. */
+  constructor(reply: Reply, cluster: string, hasValues: boolean) {
+    this.#reply = reply;
+    this.#cluster = cluster;
+    this.#hasValues = hasValues;
+    this.#null = reply.protocol === 3 ? '_\r\n' : '$-1\r\n';
+  }
+
+  /** Writes the changes at these offsets of a page. */
+  write(page: Viewed, offsets: readonly number[]): void {
+    for (const at of offsets) {
+      this.#writeChange(page, at);
+      if (this.#out.length >= PIECE_BYTES) this.#flush();
+    }
+    this.#flush();
+  }
+
+  #flush(): void {
+    assert(this.#reply.raw !== undefined, 'the feed is read outside transactions and scripts');
+    this.#reply.raw(this.#out.bytes, 0, this.#out.length);
+    this.#out.clear();
+  }
+
+  #writeChange(page: Viewed, at: number): void {
+    const { view } = page;
+    const out = this.#out;
+    const end = at + view.getUint32(at, true);
+    this.#writeHead(view, at);
+    let typeAt = at + At.words;
+    for (let i = 0; i < 3; i++) typeAt = this.#writeWord(page, typeAt);
+    const valueAt = behindWord(view, typeAt);
+    const commandAt = behindWord(view, valueAt);
+    if (commandAt === end) out.rawText(this.#null);
+    else out.append(page, commandAt, end);
+    if (!this.#hasValues) return;
+    this.#writeWord(page, typeAt);
+    out.rawText(`:${view.getFloat64(at + At.size, true)}\r\n`);
+    if (view.getInt32(valueAt, true) !== AS_SET) return void this.#writeWord(page, valueAt);
+    parseMultibulk(this.#command, page.bytes, commandAt, end, Infinity, Infinity);
+    out.viewedSpan(page, this.#command.start(2), this.#command.end(2));
+  }
+
+  #writeHead(view: DataView, at: number): void {
+    const head = this.#head;
+    const index = view.getFloat64(at + At.index, true);
+    const record = view.getUint32(at + At.record, true);
+    const db = view.getInt32(at + At.db, true);
+    if (index !== this.#index || db !== this.#db || record >= 10 * this.#recordMin) {
+      // The position is what `positionText` returns.
+      const [place, tag] = [`${index}-${record}`, `@${this.#cluster}`];
+      head.clear();
+      head.frame(this.#hasValues ? 10 : 7);
+      head.text(place + tag);
+      this.#digitsEnd = head.length - tag.length - '\r\n'.length;
+      head.rawText(`:${view.getFloat64(at + At.timeMs, true)}\r\n${db === -1 ? this.#null : `:${db}\r\n`}`);
+      this.#index = index;
+      this.#db = db;
+      this.#recordMin = 10 ** (String(record).length - 1);
+    }
+    const out = this.#out;
+    let digitAt = out.length + this.#digitsEnd;
+    out.append(head, 0, head.length);
+    for (let rest = record; rest > 0; rest = (rest / 10) >>> 0) out.bytes[--digitAt] = DIGIT_0 + (rest % 10);
+  }
+
+  /** Returns the offset behind the word. */
+  #writeWord(page: Viewed, at: number): number {
+    const end = behindWord(page.view, at);
+    if (page.view.getInt32(at, true) === ABSENT) this.#out.rawText(this.#null);
+    else this.#out.viewedSpan(page, at + 4, end);
+    return end;
+  }
+}
