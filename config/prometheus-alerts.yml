@@ -46,6 +46,10 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations: { summary: "The cluster of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind its primary" }
+      - alert: HoldfastFollowNoWholeCopy
+        expr: holdfast_follow_restorable_timestamp_seconds > 0
+        labels: { severity: critical }
+        annotations: { summary: "The cluster of {{ $labels.instance }} has given up its data for a new copy, and cannot take over; its backups can bring back the primary's state of {{ $value | humanizeTimestamp }}" }
       - alert: HoldfastFollowFenced
         expr: holdfast_follow_role{role="fenced"} == 1
         labels: { severity: critical }

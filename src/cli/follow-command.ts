@@ -122,7 +122,8 @@ export async function follow(args: readonly string[]): Promise<void> {
     const { state, nowMs } = await cluster.watch(
       COPY_LOOK_MS,
       ({ state: { role } }) =>
-        role.kind !== 'yielded' && (role.kind !== 'follower' || role.position?.cluster === role.primary.id),
+        role.kind !== 'yielded' &&
+        (role.kind !== 'follower' || (role.position?.cluster === role.primary.id && role.isStaging !== true)),
     );
     if (state.role.kind !== 'follower')
       throw new OperationalError('PEER', `this cluster has stopped following: its role is now ${state.role.kind}`);
@@ -157,6 +158,11 @@ export async function promote(args: readonly string[]): Promise<void> {
     );
     const older = state.role.kind === 'follower' ? olderText(state.role.primary, machineVersion) : undefined;
     if (older !== undefined && ways.length === 0) process.stderr.write(`warning: ${older}\n`);
+    const lastWhole = state.role.kind === 'follower' ? state.role.lastWhole : undefined;
+    if (lastWhole !== undefined)
+      print(
+        `this cluster has given up its data for a new copy. Its backups have everything that the primary acknowledged before ${timeText(lastWhole.asOfMs)}: holdfast restore --to-index ${lastWhole.index}`,
+      );
     if (state.role.kind === 'primary') print('this cluster is a primary already.');
     else await cluster.ask(['PROMOTE', ...way, ...(mayBeIncomplete ? ['INCOMPLETE'] : [])]);
     const { takeover } = await untilPrimary(cluster);

@@ -86,6 +86,13 @@ export interface MovingIds {
   adopt(span: number, entries: Uint8Array): string | undefined;
 }
 
+interface MachineIds extends MovingIds, FollowedIds {
+  /** Returns the ids of the copy that a standby is staging. */
+  staging(): MachineIds;
+  /** Replaces the ids by the staged ones. The time before which some may be lacking stays. */
+  installStaged(): void;
+}
+
 export class CommandContext {
   readonly keyspace: Keyspace;
   readonly settings: ReplicatedSettings;
@@ -121,7 +128,7 @@ export class CommandContext {
   /** apply: empty keyspace that the keys of a move are read into first, kept for the next step. */
   spareKeyspace: Keyspace | undefined = undefined;
   /** apply: ids of HOLDFAST ONCE. */
-  onceIds: (MovingIds & FollowedIds) | undefined = undefined;
+  onceIds: MachineIds | undefined = undefined;
   /** apply: times of the last changes of users, libraries and settings. */
   stamps = new Stamps();
   following: Following | undefined = undefined;

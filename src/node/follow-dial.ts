@@ -50,6 +50,8 @@ export function followDial(config: Config, tls: NodeTls | undefined): Dial {
           done(thrown instanceof OperationalError ? thrown : new OperationalError('PEER', errorText(thrown))),
         );
       },
+      allowSilence: (moreMs) =>
+        void connected.then((client) => client.limitSilence(SILENCE_MS_MAX + Math.ceil(moreMs))).catch(() => undefined),
       close,
     };
   };

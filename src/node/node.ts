@@ -27,6 +27,7 @@ import { tellServiceManager } from '../platform/service-manager.ts';
 import { SharedCellReader } from '../platform/shared-cell.ts';
 import { StallWatch, watchStalls } from '../platform/stall-watch.ts';
 import { PortEngineLink } from '../platform/thread-link.ts';
+import { spareBytes } from '../platform/spare-memory.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { Config } from '../server/config/config.ts';
 import { shardsUseTls } from '../server/config/directives.ts';
@@ -290,6 +291,7 @@ export class Node {
           timeoutMs,
         ),
       dial: followDial(config, this.#tls),
+      spareBytes,
       olderChanges: ready.servesLog ? new ChangesChild(this.#childArgs(ready), this.#logger).ask : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),
       onStopped: (reason) => this.#finish(reason),

@@ -65,7 +65,7 @@ const LARGE_COMMAND_BYTES = 32 * KiB;
  * Share of the segments that keys and values may fill. The rest is for fragmentation, perhaps worse on other nodes, and
  * for writes under way, which may need far more than their own size.
  */
-const SEGMENTS_FILL_MAX = 0.75;
+export const SEGMENTS_FILL_MAX = 0.75;
 
 /** Returns by how much the writes under way may exceed the limit. */
 const slackBytes = (limitBytes: number): number => Math.max(BATCH_TARGET_BYTES, limitBytes / 64);

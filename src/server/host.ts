@@ -76,6 +76,8 @@ export interface ServerOptions {
   readonly dialShard?: DialShard;
   /** Connects to a cluster that this one follows, or that follows it. */
   readonly dial?: Dial | undefined;
+  /** Returns the memory that this machine has free. Without it there is no limit. */
+  readonly spareBytes?: () => number;
   /** Finds changes from before the node's buffer. */
   readonly olderChanges?: OlderSource | undefined;
   /** Makes this node a shard's without the directives for that, as in the simulation. */

@@ -15,6 +15,7 @@ import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { dropParts } from '../commands/parts/hidden.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
 import { noteUnsentIds } from '../engine/machine/follower-records.ts';
+import { endTransfer } from '../engine/machine/transfers.ts';
 import { digestText, Machine, type MachineState } from '../engine/machine/machine.ts';
 import { DamagedSegment, damageOf, openSegment } from './archiver.ts';
 import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegment } from './catalog.ts';
@@ -437,7 +438,11 @@ export function beginNewCluster(machine: Machine): void {
   if (role.kind === 'follower' && role.isPartial)
     throw new OperationalError(
       'CONFIG',
-      'at that moment the cluster had only a part of a copy of its primary: choose an earlier or a later one',
+      `at that moment the cluster had only a part of a copy of its primary: choose ${
+        role.lastWhole === undefined
+          ? 'an earlier or a later one'
+          : `--to-index ${role.lastWhole.index}, or a later one`
+      }`,
     );
   if (role.kind === 'follower') noteUnsentIds(machine);
   machine.once.ids.refuseLacked();
@@ -446,6 +451,6 @@ export function beginNewCluster(machine: Machine): void {
   machine.publishing.restore(undefined);
   machine.waiters.clear();
   machine.ownership.restored(machine.timeMs);
-  machine.keyspace.hidden.dropStaged();
+  endTransfer(machine);
   dropParts(machine.keyspace, () => true);
 }

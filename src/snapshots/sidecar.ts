@@ -12,7 +12,8 @@
 //            absent versions  buckets changed after it: bucket number, entries after the checkpoint, record number
 //    …   …   if the head has `hasItems`, a fourth section: keys stored by memcached's clients, each with three numbers:
 //            flags, cas, marks (src/store/keyspace/item.ts)
-//    …   …   the entries of HOLDFAST ONCE (src/engine/machine/once-ids.ts), span after span, as the head lists them
+//    …   …   the entries of HOLDFAST ONCE (src/engine/machine/once-ids.ts), span after span, as the head lists them;
+//            then those of a copy that is being staged
 //   end−8  8  CRC-64 of all bytes before it
 // A key is its position in the dense order, minus that of the section's previous key: at least 1, since the first of a
 // database counts from −1. A 0 and the number of a database come before its keys.
@@ -127,7 +128,8 @@ export function encodeSidecar(sidecar: Sidecar): Uint8Array<ArrayBuffer> {
   const head = Buffer.from(JSON.stringify({ ...headOf(sidecar), ...(hasItems ? { hasItems } : {}) }), 'utf8');
   const sections = [sidecar.enlarged, sidecar.keyVersions, sidecar.absentVersions];
   if (hasItems) sections.push(sidecar.items);
-  const spans = sidecar.state.once?.spans ?? [];
+  const { once } = sidecar.state;
+  const spans = [...(once?.spans ?? []), ...(once?.staged?.spans ?? [])];
   const onceBytes = spans.reduce((sum, { entries }) => sum + entries.length, 0);
   const size =
     HEAD_AT + head.length + sections.reduce((sum, section) => sum + 4 + section.length, 0) + onceBytes + CRC_BYTES;
@@ -177,24 +179,39 @@ export function decodeSidecar(bytes: Uint8Array): Sidecar {
   };
   const sections = { enlarged: section(), keyVersions: section(), absentVersions: section() };
   const items = head.hasItems === true ? section() : new Uint8Array(0);
-  return { ...headFrom(head, onceFrom(head, bytes.subarray(at, end))), ...sections, items };
+  return { ...headFrom(head, onceFrom(head.once, bytes.subarray(at, end))), ...sections, items };
+}
+
+/** Ids of HOLDFAST ONCE in the head: the length of each span's entries. */
+interface OnceHead extends Omit<OnceRecord, 'spans' | 'staged'> {
+  readonly spans: ReadonlyArray<{ readonly number: number; readonly length: number }>;
+  readonly staged?: OnceHead;
+}
+
+function onceHeadOf({ spans, staged, ...rest }: OnceRecord): OnceHead {
+  const lengths = spans.map(({ number, entries }) => ({ number, length: entries.length }));
+  return { ...rest, spans: lengths, ...(staged && { staged: onceHeadOf(staged) }) };
 }
 
 /** Returns the ids of HOLDFAST ONCE, which are all of `bytes`. */
-function onceFrom({ once }: Head, bytes: Uint8Array): OnceRecord | undefined {
+function onceFrom(head: OnceHead | undefined, bytes: Uint8Array): OnceRecord | undefined {
   const damaged = (): OperationalError => sidecarFault('its ids of HOLDFAST ONCE are damaged');
-  if (once !== undefined && !(Number.isSafeInteger(once?.forgottenBeforeMs) && Array.isArray(once.spans)))
-    throw damaged();
-  const { hashKey, lackedBeforeMs = 0 } = once ?? {};
+  if (head === undefined) {
+    if (bytes.length > 0) throw sidecarFault('it has extra bytes');
+    return undefined;
+  }
+  if (!(Number.isSafeInteger(head?.forgottenBeforeMs) && Array.isArray(head.spans))) throw damaged();
+  const { staged: stagedHead, ...once } = head;
+  const { hashKey, lackedBeforeMs = 0 } = once;
   if ((hashKey !== undefined && !isHashKey(hashKey)) || !Number.isSafeInteger(lackedBeforeMs)) throw damaged();
   let at = 0;
-  const spans = (once?.spans ?? []).map(({ number, length }) => {
+  const spans = once.spans.map(({ number, length }) => {
     const entries = bytes.subarray(at, (at += length));
     if (!Number.isSafeInteger(number) || entries.length !== length || !areWholeEntries(entries)) throw damaged();
     return { number, entries };
   });
-  if (at !== bytes.length) throw sidecarFault('it has extra bytes');
-  return once && { ...once, spans };
+  const staged = onceFrom(stagedHead, bytes.subarray(at));
+  return { ...once, spans, ...(staged && { staged }) };
 }
 
 interface Head {
@@ -216,10 +233,8 @@ interface Head {
   readonly libraries?: readonly FunctionLibrary[];
   /** ACL users, if an ACL command has changed any. Names and rules in base64. */
   readonly users?: UsersRecord;
-  /** Ids of HOLDFAST ONCE, if there ever were any: the length of each span's entries. */
-  readonly once?: Omit<OnceRecord, 'spans'> & {
-    readonly spans: ReadonlyArray<{ readonly number: number; readonly length: number }>;
-  };
+  /** Ids of HOLDFAST ONCE, if there ever were any. */
+  readonly once?: OnceHead;
   /** Slots, if the cluster is a shard. */
   readonly ownership?: OwnershipRecord;
   /** Role towards other clusters, if it ever had one. */
@@ -250,7 +265,6 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     once,
     configuration,
   } = state;
-  const spans = once?.spans.map(({ number, entries }) => ({ number, length: entries.length })) ?? [];
   return {
     index,
     term,
@@ -267,7 +281,7 @@ function headOf({ state, digest, rdbBytes, rdbChecksum }: SidecarHead): Head {
     ...(scripting.scripts.length === 0 ? {} : { scripts: scripting.scripts.map(toBase64) }),
     ...(scripting.libraries.length === 0 ? {} : { libraries: scripting.libraries.map(toBase64) }),
     ...(users === undefined ? {} : { users: recoded(users, 'latin1', 'base64') }),
-    ...(once === undefined ? {} : { once: { ...once, spans } }),
+    ...(once === undefined ? {} : { once: onceHeadOf(once) }),
     ...(state.ownership === undefined ? {} : { ownership: state.ownership }),
     ...(state.following === undefined ? {} : { following: state.following }),
     ...(configuration === undefined ? {} : { configuration }),

@@ -59,7 +59,7 @@ export class Harness {
     this.context.machineVersion = MACHINE_VERSION;
     this.context.scripting = new Scripting(this.table);
     this.context.users = new Users();
-    this.context.following = new Following({ timeMs: 0, place: { index: 0, record: 0 } });
+    this.context.following = new Following({ timeMs: 0, version: 0, place: { index: 0, record: 0 } });
   }
 
   /**

@@ -13,6 +13,7 @@ import { family, type CommandSpec } from '../spec.ts';
 import type { PullRequest } from './api.ts';
 import type { Following, Step } from './following.ts';
 import { beginIdsOfStep, IDS_TRAVEL_SINCE, idsHorizonMs, receiveIds } from './ids.ts';
+import { applyStaged, installStaged } from './staged-copy.ts';
 import { ADDRESSES_MAX, addressesFrom, FOLLOWING_SINCE, isClusterId, type OtherCluster } from './state.ts';
 
 export const PROMOTE_MS_DEFAULT = 30_000;
@@ -135,6 +136,8 @@ function step(context: CommandContext): string | undefined {
   if (args.is(2, 'FOLLOW'))
     return following.follow(JSON.parse(args.latin1(3)) as OtherCluster, hasKeys(context), args.count > 4);
   if (args.is(2, 'PROBLEM')) following.noteProblem(args.latin1(3));
+  else if (args.is(2, 'STAGED')) return applyStaged(context, args.view(3));
+  else if (args.is(2, 'INSTALL')) installStaged(context);
   else if (args.is(2, 'USERS')) must(users, 'the machine has users').adopt(pairsFrom(args, 4), args.is(3, 'ALL'));
   else if (args.is(2, 'SETTINGS')) {
     for (const [name, value] of pairsFrom(args, 3))
@@ -150,7 +153,7 @@ function step(context: CommandContext): string | undefined {
     context.isImported = true;
     context.onStepError = (text) => {
       // A write may have been applied without the id behind it.
-      ids?.mayLackBefore(horizonMs());
+      if (change.kind !== 'staged') ids?.mayLackBefore(horizonMs());
       following.stepFailed(text);
     };
   }
@@ -219,6 +222,7 @@ export const followingSubcommands: readonly CommandSpec[] = [
     summary: "Moves a follower on in its primary's log",
     secretsFrom: (args, push) => {
       if (args.is(2, 'USERS') || args.is(2, 'IDS')) for (let i = 4; i < args.count; i++) push(i);
+      if (args.is(2, 'STAGED')) push(3);
     },
     propagates: changesNoKey,
     events: noEvents,

@@ -9,11 +9,13 @@ import {
   FOLLOWERS_MAX,
   type FollowState,
   type Handover,
+  type LastWhole,
   nameOf,
   type OtherCluster,
   type PageHead,
   type Position,
   type Role,
+  STAGING_SINCE,
   type Takeover,
 } from './state.ts';
 
@@ -21,6 +23,10 @@ import {
 export type Step =
   /** The commands delete all data, and begin a copy. */
   | { readonly kind: 'copy' }
+  /** A copy begins beside the data. A page ends that: with STEP INSTALL the copy replaces them, else it is dropped. */
+  | { readonly kind: 'stage' }
+  /** The commands add to that copy. */
+  | { readonly kind: 'staged'; readonly epoch: number }
   | { readonly kind: 'page'; readonly head: PageHead }
   /** The primary has taken over at this cluster's position, which is `position` in its own log. */
   | { readonly kind: 'continue'; readonly position: Position; readonly epoch: number; readonly asOfMs: number }
@@ -33,6 +39,7 @@ type Command = CommandDeclaration & { readonly forLog: unknown };
 
 interface Log {
   readonly timeMs: number;
+  readonly version: number;
   /** Place behind the record that is being applied. */
   readonly place: LogPlace;
 }
@@ -55,6 +62,11 @@ function writeRefusalOf(role: Role): string | undefined {
   return `READONLY You can't write against a read only replica: this cluster ${why} the primary at ${nameOf(role.primary)}`;
 }
 
+const restoreText = (lastWhole: LastWhole | undefined): string =>
+  lastWhole === undefined
+    ? 'restore a backup'
+    : `restore its backup with --to-index ${lastWhole.index}, which has the primary's state of Unix time ${Math.floor(lastWhole.asOfMs / 1000)}`;
+
 const newFollower = (primary: OtherCluster): Follower => ({
   kind: 'follower',
   primary,
@@ -72,6 +84,8 @@ export class Following {
   state: FollowState = ALONE;
   /** Error for writes; undefined exactly in a primary. */
   writeRefusal: string | undefined;
+  /** Role before the guard of the step that is being applied. */
+  #beforeStep: Role = ALONE.role;
 
   constructor(log: Log) {
     this.#log = log;
@@ -147,7 +161,7 @@ export class Following {
     const { role } = this.state;
     if (role.kind === 'primary') return undefined;
     if (role.kind === 'follower' && role.isPartial && !mayBeIncomplete)
-      return 'ERR this cluster has only a part of its copy: restore a backup, or add INCOMPLETE (--incomplete) to serve that part';
+      return `ERR this cluster has only a part of its copy: ${restoreText(role.lastWhole)}, or add INCOMPLETE (--incomplete) to serve that part`;
     // A successor that has taken over meanwhile has the next epoch, and must give way.
     const epoch = this.state.epoch + (role.kind === 'yielded' ? 2 : 1);
     const sinceMs = role.kind === 'follower' ? role.asOfMs : 0;
@@ -217,12 +231,13 @@ export class Following {
   step(steps: number, step: Step): string | undefined {
     const { role } = this.state;
     if (steps !== this.state.steps || role.kind === 'primary' || role.kind === 'fenced') return STALE;
+    this.#beforeStep = role;
     const heardMs = this.#log.timeMs;
     if (step.kind === 'primary') return this.#advance({ role: { ...role, primary: step.primary } });
     if (step.kind === 'continue') {
       const follower = role.kind === 'follower' ? role : newFollower(role.primary);
       return this.#advance({
-        role: { ...follower, position: step.position, asOfMs: step.asOfMs, heardMs },
+        role: { ...follower, isStaging: undefined, position: step.position, asOfMs: step.asOfMs, heardMs },
         epoch: step.epoch,
       });
     }
@@ -230,17 +245,35 @@ export class Following {
     switch (step.kind) {
       case 'copy':
         return this.#advance({
-          role: { ...role, position: undefined, isPartial: true, asOfMs: 0, heardMs, copies: role.copies + 1 },
+          role: { ...this.#partial(role), heardMs, copies: role.copies + 1 },
           handover: undefined,
         });
+      case 'stage':
+        return this.#advance({
+          role: { ...role, isStaging: true, heardMs, copies: role.copies + 1 },
+          handover: undefined,
+        });
+      case 'staged':
+        return role.isStaging === true ? this.#advance({ role: { ...role, heardMs }, epoch: step.epoch }) : STALE;
       case 'page': {
         const { position, epoch, asOfMs, behindEntries } = step.head;
-        const isPartial = position === undefined;
-        return this.#advance({ role: { ...role, position, isPartial, asOfMs, behindEntries, heardMs }, epoch });
+        const next =
+          position === undefined
+            ? this.#partial(role)
+            : { ...role, position, isPartial: false, isStaging: undefined, lastWhole: undefined };
+        return this.#advance({ role: { ...next, asOfMs, behindEntries, heardMs }, epoch });
       }
       case 'takeover':
         return this.#takeOver(role, step.handover);
     }
+  }
+
+  /** Returns the role of a follower whose data the present step leaves in a state that the primary never had. */
+  #partial(role: Follower): Follower {
+    const before = this.#beforeStep.kind === 'follower' ? this.#beforeStep : role;
+    const wasWhole = before.position !== undefined && this.#log.version >= STAGING_SINCE;
+    const lastWhole = wasWhole ? { index: this.#log.place.index - 1, asOfMs: before.asOfMs } : before.lastWhole;
+    return { ...role, position: undefined, isPartial: true, isStaging: undefined, lastWhole, asOfMs: 0 };
   }
 
   #takeOver({ position, primary }: Follower, { askedMs, place }: Handover): string | undefined {
@@ -254,16 +287,18 @@ export class Following {
     });
   }
 
-  /** Gives up the position after a step that was applied in part. */
+  /** Gives up the position after a step that was applied in part, or only the copy that was being staged. */
   readonly stepFailed = (text: string): void => {
     const { role } = this.state;
     if (role.kind !== 'follower') return;
-    this.#advance({ role: { ...role, position: undefined, isPartial: true, asOfMs: 0 } });
+    if (role.isStaging !== true) this.#advance({ role: this.#partial(role) });
     this.noteProblem(`a command of the primary failed here, so a new copy is needed: ${text}`);
   };
 
   noteProblem(text: string): void {
     const { role, fencing } = this.state;
+    // A copy does not outlive its connection.
+    if (role.kind === 'follower' && role.isStaging === true) this.#advance({ role: { ...role, isStaging: undefined } });
     if (role.kind === 'follower' || role.kind === 'yielded' || fencing !== undefined)
       this.#change({ problem: problemText(text) });
   }

@@ -8,6 +8,8 @@ import { isCount, isRecord } from '../../base/checks.ts';
 import type { LogPlace } from '../../base/log-place.ts';
 
 export const FOLLOWING_SINCE = 6;
+/** First machine version in which a standby keeps its data during a copy, or notes when it last had a whole state. */
+export const STAGING_SINCE = 7;
 export const FOLLOWERS_MAX = 16;
 export const ADDRESSES_MAX = 16;
 
@@ -60,12 +62,24 @@ export interface Primary {
   readonly takeover?: Takeover | undefined;
 }
 
+/** Last state that the primary had too, which a follower's backups can bring back. */
+export interface LastWhole {
+  /** Entry of the follower's own log, for `holdfast restore --to-index`. */
+  readonly index: number;
+  /** `Follower.asOfMs` of that state. */
+  readonly asOfMs: number;
+}
+
 export interface Follower {
   readonly kind: 'follower';
   readonly primary: OtherCluster;
   readonly position?: Position | undefined;
   /** The data are part of a copy, or a step has failed half-way. */
   readonly isPartial: boolean;
+  /** A new copy is being loaded beside the data, which stay those of `position`. */
+  readonly isStaging?: boolean | undefined;
+  /** Set while the data are partial, if they were whole before. */
+  readonly lastWhole?: LastWhole | undefined;
   /** Primary's time before which all its writes are here; 0: none. */
   readonly asOfMs: number;
   /** Entries that the primary had beyond the position, at the last step. */
@@ -168,6 +182,8 @@ const ROLES: readonly Check[] = [
     primary: isCluster,
     position: optional(isPosition),
     isPartial: isFlag,
+    isStaging: optional(isFlag),
+    lastWhole: optional(shape({ index: isCount, asOfMs: isCount })),
     asOfMs: isCount,
     behindEntries: isCount,
     heardMs: isCount,
@@ -228,6 +244,8 @@ export interface PageHead {
   readonly asOfMs: number;
   /** 0 exactly if no change is left. */
   readonly behindEntries: number;
+  /** Set on the first page of a copy: memory of all values. */
+  readonly dataBytes?: number | undefined;
   /** Set on the last page of a cluster that has yielded. */
   readonly handover?: Handover | undefined;
   /** Set if the page has changes with their ids, and is no part of a copy. */
@@ -239,6 +257,7 @@ const isHead = shape({
   epoch: isCount,
   asOfMs: isCount,
   behindEntries: isCount,
+  dataBytes: optional(isCount),
   handover: optional(isHandover),
   ids: optional(shape({ hashKey: textThat(isHashKey), forgottenBeforeMs: isCount, allBeforeMs: isCount })),
 });

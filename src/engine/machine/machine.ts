@@ -28,7 +28,7 @@ import type { FollowState } from '../../commands/following/state.ts';
 import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
 import type { OwnershipRecord } from '../../commands/ownership/record.ts';
 import { Ownership } from '../../commands/ownership/state.ts';
-import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
+import { dropIdleParts } from '../../commands/parts/hidden.ts';
 import { Publishing, type PublishedRecord, publishedText } from '../../commands/publishing.ts';
 import { Scripting, type ScriptingRecord } from '../../commands/scripting.ts';
 import { keySlot } from '../../commands/slots.ts';
@@ -49,7 +49,7 @@ import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
 import { endForeignWaits, recordSlotFault, type Redirect, slotOfWaiter } from './record-slots.ts';
-import { transferOf } from './transfers.ts';
+import { endTransfer, transferOf } from './transfers.ts';
 import { type Waiter, Waiters } from './waiters.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
@@ -196,7 +196,9 @@ export class Machine {
         `entry ${index} needs machine version ${entryMachineVersion(entry)}; this build runs ${MACHINE_VERSION}: upgrade this node`,
     );
     if (timeMs > this.timeMs) this.timeMs = timeMs;
-    this.once.ids.forgetBefore(this.timeMs - this.settings['once-retention'] * 1000);
+    const oldestIdMs = this.timeMs - this.settings['once-retention'] * 1000;
+    this.once.ids.forgetBefore(oldestIdMs);
+    this.once.ids.staged?.forgetBefore(oldestIdMs);
     // Starts watching only now: a restored snapshot is no change.
     this.waiters.watch(this.#keyspace);
     if (entryMachineVersion(entry) > this.version) noteUnsentIds(this);
@@ -431,7 +433,7 @@ export class Machine {
       }
       if (ownership.changes !== changes) endForeignWaits(this.waiters, ownership, sink, this.redirect);
       if (this.following.writeRefusal !== writeRefusal) afterRoleChange(this, sink);
-      if (transfer !== '' && transfer !== transferOf(this)) dropTransfer(context.keyspace);
+      if (transfer !== '' && transfer !== transferOf(this)) endTransfer(this);
       // Serve waiting clients before this reply is sent: its client's next read must see them served.
       if (this.waiters.hasReady) {
         this.marker?.begins(index, number + SERVING);

@@ -65,6 +65,7 @@ export interface OnceRecord {
   /** Set if the cluster is a standby that may lack ids before this time. */
   readonly lackedBeforeMs?: number | undefined;
   readonly spans: readonly SpanPart[];
+  readonly staged?: OnceRecord | undefined;
 }
 
 const entryEnd = (bytes: Uint8Array, at: number): number =>
@@ -143,7 +144,7 @@ class Span {
 
 export class OnceIds implements MovingIds, FollowedIds {
   /** Spans by number. The range of once-retention bounds how many there are. */
-  readonly #spans = new Map<number, Span>();
+  #spans = new Map<number, Span>();
   #oldest = Infinity;
   /** End of the newest span that was forgotten. Older ids must be refused, even if the retention is raised. */
   forgottenBeforeMs = 0;
@@ -155,12 +156,15 @@ export class OnceIds implements MovingIds, FollowedIds {
   count = 0;
   /** Bytes that count towards once-bytes-max. */
   bytes = 0;
+  /** Ids of a new copy that a standby loads beside its data. They are never looked up. */
+  staged: OnceIds | undefined;
 
   /** Copies the record's entries. `ownKey` is the cluster's hash key. */
   constructor(record?: OnceRecord, ownKey: Uint8Array = new Uint8Array(HASH_KEY_BYTES)) {
     this.#ownKey = ownKey;
     this.hashKey = record?.hashKey === undefined ? ownKey : Buffer.from(record.hashKey, 'hex');
     if (record === undefined) return;
+    this.staged = record.staged && new OnceIds(record.staged, ownKey);
     this.#lackedBeforeMs = record.lackedBeforeMs ?? 0;
     this.forgottenBeforeMs = record.forgottenBeforeMs;
     for (const { number, entries } of record.spans) {
@@ -266,6 +270,21 @@ export class OnceIds implements MovingIds, FollowedIds {
     this.forgottenBeforeMs = this.#lackedBeforeMs = 0;
   }
 
+  staging(): OnceIds {
+    return (this.staged ??= new OnceIds(undefined, this.#ownKey));
+  }
+
+  installStaged(): void {
+    const staged = this.staging();
+    this.staged = undefined;
+    this.#spans = staged.#spans;
+    this.#oldest = staged.#oldest;
+    this.forgottenBeforeMs = staged.forgottenBeforeMs;
+    this.hashKey = staged.hashKey;
+    this.count = staged.count;
+    this.bytes = staged.bytes;
+  }
+
   useKey(hashKey: Uint8Array): boolean {
     if (Buffer.compare(hashKey, this.hashKey) === 0) return true;
     this.forgetBefore(Infinity);
@@ -341,19 +360,21 @@ export class OnceIds implements MovingIds, FollowedIds {
 
   /** Views of the entries, not copies. Undefined if there never was an id. */
   get record(): OnceRecord | undefined {
-    if (!this.#wasUsed) return undefined;
+    const staged = this.staged?.record;
+    if (!this.#wasUsed && staged === undefined) return undefined;
     const spans = Array.from(this.#spans, ([number, { bytes, length }]) => ({
       number,
       entries: bytes.subarray(0, length),
     }));
-    return { forgottenBeforeMs: this.forgottenBeforeMs, ...this.#followed, spans };
+    return { forgottenBeforeMs: this.forgottenBeforeMs, ...this.#followed, spans, ...(staged && { staged }) };
   }
 
   /** For the digest. */
   get text(): string {
-    if (!this.#wasUsed) return '';
+    const staged = this.staged?.text ? `staged-${this.staged.text}` : '';
+    if (!this.#wasUsed) return staged;
     let sum = 0;
     for (const [number, span] of this.#spans) sum = (sum + Math.imul(span.sum, 2 * number + 1)) | 0;
-    return `once=${[this.forgottenBeforeMs, this.count, this.bytes, sum, ...Object.values(this.#followed)].join()};`;
+    return `once=${[this.forgottenBeforeMs, this.count, this.bytes, sum, ...Object.values(this.#followed)].join()};${staged}`;
   }
 }

@@ -2,9 +2,14 @@
 // refusal, a new copy. No handler has to think of it.
 import type { Following } from '../../commands/following/following.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
+import { dropTransfer } from '../../commands/parts/hidden.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import type { OnceRecords } from './once.ts';
 
 interface State {
   readonly following: Following;
+  readonly keyspace: Keyspace;
+  readonly once: OnceRecords;
   readonly ownership: Ownership;
 }
 
@@ -13,5 +18,10 @@ export function transferOf({ following, ownership: { taking } }: State): string 
   if (taking !== undefined) return `slots ${taking.from} ${taking.attempt}`;
   const { role } = following.state;
   if (role.kind !== 'follower') return '';
-  return role.position === undefined ? `copy ${role.copies}` : `changes ${role.primary.id}`;
+  return role.position === undefined || role.isStaging === true ? `copy ${role.copies}` : `changes ${role.primary.id}`;
+}
+
+export function endTransfer({ keyspace, once }: State): void {
+  dropTransfer(keyspace);
+  once.ids.staged = undefined;
 }

@@ -11,6 +11,8 @@ export interface Remote {
    * reason why the connection could not be made, was lost, or was silent for too long.
    */
   ask(words: ReadonlyArray<string | number>, done: (reply: RespValue | OperationalError) => void): void;
+  /** Lets the other node be silent this much longer than usual, from now on. */
+  allowSilence?(moreMs: number): void;
   close(): void;
 }
 

@@ -211,7 +211,7 @@ export class FollowSource {
       settingsFrame(machine),
       ...machine.scripting.libraries.records.map(({ source }) => commandFrame(['FUNCTION', 'LOAD', source])),
     ]);
-    return { head: this.#headAt(undefined, 0), commands };
+    return { head: { ...this.#headAt(undefined, 0), dataBytes: machine.keyspace.usedBytes }, commands };
   }
 
   #moreOfCopy(session: number, nowMs: number): PulledPage | string {

@@ -1,5 +1,5 @@
 // Tells how this cluster stands towards others, for INFO and metrics. All but the backlog is the same on every node.
-import { type FollowState, nameOf } from '../../commands/following/state.ts';
+import { type FollowState, type LastWhole, nameOf } from '../../commands/following/state.ts';
 import type { MetricsText } from './metrics-text.ts';
 
 /** Time without a step after which the link counts as down. */
@@ -18,7 +18,7 @@ type Field = readonly [string, string | number];
 function linkOf({ state: { role, problem }, nowMs }: FollowInfo): 'up' | 'down' | 'copying' | undefined {
   if (role.kind !== 'follower') return role.kind === 'yielded' ? 'down' : undefined;
   if (problem !== undefined || nowMs - role.heardMs > SILENT_MS) return 'down';
-  return role.position === undefined ? 'copying' : 'up';
+  return role.position === undefined || role.isStaging === true ? 'copying' : 'up';
 }
 
 /** Undefined without a whole copy. */
@@ -27,9 +27,13 @@ function lagOf({ state: { role }, nowMs }: FollowInfo): { seconds: number; entri
   return { seconds: Math.max(0, nowMs - role.asOfMs) / 1000, entries: role.behindEntries };
 }
 
+const lastWholeOf = ({ state: { role } }: FollowInfo): LastWhole | undefined =>
+  role.kind === 'follower' ? role.lastWhole : undefined;
+
 export function followFields(info: FollowInfo): Field[] {
   const { role, epoch, fencing, problem } = info.state;
   const lag = lagOf(info);
+  const lastWhole = lastWholeOf(info);
   const followers = role.kind === 'primary' ? role.followers : [];
   const fields: ReadonlyArray<readonly [string, string | number | undefined]> = [
     ['follow_role', role.kind],
@@ -39,6 +43,12 @@ export function followFields(info: FollowInfo): Field[] {
     ['follow_lag_seconds', lag && Math.floor(lag.seconds)],
     ['follow_lag_entries', lag?.entries],
     ['follow_copies', role.kind === 'follower' ? role.copies : undefined],
+    [
+      'follow_data',
+      role.kind === 'follower' ? (role.position ? 'whole' : role.isPartial ? 'partial' : 'none') : undefined,
+    ],
+    ['follow_restorable_index', lastWhole?.index],
+    ['follow_restorable_time', lastWhole && Math.floor(lastWhole.asOfMs / 1000)],
     ['follow_fencing', fencing && nameOf(fencing.cluster)],
     ['follow_fencing_id', fencing?.cluster.id],
     ['follow_problem', problem],
@@ -56,6 +66,7 @@ export function writeFollowMetrics(text: MetricsText, info: FollowInfo): void {
   const { role, fencing } = info.state;
   const link = linkOf(info);
   const lag = lagOf(info);
+  const lastWhole = lastWholeOf(info);
   text.family('holdfast_follow_role', 'gauge', 'Role of this cluster: primary, follower, yielded or fenced', [
     { labels: { role: role.kind }, value: 1 },
   ]);
@@ -76,6 +87,12 @@ export function writeFollowMetrics(text: MetricsText, info: FollowInfo): void {
     'gauge',
     "Entries of the primary's log that a follower lacked at the last contact",
     lag?.entries,
+  );
+  text.one(
+    'holdfast_follow_restorable_timestamp_seconds',
+    'gauge',
+    "Moment of the primary that a follower's backups can bring back; present only while it has given up its whole state",
+    lastWhole && lastWhole.asOfMs / 1000,
   );
   text.one(
     'holdfast_follow_fencing',

@@ -79,6 +79,7 @@ export class Replicas implements ReplicaApi<SessionView> {
   #offset = 0;
   /** Difference between `offsetAt` and the log index while there are no replicas. */
   #beyondIndex = 0;
+  #installs = 0;
   #pingedMs = 0;
 
   constructor(server: Host) {
@@ -201,11 +202,13 @@ export class Replicas implements ReplicaApi<SessionView> {
   }
 
   /**
-   * Runs before each entry. Disconnects the replicas if a snapshot has replaced the keyspace: they never received its
-   * changes.
+   * Runs before each entry. Disconnects the replicas if a snapshot or a standby's new copy has replaced the data: they
+   * never received those.
    */
   watch(keyspace: Keyspace): void {
-    if (this.stream.isAbout(keyspace)) return;
+    const { installs } = keyspace.hidden;
+    if (this.stream.isAbout(keyspace) && installs === this.#installs) return;
+    this.#installs = installs;
     for (const { session } of [...this.#all.values()]) {
       this.left(session);
       session.close();

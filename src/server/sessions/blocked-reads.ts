@@ -208,7 +208,10 @@ export class BlockedReads implements KeyChanges {
   /** Removed keys have nothing to read. */
   removed(): void {}
 
-  cleared(): void {}
+  /** A standby's new copy may have taken the database's place. */
+  cleared(db: number): void {
+    this.swapped(db, db);
+  }
 
   swapped(a: number, b: number): void {
     for (const read of this.#all.values())

@@ -15,6 +15,8 @@ export class HiddenDatabases {
   readonly #all: Database[];
   readonly #internals: KeyspaceContext;
   readonly #visible: number;
+  /** Number of calls of `install`, by which listeners learn that they have missed keys. Local to the node. */
+  installs = 0;
 
   /** Adds the hidden databases to `all`, which has the visible ones. */
   constructor(all: Database[], internals: KeyspaceContext) {
@@ -71,6 +73,7 @@ export class HiddenDatabases {
   install(): void {
     this.#exchange();
     this.dropStaged();
+    this.installs++;
     // The search for expiring elements may have cleared this, since it does not look here.
     this.#internals.fields.mayHaveDeadlines = true;
     for (let number = 0; number < this.#visible; number++) this.#internals.changes?.cleared(number);

@@ -194,9 +194,12 @@ describe('a follower', () => {
 });
 
 describe('a new copy', () => {
-  test('is loaded when the backlog has moved on, and no key is served until it is whole', async () => {
+  test('is loaded when the backlog has moved on, and without memory for both no key is served until it is whole', async () => {
     const { regions, a, b } = await pair('--follow-backlog-bytes', '1mb');
+    a.ask('CONFIG SET maxmemory 1');
+    await regions.caughtUp(b, a);
     regions.cut(a);
+    a.ask('CONFIG SET maxmemory 0');
     for (const prefix of 'xyz') fill(a, prefix);
     regions.unreachable.clear();
     await regions.until(
