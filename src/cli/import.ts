@@ -9,7 +9,7 @@ import type { Database, Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { leftOutText } from '../store/rdb/left-out.ts';
 import { databasesOf, keysOf } from './live-server.ts';
-import { commandsOfKey } from '../server/replicas/whole-keys.ts';
+import { KeyCommands } from './migration/key-commands.ts';
 import { type LoadedFile, loadFile } from './migration/load-file.ts';
 import { takeTarget } from './target.ts';
 
@@ -77,6 +77,7 @@ async function load(file: string, databases: number, line: ProgressLine): Promis
 class Sender {
   readonly #client: RespClient;
   readonly #keyspace: Keyspace;
+  readonly #commands: KeyCommands;
   readonly #total: number;
   readonly #line: ProgressLine;
   readonly #startedMs = performance.now();
@@ -88,18 +89,26 @@ class Sender {
   constructor(client: RespClient, { keyspace, keys }: LoadedFile, line: ProgressLine) {
     this.#client = client;
     this.#keyspace = keyspace;
+    this.#commands = new KeyCommands(keyspace, (words) => {
+      const reply = client.send(words);
+      client.flush();
+      return reply;
+    });
     this.#total = keys;
     this.#line = line;
   }
 
   async run(): Promise<void> {
-    for (let number = 0; number < this.#keyspace.databases; number++) {
-      const db = this.#keyspace.database(number);
-      if (db.size > 0) await this.#sendDatabase(db);
+    try {
+      for (const db of this.#keyspace.visibleDatabases) if (db.size > 0) await this.#sendDatabase(db);
+      this.#client.flush();
+      await this.#last;
+      if (this.#failed !== undefined) throw this.#failed;
+    } catch (thrown) {
+      // The first error is the one to report. Parts that stay are deleted after some minutes.
+      await this.#commands.abandon().catch(() => undefined);
+      throw thrown;
     }
-    this.#client.flush();
-    await this.#last;
-    if (this.#failed !== undefined) throw this.#failed;
   }
 
   async sendFunctions(sources: readonly string[], replaces: boolean): Promise<void> {
@@ -129,7 +138,7 @@ class Sender {
   }
 
   async #sendKey(h: Handle): Promise<void> {
-    for (const words of commandsOfKey(this.#keyspace, h)) {
+    for (const words of await this.#commands.of(h)) {
       this.#send(words);
       await this.#room();
     }
@@ -142,13 +151,13 @@ class Sender {
 
   #send(words: readonly Word[]): void {
     for (const word of words) this.#bytes += typeof word === 'number' ? 8 : word.length;
-    const command = String(words[0]);
+    const keyAt = words[0] === 'HOLDFAST' ? 2 : 1;
+    const [command, name] = [words.slice(0, keyAt).join(' '), words[keyAt]];
     this.#last = this.#client.send(words).then(
       (reply) => {
         const error = errorOf(reply);
         if (error === undefined || this.#failed !== undefined) return;
-        const key =
-          words[1] instanceof Uint8Array ? JSON.stringify(Buffer.from(words[1]).toString('latin1').slice(0, 64)) : '';
+        const key = name instanceof Uint8Array ? JSON.stringify(Buffer.from(name).toString('latin1').slice(0, 64)) : '';
         this.#failed = new OperationalError(
           'PEER',
           `${this.#client.address} answered ${command} ${key} with: ${error}; ${this.#keys} keys had been ` +

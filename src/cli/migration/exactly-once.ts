@@ -6,7 +6,7 @@
 // applied after its replacement, which has changed the watched key.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { IMPORT_KEY, IMPORT_MS_MAX } from '../../commands/importing.ts';
-import { errorOf, RespClient, textOf, type RespAddress } from '../../node/resp-client.ts';
+import { errorOf, RespClient, textOf, type RespAddress, type Word } from '../../node/resp-client.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
@@ -90,6 +90,26 @@ export class ExactlyOnce {
       }
     }
     this.position = to;
+  }
+
+  /** Sends a command that may be repeated, until its reply is no passing error. */
+  async ask(words: readonly Word[]): Promise<RespValue> {
+    for (; ; await pause()) {
+      const client = await this.#connected();
+      try {
+        client.limitSilence(SILENCE_MS_MAX);
+        const asked = client.send(words);
+        client.flush();
+        const reply = await asked;
+        client.limitSilence(0);
+        const error = errorOf(reply);
+        if (error === undefined || !PASSING.test(error)) return reply;
+        this.#events.waits(`${client.address} answered: ${error}`);
+      } catch (thrown) {
+        if (!client.closed) throw thrown;
+        this.#events.waits(errorText(thrown));
+      }
+    }
   }
 
   /** Returns each database's number of keys. INFO would be outdated on a node that has just come back. */

@@ -6,12 +6,12 @@ import { KiB } from '../../base/limits.ts';
 import { valueTypes } from '../../commands/all.ts';
 import type { RespAddress } from '../../node/resp-client.ts';
 import { commandFrame } from '../../resp/frame.ts';
-import { commandsOfKey } from '../../server/replicas/whole-keys.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import type { RdbReport } from '../../store/rdb/report.ts';
 import type { ExactlyOnce } from './exactly-once.ts';
 import type { ImportPosition } from './import-position.ts';
+import { KeyCommands } from './key-commands.ts';
 import { SourceLink } from './source-link.ts';
 import { StreamUnits, type StreamUnit } from './stream-units.ts';
 
@@ -122,12 +122,13 @@ export class LiveImport {
     );
     let keys = 0;
     const batch = new Batch();
+    const commands = new KeyCommands(keyspace, (words) => this.#target.ask(words));
     for (const source of report.functionLibraries)
       if (source !== '') batch.add(0, commandFrame(['FUNCTION', 'LOAD', 'REPLACE', source]));
     for (let number = 0; number < databases; number++) {
       const db = keyspace.database(number);
       for (let place = 0; place < db.size; place++) {
-        for (const words of commandsOfKey(keyspace, db.at(place))) {
+        for (const words of await commands.of(db.at(place))) {
           batch.add(number, commandFrame(words));
           if (batch.isFull) await this.#target.apply(batch.take(), loading());
         }

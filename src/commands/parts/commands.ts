@@ -20,13 +20,13 @@ export const PARTS_HELP = [
   'PART <key> <id> <number> <verb> [<arg> ...]',
   '    Add to a large value that stays hidden (for holdfast import and other clusters).',
   'INSTALL <key> <id> <parts> <unix-time-milliseconds | -1>',
-  '    Make that value the key, with this deadline.',
+  '    Make that value the key, with this deadline. Drops it if it has other parts.',
 ];
 
 /** Time after a client's last part from which a checkpoint deletes its parts. */
 export const PARTS_IDLE_MS = 600_000;
 const ID_BYTES_MAX = 128;
-const PARTS_MISSING = 'ERR earlier parts of this value are missing: send it again from part 0';
+export const PARTS_MISSING = 'ERR earlier parts of this value are missing: send it again from part 0';
 
 /** Argument positions. */
 const KEY = 2;
@@ -77,7 +77,10 @@ function install(context: CommandContext): string | undefined {
   const deadlineMs = args.integer(DEADLINE);
   if (!(deadlineMs >= NO_EXPIRY) || args.length(KEY) > KEY_BYTES_MAX) return Errors.syntax;
   const h = hidden.parts.find(args.bytes, args.start(ID), args.end(ID));
-  if (h === 0 || args.integer(NUMBER) !== partsSoFar(context)) return PARTS_MISSING;
+  if (h === 0 || args.integer(NUMBER) !== partsSoFar(context)) {
+    dropValue(keyspace, idOf(args));
+    return PARTS_MISSING;
+  }
   const old = context.lookupWrite(KEY);
   if (old !== 0) db.remove(old);
   if (deadlineMs === NO_EXPIRY || deadlineMs >= context.overMs) {

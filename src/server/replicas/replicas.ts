@@ -243,13 +243,16 @@ export class Replicas implements ReplicaApi<SessionView> {
     const { session } = replica;
     const untilMs = server.monotonicMs() + SLICE_MS;
     let isFull = false;
-    while (!session.closing && !dump.isEnded && !isFull && server.monotonicMs() < untilMs) {
+    while (!session.closing && server.monotonicMs() < untilMs) {
+      // The chunks of a large value wait in the dump: in the connection they would exceed its output limit.
       isFull = replica.mark !== undefined && session.unsentBytes + session.socket.bufferedBytes > AHEAD_BYTES_MAX;
-      if (!isFull) dump.writeSome(KEYS_AT_ONCE);
-      for (let chunk = dump.take(); chunk !== undefined; chunk = dump.take()) this.#put(replica, chunk);
+      if (isFull) break;
+      const chunk = dump.take();
+      if (chunk !== undefined) this.#put(replica, chunk);
+      else if (dump.isEnded) return this.#end(replica);
+      else dump.writeSome(KEYS_AT_ONCE);
     }
     if (session.closing) return this.left(session);
-    if (dump.isEnded) return this.#end(replica);
     server.options.clock.after(isFull ? WAIT_MS : SLICE_MS, () => {
       this.watch(server.keyspace);
       if (!this.#all.has(session)) return;

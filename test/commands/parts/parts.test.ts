@@ -151,6 +151,8 @@ test('a value is not installed if a part is missing, repeated or refused', () =>
     'HOLDFAST PART k id 2 RPUSH c',
     'HOLDFAST INSTALL k id 3 -1',
     'HOLDFAST PART k id 1 RPUSH b',
+    'HOLDFAST PART k id 0 RPUSH a',
+    'HOLDFAST PART k id 1 RPUSH b',
     'HOLDFAST PART k id 1 RPUSH b',
     'HOLDFAST PART k id 2 SADD c',
     'HOLDFAST INSTALL k id 3 -1',
@@ -159,7 +161,7 @@ test('a value is not installed if a part is missing, repeated or refused', () =>
   ].map((command) => node.run(command).slice(0, 18));
   const missing = '-ERR earlier parts';
   expect(replies).toEqual([
-    ...['+OK\r\n', missing, missing, '+OK\r\n', missing, '-WRONGTYPE Operati', missing],
+    ...['+OK\r\n', missing, missing, missing, '+OK\r\n', '+OK\r\n', missing, '-WRONGTYPE Operati', missing],
     ...['-ERR this part doe', ':0\r\n'],
   ]);
   expect(node.machine.keyspace.hidden.isEmpty).toBe(true);
