@@ -51,6 +51,8 @@ export class Ownership {
   #verdicts = new Map<string, Verdict>();
   /** Log time that a giver waits for. It only tells leaders how to stamp entries, so it is no state of the machine. */
   wantedTimeMs = 0;
+  /** Time that the giver may need for its next step. It only keeps leaders from refusing early, so it is no state either. */
+  announcedSilenceMs = 0;
 
   /** Returns the shard that got the slot when it last left this one. */
   givenTo(slot: number): string | undefined {
@@ -180,8 +182,10 @@ export class Ownership {
     if (this.taking?.from === from) this.refuseTaking();
     if (this.taking !== undefined) return `TRYAGAIN shard ${this.name} is taking slots from shard ${this.taking.from}`;
     const fault = this.#obstacle(slots);
-    if (fault === undefined) this.taking = { from, slots, attempt, steps: 0 };
-    return fault;
+    if (fault !== undefined) return fault;
+    this.taking = { from, slots, attempt, steps: 0 };
+    this.announcedSilenceMs = 0;
+    return undefined;
   }
 
   /** Returns why the slots cannot become this shard's now. */
@@ -201,6 +205,7 @@ export class Ownership {
   stepped(): void {
     const taking = must(this.taking, 'a step belongs to an attempt');
     this.taking = { ...taking, steps: taking.steps + 1 };
+    this.announcedSilenceMs = 0;
   }
 
   /** Opens the slots of the present attempt. */

@@ -12,6 +12,9 @@
 // A giver sends these to the receiver. Each names both, so a wrong address changes nothing:
 //   HANDOVER TAKE to from attempt slots time
 //   RECEIVE to from attempt step KEYS count key... chunk...    deletes `count` keys, and stores those of an RDB file
+//   RECEIVE to from attempt step LARGE silence commands count key... chunk...
+//                                                              the same, and commands for the staged large keys
+//   RECEIVE to from attempt step INSTALL                       makes the staged keys ordinary ones
 //   RECEIVE to from attempt step IDS (span entries)...         ids of HOLDFAST ONCE
 //   HANDOVER OPEN to from attempt steps time forgotten
 //   HANDOVER REFUSE to from attempt                            replies the verdict
@@ -19,6 +22,8 @@ import { CLOCK_AHEAD_MS_MAX } from '../../base/log-clock.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
+import { runStaged } from '../parts/hidden.ts';
+import { PARTS_SINCE } from '../parts/part.ts';
 import { replyOutcome } from '../reply-forms.ts';
 import { SHARDS_ONLY } from '../shard-commands.ts';
 import { keySlot } from '../slots.ts';
@@ -182,12 +187,12 @@ export function handover(context: CommandContext): void {
 /** Position behind the kind in HOLDFAST RECEIVE. */
 const FIRST_ITEM = 7;
 
-function receiveKeys(context: CommandContext, slots: SlotSet): string | undefined {
+function receiveKeys(context: CommandContext, slots: SlotSet, countAt: number): string | undefined {
   const { args, keyspace } = context;
   const db = keyspace.database(0);
-  const fileAt = FIRST_ITEM + 1 + (args.count > FIRST_ITEM ? args.integer(FIRST_ITEM) : NaN);
-  if (!(fileAt > FIRST_ITEM && fileAt < args.count)) return Errors.syntax;
-  for (let i = FIRST_ITEM + 1; i < fileAt; i++) {
+  const fileAt = countAt + 1 + (args.count > countAt ? args.integer(countAt) : NaN);
+  if (!(fileAt > countAt && fileAt < args.count)) return Errors.syntax;
+  for (let i = countAt + 1; i < fileAt; i++) {
     if (!slots.has(keySlot(args.bytes, args.start(i), args.end(i)))) return FOREIGN_KEY;
     const key = db.find(args.bytes, args.start(i), args.end(i));
     if (key === 0) continue;
@@ -195,6 +200,29 @@ function receiveKeys(context: CommandContext, slots: SlotSet): string | undefine
     context.dirty++;
   }
   return loadKeyFile(context, fileAt, slots);
+}
+
+function receiveLarge(context: CommandContext, slots: SlotSet): string | undefined {
+  const { args, ownership } = context;
+  if (args.count < FIRST_ITEM + 2 || !(args.integer(FIRST_ITEM) >= 0)) return Errors.syntax;
+  ownership.announcedSilenceMs = args.integer(FIRST_ITEM);
+  return runStaged(context, args.view(FIRST_ITEM + 1)) ?? receiveKeys(context, slots, FIRST_ITEM + 2);
+}
+
+function installLarge(context: CommandContext, slots: SlotSet): string | undefined {
+  const { keyspace } = context;
+  const [staged, db] = [keyspace.hidden.staged(0), keyspace.database(0)];
+  while (staged.size > 0) {
+    const h = staged.at(staged.size - 1);
+    const name = Buffer.from(keyspace.keyText(h), 'latin1');
+    if (!slots.has(keySlot(name, 0, name.length))) return FOREIGN_KEY;
+    const old = db.find(name, 0, name.length);
+    if (old !== 0) db.remove(old);
+    keyspace.hidden.unheard(() => staged.detach(h));
+    db.takeIn(h, name, 0, name.length, keyspace.expiryMs(h));
+    context.dirty++;
+  }
+  return undefined;
 }
 
 function receiveIds({ args, onceIds }: CommandContext): string | undefined {
@@ -220,8 +248,12 @@ export function receive(context: CommandContext): void {
   ownership.stepped();
   let fault: string | undefined = Errors.syntax;
   try {
-    if (args.is(6, 'KEYS')) fault = receiveKeys(context, taking.slots);
+    if (args.is(6, 'KEYS')) fault = receiveKeys(context, taking.slots, FIRST_ITEM);
     else if (args.is(6, 'IDS')) fault = receiveIds(context);
+    else if (context.machineVersion >= PARTS_SINCE) {
+      if (args.is(6, 'LARGE')) fault = receiveLarge(context, taking.slots);
+      else if (args.is(6, 'INSTALL')) fault = installLarge(context, taking.slots);
+    }
   } finally {
     if (fault !== undefined) ownership.refuseTaking();
   }

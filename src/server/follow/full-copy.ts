@@ -15,6 +15,7 @@ import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
 import { SEGMENTS_FILL_MAX } from '../eviction.ts';
 import { type Job, type JobHost, sleep } from '../links/jobs.ts';
+import { cutMs } from '../replicas/whole-keys.ts';
 import type { Remote } from './dial.ts';
 import { pagesOf } from './remote.ts';
 
@@ -26,8 +27,6 @@ const UNFREED_LOOK_MS = 20;
 /** Memory of the machine that a staged copy leaves free, and the share of the data that it adds for snapshots. */
 const SPARE_BYTES_MIN = 256 * MiB;
 const SPARE_SHARE = 0.25;
-/** Lowest speed at which the primary cuts a value into parts. It is silent meanwhile. */
-const CUT_BYTES_PER_MS = (16 * MiB) / 1000;
 
 const INSTALL = commandFrame(['HOLDFAST', 'STEP', 'INSTALL']);
 
@@ -46,7 +45,7 @@ export function* loadFullCopy(server: JobHost, link: CopyLink): Job {
   const { engine, log } = server;
   const primary = nameOf(link.primary);
   const [first] = yield* pagesOf(link.remote, ['COPY']);
-  link.remote.allowSilence?.((first!.head.dataBytes ?? 0) / CUT_BYTES_PER_MS);
+  link.remote.allowSilence?.(cutMs(first!.head.dataBytes ?? 0));
   const pages = new CopyPages(link);
   if (link.position !== undefined && engine.machine.version >= STAGING_SINCE && hasRoom(server)) {
     log.warn({ primary }, 'loading a full copy of the primary; the old data are served meanwhile');

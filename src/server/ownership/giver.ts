@@ -6,10 +6,13 @@
 //   acknowledged all changes before it.
 // - An attempt with closed slots ends only by the receiver's verdict. Any leader may ask for it, by REFUSE.
 import { MiB } from '../../base/limits.ts';
+import { Errors } from '../../commands/errors.ts';
 import type { Giving, Move } from '../../commands/ownership/record.ts';
 import type { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
 import { TIME_BEHIND } from '../../commands/ownership/steps.ts';
+import { PARTS_SINCE } from '../../commands/parts/part.ts';
+import type { EffectStream } from '../effects/effect-stream.ts';
 import { type Job, type JobHost, REST_MS, sleep } from '../links/jobs.ts';
 import type { Errands } from './errands.ts';
 import type { Word } from './shard-options.ts';
@@ -20,7 +23,7 @@ import type { SlotGate } from './slot-gate.ts';
 const BATCH_BYTES = 64 * MiB;
 /** Most batches for all slots of a shard, since each costs two passes over all keys. */
 const BATCHES_MAX = 64;
-/** Steps after the pass within which the changes must have caught up. */
+/** Steps after the pass within which the changes must have caught up. Those that gain on large keys do not count. */
 const CATCH_UP_STEPS_MAX = 64;
 /** Time for which a step is sent again. A failover of the receiver takes less. */
 const PATIENCE_MS = 3000;
@@ -30,17 +33,23 @@ const FINAL = /^-(?:ERR|OOM|IDSFULL|NOPERM|REFUSED) /;
 /** Errors after which the same step may succeed. */
 const PASSING = /^-(?!STALE )/;
 
+const INSTALL: CopyStep = { words: ['INSTALL'], isEmpty: false, isLast: true };
+
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
 
+export type GiverHost = JobHost & { readonly effects: EffectStream; readonly slots: SlotGate };
+
 export class Giver {
-  readonly #server: JobHost & { readonly slots: SlotGate };
+  readonly #server: GiverHost;
   readonly #errands: Errands;
   /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
   #slotsMax = Infinity;
+  /** Set for one attempt after the receiver has not understood parts, since it is below machine version 7. */
+  #sendsWhole = false;
   stepSize = STEP_SIZE;
 
-  constructor(server: JobHost & { readonly slots: SlotGate }, errands: Errands) {
+  constructor(server: GiverHost, errands: Errands) {
     this.#server = server;
     this.#errands = errands;
   }
@@ -58,10 +67,13 @@ export class Giver {
     yield* this.#errands.log('BEGIN', attempt, this.#batchOf(move.slots).text, driver);
     const { giving } = this.#ownership;
     if (giving?.attempt !== attempt || giving.driver !== driver) return;
-    const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize);
+    const mayCut = engine.machine.version >= PARTS_SINCE && !this.#sendsWhole;
+    const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize, mayCut ? this.#server.effects : undefined);
     let failure: Failure | undefined;
     try {
       failure = yield* this.#handOver(giving, copy);
+      this.#sendsWhole = copy.usesParts && failure?.text.endsWith(Errors.syntax) === true;
+      if (this.#sendsWhole) failure = { text: `shard ${giving.to} takes no values in parts`, isFinal: false };
     } finally {
       copy.end();
       gate.closing(undefined);
@@ -106,7 +118,10 @@ export class Giver {
     gate.closing(slots);
     yield* this.#errands.log('CLOSE', attempt);
     if (this.#ownership.giving?.attempt !== attempt || !this.#ownership.giving.isClosed) return NOT_CLOSED;
-    const lastFailure = (yield* sendAll(() => copy.nextKeys(), send)) ?? (yield* sendAll(() => copy.nextIds(), send));
+    const lastFailure =
+      (yield* sendAll(() => copy.nextKeys(true), send)) ??
+      (copy.hasStaged ? yield* send(INSTALL) : undefined) ??
+      (yield* sendAll(() => copy.nextIds(), send));
     if (lastFailure !== undefined) return lastFailure;
     const open = [
       'HANDOVER',
@@ -124,8 +139,9 @@ export class Giver {
    * receiver has a majority just before the slots close.
    */
   *#catchUp(slots: SlotSet, copy: SlotCopy, send: Send): Job<Failure | undefined> {
-    for (let late = 0; late < CATCH_UP_STEPS_MAX; late += Number(copy.hasPassed)) {
-      const step = copy.nextKeys();
+    for (let late = 0; late < CATCH_UP_STEPS_MAX;) {
+      const step = copy.nextKeys(false);
+      if (copy.hasPassed && step.isGaining !== true) late++;
       const failure = yield* send(step);
       if (failure !== undefined || step.isLast) return failure;
     }

@@ -2,12 +2,11 @@
 // last one stopped.
 import { SHARDS_SINCE } from '../../commands/ownership/commands.ts';
 import { strandedKeysFault } from '../../commands/ownership/steps.ts';
-import { type Job, type JobHost, LeaderJobs, REST_MS, sleep } from '../links/jobs.ts';
+import { type Job, LeaderJobs, REST_MS, sleep } from '../links/jobs.ts';
 import { askOthers } from './doubts.ts';
 import { Errands } from './errands.ts';
-import { Giver } from './giver.ts';
+import { Giver, type GiverHost } from './giver.ts';
 import type { ShardOptions } from './shard-options.ts';
-import type { SlotGate } from './slot-gate.ts';
 
 /** Silence of a giver after which its attempt is refused, so that its keys go and other givers get their turn. */
 const TAKING_IDLE_MS = 10_000;
@@ -17,7 +16,7 @@ const DOUBT_MS = 100;
 const DOUBT_TOLD_MS = 5000;
 
 export class SlotKeeper {
-  readonly #server: JobHost & { readonly slots: SlotGate };
+  readonly #server: GiverHost;
   readonly #shard: ShardOptions;
   /** Jobs that may wait for other shards, and jobs that other shards may wait for. */
   readonly #jobs: readonly LeaderJobs[];
@@ -27,7 +26,7 @@ export class SlotKeeper {
   #taking = { attempt: 0, steps: 0, seenMs: 0 };
   #told = '';
 
-  constructor(server: JobHost & { readonly slots: SlotGate }, shard: ShardOptions) {
+  constructor(server: GiverHost, shard: ShardOptions) {
     this.#server = server;
     this.#shard = shard;
     this.#errands = new Errands(server, shard.link);
@@ -60,14 +59,15 @@ export class SlotKeeper {
   }
 
   #inwardJob(): Job | undefined {
-    const { name, strays, taking } = this.#server.engine.machine.ownership;
+    const { announcedSilenceMs, name, strays, taking } = this.#server.engine.machine.ownership;
     if (strays !== undefined) return this.#errands.log('SWEEP');
     if (taking === undefined) return undefined;
     const { attempt, from, steps } = taking;
     const nowMs = this.#server.monotonicMs();
     if (attempt !== this.#taking.attempt || steps !== this.#taking.steps)
       this.#taking = { attempt, steps, seenMs: nowMs };
-    return nowMs - this.#taking.seenMs < TAKING_IDLE_MS ? undefined : this.#errands.log('REFUSE', name, from, attempt);
+    const isPatient = nowMs - this.#taking.seenMs < TAKING_IDLE_MS + announcedSilenceMs;
+    return isPatient ? undefined : this.#errands.log('REFUSE', name, from, attempt);
   }
 
   *#becomeShard(): Job {

@@ -1,4 +1,5 @@
 // Commands that create a key in another server.
+import { MiB } from '../../base/limits.ts';
 import type { Repeated as Word } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { isItem, trailerOf } from '../../commands/memcached/items.ts';
@@ -56,6 +57,12 @@ export function* keyForHoldfast(
   if (machineVersion >= PARTS_SINCE) yield* wholeKeyCommands(keyspace, h, id);
   else for (const commands of [commandsOfKey(keyspace, h), commandsOfFlags(keyspace, h)]) yield* commands;
 }
+
+/** Lowest speed at which values are cut into parts, on a busy machine. The node is silent meanwhile. */
+const CUT_BYTES_PER_MS = (4 * MiB) / 1000;
+
+/** Returns the longest time that cutting values of this memory may take. */
+export const cutMs = (bytes: number): number => Math.floor(bytes / CUT_BYTES_PER_MS);
 
 export const isPart = (words: readonly Word[]): boolean => words[0] === 'HOLDFAST' && words[1] === 'PART';
 

@@ -276,12 +276,12 @@ test('a large key that changes all the time is not sent in every step', () => {
   let sent = 0;
   let length = 0;
   shards.runUntil(() => {
-    sent += Number(shards.sent[0]?.words.some((word) => typeof word === 'object' && word.length > 10_000) === true);
+    for (const word of shards.sent[0]?.words ?? []) if (typeof word === 'object') sent += word.length;
     if (shards.sent[0]?.words[1] === 'RECEIVE' && shards.node('from').machine.ownership.giving?.isClosed === false)
       length = shards.ask('from', 'APPEND b x') as number;
     return shards.node('to').machine.ownership.open.has(SLOT);
   });
-  expect([sent, shards.ask('to', 'STRLEN b')]).toEqual([3, length]);
+  expect([Math.floor(sent / 10_000), shards.ask('to', 'STRLEN b')]).toEqual([1, length]);
   expect(length).toBeGreaterThan(10_030);
 });
 

@@ -1,0 +1,118 @@
+// Moves of slots with keys that are larger than a step.
+import { expect, test } from 'vitest';
+import { KiB, MiB } from '../../../src/base/limits.ts';
+import { commandFrame } from '../../../src/resp/frame.ts';
+import { ManualShards, reloaded } from './manual-shards.ts';
+
+const STEP_BYTES = 4 * KiB;
+const TEXT = 'x'.repeat(200);
+
+/** Returns two shards with an order to move all slots, of which {a} has a stream, a hash and a string of many steps. */
+function moving(): ManualShards {
+  const shards = new ManualShards({ from: '0-16383', to: '' });
+  shards.node('from').server.slotKeeper!.giver.stepSize = { bytes: STEP_BYTES, keys: 100, looks: 100 };
+  const fill = `for i = 1, 100 do
+    redis.call('XADD', KEYS[1], i, 'f', ARGV[1])
+    redis.call('HSETEX', KEYS[2], 'EX', 1000 + i, 'FIELDS', 1, i, ARGV[1])
+    redis.call('APPEND', KEYS[3], ARGV[1])
+  end`;
+  shards.ask('from', ['EVAL', fill, 3, '{a}stream', '{a}hash', '{a}string', TEXT]);
+  for (const write of ['XGROUP CREATE {a}stream g 0', 'EXPIRE {a}hash 5000', 'SET small 1']) shards.ask('from', write);
+  expect(shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383')).toBe('OK');
+  return shards;
+}
+
+const READS = ['XINFO STREAM {a}stream FULL COUNT 0', 'DUMP {a}hash', 'PEXPIRETIME {a}hash', 'GET {a}string'];
+const readAll = (shards: ManualShards, name: string): unknown[] => READS.map((read) => shards.ask(name, read));
+
+/** Runs the move, with these writes before each step. Returns the bytes of the steps while open and while closed. */
+function runWith(
+  shards: ManualShards,
+  writes: (step: number) => readonly string[],
+): { open: number[]; closed: number[] } {
+  const { ownership } = shards.node('from').machine;
+  const sizes = { open: [] as number[], closed: [] as number[] };
+  const attempts = new Set<number>();
+  let expected: unknown[] = [];
+  shards.runUntil(() => {
+    const { giving, move } = ownership;
+    const step = shards.sent[0];
+    if (giving === undefined || step === undefined) return move === undefined;
+    attempts.add(giving.attempt);
+    sizes[giving.isClosed ? 'closed' : 'open'].push(commandFrame(step.words).length);
+    if (giving.isClosed) return false;
+    for (const write of writes(sizes.open.length)) shards.ask('from', write);
+    expected = readAll(shards, 'from');
+    return false;
+  });
+  expect(readAll(shards, 'to')).toEqual(expected);
+  expect([attempts.size, shards.node('to').machine.keyspace.hidden.isEmpty]).toEqual([1, true]);
+  return sizes;
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
+
+test('large keys that change all the time move once, in small steps, and the slots close only for the rest', () => {
+  const { open, closed } = runWith(moving(), (step) => [
+    'XADD {a}stream * f v',
+    'XREADGROUP GROUP g c COUNT 1 STREAMS {a}stream >',
+    `HSETEX {a}hash EX 70 FIELDS 1 ${step} new`,
+    'APPEND {a}string y',
+  ]);
+  expect(open.filter((bytes) => bytes > 4 * STEP_BYTES)).toEqual([]);
+  expect(sum(open)).toBeLessThan(2 * 4 * 100 * TEXT.length);
+  expect(sum(closed)).toBeLessThan(STEP_BYTES);
+});
+
+test('a large key that is replaced all the time is sent while its slot is closed', () => {
+  const { closed } = runWith(moving(), (step) => [`SET {a}string ${String(step % 10).repeat(4 * STEP_BYTES)}`]);
+  expect(sum(closed)).toBeGreaterThan(4 * STEP_BYTES);
+});
+
+test.each(['DEL {a}string', 'SET {a}string short', 'RENAME {a}string {a}other'])(
+  'a large key that has arrived does not stay after %s',
+  (write) => {
+    const shards = moving();
+    const { keyspace } = shards.node('to').machine;
+    let isWritten = false;
+    runWith(shards, () => {
+      if (isWritten || keyspace.hidden.staged(0).find(Buffer.from('{a}string'), 0, 9) === 0) return [];
+      isWritten = true;
+      return [write];
+    });
+    expect(isWritten).toBe(true);
+  },
+);
+
+test('what has arrived is hidden, is in snapshots, and goes when the move is cancelled', () => {
+  const shards = moving();
+  const { machine } = shards.node('to');
+  const { hidden } = machine.keyspace;
+  shards.runUntil(() => hidden.staged(0).size > 0 && hidden.parts.size > 0);
+  expect(shards.ask('to', 'DBSIZE')).toBe(1);
+  expect(reloaded(machine).digest()).toEqual(machine.digest());
+  shards.ask('from', 'HOLDFAST MOVESLOTS CANCEL');
+  shards.runToEnd();
+  expect([hidden.isEmpty, shards.ask('from', 'XLEN {a}stream')]).toEqual([true, 100]);
+});
+
+test('the receiver waits while the giver cuts a large value', () => {
+  const shards = new ManualShards({ from: '0-16383', to: '' });
+  shards.ask('from', ['SETRANGE', 'k', 20 * MiB, 'x']);
+  shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
+  const { ownership } = shards.node('to').machine;
+  shards.runUntil(() => ownership.announcedSilenceMs > 0);
+  const waited = [12_000, 5000].map((ms) => {
+    for (let left = ms; left > 0; left -= 100) shards.pass(100);
+    return ownership.taking !== undefined;
+  });
+  expect(waited).toEqual([true, false]);
+});
+
+test('a receiver below machine version 7 gets values whole', () => {
+  const shards = moving();
+  Object.defineProperty(shards.node('to').machine, 'version', { get: () => 6, set: () => undefined });
+  const expected = readAll(shards, 'from');
+  shards.runToEnd();
+  expect(readAll(shards, 'to')).toEqual(expected);
+});
