@@ -33,7 +33,9 @@ export function watchApply(marks: SharedMarks, history: ApplyHistory, secondsMax
     const text = place === undefined ? '' : `${place.index} ${place.record}`;
     if (text !== at) since = seconds;
     at = text;
-    if (place === undefined || seconds - since < secondsMax || place.index === history.retriedIndex) return;
+    if (place === undefined || seconds - since < secondsMax) return;
+    // A record that another member or an earlier process has applied is known to end.
+    if (place.index === history.retriedIndex || history.isApplied(place)) return;
     nameCurrent(marks);
     logger.error(
       { entry: place.index, record: place.record, seconds: Math.round(seconds - since) },

@@ -46,7 +46,7 @@ import { openHttpPort } from './http-pages.ts';
 import { listenerOptionsOf, tlsWayOf } from './listening.ts';
 import { migrate } from './migration.ts';
 import type { NodeTls } from './node-tls.ts';
-import { untilServing } from './opening.ts';
+import { whenServing } from './opening.ts';
 import { tellReady } from './parent.ts';
 import { watchForRescue } from './rescue.ts';
 import { RespClient } from './resp-client.ts';
@@ -168,13 +168,9 @@ export class Node {
     if (ready.members.length > 1) {
       // Find out now whether the port is taken, not after applying everything.
       await listener.check();
-      await untilServing({
-        engine,
-        nodeId: ready.nodeId,
-        clock: this.#clock,
-        logger: this.#logger,
-        patienceMs: LEADER_WAIT_ELECTIONS * config.values['election-timeout-ms'],
-      });
+      const patienceMs = LEADER_WAIT_ELECTIONS * config.values['election-timeout-ms'];
+      const opening = { engine, nodeId: ready.nodeId, clock: this.#clock, logger: this.#logger, patienceMs };
+      await new Promise<void>((resolve) => whenServing(opening, resolve));
     }
     if (this.#stopping) return;
     await listener.listen();

@@ -2,7 +2,7 @@
 // an open port for a serving node. So a node in a cluster first applies everything committed before its start.
 //
 // What must hold: if no member can serve, the ports open anyway. Clients then learn why, as from a redis-server that is
-// loading.
+// loading. A node that holds before a poison record opens them for the operator, who may have to decide on it.
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -20,8 +20,8 @@ export interface OpeningOptions {
   readonly patienceMs: number;
 }
 
-/** Resolves when the ports may open. */
-export async function untilServing(options: OpeningOptions): Promise<void> {
+/** Calls `open` when the ports may open. */
+export function whenServing(options: OpeningOptions, open: () => void): void {
   const { engine, clock, logger } = options;
   let isOver = false;
   const tell = (): void => {
@@ -33,27 +33,34 @@ export async function untilServing(options: OpeningOptions): Promise<void> {
     clock.after(NEWS_MS, tell);
   };
   clock.after(NEWS_MS, tell);
-  await new Promise<void>((resolve) => look(options, resolve));
-  isOver = true;
+  look(options, () => {
+    isOver = true;
+    open();
+  });
 }
 
-function look({ engine, nodeId, clock, patienceMs }: OpeningOptions, resolve: () => void): void {
+function look({ engine, nodeId, clock, patienceMs }: OpeningOptions, open: () => void): void {
   const { reads, requests } = engine;
   /** Read ticket for the first commit index that this node heard of. */
   let ticket: ReadTicket | undefined;
-  /** Time since when no other member serves. */
-  let aloneSinceMs: number | undefined;
+  /** Time since when no other member can serve in this node's place. */
+  let neededSinceMs: number | undefined;
   // The answer follows all entries that consensus has handed over, so it may take long while these are applied.
   const ask = (): void =>
-    requests.status(({ members }) => {
+    requests.status(({ members, held }) => {
       const nowMs = clock.monotonicMs();
-      const othersServe = engine.leader !== 0 && members.some(({ id, ready }) => id !== nodeId && ready);
-      aloneSinceMs = othersServe ? undefined : (aloneSinceMs ?? nowMs);
+      const hasLeader = engine.leader !== 0;
+      const othersServe = hasLeader && members.some(({ id, ready }) => id !== nodeId && ready);
+      // Only the leader takes HOLDFAST REFUSE, so no other member can stand in for one that holds.
+      const isNeeded = !othersServe || (engine.isLeader && held.isHolding);
+      neededSinceMs = isNeeded ? (neededSinceMs ?? nowMs) : undefined;
+      // The pause before the next try of the record runs already, and may be shorter than the patience.
+      const isStuck = held.isHolding && hasLeader && !othersServe;
       const mark = (ticket ??= reads.take({ kind: 'linearizable' }, () => {
         // If no leader could tell the index, ask again.
         if (mark.index < 0) ticket = undefined;
       }));
-      if (reads.mayServe(mark) || (aloneSinceMs !== undefined && nowMs - aloneSinceMs > patienceMs)) resolve();
+      if (reads.mayServe(mark) || isStuck || nowMs - (neededSinceMs ?? nowMs) > patienceMs) open();
       else clock.after(LOOK_MS, ask);
     });
   ask();

@@ -1,5 +1,7 @@
 // Commands that end every node that applies them: the members agree to refuse those, and go on with all that was
 // acknowledged.
+import fs from 'node:fs';
+import path from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { startCluster, type Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
@@ -12,6 +14,8 @@ const DIRECTIVES = [
   'yes',
   ...(process.env['HELD_KEYS'] === undefined ? ['--record-seconds-max', '2'] : []),
 ];
+const WITNESS = ['--member-data', 'no'];
+const SLOW_SCRIPT = "for i = 1, 300000 do redis.call('INCR', KEYS[1]) end";
 const PIPELINE = 1000;
 const RECOVERY_MS = 120_000;
 
@@ -101,4 +105,68 @@ test('a record that ends one node only stays: that node goes on from a snapshot 
   expect(await leader.withClient((client) => client.ask('SAVE'))).toBe('OK');
   await follower!.waitReady(RECOVERY_MS);
   await cluster.agree();
+});
+
+/** Starts two members with data and a witness, and kills the second with data. Returns the first. */
+async function withoutSecond(): Promise<{ readonly cluster: Cluster; readonly node: TestNode }> {
+  const cluster = await startCluster({
+    cold: true,
+    directives: ['--enable-debug-command', 'yes'],
+    nodeDirectives: (place) => (place === 2 ? WITNESS : []),
+  });
+  const [node, second] = [cluster.node(0), cluster.node(1)];
+  await Promise.all(cluster.nodes.map((each) => each.init()));
+  for (const each of cluster.nodes) each.start();
+  await Promise.all([node.waitReady(), second.waitReady()]);
+  await second.kill9();
+  await untilWritten(node, 'before');
+  return { cluster, node };
+}
+
+const untilWritten = (node: TestNode, key: string): Promise<boolean> =>
+  until(`${node.name} to take a write`, async () => (await sendFatal(node, 'SET', key, 'kept')) === 'OK', {
+    timeoutMs: RECOVERY_MS,
+  });
+
+test('while a member is away, the leader opens its port for HOLDFAST REFUSE', async () => {
+  const { node } = await withoutSecond();
+  await sendFatal(node, 'DEBUG', 'RECORD', 'THROW');
+  await until(
+    'the operator to be heard',
+    async () => {
+      // The node may have tried the record again, if this machine is slow.
+      if (!node.alive) node.start();
+      const info = await node.info().catch(() => undefined);
+      if (info?.get('raft_held_reason') === 'n2 cannot be asked')
+        await sendFatal(node, 'HOLDFAST', 'REFUSE', ...info.get('raft_held_at')!.split(' ')); // at most 2: entry and record
+      return info?.get('raft_refused_records') === '1' && info.get('raft_held_at') === '';
+    },
+    { timeoutMs: RECOVERY_MS },
+  );
+  await untilWritten(node, 'after');
+  expect(await node.ask('GET', 'before')).toBe('kept');
+});
+
+test('a harmless script during which a node was killed is tried again while a member is away', async () => {
+  const { cluster, node } = await withoutSecond();
+  /** Returns the index of the entry whose record the node has noted as being applied, from the file `applying`. */
+  const trying = (): number => fs.readFileSync(path.join(node.dir, 'applying')).readDoubleLE(8 * 8);
+  // After a kill the node notes each record before it applies it.
+  await node.kill9();
+  node.start();
+  await untilWritten(node, 'careful');
+  // On a busy machine the script may end before the kill comes.
+  let counter = 0;
+  while (!node.output.includes('trying it again')) {
+    const before = trying();
+    void sendFatal(node, 'EVAL', SLOW_SCRIPT, '1', `counter:${++counter}`);
+    await until('the script to run', () => trying() > before, { everyMs: 1 });
+    await node.kill9();
+    node.start();
+    await untilWritten(node, 'after');
+  }
+  cluster.node(1).start();
+  await cluster.node(1).waitReady();
+  expect(await cluster.node(1).ask('MGET', 'before', 'after')).toEqual(['kept', 'kept']);
+  expect((await node.info()).get('raft_refused_records')).toBe('0');
 });

@@ -1,9 +1,11 @@
 // Simulates commands that crash the processes that apply them (DEBUG RECORD). Each has a plan: all nodes or some, on
-// every attempt or only the first, before or after it changes anything, and with or without an error. Also simulates
-// the operator, who decides after the faults are over if the members cannot.
+// every attempt or only the first few, before or after it changes anything, and with or without an error. Also
+// simulates the operator, who decides after the faults are over if the members cannot, and needs the leader's port
+// open for that.
 import { LocalFault } from '../../src/base/assert.ts';
 import type { LogPlace } from '../../src/base/log-place.ts';
 import type { Prng } from '../../src/base/prng.ts';
+import { whenServing } from '../../src/node/opening.ts';
 import type { Life } from './node.ts';
 import type { Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
@@ -11,15 +13,14 @@ import { Violation } from './trace.ts';
 /** A simulated crash. It passes through the machine as a fault of that node alone. */
 export class ProcessEnded extends LocalFault {}
 
-interface Plan {
+export interface Plan {
   readonly how: 'throw' | 'loop' | 'heap';
   /** The nodes that it crashes; undefined: all. */
   readonly nodes: readonly number[] | undefined;
-  /** If true, each node crashes once, and applies the record on its next attempt. */
-  readonly isOnce: boolean;
+  /** Attempts of each node that crash it; later ones succeed, as after a kill. */
+  readonly deaths: number;
   /** If true, the record is applied, and the process crashes before anybody hears of it. */
   readonly isLate: boolean;
-  readonly ended: Set<number>;
 }
 
 const GAP_MS = 1500;
@@ -30,13 +31,23 @@ const RESTART_MS = 700;
 const NEEDS_OPERATOR = /a client may have been told|has left the cluster|within an hour/;
 /** Time without a decision after which the operator steps in. */
 const OPERATOR_MS = 3000;
+/** Election timeouts after which a node opens its ports if no other member serves, as in src/node/node.ts. */
+const PATIENCE_ELECTIONS = 4;
+const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
 export class FatalRecords {
   readonly #sim: Simulator;
   readonly #prng: Prng;
   readonly enabled: boolean;
   readonly counts = { 'fatal records': 0, 'ended processes': 0, 'refused by an operator': 0 };
-  readonly #plans = new Map<string, Plan>();
+  /** First pause before a node tries a record again. Often so short that retries race with the members' decision. */
+  retryPauseMs: number;
+  /** Plans by name, with the deaths of each node so far. */
+  readonly #plans = new Map<string, Plan & { readonly died: Map<number, number> }>();
+  /** Lives whose client ports are open. */
+  readonly #open = new WeakSet<Life>();
+  /** Plans of a test's own that no client has sent yet. */
+  readonly planted: Plan[] = [];
   #nextMs = 1000;
   #undecided = '';
   #undecidedMs = 0;
@@ -45,36 +56,59 @@ export class FatalRecords {
     this.#sim = sim;
     this.#prng = prng;
     this.enabled = enabled;
+    this.retryPauseMs = prng.pick([1, 200, 1000, 5000]);
+  }
+
+  /** Lets a new life decide when it opens its ports. Only the operator heeds that; clients connect at any time. */
+  started(life: Life): void {
+    if (!life.node.hasData || !(this.enabled || this.#plans.size > 0)) return;
+    const { engine, engineThread, node } = life;
+    const { electionTicks, tickMs } = this.#sim.options;
+    const patienceMs = PATIENCE_ELECTIONS * electionTicks * tickMs;
+    const opening = { engine, nodeId: node.id, clock: engineThread.clock, logger: SILENT, patienceMs };
+    engineThread.post(0, () => whenServing(opening, () => this.#open.add(life)));
+  }
+
+  isOpen(life: Life): boolean {
+    return this.#open.has(life);
   }
 
   /** Returns the next such command, if one is due. */
   next(): string[] | undefined {
     const prng = this.#prng;
     const { nowMs } = this.#sim.scheduler;
+    const planted = this.planted.shift();
+    if (planted !== undefined) return this.#command(planted);
     if (!this.enabled || nowMs < this.#nextMs) return undefined;
     this.#nextMs = nowMs + GAP_MS * 2 * prng.unit();
     const nodes = prng.chance(0.5)
       ? undefined
       : prng.shuffle(this.#sim.nodes.map(({ id }) => id)).slice(0, 1 + prng.below(2));
-    const plan: Plan = {
-      how: prng.pick(['throw', 'throw', 'loop', 'heap'] as const),
-      nodes,
-      // A node that never gets past a record that others have applied needs a snapshot.
-      isOnce: nodes === undefined ? prng.chance(0.4) : !this.#sim.snapshots.enabled || prng.chance(0.7),
-      isLate: prng.chance(0.3),
-      ended: new Set(),
-    };
-    const name = `${nodes === undefined ? 'all' : `n${nodes.join('n')}`}${plan.isOnce ? '-once' : ''}${plan.isLate ? '-late' : ''}-${++this.counts['fatal records']}`;
-    this.#plans.set(name, plan);
-    return ['DEBUG', 'RECORD', plan.how, name, ''];
+    const how = prng.pick(['throw', 'throw', 'loop', 'heap'] as const);
+    // A node that never gets past a record that others have applied needs a snapshot, and so does one that crashes
+    // again at its retry.
+    const hasSnapshots = this.#sim.snapshots.enabled;
+    const isPassing = nodes === undefined ? prng.chance(0.4) : !hasSnapshots || prng.chance(0.7);
+    const deaths = isPassing ? 1 + prng.below(hasSnapshots ? 3 : 1) : Infinity;
+    return this.#command({ how, nodes, deaths, isLate: prng.chance(0.3) });
+  }
+
+  /** Returns a command that crashes nodes by this plan. */
+  #command(plan: Plan): string[] {
+    const { how, nodes, deaths, isLate } = plan;
+    const whom = nodes === undefined ? 'all' : `n${nodes.join('n')}`;
+    const name = `${whom}${deaths === Infinity ? '' : `-x${deaths}`}${isLate ? '-late' : ''}-${++this.counts['fatal records']}`;
+    this.#plans.set(name, { ...plan, died: new Map() });
+    return ['DEBUG', 'RECORD', how, name, ''];
   }
 
   /** Called while a node applies the named record; crashes the node if the plan says so. */
   applied(life: Life, name: string): void {
     const { id } = life.node;
     const plan = this.#plans.get(name);
-    if (plan === undefined || plan.nodes?.includes(id) === false || (plan.isOnce && plan.ended.has(id))) return;
-    plan.ended.add(id);
+    const died = plan?.died.get(id) ?? 0;
+    if (plan === undefined || plan.nodes?.includes(id) === false || died === plan.deaths) return;
+    plan.died.set(id, died + 1);
     this.counts['ended processes']++;
     this.#sim.note(`${name} ends the process of node ${id} by a ${plan.how}`);
     const end = (): never => {
@@ -123,6 +157,8 @@ export class FatalRecords {
       scheduler.nowMs - this.#undecidedMs < OPERATOR_MS
     )
       return;
+    if (!this.isOpen(leader))
+      throw new Violation('closed port', `node ${leader.node.id} waits for an operator, who cannot reach it`);
     this.#undecidedMs = scheduler.nowMs;
     this.#sim.note(`the operator has entry ${at.index}, record ${at.record} refused, for ${state.reason}`);
     if (history.mayBeKnown(at))

@@ -265,6 +265,7 @@ export class Life {
       logger,
       store,
       marks: node.hasData ? this.marks : undefined,
+      retryPauseMs: sim.fatal.retryPauseMs,
       logKeepBytes: keepBytes,
       logKeepBytesMax: keepBytesMax,
       transport: this.transport,
@@ -384,6 +385,7 @@ export class Life {
   start(): void {
     if (this.number > 1) this.engineThread.stall(this.node.sim.faults.loadingMs(this.node));
     if (this.node.hasData) this.engineThread.post(0, () => this.engine.start());
+    this.node.sim.fatal.started(this);
     this.consensusThread.post(this.node.prng.unit() * 5, () => this.consensus.start());
   }
 

@@ -31,6 +31,8 @@ export interface ConsensusOptions {
    * refused.
    */
   readonly marks?: ApplyHistory | undefined;
+  /** HeldRecordsOptions.retryPauseMs; only the simulation shortens it. */
+  readonly retryPauseMs?: number;
   /** Recycles at once the memory of an entry that nothing refers to any more. */
   readonly discard: (bytes: Uint8Array) => void;
   readonly clock: Clock;

@@ -158,21 +158,25 @@ export class Consensus {
 
   get #heldState(): HeldState {
     const { at, reason } = this.#held?.state ?? { at: undefined, reason: '' };
-    // Cached: the state is asked for many times a second, and the entry may be hundreds of megabytes on disk.
     if (at === undefined) this.#described = undefined;
-    else if (this.#described === undefined || !isSamePlace(this.#described.at, at))
-      this.#described = { at, command: this.#log.describe(at) };
     return {
       at,
       reason,
       isHolding: this.#held?.isHolding === true,
-      command: this.#described?.command,
+      command: at && this.#describe(at),
       refused: this.#log.refusals.all.length,
     };
   }
 
+  /** Caches the description: it is asked for many times a second, and the entry may be hundreds of megabytes on disk. */
+  #describe(at: LogPlace): RecordDescription | undefined {
+    if (this.#described === undefined || !isSamePlace(this.#described.at, at))
+      this.#described = { at: { index: at.index, record: at.record }, command: this.#log.describe(at) };
+    return this.#described.command;
+  }
+
   #makeHeld(marks: ApplyHistory): HeldRecords {
-    const { id, clock, logger, transport } = this.#options;
+    const { id, clock, logger, transport, retryPauseMs } = this.#options;
     return new HeldRecords({
       id,
       raft: this.#raft,
@@ -187,9 +191,10 @@ export class Consensus {
       send: (to, message) => {
         if (this.#peers.versionOf(to) >= HELD_MACHINE_VERSION) transport.send(to, encodeHeld(message), []);
       },
-      isHandover: (place) => this.#log.describe(place)?.isHandover === true,
+      isHandover: (place) => this.#describe(place)?.isHandover === true,
       delivered: () => this.#delivered,
       released: () => this.#deliver(),
+      retryPauseMs,
     });
   }
 

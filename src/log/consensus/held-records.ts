@@ -2,7 +2,8 @@
 // - If a member has applied it, the record stays, for a client may have been answered. Nodes whose process it ended
 //   apply it again, without a time limit; if that ends the process once more, they start from a later snapshot.
 // - If no member has applied it, and it ended two members (or a single node twice), it is refused (refusals.ts).
-// - Otherwise an operator decides, with HOLDFAST REFUSE.
+// - Otherwise an operator may decide, with HOLDFAST REFUSE. A kill looks like a record that fills the memory, and is no
+//   proof against the record. So a node that gets no decision tries again by itself, with growing pauses.
 // Consensus does this without the machine, which can't get past the record.
 //
 // Each question has a round, a number that rises with every question and every leader. Answers and decisions name the
@@ -17,9 +18,10 @@
 //   knows what an earlier leader decided.
 // - Members with the log only apply nothing: they are not asked, and count nowhere above.
 // - A node that holds at an entry gives its engine nothing from that entry on.
+// - A node tries again only while no promise binds it, and from then on stands as one that is applying the entry.
 import type { LogBase } from '../../base/log-base.ts';
 import { firstOf, isSamePlace, type LogPlace } from '../../base/log-place.ts';
-import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
+import type { ApplyHistory, EndedRecord } from '../../base/interfaces/apply-marks.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { HeldState } from '../../base/interfaces/link.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
@@ -86,7 +88,7 @@ export interface HeldRecordsOptions {
   readonly id: number;
   readonly raft: Pick<
     RaftNode,
-    'role' | 'leader' | 'term' | 'committedInTerm' | 'configuration' | 'propose' | 'hasData'
+    'role' | 'leader' | 'term' | 'commit' | 'committedInTerm' | 'configuration' | 'propose' | 'hasData'
   >;
   readonly marks: ApplyHistory;
   readonly refusals: Refusals;
@@ -109,11 +111,16 @@ export interface HeldRecordsOptions {
   readonly delivered: () => number;
   /** Called when the engine may be given more. */
   readonly released: () => void;
+  /** First pause before this node tries an undecided record again; each further death doubles it. */
+  readonly retryPauseMs?: number | undefined;
 }
 
 const LOOK_MS = 250;
 /** Time for which an answer counts. */
 const FRESH_MS = 2000;
+/** First pause before a retry: longer than members that are present need for a decision. */
+const RETRY_PAUSE_MS = 5000;
+const RETRY_PAUSE_MS_MAX = 300_000;
 const HOUR_MS = 3_600_000;
 /** Refusals within an hour after which an operator must decide. */
 const REFUSALS_AN_HOUR_MAX = 3;
@@ -161,6 +168,10 @@ export class HeldRecords {
   #at: LogPlace | undefined;
   /** Value of `deliverTo` at the last check. */
   #deliveredTo = Infinity;
+  /** End of the pause before this node tries the record that ended it; undefined: it may not try. */
+  #tryAtMs: number | undefined;
+  /** True once this process has given its engine that record without a decision. */
+  #isTrying = false;
   #lookAtMs = 0;
   #told = '';
   state = NOTHING_HELD;
@@ -197,10 +208,10 @@ export class HeldRecords {
   }
 
   /** Record that ended this node's process and at which it holds. */
-  get #ended(): (LogPlace & { readonly mayBeKnown: boolean }) | undefined {
+  get #ended(): EndedRecord | undefined {
     const { marks } = this.#options;
     const { ended } = marks;
-    if (ended === undefined || this.#isRefused(ended)) return undefined;
+    if (ended === undefined || this.#isTrying || this.#isRefused(ended)) return undefined;
     const isRetried = ended.index === marks.retriedIndex;
     // A single node has no other member to ask, so it tries twice.
     const deathsMin = !isRetried && this.#others.length === 0 ? 2 : 1;
@@ -267,6 +278,7 @@ export class HeldRecords {
       return;
     }
     this.#update();
+    this.#maybeTryAgain(nowMs);
     if (raft.role === 'leader') this.#lead(nowMs);
     else {
       this.#forgetReports();
@@ -275,6 +287,40 @@ export class HeldRecords {
         this.#tell(raft.leader, { ...this.#at, promises: false, round: 0 });
     }
     this.#log();
+  }
+
+  /** Gives the engine the record that ended this node again, after a pause in which no decision came. */
+  #maybeTryAgain(nowMs: number): void {
+    const { logger, retryPauseMs = RETRY_PAUSE_MS } = this.#options;
+    const ended = this.#ended;
+    if (ended === undefined || !this.#mayTry(ended)) {
+      this.#tryAtMs = undefined;
+      return;
+    }
+    this.#tryAtMs ??= nowMs + Math.min(retryPauseMs * 2 ** (ended.deaths - 1), RETRY_PAUSE_MS_MAX);
+    if (nowMs < this.#tryAtMs) return;
+    logger.warn(
+      { entry: ended.index, record: ended.record, crashes: ended.deaths },
+      'no decision came on the record at which this node crashed: trying it again',
+    );
+    this.#isTrying = true;
+    this.#update();
+  }
+
+  /**
+   * Returns true if the engine waits right before this entry, and would get it at once. The pause runs only while there
+   * is a leader, so that the members and the operator have all of it to decide.
+   */
+  #mayTry({ index }: LogPlace): boolean {
+    const { marks, raft, refusals } = this.#options;
+    return (
+      raft.leader !== 0 &&
+      raft.commit >= index &&
+      marks.isPast({ index: index - 1, record: Infinity }) &&
+      marks.promises.every((promise) => promise.index > index) &&
+      refusals.unsettled === undefined &&
+      !HeldRecords.needsSnapshot(marks)
+    );
   }
 
   #tell(to: number, question: Question): void {
@@ -298,10 +344,12 @@ export class HeldRecords {
 
   /** Handles the leader's decision that this entry is to be applied. */
   #goOn({ index, record, retries, round }: Omit<Extract<HeldMessage, { what: 'goOn' }>, 'what'>): void {
-    const { marks, logger } = this.#options;
+    const { marks, logger, canAsk } = this.#options;
     marks.release((promise) => promise.index === index && promise.round <= round);
     const ended = this.#ended;
-    if (retries && ended !== undefined && isSamePlace(ended, { index, record }) && !HeldRecords.needsSnapshot(marks)) {
+    const isOwn = ended !== undefined && isSamePlace(ended, { index, record });
+    // One more death after `retry` leaves this node waiting for a snapshot, which only another member could make.
+    if (retries && isOwn && this.#others.some(canAsk) && !HeldRecords.needsSnapshot(marks)) {
       logger.warn(
         { entry: index, record },
         'another member applied the record that crashed this node: applying it again, without a time limit',
@@ -410,16 +458,21 @@ export class HeldRecords {
       ({ standing }) => standing === Standing.ended || (isOverruled && standing === Standing.endedLater),
     );
     const endedMin = isOverruled ? 1 : Math.min(2, others.length + 1);
-    const reason = isOverruled
-      ? ''
-      : some(Standing.endedLater)
-        ? 'a client may have been told that it was applied'
-        : this.#cannotAsk(index, others);
-    // While the record can't be refused, or has ended only one member, the waiting ones go on, and show whether it can
-    // be applied.
-    if (some(Standing.waits) && (reason !== '' || (ended.length < endedMin && stand.length > asked.length)))
+    const doubt = some(Standing.endedLater)
+      ? 'a client may have been told that it was applied'
+      : this.#cannotAsk(index, others);
+    const reason =
+      (isOverruled ? '' : doubt) || (ended.length < endedMin ? '' : this.#whyNotRefused(question, isOverruled));
+    if (reason !== '') {
+      // Nobody stays bound while the record can't be refused: the members show whether it can be applied. A question
+      // without promises stays open for its answers, and only those of earlier rounds end.
+      if (promises || some(Standing.waits)) this.#decideToGoOn(question, others, false);
+      else this.#tellToGoOn(question, others, false);
+      return reason;
+    }
+    // A record that has ended only one member is left to the waiting ones.
+    if (some(Standing.waits) && ended.length < endedMin && stand.length > asked.length)
       this.#decideToGoOn(question, others, false);
-    if (reason !== '') return reason;
     if (!promises && ended.length >= endedMin) {
       this.#ask(question, true, others);
       if (others.length > 0) return 'the other members are asked to wait';
@@ -441,11 +494,26 @@ export class HeldRecords {
       : '';
   }
 
-  /** Tells all members that the entry is to be applied, and ends their wait. */
-  #decideToGoOn({ index, record, round }: Question, others: readonly number[], retries: boolean): void {
-    for (const member of others) this.#options.send(member, { what: 'goOn', index, record, retries, round });
+  /** Returns why a record that has ended enough members is not refused all the same, or ''. */
+  #whyNotRefused(place: LogPlace, byOperator: boolean): string {
+    const { isHandover, refusals, clock } = this.#options;
+    if (isHandover(place)) return 'a step of a move of slots is never refused';
+    const recent = refusals.all.filter(({ atMs }) => clock.wallMs() - atMs < HOUR_MS);
+    return byOperator || recent.length < REFUSALS_AN_HOUR_MAX
+      ? ''
+      : `${recent.length} records were refused within an hour`;
+  }
+
+  /** Closes the question: the entry is to be applied. */
+  #decideToGoOn(question: Question, others: readonly number[], retries: boolean): void {
     this.#forgetReports();
-    this.#question = { ...NO_QUESTION, round };
+    this.#question = { ...NO_QUESTION, round: question.round };
+    this.#tellToGoOn(question, others, retries);
+  }
+
+  /** Ends all members' promises for the entry, up to those of this question's round. */
+  #tellToGoOn({ index, record, round }: Question, others: readonly number[], retries: boolean): void {
+    for (const member of others) this.#options.send(member, { what: 'goOn', index, record, retries, round });
     this.#goOn({ index, record, retries, round });
   }
 
@@ -453,11 +521,7 @@ export class HeldRecords {
   #refuse(place: LogPlace, byOperator: boolean): string {
     const { raft, refusals, clock, logger } = this.#options;
     if (refusals.of(place) !== undefined) return '';
-    if (this.#options.isHandover(place)) return 'a step of a move of slots is never refused';
     const wallMs = Math.max(0, Math.round(clock.wallMs()));
-    const recent = refusals.all.filter(({ atMs }) => wallMs - atMs < HOUR_MS);
-    if (!byOperator && recent.length >= REFUSALS_AN_HOUR_MAX)
-      return `${recent.length} records were refused within an hour`;
     const result = raft.propose(encodeRefusal(place, wallMs), clock.monotonicMs());
     if (!result.ok) return 'the log takes no entry now';
     logger.error(
@@ -476,6 +540,8 @@ export class HeldRecords {
     const isHeld = this.state.at !== undefined && isSamePlace(this.state.at, place);
     if (!isHeld) return `no member is held at entry ${place.index}, record ${place.record}`;
     this.#overruled = place;
+    // A try before the promises are made would end this process, and lose the operator's decision.
+    this.#tryAtMs = undefined;
     this.#lookAtMs = 0;
     return undefined;
   }

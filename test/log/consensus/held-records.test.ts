@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { engineBase, HeldRecords } from '../../../src/log/consensus/held-records.ts';
-import { Group } from './held-group.ts';
+import { Group, type Member } from './held-group.ts';
 
 const FATAL = { index: 50, record: 1 };
 
@@ -275,5 +275,133 @@ describe('beside a member with the log only', () => {
     group.member(1).endsAt(FATAL);
     group.talk();
     expect(group.refused).toEqual(['50 1']);
+  });
+});
+
+describe('a node that nobody can help', () => {
+  const LOOK_MS = 500;
+
+  /** Two members with data, of which the second is away, and a witness. The first was killed at the record. */
+  function alone(): { readonly group: Group; readonly member: Member } {
+    const group = new Group(3, [3]);
+    group.member(2).isAway = true;
+    const member = group.member(1);
+    kill(member);
+    return { group, member };
+  }
+
+  /** Ends the process at the record, and lets the next one replay its log up to that entry. */
+  function kill(member: Member): void {
+    member.endsAt(FATAL);
+    member.applies(FATAL.index);
+  }
+
+  const tries = ({ held }: Member): boolean => held.deliverTo >= FATAL.index;
+
+  test('tries again, with pauses that double up to five minutes, and keeps its time limit', () => {
+    const { group, member } = alone();
+    for (const seconds of [5, 10, 20, 40, 80, 160, 300, 300]) {
+      group.talk(seconds * 1000 - LOOK_MS);
+      expect([tries(member), member.held.state.reason]).toEqual([false, 'n2 cannot be asked']);
+      group.talk(2 * LOOK_MS);
+      expect([tries(member), member.marks.retriedIndex]).toEqual([true, 0]);
+      kill(member);
+    }
+    expect(group.refused).toEqual([]);
+  });
+
+  test('forgets the record once it is past it', () => {
+    const { group, member } = alone();
+    group.talk(6000);
+    member.applies(FATAL.index + 1);
+    group.talk();
+    expect([member.marks.ended, member.held.state.at, member.held.deliverTo]).toEqual([undefined, undefined, Infinity]);
+  });
+
+  test('begins its pause only when it has a leader, and has replayed its log', () => {
+    const { group, member } = alone();
+    member.start();
+    group.talk(60_000);
+    member.applies(FATAL.index);
+    group.leader = 0;
+    group.talk(60_000);
+    group.leader = 1;
+    group.talk(5000 - LOOK_MS);
+    expect(tries(member)).toBe(false);
+    group.talk(2 * LOOK_MS);
+    expect(tries(member)).toBe(true);
+  });
+
+  test('can be overruled by the operator between two tries', () => {
+    const { group, member } = alone();
+    group.talk(6000);
+    kill(member);
+    group.talk();
+    expect(member.held.refuseByOperator(FATAL)).toBeUndefined();
+    group.talk();
+    expect(group.refused).toEqual(['50 1']);
+  });
+
+  test('has nothing refused while it tries', () => {
+    const group = new Group(3);
+    group.member(3).isAway = true;
+    for (const member of group.members) member.endsAt(FATAL);
+    group.member(2).applies(FATAL.index);
+    group.talk(6000);
+    expect(group.members.map(tries)).toEqual([false, true, false]);
+    group.member(3).isAway = false;
+    group.talk(3000);
+    expect(group.refused).toEqual([]);
+    kill(group.member(2));
+    group.talk();
+    expect(group.refused).toEqual(['50 1']);
+  });
+
+  test('does not try while it has promised to wait', () => {
+    const group = new Group(3);
+    const member = group.member(2);
+    for (const each of group.members.slice(0, 2)) kill(each);
+    while (member.marks.promises.length === 0) group.talk(50);
+    // The leader is cut off from it, and may have refused the record.
+    for (let ms = 0; ms < 600_000; ms += 250) {
+      group.clock.pass(250);
+      member.held.tick();
+    }
+    expect(tries(member)).toBe(false);
+  });
+
+  test.each([1, 2])('is released from its promise by the leader of term %i if the refusal fails', (term) => {
+    const group = new Group(3);
+    const killed = group.members.slice(0, 2);
+    for (const member of killed) kill(member);
+    while (group.member(2).marks.promises.length === 0) group.talk(50);
+    group.member(3).isAway = true;
+    group.term = term;
+    group.talk(7000);
+    expect([group.refused, killed.map(tries)]).toEqual([[], [true, true]]);
+  });
+
+  test('tries a step of a move of slots, which is never refused', () => {
+    const group = new Group(3);
+    group.isHandover = true;
+    for (const member of group.members) kill(member);
+    group.talk(7000);
+    expect([group.refused, group.members.map(tries)]).toEqual([[], [true, true, true]]);
+  });
+
+  test.each([
+    ['beside a witness', 3],
+    ['on its own', 1],
+  ])('never waits for a snapshot of a record that only it has applied: %s', (_how, count) => {
+    const group = new Group(count, [3]);
+    for (const other of group.members.slice(1)) other.isAway = true;
+    const member = group.member(1);
+    member.applies(60);
+    for (let kills = 0; kills < 4; kills++) {
+      member.start();
+      kill(member);
+      group.talk(41_000);
+      expect([tries(member), HeldRecords.needsSnapshot(member.marks)]).toEqual([true, false]);
+    }
   });
 });
