@@ -439,14 +439,15 @@ export class RequestDecoder {
   }
 
   #growCarry(bytesMin: number): void {
-    let capacity = Math.max(CARRY_BYTES_MIN, this.#carry.length * 2);
-    // The last growth for a large bulk fits it exactly, with room for another header. Growing more than fourfold would
-    // let an announced length cost memory. Exact growth for each of a thousand small bulks would copy all before it
-    // each time.
-    const exact = this.#used + this.#bulkMissing + CARRY_BYTES_MIN;
     const length = this.#carry.length;
-    const isNear = exact >= length * 1.5 && exact <= length * 4;
-    if (this.#stage === Stage.bulk && (isNear || this.#used >= WHOLE_FROM_BYTES)) capacity = exact;
+    let capacity = Math.max(CARRY_BYTES_MIN, Math.min(length * 2, this.queryBufferBytesMax));
+    // The last growth for a large bulk fits it exactly, with room for another header.
+    const exact = this.#used + this.#bulkMissing + CARRY_BYTES_MIN;
+    // Each growth copies everything so far, so only one for the command's last bulk may be small.
+    const isWorthCopying = exact >= length * 1.5 || this.#missing === 1;
+    // Growing more than fourfold would let an announced length cost memory.
+    const isEarned = exact <= length * 4 || this.#used >= WHOLE_FROM_BYTES;
+    if (this.#stage === Stage.bulk && isWorthCopying && isEarned) capacity = exact;
     const carry = makeCarry(Math.max(capacity, bytesMin), this.#count === 0 ? 0 : this.#starts[this.#count - 1]!);
     carry.set(this.#carry.subarray(0, this.#used));
     this.#dropCarry();

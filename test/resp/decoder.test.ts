@@ -253,6 +253,26 @@ describe('memory', () => {
     expect(performance.now() - started).toBeLessThan(5000);
   });
 
+  test.each([
+    [512, 65_536],
+    [24, 1 << 20],
+    [4096, 5000],
+  ])('%i bulks of %i bytes are copied less than three times over', (count, bytes) => {
+    // Each buffer that is outgrown was copied.
+    let copied = 0;
+    const discard = (buffer: Uint8Array): void => void (copied += buffer.length);
+    const decoder = new RequestDecoder({ ...LIMITS, bulkBytesMax: 1 << 26, queryBufferBytesMax: 1 << 30, discard });
+    const args = new Args();
+    const bulk = bytesOf(`$${bytes}\r\n${'x'.repeat(bytes)}\r\n`);
+    let result = '';
+    for (const piece of [bytesOf(`*${count}\r\n`), ...Array.from({ length: count }, () => cutAt(bulk, 4000)).flat()]) {
+      decoder.feed(piece);
+      result = decoder.next(args);
+    }
+    expect([result, args.count, args.length(count - 1)]).toEqual(['command', count, bytes]);
+    expect(copied).toBeLessThan(3 * count * bytes);
+  });
+
   test('a million arguments and more: the offsets grow with what came, and are given back with the next command', () => {
     const count = 1_300_000;
     const decoder = new RequestDecoder({ ...LIMITS, multibulkMax: 0x7fff_ffff });
