@@ -4,6 +4,7 @@
 // What must hold:
 // - Entries are returned only after FeedOrder has checked them: the log's next ones, whole, committed. A member that
 //   sends anything else is left for another.
+// - FeedOrder moves on only for an answer that is returned: every reason to leave a member is judged before that.
 // - At most two answers are held: one that is being fetched or waits for the reader, and one that the reader has.
 // - No single member ends the feed: an error is thrown only when every member was tried since the last answer, and one
 //   of them gave a reason that does not pass (the log is cut, another secret, another cluster, not a log).
@@ -153,7 +154,7 @@ export class PeerLogFeed implements LogFeed {
   /** Checks an answer; returns why its member must be left, or undefined. */
   #take(order: FeedOrder, member: FeedMember, answer: NamedAnswer | string | undefined): Failure | undefined {
     if (typeof answer !== 'object') return { kind: 'refused', text: `${member.name}: ${answer}` };
-    const { nodeName, leads, hasLeader, firstIndex, commitIndex } = answer;
+    const { nodeName, leads, firstIndex, commitIndex } = answer;
     this.#status = { nodeName, leader: leads, firstIndex, commitIndex };
     if (order.next < firstIndex) {
       return {
@@ -162,17 +163,23 @@ export class PeerLogFeed implements LogFeed {
         text: `entry ${order.next} is no longer in the log of ${nodeName}, which begins at ${firstIndex}`,
       };
     }
-    const fault = order.take(answer);
-    if (fault !== undefined) return { kind: 'refused', text: `${nodeName} sent an invalid log: ${fault}` };
-    this.#rounds = 0;
-    if (hasLeader) this.#leaderlessSinceMs = 0;
-    else if (this.#leaderlessSinceMs === 0) this.#leaderlessSinceMs = performance.now();
-    else if (this.#members.length > 1 && performance.now() - this.#leaderlessSinceMs > this.#timings.leaderlessMs) {
+    if (this.#isCutOff(answer)) {
       this.#leaderlessSinceMs = 0;
       return { kind: 'lost', text: `${nodeName} has no leader` };
     }
+    const fault = order.take(answer);
+    if (fault !== undefined) return { kind: 'refused', text: `${nodeName} sent an invalid log: ${fault}` };
+    this.#rounds = 0;
     this.#failures.clear();
     return undefined;
+  }
+
+  /** Returns true if the member has long been without a leader, has nothing more to give, and another could be asked. */
+  #isCutOff({ hasLeader, entries }: NamedAnswer): boolean {
+    if (hasLeader) this.#leaderlessSinceMs = 0;
+    else this.#leaderlessSinceMs ||= performance.now();
+    if (hasLeader || entries.length > 0 || this.#members.length === 1) return false;
+    return performance.now() - this.#leaderlessSinceMs > this.#timings.leaderlessMs;
   }
 
   /** Connects to the next member; returns undefined if that fails. */

@@ -266,6 +266,14 @@ describe('a log feed over the peer port', () => {
     await reader.reaches(20);
   });
 
+  test('a reader that is behind gets every entry of members without a leader', async () => {
+    // Each answer has one entry, and every answer but the first comes after the time without a leader is over.
+    const log = new MemoryFeedLog().grow(6, 0.75 * MiB);
+    const members = [await new Member(log, 1).start(), await new Member(log, 2).start()];
+    for (const member of members) member.leadership = { leads: false, hasLeader: false };
+    await new Reader(feedOf(members, { timings: { ...TIMINGS, leaderlessMs: 0 } }), 1).reaches(6);
+  });
+
   test('waits while nobody is there, and for as long as it takes', async () => {
     const port = await freePort();
     const reader = new Reader(feedOf([{ port }]), 1);
