@@ -14,6 +14,7 @@ import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { ValueType } from '../store/keyspace/types.ts';
 import type { User } from './acl/user.ts';
 import type { Users } from './acl/users.ts';
+import { ProbeBudget } from './bloom/probe-budget.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
 import type { Effects } from './effects/effects.ts';
@@ -147,6 +148,8 @@ export class CommandContext {
    */
   expiredSeen = false;
   isInScript = false;
+  /** apply: the command is a read in a transaction, which runs only on its client's node. */
+  isLocalRead = false;
   /** apply: set by a script that has called a write. HOLDFAST ONCE clears it before its command. */
   hasScriptWritten = false;
   /** apply: memory was short when the record was accepted. For scripts, since only some need more. */
@@ -160,6 +163,8 @@ export class CommandContext {
   dirty = 0;
   /** Work that a handler reports because neither arguments nor reply show it. A script pays it from its budget. */
   steps = 0;
+  /** Work left for Bloom filters. */
+  probes = new ProbeBudget();
   /** The command comes from a client and not from a transaction. */
   mayWait = false;
   /** apply: set by a command that waits. */

@@ -159,7 +159,9 @@ export class Chain {
     const memory = this.#memory;
     const i = this.length;
     const block = bytes > BIG_BYTES ? memory.allocateBig(bytes) : memory.allocate(bytes);
-    this.#moveTable(i + 1);
+    // Moving the table for each row would make loading a long chain quadratic.
+    if (i === 0 || memory.usableBytes(this.#words[this.#root + ROOT_TABLE]!) < (i + 1) * ROW_BYTES)
+      this.#moveTable(i + 1);
     const row = [capacity, items, errorRate, bitsPerItem, hashes, bytes, bitsLog2, block];
     this.#table.set(row, this.#tableAt + i * ROW_FIELDS);
     this.#words[this.#root + ROOT_COUNT] = i + 1;

@@ -21,6 +21,7 @@ const badData = 'ERR received bad data';
 const cannotCreate = 'ERR could not create filter';
 const full = 'ERR non scaling filter is full';
 const tooLarge = 'ERR Bloom filter exceeds maximum allowed size (proto-max-bulk-len)';
+const tooMuchWork = 'ERR too much work on Bloom filters for one command, transaction or script';
 
 /** Longest chunk of BF.SCANDUMP, as in Redis. */
 const CHUNK_BYTES_MAX = 16 * MiB;
@@ -32,6 +33,12 @@ const HEADER_CURSOR = 1;
 const PROBE_STEPS = 4;
 const ROW_STEPS = 40;
 const BYTES_PER_STEP = 4;
+/** Prices in probes (probe-budget.ts): of a row that is read, and of one that is created or printed. */
+const ROW_PROBES = 10;
+const DEAR_ROW_PROBES = 100;
+/** Bytes that are hashed, and new ones that are zeroed, in the time of a probe. */
+const HASHED_BYTES_PER_PROBE = 8;
+const ZEROED_BYTES_PER_PROBE = 256;
 
 const filtersOf = ({ keyspace }: CommandContext): BloomFilters => keyspace.values(ValueType.bloom) as BloomFilters;
 const isFilter = ({ keyspace }: CommandContext, key: Handle): boolean => keyspace.type(key) === ValueType.bloom;
@@ -46,6 +53,17 @@ function chainOrReply(context: CommandContext, key: Handle): Chain | undefined {
   return chain;
 }
 
+/** Does what `chainOrReply` does, for a command that goes through all rows and has to pay for them. */
+function rowsOrReply(context: CommandContext, key: Handle, rowProbes = ROW_PROBES): Chain | undefined {
+  const chain = chainOrReply(context, key);
+  if (chain === undefined || context.probes.begin(context).spend(chain.length * rowProbes)) return chain;
+  return void context.reply.error(tooMuchWork);
+}
+
+const hashingProbes = (args: Args, i: number): number => Math.ceil(args.length(i) / HASHED_BYTES_PER_PROBE);
+const creationProbes = (rows: number, bytes: number): number =>
+  rows * DEAR_ROW_PROBES + Math.ceil(bytes / ZEROED_BYTES_PER_PROBE);
+
 function append(context: CommandContext, chain: Chain, subFilter: SubFilter): void {
   chain.append(subFilter);
   context.steps += ROW_STEPS + Math.ceil(subFilter.bytes / BYTES_PER_STEP);
@@ -55,7 +73,9 @@ function append(context: CommandContext, chain: Chain, subFilter: SubFilter): vo
 function create(context: CommandContext, shape: Shape | undefined): Handle | string {
   if (shape === undefined) return cannotCreate;
   const { subFilters } = shape;
-  if (sizeOf(subFilters.length, sumOf(subFilters, 'bytes')) > context.settings['proto-max-bulk-len']) return tooLarge;
+  const bytes = sumOf(subFilters, 'bytes');
+  if (sizeOf(subFilters.length, bytes) > context.settings['proto-max-bulk-len']) return tooLarge;
+  if (!context.probes.begin(context).spend(creationProbes(subFilters.length, bytes))) return tooMuchWork;
   const filters = filtersOf(context);
   const key = filters.create(context.db, spanAt(context.args, 1));
   const chain = filters.open(key);
@@ -94,14 +114,26 @@ function chargeItems(context: CommandContext, chain: Chain, first: number): void
   context.steps += chain.probes * PROBE_STEPS + Math.ceil(bytes / BYTES_PER_STEP);
 }
 
-/** Adds the items from argument `first` on and replies for each. Returns how many replies that were. */
+/**
+ * Adds the items from argument `first` on and replies for each, up to one for which the budget has no room. The caller
+ * has paid for hashing the first. Returns how many replies that were.
+ */
 function addItems(context: CommandContext, key: Handle, chain: Chain, first: number): number {
-  const { args, db, reply } = context;
+  const { args, db, probes, reply } = context;
   /** Position of the last item that was added, or 0. */
   let added = 0;
   let refusal: string | undefined;
   let i = first;
-  for (; i < args.count && refusal !== full; i++) {
+  /** Probes of the chain that the budget has paid. */
+  let paid = 0;
+  for (; i < args.count && refusal !== full && refusal !== tooMuchWork; i++) {
+    const isAfforded = i === first || probes.spend(chain.probes - paid + hashingProbes(args, i));
+    paid = chain.probes;
+    if (!isAfforded) {
+      refusal = tooMuchWork;
+      reply.error(refusal);
+      continue;
+    }
     if (chain.has(args.bytes, args.start(i), args.end(i))) {
       reply.boolean(false);
       continue;
@@ -115,11 +147,15 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
       continue;
     }
     if (added === 0) db.beginChange(key);
-    if (growth !== undefined) append(context, chain, growth);
+    if (growth !== undefined) {
+      append(context, chain, growth);
+      probes.spend(creationProbes(1, growth.bytes));
+    }
     chain.addLast();
     added = i;
     reply.boolean(true);
   }
+  probes.spend(chain.probes - paid);
   chargeItems(context, chain, first);
   if (added === 0) return i - first;
   db.endChange(key);
@@ -130,7 +166,9 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
 }
 
 function insert(context: CommandContext, { reservation, first }: Insertion, repliesArray: boolean): void {
-  const { reply } = context;
+  const { args, reply } = context;
+  // A filter that is created gets its first item, so that the propagated command makes the same one.
+  if (!context.probes.begin(context).spend(hashingProbes(args, first))) return reply.error(tooMuchWork);
   const found = context.lookupWrite(1);
   const key = found === 0 && reservation !== undefined ? create(context, newShape(reservation)) : found;
   if (typeof key === 'string') return reply.error(key);
@@ -149,20 +187,36 @@ function handleInsert(context: CommandContext): void {
   else insert(context, insertion, true);
 }
 
+/** Returns 1 for each item from argument 2 on that the chain may have; undefined if the budget has no room for all. */
+function findItems(context: CommandContext, chain: Chain): Uint8Array | undefined {
+  const { args } = context;
+  const probes = context.probes.begin(context);
+  const found = new Uint8Array(args.count - 2);
+  let i = 2;
+  for (; i < args.count && probes.spend(hashingProbes(args, i)); i++) {
+    const before = chain.probes;
+    found[i - 2] = Number(chain.has(args.bytes, args.start(i), args.end(i)));
+    probes.spend(chain.probes - before);
+  }
+  chargeItems(context, chain, 2);
+  return i === args.count ? found : undefined;
+}
+
 /** A key of another type has no items, and is no error, as in Redis. */
 function exists(context: CommandContext, repliesArray: boolean): void {
   const { args, reply } = context;
   const key = context.lookupRead(1);
-  const chain = key !== 0 && isFilter(context, key) ? filtersOf(context).open(key) : undefined;
-  if (repliesArray) reply.array(args.count - 2);
-  for (let i = 2; i < args.count; i++) reply.boolean(chain?.has(args.bytes, args.start(i), args.end(i)) === true);
-  if (chain !== undefined) chargeItems(context, chain, 2);
+  const hasItems = key !== 0 && isFilter(context, key);
+  const found = hasItems ? findItems(context, filtersOf(context).open(key)) : new Uint8Array(args.count - 2);
+  if (found === undefined) return reply.error(tooMuchWork);
+  if (repliesArray) reply.array(found.length);
+  for (const flag of found) reply.boolean(flag === 1);
 }
 
 function handleCard(context: CommandContext): void {
   const key = context.lookupRead(1);
   if (key === 0) return context.reply.integer(0);
-  const chain = chainOrReply(context, key);
+  const chain = rowsOrReply(context, key);
   if (chain !== undefined) context.reply.integer(sumOf(chain.shape.subFilters, 'items'));
 }
 
@@ -177,7 +231,7 @@ const INFO_FIELDS: ReadonlyArray<readonly [option: string, title: string, value:
 function handleInfo(context: CommandContext): void {
   const { args, reply } = context;
   if (args.count > 3) return reply.error(wrongArity('bf.info'));
-  const shape = chainOrReply(context, context.lookupRead(1))?.shape;
+  const shape = rowsOrReply(context, context.lookupRead(1))?.shape;
   if (shape === undefined) return;
   const fields = args.count === 2 ? INFO_FIELDS : INFO_FIELDS.filter(([option]) => args.is(2, option));
   if (fields.length === 0) return reply.error('Invalid information value');
@@ -194,7 +248,7 @@ function handleInfo(context: CommandContext): void {
 
 function handleDebug(context: CommandContext): void {
   const { reply } = context;
-  const subFilters = chainOrReply(context, context.lookupRead(1))?.shape.subFilters;
+  const subFilters = rowsOrReply(context, context.lookupRead(1), DEAR_ROW_PROBES)?.shape.subFilters;
   if (subFilters === undefined) return;
   reply.array(1 + subFilters.length);
   reply.bulkText(`size:${sumOf(subFilters, 'items')}`);
@@ -207,7 +261,7 @@ function handleDebug(context: CommandContext): void {
 
 function handleScandump(context: CommandContext): void {
   const { args, reply } = context;
-  const chain = chainOrReply(context, context.lookupRead(1));
+  const chain = rowsOrReply(context, context.lookupRead(1));
   if (chain === undefined) return;
   const cursor = integerClamped(args, 2);
   if (Number.isNaN(cursor)) return reply.error('Second argument must be numeric');
@@ -238,7 +292,7 @@ function handleLoadchunk(context: CommandContext): void {
     const shape = shapeOf(args.view(3));
     return shape === undefined ? reply.error(badData) : replyCreated(context, shape);
   }
-  const chain = chainOrReply(context, key);
+  const chain = rowsOrReply(context, key);
   if (chain === undefined) return;
   const length = args.length(3);
   if (cursor <= 0 || cursor < length) return reply.error(badData);
@@ -246,6 +300,7 @@ function handleLoadchunk(context: CommandContext): void {
   if (place === undefined) return reply.error('ERR invalid offset - no link found');
   if (place.offset + length > chain.subFilter(place.subFilter).bytes)
     return reply.error('ERR invalid chunk - Too big for current filter');
+  if (!context.probes.spend(hashingProbes(args, 3))) return reply.error(tooMuchWork);
   if (length > 0) {
     db.beginChange(key);
     chain.overwrite(place.subFilter, place.offset, spanAt(args, 3));

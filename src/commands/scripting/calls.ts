@@ -76,6 +76,8 @@ export class ScriptCalls {
     context.listener = outer.listener;
     context.sessionId = outer.sessionId;
     context.random = outer.random;
+    context.probes = outer.probes;
+    context.isLocalRead = outer.isLocalRead;
     context.onExpired = outer.onExpired;
     context.onGone = outer.onGone;
     context.touch = outer.touch;

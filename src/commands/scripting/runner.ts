@@ -10,6 +10,7 @@ import { Budget, BudgetError } from '../lua/budget.ts';
 import { numberToString } from '../lua/numbers.ts';
 import type { Library, LuaState } from '../lua/state.ts';
 import { LuaError, LuaTable, type LuaValue } from '../lua/values.ts';
+import { PerRecord } from '../per-record.ts';
 import type { CommandTable } from '../table.ts';
 import { ScriptCalls } from './calls.ts';
 import { environmentOf } from './globals.ts';
@@ -50,8 +51,7 @@ export class ScriptRunner {
   readonly #replier = new ValueReplier();
   readonly #frames: LuaState['frames'] = [];
   /** Budget of the applied record, shared by its scripts. */
-  #budget = new Budget();
-  #budgetRecord = -1;
+  readonly #budgets = new PerRecord<Budget>();
 
   constructor(table: CommandTable) {
     this.#calls = new ScriptCalls(table);
@@ -95,13 +95,11 @@ export class ScriptRunner {
 
   /** Returns the budget left to this command's record. */
   budgetOf(context: CommandContext): Budget {
-    const { settings, keyspace, mode } = context;
-    const record = mode === 'apply' ? keyspace.recordNumber : -1;
-    if (record === -1 || record !== this.#budgetRecord) {
-      this.#budget = new Budget(settings['script-steps-max'], settings['script-bytes-max'], hasExactBudgets(context));
-      this.#budgetRecord = record;
-    }
-    return this.#budget;
+    const { settings } = context;
+    return this.#budgets.of(
+      context,
+      () => new Budget(settings['script-steps-max'], settings['script-bytes-max'], hasExactBudgets(context)),
+    );
   }
 }
 

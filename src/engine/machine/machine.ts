@@ -531,6 +531,7 @@ export class Machine {
       if (sink === undefined) return;
       context.attach(sink.session(), sink.server());
       context.random = this.#localRandom;
+      context.isLocalRead = true;
     }
     this.listener?.starts(context);
     try {
@@ -546,6 +547,7 @@ export class Machine {
       if (!isEverywhere) {
         context.attach(undefined, undefined);
         context.random = this.#random;
+        context.isLocalRead = false;
       }
     }
   }
