@@ -1,13 +1,13 @@
 // Every command with arguments of every kind, beside a redis-server: a fault is what takes twenty times its processor
 // time and over 100 ms, what throws, and what ends the node. Each case has a seed of its own; a block of them shares
-// the data and who listens.
+// the data and who listens. Commands that the redis-server lacks have bounds of their own (lib/own-bounds.ts).
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { isNotInRedis } from '../commands/newer-than-redis.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
-import { Cluster } from './lib/cluster.ts';
+import { Cluster, startCluster } from './lib/cluster.ts';
 import { anyCall, callable, described, filling, grammarOf, type Call, type Grammar } from './lib/cost-calls.ts';
 import { MeasuredServer, wireOf } from './lib/measured-server.ts';
+import { OWN_BOUNDS, ownMsMax, type Worst } from './lib/own-bounds.ts';
 import { RespClient } from './lib/resp.ts';
 
 const { COST_SECONDS } = process.env;
@@ -28,8 +28,6 @@ const TIMES_MAX = 20;
  * calls cost more.
  */
 const FREE_MS = COST_SECONDS === undefined ? 1000 : 100;
-/** For commands that redis-server 7.0 only refuses. */
-const NEWER_FREE_MS = 10 * FREE_MS;
 /** Beyond it no answer is waited for. */
 const LIMIT_MS = 3000;
 const FILL_LIMIT_MS = 30_000;
@@ -134,6 +132,7 @@ const breaks = (fault: string | undefined): boolean => fault !== undefined && fa
 /** Sends a call to both some times, and judges it by all of them. */
 async function compare(pair: Pair, { name, commands }: Call, times: number): Promise<Outcome> {
   const wire = [wireOf(commands)];
+  const ownMs = ownMsMax(name);
   let ours = 0;
   let theirs = 0;
   for (let i = 0; i < times; i++) {
@@ -142,14 +141,14 @@ async function compare(pair: Pair, { name, commands }: Call, times: number): Pro
       await pair.renewTheirs();
       return FINE;
     }
-    const our = await pair.ours.cost(wire, LIMIT_MS);
+    const our = await pair.ours.cost(wire, Math.max(LIMIT_MS, ownMs));
     if (our.fault !== undefined)
       return { fault: `${our.fault}, redis-server ${their.cpuMs} ms`, isBroken: breaks(our.fault) };
     if (our.cpuMs <= FREE_MS) return FINE;
     ours += our.cpuMs;
     theirs += their.cpuMs;
   }
-  if (ours <= TIMES_MAX * theirs || (isNotInRedis(name) && ours <= times * NEWER_FREE_MS)) return FINE;
+  if (ours <= TIMES_MAX * theirs || ours <= times * ownMs) return FINE;
   return { fault: `${Math.round(ours / times)} ms, redis-server ${Math.round(theirs / times)} ms`, isBroken: false };
 }
 
@@ -248,4 +247,38 @@ test.skipIf(oracleMissing !== undefined)(
     expect(hunt.faults).toEqual([]);
   },
   SECONDS * 1000 + 300_000,
+);
+
+/** Returns what is wrong with a command's dearest call, or undefined. */
+async function faultOf(server: MeasuredServer, { msMax, fill = [], calls, error }: Worst): Promise<string | undefined> {
+  const filled = await server.cost([wireOf([['FLUSHALL'], ...fill])], FILL_LIMIT_MS);
+  if ((filled.fault ?? filled.error) !== undefined) return `its data: ${filled.fault ?? filled.error}`;
+  const cost = await server.cost([wireOf(calls)], msMax);
+  if (COST_SECONDS !== undefined)
+    console.log(`${String(calls.at(-2)?.[0] ?? calls[0]![0])}: ${cost.cpuMs} of ${msMax} ms`);
+  if (cost.fault !== undefined) return cost.fault;
+  // A call that is refused for a typo would measure nothing.
+  const isAsMeant = error === undefined ? cost.error === undefined : cost.error?.includes(error) === true;
+  if (!isAsMeant) return `answered ${cost.error ?? 'no error'}`;
+  return cost.cpuMs > msMax ? `${cost.cpuMs} ms, more than ${msMax}` : undefined;
+}
+
+test(
+  'the dearest call of each command that redis-server lacks keeps its bound',
+  async () => {
+    const node = (await startCluster({ nodes: 1 })).node(0);
+    const server = new MeasuredServer(node.running.pid, node.port);
+    const faults: string[] = [];
+    for (const [name, bound] of Object.entries(OWN_BOUNDS)) {
+      if (typeof bound === 'string') continue;
+      const worst = bound();
+      if (worst.isSlow === true && COST_SECONDS === undefined) continue;
+      // A first call also pays for the compiler, and for garbage of earlier ones.
+      const fault = (await faultOf(server, worst)) && (await faultOf(server, worst));
+      if (fault !== undefined) faults.push(`${name}: ${fault}`);
+      expect(node.alive, `${faults.join('\n')}\n${node.output.slice(-1500)}`).toBe(true);
+    }
+    expect(faults).toEqual([]);
+  },
+  COST_SECONDS === undefined ? 300_000 : 1_200_000,
 );

@@ -14,6 +14,8 @@ export interface Cost {
   readonly cpuMs: number;
   /** The failure, if any: a fault of the server, or the limit was reached. */
   readonly fault: string | undefined;
+  /** Beginning of the first error among the replies. */
+  readonly error?: string | undefined;
 }
 
 export class MeasuredServer {
@@ -85,6 +87,7 @@ export class MeasuredServer {
     if (answers.some(({ isFaulty }) => isFaulty)) return { cpuMs, fault: 'internal error' };
     return {
       cpuMs,
+      error: answers.find(({ error }) => error !== undefined)?.error,
       fault: cpuMs > limitMs && open.size > 0 ? `no answer after ${cpuMs} ms of processor time` : undefined,
     };
   }
@@ -96,6 +99,7 @@ export class MeasuredServer {
 class Answer {
   bytes = 0;
   isFaulty = false;
+  error: string | undefined;
   readonly came: Promise<void>;
   readonly #socket: net.Socket;
 
@@ -103,13 +107,14 @@ class Answer {
     const marker = `marker${Math.random()}`;
     const socket = net.connect(port, '127.0.0.1');
     this.#socket = socket;
-    let tail = '';
+    let tail = '\r\n';
     this.came = new Promise((resolve) => {
       socket.on('error', () => resolve());
       socket.on('close', () => resolve());
       socket.on('data', (data) => {
         this.bytes += data.length;
         this.isFaulty ||= data.includes('ERR internal error');
+        this.error ??= /\r\n-([A-Z][^\r]{0,80})\r?/.exec(tail + data.toString('latin1'))?.[1];
         tail = (tail + data.subarray(-64).toString('latin1')).slice(-64);
         if (tail.endsWith(`${marker}\r\n`)) resolve();
       });
