@@ -262,18 +262,14 @@ export async function makeOlderData(commit: string): Promise<void> {
   );
   expect(await node.stop()).toEqual({ code: 0, signal: null });
   fs.writeFileSync(path.join(cluster.dir, 'expected.json'), JSON.stringify(expected, undefined, 1));
-  execFileSync('tar', [
-    '--sparse',
-    '--owner=0',
-    '--group=0',
-    '-C',
-    cluster.dir,
-    '-cf',
-    path.join(cluster.dir, 'all.tar'),
-    'n1',
-    'objects',
-    'expected.json',
-  ]);
-  execFileSync('gzip', ['-9n', path.join(cluster.dir, 'all.tar')]);
-  fs.copyFileSync(path.join(cluster.dir, 'all.tar.gz'), archiveOf(commit));
+  pack(cluster.dir, ['n1', 'objects', 'expected.json'], archiveOf(commit));
+}
+
+/** Packs these files and folders of `dir` into a fixture. */
+export function pack(dir: string, names: readonly string[], archive: string): void {
+  const tar = path.join(dir, 'all.tar');
+  execFileSync('tar', ['--sparse', '--owner=0', '--group=0', '-C', dir, '-cf', tar, ...names]);
+  execFileSync('gzip', ['-9n', tar]);
+  fs.mkdirSync(path.dirname(archive), { recursive: true });
+  fs.copyFileSync(`${tar}.gz`, archive);
 }

@@ -29,6 +29,16 @@ function claimBlock(): Promise<number> {
   });
 }
 
+/** Lock of a block in that gap, for nodes whose addresses stand in a fixture. */
+const FIXED_BLOCK = 1680;
+let fixedBlock: Promise<boolean> | undefined;
+
+/** Returns the same port for an offset in every run, once no other process on the machine uses such ports. */
+export async function fixedPort(offset: number): Promise<number> {
+  await (fixedBlock ??= until('the block of fixed ports', () => hold(FIXED_BLOCK), { timeoutMs: 240_000 }));
+  return FIXED_BLOCK + 1 + offset;
+}
+
 let block: Promise<number> | undefined;
 /** Offset in the block of the next port to try. Ports are given in turn, so that each is used again late. */
 let next = 1;
