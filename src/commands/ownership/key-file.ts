@@ -1,7 +1,10 @@
-// Keys of one step of a move, as an RDB file in chunks.
+// Keys of one step of a move, as an RDB file in chunks. RDB has no place for the trailer of a memcached item, so an AUX
+// field behind the key has it, followed by the key's name.
 import type { Handle } from '../../store/keyspace/database.ts';
+import { ITEM_TRAILER_BYTES, ItemMark, readTrailer, writeTrailer } from '../../store/keyspace/item.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
 import { RdbError } from '../../store/rdb/error.ts';
 import { Opcode, PIECE_BYTES } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
@@ -9,10 +12,15 @@ import { RdbReader } from '../../store/rdb/reader.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
 import { putHead, putKey } from '../../store/rdb/writer.ts';
 import type { CommandContext } from '../context.ts';
+import { EFFECTS_SINCE } from '../effects/effects.ts';
+import { fitsItem, isItem, setTrailer, trailerOf } from '../memcached/items.ts';
 import { keySlot } from '../slots.ts';
 import type { SlotSet } from './slot-set.ts';
 
 export const FOREIGN_KEY = 'ERR a key does not belong to the slots that move';
+const UNREADABLE = 'ERR the keys of this step cannot be read';
+
+const ITEM_FIELD = 'holdfast-item';
 
 /** Size above which the keyspace that a file was read into is not reused. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
@@ -44,6 +52,19 @@ export class KeyFileWriter {
     this.#written.add(key);
     putKey(this.#keyspace, this.#output, this.#values, key);
     while (!this.#values.isDone) this.#values.more();
+    if (isItem(this.#keyspace, key)) this.#addTrailer(key);
+  }
+
+  #addTrailer(key: Handle): void {
+    const trailer = trailerOf(this.#keyspace, key, false);
+    // A delayed flush was asked of this shard, and must not empty another.
+    if ((trailer.marks & ItemMark.flush) !== 0) return;
+    const { bytes, start, end } = this.#keyspace.keySpan(key);
+    const field = Buffer.concat([new Uint8Array(ITEM_TRAILER_BYTES), bytes.subarray(start, end)]);
+    writeTrailer(field, 0, trailer);
+    this.#output.byte(Opcode.aux);
+    this.#output.text(ITEM_FIELD);
+    this.#output.string(field, 0, field.length);
   }
 
   end(): readonly Uint8Array[] {
@@ -63,12 +84,14 @@ export function loadKeyFile(context: CommandContext, first: number, slots: SlotS
   const { hashKey, types } = keyspace;
   const from = context.spareKeyspace ?? new Keyspace({ databases: 1, hashKey, types });
   context.spareKeyspace = undefined;
+  const trailers: Uint8Array[] = [];
+  const lastFields = { name: ITEM_FIELD, take: (field: Uint8Array) => void trailers.push(Buffer.from(field)) };
   try {
-    const reader = new RdbReader(from, { settings, machineVersion });
+    const reader = new RdbReader(from, { settings, machineVersion, lastFields });
     for (let i = first; i < args.count; i++) reader.feed(args.view(i));
     reader.end();
   } catch (thrown) {
-    if (thrown instanceof RdbError) return 'ERR the keys of this step cannot be read';
+    if (thrown instanceof RdbError) return UNREADABLE;
     throw thrown;
   }
   const [source, db] = [from.database(0), keyspace.database(0)];
@@ -83,6 +106,12 @@ export function loadKeyFile(context: CommandContext, first: number, slots: SlotS
     const deadlineMs = from.expiryMs(key);
     if (deadlineMs !== NO_EXPIRY) db.setExpiry(db.find(bytes, start, end), deadlineMs);
     context.dirty++;
+  }
+  for (const field of machineVersion >= EFFECTS_SINCE ? trailers : []) {
+    const isOfFile = field.length >= ITEM_TRAILER_BYTES && source.find(field, ITEM_TRAILER_BYTES, field.length) !== 0;
+    const key = isOfFile ? db.find(field, ITEM_TRAILER_BYTES, field.length) : 0;
+    if (key === 0 || keyspace.type(key) !== ValueType.string || !fitsItem(keyspace, key)) return UNREADABLE;
+    setTrailer(keyspace, db, key, readTrailer(field, 0));
   }
   if (from.usedBytes <= KEPT_BYTES_MAX) {
     from.flushAll();
