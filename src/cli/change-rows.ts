@@ -6,7 +6,7 @@ import { OperationalError } from '../base/errors.ts';
 import { KiB } from '../base/limits.ts';
 import { escapedBytes } from '../base/quoted.ts';
 import { DEFAULT_USER } from '../commands/acl/user.ts';
-import type { Repeated } from '../commands/context.ts';
+import type { Word } from '../commands/effects/effects.ts';
 import { stringsOf } from '../commands/string/values.ts';
 import { openSqlite, type SqlDatabase, type SqlValue } from '../platform/sqlite.ts';
 import { timeText } from '../platform/terminal.ts';
@@ -63,14 +63,14 @@ CREATE TABLE changes (
 const sqlOf = (bytes: Uint8Array): SqlValue => (isUtf8(bytes) ? Buffer.from(bytes).toString() : Uint8Array.from(bytes));
 export const keyValue = (key: string): SqlValue => sqlOf(Buffer.from(key, 'latin1'));
 
-export function wordText(word: Repeated): string {
+export function wordText(word: Word): string {
   const bytes = word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1');
   const text = escapedBytes(Buffer.from(bytes.subarray(0, WORD_BYTES_MAX)).toString('latin1'));
   const shown = /^[^\s"'\\]+$/.test(text) ? text : `"${text}"`;
   return bytes.length > WORD_BYTES_MAX ? `${shown}... (${bytes.length - WORD_BYTES_MAX} more bytes)` : shown;
 }
 
-function commandText(words: readonly Repeated[]): string {
+function commandText(words: readonly Word[]): string {
   const more = words.length > WORDS_MAX ? ` ... (${words.length - WORDS_MAX} more arguments)` : '';
   return words.slice(0, WORDS_MAX).map(wordText).join(' ') + more;
 }

@@ -10,7 +10,7 @@ import {
 import { splitRules, type Users } from './acl/users.ts';
 import type { CommandContext } from './context.ts';
 import { noEvents } from './effects/events.ts';
-import { changesNoKey } from './effects/propagation.ts';
+import { byHandler } from './effects/propagation.ts';
 import { Errors } from './errors.ts';
 import { replyOutcome } from './reply-forms.ts';
 import type { Scripting } from './scripting.ts';
@@ -70,7 +70,7 @@ function putLibrary(
     }
   }
   const repeated = source === undefined ? ['DELETE', name] : ['LOAD', 'REPLACE', source];
-  context.effects?.addOfFunctions(['FUNCTION', ...repeated]);
+  context.effects?.addOfCode(['FUNCTION', ...repeated]);
   return undefined;
 }
 
@@ -132,7 +132,7 @@ export const takeSubcommand: CommandSpec = family({ group: 'holdfast' })('shardt
   secretsFrom: (args, push) => {
     if (args.count > 6 && args.is(2, 'USER')) push(6);
   },
-  propagates: changesNoKey,
+  propagates: byHandler,
   events: noEvents,
   handler: take,
 });

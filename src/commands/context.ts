@@ -58,8 +58,6 @@ export interface LocalWait {
   readonly look: (context: CommandContext, i: number) => boolean;
 }
 
-export type { Word as Repeated } from './effects/effects.ts';
-
 /** Tells this node's clients about applied commands. Never influences the state. */
 export interface ApplyListener {
   /** Called before each entry. */

@@ -148,10 +148,10 @@ export class Effects {
     this.addFor(running, h, ['HOLDFAST', 'EFFECT', kind, bytes.subarray(start, end), ...words], Audience.holdfast);
   }
 
-  /** States a command that changes the libraries of functions. */
-  addOfFunctions(words: readonly Word[]): void {
+  /** States a command that changes functions or scripts, and no key. */
+  addOfCode(words: readonly Word[], audience: number = EVERYONE & ~Audience.feed): void {
     try {
-      this.write(undefined, words, EVERYONE & ~Audience.feed);
+      this.write(undefined, words, audience);
     } catch (thrown) {
       this.#failed(thrown);
     }

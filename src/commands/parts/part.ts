@@ -3,7 +3,7 @@
 // What must hold: after each part the value is a valid one of its type, since a snapshot may have to hold it.
 import { KiB } from '../../base/limits.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
-import type { Repeated } from '../context.ts';
+import type { Word } from '../effects/effects.ts';
 
 export const PARTS_SINCE = 7;
 /** Size from which a part gets no more elements: a few milliseconds of work. Smaller values travel whole. */
@@ -12,7 +12,7 @@ export const PART_BYTES = 256 * KiB;
 export const ELEMENT_BYTES = 32;
 
 /** Verb and its arguments, without a key. They are copies, and stay valid when the value changes. */
-export type Part = readonly Repeated[];
+export type Part = readonly Word[];
 
 export const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(start, end);
 

@@ -12,7 +12,7 @@ import { printed } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
-import { changesNoKey, wordsOf } from '../effects/propagation.ts';
+import { byHandler, changesNoKey, wordsOf } from '../effects/propagation.ts';
 import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.ts';
 import { globMatchText } from '../glob.ts';
 import { family, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
@@ -153,7 +153,7 @@ function restore(context: CommandContext): void {
 /** Counts a change of the libraries, and propagates the command that has made it. */
 function changed(context: CommandContext): void {
   context.dirty++;
-  context.effects?.addOfFunctions(wordsOf(context.args));
+  context.effects?.addOfCode(wordsOf(context.args));
 }
 
 function remove(context: CommandContext): void {
@@ -253,7 +253,7 @@ const subcommands: readonly CommandSpec[] = [
     flags: ['write', 'noscript'],
     machineVersion: 3,
     summary: 'Deletes a library and its functions',
-    propagates: changesNoKey,
+    propagates: byHandler,
     events: noEvents,
     handler: stamping(remove),
   }),
@@ -271,7 +271,7 @@ const subcommands: readonly CommandSpec[] = [
     flags: ['write', 'noscript'],
     summary: 'Deletes all libraries',
     complexity: 'O(N) with N functions',
-    propagates: changesNoKey,
+    propagates: byHandler,
     events: noEvents,
     handler: stamping(flush),
   }),
@@ -303,7 +303,7 @@ const subcommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Makes a library',
     complexity: 'O(1), and the time that it takes to compile',
-    propagates: changesNoKey,
+    propagates: byHandler,
     events: noEvents,
     handler: stamping(load),
   }),
@@ -314,7 +314,7 @@ const subcommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Adds the libraries that FUNCTION DUMP has given',
     complexity: 'O(N) with N functions',
-    propagates: changesNoKey,
+    propagates: byHandler,
     events: noEvents,
     handler: stamping(restore),
   }),

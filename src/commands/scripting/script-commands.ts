@@ -2,8 +2,9 @@
 // ones run only on the client's node, without the log.
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { Audience } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
-import { changesNoKey } from '../effects/propagation.ts';
+import { byHandler, changesNoKey } from '../effects/propagation.ts';
 import { replyLatin1 } from '../reply-forms.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { scriptsOf } from './scripts.ts';
@@ -44,6 +45,7 @@ function show({ args, reply, scripting }: CommandContext): void {
 function flush(context: CommandContext): void {
   if (!isFlushMode(context)) return context.reply.error('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
   context.scripting?.scripts.clear();
+  context.effects?.addOfCode(['SCRIPT', 'FLUSH'], Audience.holdfast);
   context.reply.ok();
 }
 
@@ -153,7 +155,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         machineVersion: 3,
         summary: 'Forgets all scripts',
         complexity: 'O(N) with N scripts',
-        propagates: changesNoKey,
+        propagates: byHandler,
         events: noEvents,
         handler: flush,
       }),
@@ -180,7 +182,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         machineVersion: 3,
         summary: 'Makes a script known without running it',
         complexity: 'O(N) with N bytes of the script',
-        propagates: changesNoKey,
+        propagates: byHandler,
         events: noEvents,
         handler: (context) => scriptsOf(context).load(context),
       }),

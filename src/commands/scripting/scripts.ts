@@ -4,6 +4,7 @@ import { must } from '../../base/assert.ts';
 import { sha1Hex } from '../../base/sha.ts';
 import { MiB } from '../../base/limits.ts';
 import type { CommandContext } from '../context.ts';
+import { Audience } from '../effects/effects.ts';
 import {
   type KnownScript,
   type KnownScripts,
@@ -127,8 +128,11 @@ export class Scripts {
     const known = this.#known.find(sha);
     const compiled = known === undefined ? this.#compileNew(context, sha, source) : undefined;
     if (typeof compiled === 'string') return reply.error(compiled);
-    if (this.#known.load(sha, source)) reply.bulkText(sha);
-    else reply.error(noRoom);
+    // A standby's own clients may have filled its room. That is no reason to stop following.
+    if (!this.#known.load(sha, source) && !context.isOwnRecord) return reply.error(noRoom);
+    // Redis sends its replicas no scripts.
+    context.effects?.addOfCode(['SCRIPT', 'LOAD', source], Audience.holdfast);
+    reply.bulkText(sha);
   }
 }
 

@@ -1,9 +1,10 @@
-// Copies keys to another cluster while commands go on: gives pages of commands that create some keys and repeat the
+// Copies keys to another cluster while commands go on: gives pages of commands that load the scripts, create keys, and repeat the
 // changes of those created before. The receiver pulls the pages, so nothing piles up here but changes.
 //
-// What must hold: a receiver that applies all pages in order has the wanted keys as they are here whenever `isWhole`.
+// What must hold: a receiver that applies all pages in order has the keys as they are here whenever `isWhole`.
 // Before that a page may end inside a value or a transaction, so the receiver must not serve its keys.
 import { MiB } from '../../base/limits.ts';
+import type { Machine } from '../../engine/machine/machine.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
@@ -19,7 +20,7 @@ const PAGE_KEYS_MAX = 4096;
 const WAITING_BYTES_MAX = 256 * MiB;
 
 interface Host {
-  readonly engine: { readonly machine: { readonly version: number } };
+  readonly engine: { readonly machine: Pick<Machine, 'scripting' | 'version'> };
   readonly keyspace: Keyspace;
   readonly replicas: { readonly stream: ReplicaStream; watch(keyspace: Keyspace): void };
 }
@@ -34,7 +35,6 @@ export class KeyCopy implements Follower {
   readonly #keyspace: Keyspace;
   readonly #host: Host;
   readonly #walk: KeyWalk;
-  readonly wants: ((name: string) => boolean) | undefined;
   dump: KeyWalk | undefined;
   /** Full pages, oldest first, and the commands of the next one. */
   readonly #pages: Page[] = [];
@@ -44,17 +44,15 @@ export class KeyCopy implements Follower {
   #openWorkMs = 0;
   #changeBytes = 0;
 
-  /**
-   * Must be called between two records. `wants` picks keys by their names in latin1. With it functions are left out,
-   * and a database that is emptied or swapped ends the copy.
-   */
-  constructor(host: Host, wants?: (name: string) => boolean) {
+  /** Must be called between two records. */
+  constructor(host: Host) {
     this.#host = host;
     this.#keyspace = host.keyspace;
-    this.wants = wants;
     this.dump = this.#walk = new KeyWalk(host.keyspace);
     host.replicas.watch(host.keyspace);
     host.replicas.stream.add(this, host.keyspace);
+    for (const { isLoaded, source } of host.engine.machine.scripting.scripts.records)
+      if (isLoaded) this.#put({ db: 0, frame: commandFrame(['SCRIPT', 'LOAD', source]) });
   }
 
   /** True once changes may have been missed: the receiver must begin anew. */
@@ -84,8 +82,6 @@ export class KeyCopy implements Follower {
 
   hearUnit(unit: readonly Told[], workMs: number): void {
     for (const told of unit) {
-      if (this.wants !== undefined && told.about === 'databases') return this.close();
-      if (this.wants !== undefined && told.about === 'functions') continue;
       this.#changeBytes += told.frame.length;
       this.#openChangeBytes += told.frame.length;
       this.#put(told);
@@ -101,15 +97,13 @@ export class KeyCopy implements Follower {
 
   /** Fills a page with keys. A value is written whole, since it may change before the next call. */
   #visit(): void {
-    const keyspace = this.#keyspace;
     let db = this.#walk.nextDatabase();
     for (let keys = 0; db >= 0 && keys < PAGE_KEYS_MAX && this.#pages.length === 0; keys++) {
       const h = this.#walk.nextKey(db);
       if (h === 0) db = this.#walk.nextDatabase();
-      else if (this.wants?.(keyspace.keyText(h)) !== false) this.#putKey(db, h);
+      else this.#putKey(db, h);
     }
-    // A command that reads an unwanted key can't be repeated, so such a copy keeps getting whole values.
-    if (db < 0 && this.wants === undefined) this.#host.replicas.stream.dumped(this);
+    if (db < 0) this.#host.replicas.stream.dumped(this);
   }
 
   #putKey(db: number, h: Handle): void {

@@ -20,15 +20,11 @@ export interface Told {
   /** Undefined: any database. */
   readonly db: number | undefined;
   readonly frame: Uint8Array;
-  /** Undefined: keys. */
-  readonly about?: 'databases' | 'functions';
 }
 
 export interface Follower {
   /** Dump that is under way. Changes of keys that it does not contain yet are not sent. */
   dump: KeyWalk | undefined;
-  /** Picks keys by their names in latin1, while there is a dump. */
-  readonly wants?: ((name: string) => boolean) | undefined;
   /** Sends commands that belong together, in the form of a replication stream. */
   hear?(frame: Uint8Array): void;
   /** Takes commands that belong together, and the time that their record took here. For another Holdfast. */
@@ -150,15 +146,14 @@ export class ReplicaStream implements EffectHearer {
   }
 
   #tell(hearer: Hearer, effects: Effects, { machineVersion }: CommandContext): void {
-    const { keys, keyspace } = effects;
+    const { keyspace } = effects;
     const { audience, follower } = hearer;
-    const { dump, wants } = follower;
-    const about = keys.areDatabases ? 'databases' : keys.all.length === 0 ? 'functions' : undefined;
+    const { dump } = follower;
     const endKey = (): void => {
       if (audience === Audience.redis && effects.cause !== undefined) this.#endUnit(hearer);
     };
     const whole = (key: ChangedKey): void => {
-      if (!this.has(follower) || wants?.(key.name) === false) return;
+      if (!this.has(follower)) return;
       if (audience === Audience.redis && key.handle !== 0 && keyspace.memoryUsage(key.handle) > WHOLE_BYTES_MAX)
         throw new Error('a changed value is too large to be sent to a replica');
       const commands =
@@ -170,10 +165,10 @@ export class ReplicaStream implements EffectHearer {
     };
     const command: EffectSink['command'] = (db, { bytes }, start, end) => {
       if (!this.has(follower)) return;
-      this.#gather(hearer, { db, frame: Buffer.from(bytes.subarray(start, end)), ...(about && { about }) });
+      this.#gather(hearer, { db, frame: Buffer.from(bytes.subarray(start, end)) });
       endKey();
     };
-    const has = dump && ((key: ChangedKey): boolean => wants?.(key.name) !== false && dump.isKnown(key.db, key.handle));
+    const has = dump && ((key: ChangedKey): boolean => dump.isKnown(key.db, key.handle));
     effects.propagate(audience, { command, whole }, has);
   }
 

@@ -1,7 +1,7 @@
 // Commands that create a key in another server.
 import { MiB } from '../../base/limits.ts';
-import type { Repeated as Word } from '../../commands/context.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
+import type { Word } from '../../commands/effects/effects.ts';
 import { isItem, trailerOf } from '../../commands/memcached/items.ts';
 import { partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PARTS_SINCE } from '../../commands/parts/part.ts';

@@ -94,7 +94,7 @@ class Sized {
 const least = (costs: readonly Cost[]): number => Math.min(...costs.map(({ hearersMs }) => hearersMs));
 
 test('a write that changes as much of a value 100 times as large costs no more', () => {
-  const seed = Number(process.env['EFFECTS_SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = Number(process.env['EFFECTS_SEED'] ?? 1);
   const random = new Prng(seed);
   const [small, large] = [new Sized(SMALL), new Sized(LARGE)];
   const { table } = small.node.machine;

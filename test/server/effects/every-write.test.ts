@@ -1,12 +1,14 @@
 // Random writes of the whole command table, on small and large values: a standby, one that is copied to meanwhile, and
 // a shard that receives the slots answer every read as the cluster that took the writes. any-command.ts has a maker for
-// each write, so a new command is tested here without being named. EFFECTS_SECONDS runs more seeds, EFFECTS_SEED one.
+// each write, so a new command is tested here without being named. EFFECTS_SECONDS runs fresh seeds, EFFECTS_SEED one.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
+import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 import { Regions } from '../follow/regions.ts';
 import type { ManualNode, ManualSocket } from '../manual-node.ts';
+import { ManualShards } from '../ownership/manual-shards.ts';
 import { differenceOf, observed } from './observed.ts';
 import { anyWrite, KEY_PREFIXES, valueOf } from './values.ts';
 
@@ -103,10 +105,42 @@ async function toStandbys(seed: number): Promise<void> {
   expect(regions.all.flatMap(({ node }) => node.threw)).toEqual([]);
 }
 
-test.each([['a standby', toStandbys]])(
+function toShard(seed: number): void {
+  const shards = new ManualShards({ from: '0-16383', to: '' });
+  const giver = shards.node('from');
+  const writer = new Writer(giver, seed);
+  const dataOf = (machine: Machine): Map<string, string> => {
+    const data = observed(machine);
+    // Functions reach other shards by a way of their own. Scripts and a delayed flush belong to one shard.
+    for (const name of ['functions', 'scripts', '0 holdfast flush_all']) data.delete(name);
+    return data;
+  };
+  writer.write(400, 1);
+  giver.server.slotKeeper!.giver.stepSize = { bytes: 4096, keys: 20, looks: 2 };
+  shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
+  let steps = 0;
+  shards.runUntil(() => {
+    const isOpen = giver.machine.ownership.giving?.isClosed !== true;
+    if (shards.sent[0]?.words[1] === 'RECEIVE' && isOpen && steps++ < 40) writer.write(10, 1);
+    // What expires after the last step is the receiver's to delete.
+    if (!isOpen) giver.server.expiry.active = false;
+    return shards.sent[0]?.words[2] === 'OPEN';
+  });
+  writer.stop();
+  const sent = dataOf(giver.machine);
+  const { machine } = shards.node('to');
+  shards.runUntil(() => machine.ownership.open.has(0));
+  const difference = differenceOf(sent, dataOf(machine));
+  expect(difference, `seed ${seed}, after\n${writer.last}`).toBeUndefined();
+}
+
+test.each<[string, (seed: number) => Promise<void> | void]>([
+  ['a standby', toStandbys],
+  ['a shard that receives the slots', toShard],
+])(
   '%s answers every read alike',
   async (name, run) => {
-    const first = SEED === undefined ? Math.floor(Math.random() * 2 ** 31) : Number(SEED);
+    const first = Number(SEED ?? (SECONDS > 0 ? Math.floor(Math.random() * 2 ** 31) : 0));
     const untilMs = Date.now() + SECONDS * 500;
     let seed = first;
     do await run(seed++);

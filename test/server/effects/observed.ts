@@ -56,6 +56,8 @@ export function observed(machine: Machine): Map<string, string> {
     }
   }
   all.set('functions', JSON.stringify(machine.scripting.libraries.records.map(({ source }) => source).sort()));
+  const scripts = machine.scripting.scripts.records.filter(({ isLoaded }) => isLoaded);
+  all.set('scripts', JSON.stringify(scripts.map(({ sha }) => sha).sort()));
   return all;
 }
 

@@ -27,10 +27,7 @@ function step(node: ManualNode, guard: readonly string[], commands: Uint8Array):
   return outcome;
 }
 
-test.each([
-  ['all keys', undefined],
-  ['some keys', (name: string): boolean => name.charCodeAt(name.length - 1) % 2 === 0],
-])('a copy of %s ends with the same data, whatever is written meanwhile', (_name, wants) => {
+test('a copy ends with the same data, whatever is written meanwhile', () => {
   const random = new Prng(7);
   const [source, target] = [ManualNode.leader(), ManualNode.leader()];
   const client = source.connect();
@@ -41,7 +38,7 @@ test.each([
   for (let i = 0; i < 500; i++) write();
   // Large values come last, so they fill the first pages while the other keys wait.
   for (let i = 0; i < 20; i++) run(source, client, ['SET', `large${i}`, 'x'.repeat(300_000)]);
-  const copy = new KeyCopy(source.server, wants);
+  const copy = new KeyCopy(source.server);
   for (let pages = 0; pages < 30 || !copy.isWhole; pages++) {
     for (let i = 0; i < 40 && pages < 30; i++) write();
     const page = copy.take();
@@ -49,11 +46,6 @@ test.each([
   }
   expect(copy.isLost).toBe(false);
   const { keyspace } = source.machine;
-  for (let number = 0; number < keyspace.databases; number++) {
-    const db = keyspace.database(number);
-    for (let place = db.size - 1; place >= 0; place--)
-      if (wants?.(keyspace.keyText(db.at(place))) === false) db.remove(db.at(place));
-  }
   expect(target.machine.keyspace.database(0).size).toBeGreaterThan(10);
   expect(new DatasetDigest(target.machine.keyspace).all()).toBe(new DatasetDigest(keyspace).all());
 });
@@ -77,13 +69,6 @@ test("a copy has the flags and stale marks of memcached's items", () => {
     'marks 0, flags 8, seconds -1',
     'marks 0, flags 0, seconds -1',
   ]);
-});
-
-test('a copy of some keys is lost when a database is emptied', () => {
-  const source = ManualNode.leader();
-  const copy = new KeyCopy(source.server, () => true);
-  run(source, source.connect(), ['FLUSHALL']);
-  expect(copy.isLost).toBe(true);
 });
 
 test('a step ends at its first error, and malformed commands are not logged', () => {
