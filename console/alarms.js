@@ -46,7 +46,11 @@ export function alarmsOf(status, info) {
       'bad',
       `The link to the primary at ${text('follow_primary')} is down: ${text('follow_problem') || 'no answer'}`,
     ],
-    [text('follow_link') === 'copying', 'warn', 'This cluster is loading a copy of its primary, and serves no keys'],
+    [
+      text('follow_link') === 'copying',
+      'warn',
+      `This cluster is loading a copy of its primary, and serves ${text('follow_data') === 'whole' ? 'old data' : 'no keys'}`,
+    ],
     [
       number('follow_lag_seconds') > 30,
       'warn',

@@ -1,5 +1,9 @@
 // Values that travel in parts: what arrives, what is seen meanwhile, and what snapshots keep.
-import { expect, test } from 'vitest';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { Crc64 } from '../../../src/base/crc64.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { payloadOf } from '../../../src/commands/dump/payload.ts';
 import { PARTS_IDLE_MS } from '../../../src/commands/parts/commands.ts';
@@ -7,12 +11,16 @@ import { digestText, type Machine } from '../../../src/engine/machine/machine.ts
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { logStep } from '../../../src/server/links/steps.ts';
 import { isPart, wholeKeyCommands } from '../../../src/server/replicas/whole-keys.ts';
+import { SnapshotRestore } from '../../../src/snapshots/machine-snapshot.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
 import { ValueType } from '../../../src/store/keyspace/types.ts';
+import { RdbStrings } from '../../../src/store/rdb/strings.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
 import { type Word, WRITES } from '../../snapshots/any-command.ts';
 import { contents, load } from '../../snapshots/files.ts';
+import { silentReport, table } from '../../snapshots/log-model.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
+import { Oracle, oracleMissing } from '../oracle.ts';
 
 const TINY_PART_BYTES = 24;
 
@@ -186,6 +194,34 @@ test.each(TYPES)('damaged parts of a %s leave a state that a snapshot can hold',
     const copy = restored(snapshotOf(target.machine));
     expect(digestText(copy.keyspace.digestSlow()), `seed ${seed}`).toBe(digestText(target.machine.keyspace.digest()));
   }
+});
+
+/** Returns a node with one key, and a hidden string that takes several fields of a snapshot. */
+function withHiddenString(): Node {
+  const node = new Node();
+  node.run('SET seen 1');
+  expect(node.run(['HOLDFAST', 'PART', 'k', 'id', 0, 'APPEND', 'x'.repeat(700_000)])).toBe('+OK\r\n');
+  return node;
+}
+
+test('a node that sums a snapshot in another thread gets the hidden data too', () => {
+  const { machine } = withHiddenString();
+  const { rdb, sidecar } = snapshotOf(machine);
+  const restore = new SnapshotRestore(table, silentReport, () => 0, sidecar, { isSummedElsewhere: true });
+  const [strings, crc] = [new RdbStrings(), new Crc64()];
+  restore.feed(rdb);
+  strings.feed(rdb);
+  crc.update(rdb, 0, rdb.length - 8);
+  expect(restore.end({ crc64: crc.text(), strings: strings.sums() }).digest()).toEqual(machine.digest());
+});
+
+test.skipIf(oracleMissing)('redis-server loads a snapshot with hidden data, and finds only the keys', async () => {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-parts-'));
+  onTestFinished(() => fs.rmSync(dir, { recursive: true, force: true }));
+  fs.writeFileSync(path.join(dir, 'data.rdb'), snapshotOf(withHiddenString().machine).rdb);
+  const redis = await Oracle.start('--dir', dir, '--dbfilename', 'data.rdb');
+  onTestFinished(() => redis.stop());
+  expect(await redis.one('INFO', 'keyspace')).toMatch(/Keyspace\s+db0:keys=1,\S+\s+$/);
 });
 
 test('the parts of a client that has gone are deleted, in an idle cluster and by a restore', () => {

@@ -83,7 +83,10 @@ test('a standby serves its old state until the new copy is whole, and a snapshot
   const reader = b.node.connect();
   reader.send('XREAD COUNT 1 BLOCK 0 STREAMS events 0');
   subscriber.take();
+  const replica = b.node.connect();
+  replica.send('SYNC');
   await intoCopy(outage);
+  expect(replica.closing).toBe(false);
   expect(stateOf(b.node.machine)).toEqual(old);
   expect([b.ask('GET k'), b.info('follow_link'), b.info('follow_data')]).toEqual(['1', 'copying', 'whole']);
   expect(subscriber.take() + reader.take()).toBe('');
@@ -99,6 +102,7 @@ test('a standby serves its old state until the new copy is whole, and a snapshot
   expect([hiddenBytes(b), b.info('follow_copies'), b.node.threw]).toEqual([0, '2', []]);
   expect(subscriber.take()).toContain('invalidate');
   expect(reader.take()).toContain('events');
+  await regions.until('the end of the replica, which lacks the new keys', () => replica.closing);
   b.ask('HOLDFAST PROMOTE FORCE');
   expect([b.ask(outage.late), b.ask('GET n')]).toEqual([2, '2']);
 });
