@@ -6,11 +6,13 @@ import { Args } from '../../resp/args.ts';
 import { KEY_BYTES_MAX, NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
 import type { CommandContext } from '../context.ts';
+import { always } from '../declaration.ts';
 import { noEvents, restoreEvents } from '../effects/events.ts';
 import { changesNoKey, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { replyOutcome } from '../reply-forms.ts';
 import { family, type CommandSpec } from '../spec.ts';
+import { STREAM_VERBS } from '../stream/parts.ts';
 import { stringsOf } from '../string/values.ts';
 import { addPart } from './add.ts';
 import { aside, dropValue } from './hidden.ts';
@@ -92,6 +94,11 @@ function install(context: CommandContext): string | undefined {
   return undefined;
 }
 
+const hasVerb =
+  (verbs: readonly string[]) =>
+  (args: Args): boolean =>
+    verbs.some((verb) => args.is(VERB, verb));
+
 // The categories are not RESTORE's: a user who may import small values by HSET and the like may import large ones.
 const command = family({
   group: 'holdfast',
@@ -99,7 +106,7 @@ const command = family({
   machineVersion: PARTS_SINCE,
   keys: { first: KEY, last: KEY, step: 1 },
   keyFlags: ['OW', 'update'],
-  categories: ['keyspace'],
+  categories: ['keyspace', 'write'],
 });
 
 export const partSubcommands: readonly CommandSpec[] = [
@@ -107,6 +114,16 @@ export const partSubcommands: readonly CommandSpec[] = [
     usage: 'key id number:int verb [arg...]',
     arity: -6,
     flags: ['write', 'denyoom', 'noscript', 'skip_monitor'],
+    actsAs: {
+      append: hasVerb(['APPEND']),
+      'bf.loadchunk': hasVerb(['BF.LOADCHUNK']),
+      hpexpireat: hasVerb(['DEADLINES']),
+      hset: hasVerb(['HSET']),
+      rpush: hasVerb(['RPUSH']),
+      sadd: hasVerb(['SADD']),
+      xadd: hasVerb(STREAM_VERBS),
+      zadd: hasVerb(['ZADD']),
+    },
     summary: 'Adds a part to a large value that stays hidden',
     complexity: 'O(N) where N is the size of the part',
     propagates: changesNoKey,
@@ -117,6 +134,7 @@ export const partSubcommands: readonly CommandSpec[] = [
     usage: 'key id parts:int deadline:int',
     arity: 6,
     flags: ['write', 'noscript'],
+    actsAs: { del: always },
     summary: 'Makes a key of a value whose parts have arrived',
     propagates: wholeKeys,
     events: restoreEvents,

@@ -1,7 +1,7 @@
 // Rights and logins of memcached's clients, and rights to commands that do the work of others.
 import { describe, expect, test } from 'vitest';
 import { allCommands } from '../../../src/commands/all.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
+import { aclCategoriesOf, CommandTable } from '../../../src/commands/table.ts';
 import { argsOf } from '../../../src/server/console/json-replies.ts';
 import { ManualNode } from '../manual-node.ts';
 import { CacheNode, Client } from './cache-node.ts';
@@ -74,6 +74,9 @@ describe('a command needs the right to what it does', () => {
     ['+@all -acl', 'HOLDFAST FOLLOW 127.0.0.1:1', "run the 'acl|setuser' command"],
     ['+@all -psync', 'HOLDFAST PULL COPY', "run the 'psync' command"],
     ['+@all -restore', 'HOLDFAST RECEIVE a b 1 1 KEYS', "run the 'restore' command"],
+    ['+@all -hset', 'HOLDFAST PART k id 0 HSET f v', "run the 'hset' command"],
+    ['+@all -del', 'HOLDFAST INSTALL k id 1 -1', "run the 'del' command"],
+    ['+@all -@write', 'HOLDFAST INSTALL k id 1 -1', "run the 'holdfast|install' command"],
     ['+@all -del', 'HOLDFAST ONCE 1-a DEL k', "run the 'del' command"],
   ])('%s forbids %s', (rules, command, why) => {
     expect(withUser(rules).one.redis.ask(`ACL DRYRUN app ${command}`)).toContain(why);
@@ -111,6 +114,8 @@ describe('a command needs the right to what it does', () => {
     );
     // The feed is limited by the user's key patterns instead.
     expect(silent.map((spec) => table.fullName(spec))).toEqual(['holdfast|changes']);
+    const writes = specs.filter(({ flags }) => flags.includes('write') && !flags.includes('admin'));
+    expect(writes.filter((spec) => !aclCategoriesOf(spec).includes('write')).map(({ name }) => name)).toEqual([]);
     const named = specs.flatMap(({ actsAs }) => Object.keys(actsAs ?? {}));
     expect(named.filter((name) => table.lookupName(name) === undefined)).toEqual([]);
   });
