@@ -131,6 +131,7 @@ class Sorter {
 
 /** Returns whether the command concerns other state than keys and the entries of HOLDFAST ONCE. */
 function mustWait(args: Args): boolean {
-  if (args.count < 4 || !args.is(0, 'HOLDFAST') || !args.is(1, 'STEP')) return args.is(0, 'FUNCTION');
+  if (args.is(0, 'FUNCTION') || args.is(0, 'SCRIPT')) return true;
+  if (args.count < 4 || !args.is(0, 'HOLDFAST') || !args.is(1, 'STEP')) return false;
   return !args.is(2, 'IDS') || args.is(3, 'WHOLE');
 }

@@ -43,6 +43,8 @@ interface Outage {
   /** Writes with an id, from before the outage and from during it. */
   readonly early: string;
   readonly late: string;
+  /** Script that was loaded during the outage. */
+  readonly sha: string;
 }
 
 /** Returns a pair whose standby has missed more than the backlog holds, and can reach its primary again. */
@@ -61,9 +63,10 @@ async function afterOutage(maxmemory = 0): Promise<Outage> {
   const writes = ['DEL gone', 'INCR k', late, 'FUNCTION FLUSH', 'ACL SETUSER ann', 'CONFIG SET maxmemory 0'];
   for (const write of [...writes, 'CONFIG SET stream-node-max-entries 7']) a.ask(write);
   a.ask(['FUNCTION', 'LOAD', library('new')]);
+  const sha = String(a.ask(['SCRIPT', 'LOAD', 'return 1']));
   for (let i = 0; i < 48; i++) a.ask(['XADD', 'events', '*', 'f', 'x'.repeat(64 * KiB)]);
   regions.unreachable.clear();
-  return { regions, a, b, old, early, late };
+  return { regions, a, b, old, early, late, sha };
 }
 
 /** Lets the copy run until a part of the stream has arrived. */
@@ -86,7 +89,7 @@ test('a standby serves its old state until the new copy is whole, and a snapshot
   const replica = b.node.connect();
   replica.send('SYNC');
   await intoCopy(outage);
-  expect(replica.closing).toBe(false);
+  expect([replica.closing, b.ask(['SCRIPT', 'EXISTS', outage.sha])]).toEqual([false, [0]]);
   expect(stateOf(b.node.machine)).toEqual(old);
   expect([b.ask('GET k'), b.info('follow_link'), b.info('follow_data')]).toEqual(['1', 'copying', 'whole']);
   expect(subscriber.take() + reader.take()).toBe('');
@@ -100,6 +103,7 @@ test('a standby serves its old state until the new copy is whole, and a snapshot
   expect([...states]).toEqual([old, stateOf(a.node.machine)].map((state) => JSON.stringify(state)));
   expect(b.ask('XINFO STREAM events')).toEqual(a.ask('XINFO STREAM events'));
   expect([hiddenBytes(b), b.info('follow_copies'), b.node.threw]).toEqual([0, '2', []]);
+  expect(b.ask(['SCRIPT', 'EXISTS', outage.sha])).toEqual([1]);
   expect(subscriber.take()).toContain('invalidate');
   expect(reader.take()).toContain('events');
   await regions.until('the end of the replica, which lacks the new keys', () => replica.closing);
