@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { VERSION } from '../node/version.ts';
-import { takeOption } from '../platform/options.ts';
+import { takeFlag, takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
 import { findSqlite, NO_SQLITE } from '../platform/sqlite.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
@@ -14,8 +14,16 @@ import { ChaosNodes } from './chaos/nodes.ts';
 import { reportPage } from './chaos/report-page.ts';
 import { RunDatabase } from './chaos/run-database.ts';
 import { RunSummarizer } from './chaos/run-summary.ts';
-import { ChaosRun, WORKLOAD_NAMES, type RunOptions, type WorkloadName } from './chaos/run.ts';
+import {
+  type AnyFaultName,
+  ChaosRun,
+  WORKLOAD_NAMES,
+  type RunOptions,
+  type Tested,
+  type WorkloadName,
+} from './chaos/run.ts';
 import { ChaosShards } from './chaos/shards.ts';
+import { ChaosPair, isLinkFault, LINK_FAULT_NAMES } from './chaos/standby.ts';
 import { Target, type TargetCommands } from './chaos/target.ts';
 import { freePorts } from './embedded/free-ports.ts';
 import { LOCAL_SHARDS_MAX } from './embedded/local-shards.ts';
@@ -97,8 +105,16 @@ function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: bo
   return names.filter((name) => named !== undefined || name !== unfit);
 }
 
-async function startNodes(given: Omit<ClusterPlan, 'port'>, shards: number): Promise<ChaosNodes | ChaosShards> {
-  const plan = { ...given, port: await freePorts(given.nodes * Math.max(shards, 1)) };
+function faultsOf(named: string | undefined, hasStandby: boolean): readonly AnyFaultName[] {
+  if (named === 'none') return [];
+  const linkFault = named?.split(',').find((word) => isLinkFault(word.trim().toLowerCase()));
+  if (linkFault !== undefined && !hasStandby) throw wrong(`the fault ${linkFault.trim()} needs --standby`);
+  return listOf<AnyFaultName>('faults', named, hasStandby ? [...FAULT_NAMES, ...LINK_FAULT_NAMES] : FAULT_NAMES);
+}
+
+async function startNodes(given: Omit<ClusterPlan, 'port'>, shards: number, hasStandby: boolean): Promise<Tested> {
+  const plan = { ...given, port: await freePorts(given.nodes * (hasStandby ? 2 : Math.max(shards, 1))) };
+  if (hasStandby) return ChaosPair.start(plan);
   return shards > 0 ? ChaosShards.start(plan, shards) : ChaosNodes.start(plan);
 }
 
@@ -121,17 +137,23 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const logOnly = numberOf('log-only', takeOption(args, 'log-only') ?? '0', 0, logOnlyMax(nodeCount));
   const givenShards = takeOption(args, 'shards');
   const shards = givenShards === undefined ? 0 : numberOf('shards', givenShards, 2, LOCAL_SHARDS_MAX);
+  const hasStandby = takeFlag(args, 'standby');
+  if (hasStandby && shards > 0) throw wrong('--standby cannot be used with --shards: a shard cannot be followed');
   const workloads = workloadsOf(named, target !== undefined, shards > 0);
   const options: RunOptions = {
     seed,
     durationMs,
-    faults: target !== undefined ? target.faults : faults === 'none' ? [] : listOf('faults', faults, FAULT_NAMES),
+    faults: target !== undefined ? target.faults : faultsOf(faults, hasStandby),
     workloads,
   };
   const folder = makeFolder(dir, seed);
   const nodes =
     target === undefined
-      ? await startNodes({ dir: folder, nodes: nodeCount, logOnly, snapshots: false, directives: args }, shards)
+      ? await startNodes(
+          { dir: folder, nodes: nodeCount, logOnly, snapshots: false, directives: args },
+          shards,
+          hasStandby,
+        )
       : await Target.of(target.addresses, target.commands);
   const stop = (): void => void nodes.end().then(() => process.exit(1));
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);
@@ -145,9 +167,8 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
     workloads: options.workloads,
   } satisfies BeginLine);
   const run = new ChaosRun(options, nodes, history);
-  process.stdout.write(
-    `seed ${seed}, ${nodes.members.length} node${nodes.members.length === 1 ? '' : 's'}${shards === 0 ? '' : ` in ${shards} shards`}\n`,
-  );
+  const layout = hasStandby ? ' in a primary and its standby' : shards === 0 ? '' : ` in ${shards} shards`;
+  process.stdout.write(`seed ${seed}, ${nodes.members.length} node${nodes.members.length === 1 ? '' : 's'}${layout}\n`);
   const progress = new ProgressLine();
   const timer = setInterval(
     () => progress.show(() => `${bar(run.elapsedMs, options.durationMs, summary(run))}`),
@@ -181,6 +202,7 @@ function report(run: ChaosRun, files: readonly string[]): string {
     summary(run),
     ...(faults.size === 0 ? [] : [`faults: ${[...faults].map(([name, count]) => `${name} ${count}`).join(', ')}`]),
     ...(run.moves === 0 ? [] : [`moves of slots: ${run.moves}`]),
+    ...(run.switchovers === 0 ? [] : [`switchovers: ${run.switchovers}`]),
     `longest time without an answer: ${(longestGapMs / 1000).toFixed(1)} s`,
     ...(counts.undecided === 0 ? [] : [`histories too long to check: ${counts.undecided}`]),
     ...findings.map(({ workload, text }) => `VIOLATED ${workload}: ${text}`),

@@ -295,7 +295,7 @@ ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
   },
   chaos: {
     usage: [
-      '[--duration 60s] [--nodes N] [--log-only N] [--shards S] [--seed N] [--faults LIST] [--workloads LIST] [--dir D] [--directive value ...]',
+      '[--duration 60s] [--nodes N] [--log-only N] [--shards S | --standby] [--seed N] [--faults LIST] [--workloads LIST] [--dir D] [--directive value ...]',
       '--target HOST:PORT,... [--start COMMAND --stop COMMAND] [--duration 60s] [--seed N] [--workloads LIST] [--dir D]',
       '--report HISTORY',
     ],
@@ -307,9 +307,11 @@ guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run
   --nodes N             1 to 7 nodes (3)
   --log-only N          the last N nodes have the log only, and no data; fewer than half of all (0)
   --shards S            S shards of N nodes each, with slots moving all the time; each fault strikes one shard (none)
+  --standby             a primary and a standby of N nodes each, which switch over all the time
   --seed N              selects the faults and commands (a random seed, which is printed)
   --faults LIST         any of kill, kill-leader, kill-all, pause, restart, transfer, isolate, one-way, ring, slow, lossy,
-                        replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; none: no faults (all)
+                        replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; with --standby also link-cut,
+                        link-slow, link-lossy; none: no faults (all)
   --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry,
                         changes (all)
   --dir D               where to create the run's folder, with the history and the nodes' logs (./chaos)

@@ -149,6 +149,7 @@ describe('what the documentation names is there', () => {
       'or',
       'help',
       'json',
+      'standby',
       'allow-git',
       'ignore-scripts',
       'project',

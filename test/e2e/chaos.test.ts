@@ -50,6 +50,22 @@ test('two shards break no promise while their slots move', async () => {
   expect(output).toMatch(/2 nodes in 2 shards\n[1-9]\d* answered/);
 });
 
+test(
+  'a primary and its standby, each with a witness, break no promise while they switch over',
+  async () => {
+    const dir = tempDir();
+    onTestFinished(() => removeWhole(dir));
+    const isLong = process.env['CHAOS_SECONDS'] !== undefined;
+    const extent = isLong ? ['--duration', `${SECONDS}s`] : ['--duration', '10s', '--faults', 'kill-leader,link-cut'];
+    const options = ['--standby', '--log-only', '1', ...extent, '--dir', dir];
+    const { exit, output } = await runHoldfast(['chaos', ...options], PATIENCE_MS);
+    console.log(output);
+    expect(exit.code, output).toBe(0);
+    expect(output).toMatch(/6 nodes in a primary and its standby\n[1-9]\d* answered[^]*\nswitchovers: [1-9]/);
+  },
+  PATIENCE_MS + 10_000,
+);
+
 test('a disk that fails before its node serves ends no run', async () => {
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
@@ -68,6 +84,8 @@ test('a disk that fails before its node serves ends no run', async () => {
 test.each([
   [['--duration', 'soon'], "--duration must be a time such as 90s, 30m or 2h, not 'soon'"],
   [['--faults', 'kill,flood'], `--faults must be a list of ${FAULT_NAMES.join(', ')}; 'flood' is unknown`],
+  [['--faults', 'kill,link-cut'], 'the fault link-cut needs --standby'],
+  [['--standby', '--shards', '2'], '--standby cannot be used with --shards'],
   [['--workloads', 'work'], "'work' is unknown"],
   [['--nodes', '9'], "--nodes must be a whole number from 1 to 7, not '9'"],
 ])('%j is refused', async (words, message) => {

@@ -1,10 +1,13 @@
 // Client of the cluster under test: sends one command at a time to a node until that one fails, then to another.
-// With shards it keeps one node of each, and follows MOVED to the shard that the error names.
+// With shards it keeps one node of each, and follows MOVED to the shard that the error names. With a standby
+// it looks for the primary.
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { FollowReport } from '../../commands/following/state.ts';
 import { errorOf, RespClient, textOf } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
+import { commandClassOf } from './command-class.ts';
 import type { Answer } from './models.ts';
 
 /** Silence after which a command's outcome is unknown. */
@@ -62,11 +65,15 @@ export interface Member {
   readonly takesReplicas?: boolean;
   /** Place of its shard, if there are shards. */
   readonly shard?: number;
+  /** True if its cluster may be a standby, or become one at any time. */
+  readonly mayBeStandby?: boolean;
 }
 
 interface Connection {
   readonly client: RespClient;
   readonly node: number;
+  /** Epoch in which the node's cluster was the primary when the connection began; undefined without a standby. */
+  readonly epoch: number | undefined;
 }
 
 export class ChaosClient implements Caller {
@@ -127,7 +134,13 @@ export class ChaosClient implements Caller {
       connection.client.flush();
       const reply = await sent;
       const error = errorOf(reply);
-      if (error === undefined) return ended('answered', answerOf(reply), undefined);
+      if (error === undefined) {
+        const answered = ended('answered', answerOf(reply), undefined);
+        if (!(await mayBeStale(connection, String(words[0])))) return answered;
+        this.#drop(connection);
+        // A script may have written just before the switchover.
+        return ended(words[0] === 'EVAL' ? 'unknown' : 'refused', undefined, 'the cluster has become a standby');
+      }
       // Another node may already serve.
       if (AWAY.test(error)) this.#drop(connection);
       const named = Number(MOVED.exec(error)?.[1]);
@@ -152,8 +165,10 @@ export class ChaosClient implements Caller {
         const client = await RespClient.connect({ ...member, password: '' }, CONNECT_MS_MAX);
         client.limitSilence(SILENCE_MS_MAX);
         if (member.takesReplicas === false) await insistOnMaster(client);
-        this.#connections.set(this.#shard, { client, node });
-        return { client, node };
+        const epoch = member.mayBeStandby === true ? await insistOnPrimary(client) : undefined;
+        const connection = { client, node, epoch };
+        this.#connections.set(this.#shard, connection);
+        return connection;
       } catch {
         // The run causes such faults: try another node.
         await pause(RETRY_MS);
@@ -170,6 +185,32 @@ export class ChaosClient implements Caller {
   close(): void {
     for (const connection of this.#connections.values()) this.#drop(connection);
   }
+}
+
+/** Returns the epoch of the node's cluster; undefined if that is no primary. */
+async function primaryEpoch(client: RespClient): Promise<number | undefined> {
+  const { state } = JSON.parse(await client.askText('HOLDFAST', 'FOLLOWING')) as FollowReport;
+  return state.role.kind === 'primary' ? state.epoch : undefined;
+}
+
+async function insistOnPrimary(client: RespClient): Promise<number> {
+  let epoch: number | undefined;
+  try {
+    epoch = await primaryEpoch(client);
+  } finally {
+    if (epoch === undefined) client.close();
+  }
+  if (epoch === undefined) throw new Error('this is a standby');
+  return epoch;
+}
+
+/**
+ * Returns whether the answer just given may be a standby's, which is behind by design. Writes are never excused: a
+ * standby must refuse them.
+ */
+async function mayBeStale({ client, epoch }: Connection, name: string): Promise<boolean> {
+  if (epoch === undefined || (name !== 'EVAL' && commandClassOf(name) !== 'read')) return false;
+  return (await primaryEpoch(client)) !== epoch;
 }
 
 async function insistOnMaster(connection: RespClient): Promise<void> {

@@ -11,8 +11,8 @@ import type { Changed, ChaosNodes, Cluster } from './nodes.ts';
 /** Longest pause, longer than an election. */
 const HOLD_MS_MAX = 4000;
 /** Length of a network fault: nodes may give up silent connections. */
-const NETWORK_MS = { min: 500, max: 8000 };
-const DELAY_MS_MAX = 150;
+export const NETWORK_MS = { min: 500, max: 8000 };
+export const DELAY_MS_MAX = 150;
 /** Time that a node runs with changed settings. */
 const CHANGED_MS = { min: 2000, max: 8000 };
 const READY_MS_MAX = 5000;
@@ -22,7 +22,7 @@ const SKEW_SECONDS_MAX = 7200;
 const FAKETIME = ['/usr/lib/x86_64-linux-gnu', '/usr/lib/aarch64-linux-gnu', '/usr/lib']
   .map((dir) => `${dir}/faketime/libfaketimeMT.so.1`)
   .find((file) => fs.existsSync(file));
-const LOSS_CHANCE = 0.02;
+export const LOSS_CHANCE = 0.02;
 
 /** Returns the leader half of the time. */
 async function victim(nodes: Cluster, random: Prng): Promise<number> {

@@ -69,7 +69,15 @@ interface MoveLine {
   readonly error?: string;
 }
 
-export type HistoryLine = CallLine | FaultLine | FailedFaultLine | MoveLine | FindingLine | BeginLine | EndLine;
+/** Switchover to the named cluster, with its error if it did not happen. */
+interface SwitchoverLine {
+  readonly switchover: string;
+  readonly at: number;
+  readonly error?: string;
+}
+
+export type HistoryLine =
+  CallLine | FaultLine | FailedFaultLine | MoveLine | SwitchoverLine | FindingLine | BeginLine | EndLine;
 
 export class HistoryFile {
   readonly path: string;

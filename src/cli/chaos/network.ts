@@ -9,6 +9,8 @@ const HOST = '127.0.0.1';
 /** Place of the dialer's raft id in its first message, a u32. */
 const DIALER_AT = 14;
 const STALL_MS_MAX = 2000;
+/** Stands for the nodes of another cluster, in place of a node's number. */
+export const OUTSIDE = -1;
 
 /** Fault between two nodes. */
 export interface Trouble {
@@ -58,11 +60,17 @@ export class Network {
   }
 
   /** Opens a proxy to this node and returns its port. */
-  async lead(node: number, port: number): Promise<number> {
-    const server = net.createServer(
-      { allowHalfOpen: true, noDelay: true },
-      (socket) => void this.#connect(this.#keep(socket), node, port),
-    );
+  lead(node: number, port: number): Promise<number> {
+    return this.#listen((socket) => this.#connect(socket, node, port));
+  }
+
+  /** Opens a proxy to this node's client port, for another cluster, and returns its port. */
+  leadFromOutside(node: number, port: number): Promise<number> {
+    return this.#listen((socket) => this.#join(socket, OUTSIDE, node, port));
+  }
+
+  async #listen(serve: (socket: net.Socket) => Promise<void>): Promise<number> {
+    const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) => void serve(this.#keep(socket)));
     this.#servers.push(server);
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
@@ -105,9 +113,13 @@ export class Network {
     // The connection ended at once.
     if (hello === null || hello.length < DIALER_AT + 4) return void dialer.destroy();
     const from = this.#nodeOf.get(hello.readUInt32LE(DIALER_AT)) ?? to;
+    dialer.unshift(hello);
+    await this.#join(dialer, from, to, port);
+  }
+
+  async #join(dialer: net.Socket, from: number, to: number, port: number): Promise<void> {
     const [there, back] = [this.#road(from, to), this.#road(to, from)];
     await Promise.all([there.open(), back.open()]);
-    dialer.unshift(hello);
     const node = this.#keep(net.connect({ host: HOST, port, noDelay: true, allowHalfOpen: true }));
     await Promise.all([carry(dialer, node, there), carry(node, dialer, back)]);
   }

@@ -41,6 +41,8 @@ export class ChaosNodes implements Cluster {
   readonly network: Network;
   /** Addresses of the nodes for each other: host, peer port and client port. */
   readonly addresses: readonly string[];
+  /** Client ports under which the members know each other. */
+  readonly #toldPorts: readonly number[];
   readonly #dir: string;
   readonly #plans: NodePlan[];
   readonly #running: RunningNode[] = [];
@@ -48,14 +50,15 @@ export class ChaosNodes implements Cluster {
   private constructor(dir: string, plans: NodePlan[], addresses: readonly string[], network: Network) {
     this.#dir = dir;
     this.addresses = addresses;
+    this.#toldPorts = addresses.map((address) => Number(address.slice(address.indexOf('/') + 1)));
     this.network = network;
     this.#plans = plans;
     this.members = plans.map(({ port }) => ({ host: HOST, port }));
     this.serving = this.members.filter((_, node) => this.hasData(node));
   }
 
-  /** Resolves when all nodes serve. */
-  static async start(plan: ClusterPlan): Promise<ChaosNodes> {
+  /** Resolves when all nodes serve. With `isLinked`, other clusters reach the client ports through the network too. */
+  static async start(plan: ClusterPlan, isLinked = false): Promise<ChaosNodes> {
     const { dir, nodes: count, port, directives } = plan;
     fs.mkdirSync(dir, { recursive: true, mode: 0o700 });
     const network = new Network();
@@ -63,12 +66,21 @@ export class ChaosNodes implements Cluster {
     for (let i = 0; i < count; i++) {
       // Raft ids start at 1, in the order of the names.
       network.identify(i, i + 1);
-      addresses.push(`${HOST}:${await network.lead(i, port + i + PEER_PORT_OFFSET)}/${port + i}`);
+      const toldPort = isLinked ? await network.leadFromOutside(i, port + i) : port + i;
+      addresses.push(`${HOST}:${await network.lead(i, port + i + PEER_PORT_OFFSET)}/${toldPort}`);
     }
+    const peers = addresses.map((address, i) => `n${i + 1}=${address}`).join(',');
     const plans = planNodes({
       ...plan,
-      peers: addresses.map((address, i) => `n${i + 1}=${address}`).join(','),
-      directives: ['--object-store', '', ...FATAL_COMMANDS, ...directives],
+      peers,
+      // A single node gets no `peers` otherwise, and would tell its own port.
+      directives: [
+        '--object-store',
+        '',
+        ...(isLinked && count === 1 ? ['--peers', peers] : []),
+        ...FATAL_COMMANDS,
+        ...directives,
+      ],
     });
     const nodes = new ChaosNodes(dir, plans, addresses, network);
     plans.forEach((_, node) => nodes.start(node));
@@ -93,6 +105,11 @@ export class ChaosNodes implements Cluster {
       fs.closeSync(log);
     }
     this.#plans[node] = { ...plan, create: undefined };
+  }
+
+  /** Addresses of the members with data, for another cluster. */
+  get outerAddresses(): string[] {
+    return this.serving.map((_, node) => `${HOST}:${this.#toldPorts[node]}`);
   }
 
   get names(): string[] {
@@ -132,7 +149,7 @@ export class ChaosNodes implements Cluster {
   async leader(): Promise<number | undefined> {
     for (const member of this.members) {
       const port = await leaderPort(member);
-      const leader = this.members.findIndex((each) => each.port === port);
+      const leader = this.#toldPorts.findIndex((each) => each === port);
       if (leader >= 0) return leader;
     }
     return undefined;

@@ -9,6 +9,8 @@ const KEY = 'once:counter';
 /** Chance to repeat one of the last ids, although it is answered or still on its way. */
 const REPEAT_CHANCE = 0.3;
 const RECENT_IDS = 200;
+/** Largest error of a client's clock, in either direction. */
+const SKEW_MS_MAX = 30_000;
 
 const increment = (id: string): string[] => ['HOLDFAST', 'ONCE', id, 'INCRBY', KEY, '1'];
 
@@ -36,7 +38,7 @@ export class Once implements Workload {
     const ids = this.#ids;
     if (ids.length > 0 && random.chance(REPEAT_CHANCE))
       return ids[ids.length - 1 - random.below(Math.min(ids.length, RECENT_IDS))]!;
-    const id = `${Date.now()}-${ids.length}`;
+    const id = `${Date.now() + random.between(-SKEW_MS_MAX, SKEW_MS_MAX)}-${ids.length}`;
     ids.push(id);
     return id;
   }

@@ -68,7 +68,7 @@ export class RunDatabase {
           jsonOf(reply),
         );
       }
-    } else if ('move' in line) return;
+    } else if ('move' in line || 'switchover' in line) return;
     else if ('error' in line) this.#insert('faults', line.fault, null, null, null, null, line.error);
     else if ('fault' in line)
       this.#insert('faults', line.fault, line.nodes.join(','), line.leader ?? null, line.from, line.to, null);

@@ -1,7 +1,6 @@
 // Summarizes a run for the report, line by line.
 import { greatest } from '../../base/extremes.ts';
-import { allCommands } from '../../commands/all.ts';
-import { CommandTable } from '../../commands/table.ts';
+import { commandClassOf } from './command-class.ts';
 import {
   type BeginLine,
   type CallLine,
@@ -54,8 +53,7 @@ export function quantile(sorted: ArrayLike<number>, share: number): number | und
   return sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)];
 }
 
-const table = new CommandTable(allCommands);
-const isWrite = ({ command }: CallLine): boolean => table.lookupName(command[0] ?? '')?.class === 'write';
+const isWrite = ({ command }: CallLine): boolean => commandClassOf(command[0] ?? '') === 'write';
 
 export class RunSummarizer {
   /** Time of each answer, and its latency. */
@@ -73,7 +71,7 @@ export class RunSummarizer {
     if ('begun' in line) this.#begin = line;
     else if ('ended' in line) this.#end = line;
     else if ('violated' in line) this.#findings.push(line);
-    else if ('move' in line || 'error' in line) return;
+    else if ('move' in line || 'switchover' in line || 'error' in line) return;
     else if ('fault' in line) this.#faults.push(line);
     else this.#called(line);
   }

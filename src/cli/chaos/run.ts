@@ -1,10 +1,11 @@
 // Runs clients and faults, and checks all promises. Time and processes are real, so a seed repeats what is tried, not
 // what happens.
 import { setTimeout as pause } from 'node:timers/promises';
+import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { Bank } from './bank.ts';
-import { Changes } from './changes.ts';
+import { Changes, type Feeds } from './changes.ts';
 import { ChaosClient, type Outcome } from './client.ts';
 import { Expiry } from './expiry.ts';
 import { FAULTS, killLeader, type FaultName } from './faults.ts';
@@ -16,6 +17,7 @@ import { ChaosNodes, type Cluster } from './nodes.ts';
 import { Once } from './once.ts';
 import { Queue } from './queue.ts';
 import { ChaosShards } from './shards.ts';
+import { ChaosPair, isLinkFault, type LinkFaultName } from './standby.ts';
 import type { Finding, Notes, Workload } from './workload.ts';
 
 export const WORKLOADS = {
@@ -31,8 +33,8 @@ export const WORKLOADS = {
   transactions,
   inventory: (notes) => new Inventory(notes),
   expiry: (notes) => new Expiry(notes),
-  changes: (notes) => new Changes(notes),
-} as const satisfies Readonly<Record<string, (notes: Notes) => Workload>>;
+  changes: (notes, feeds?) => new Changes(notes, feeds),
+} as const satisfies Readonly<Record<string, (notes: Notes, feeds?: Feeds) => Workload>>;
 
 export type WorkloadName = keyof typeof WORKLOADS;
 export const WORKLOAD_NAMES = Object.keys(WORKLOADS) as readonly WorkloadName[];
@@ -46,23 +48,35 @@ const LOOK_MS = 20;
 const TICK_MS = 1000;
 const FINDINGS_MAX = 100;
 
+export type AnyFaultName = FaultName | LinkFaultName;
+/** System under test: one cluster, several shards, or a primary with its standby. */
+export type Tested = Cluster | ChaosShards | ChaosPair;
+
+/** Fault that is about to begin. `shard` must serve again after it. */
+interface Strike {
+  readonly shard: number;
+  readonly leader: number | undefined;
+  run(begins: (victims: readonly number[]) => void): Promise<void>;
+}
+
 export interface RunOptions {
   readonly seed: number;
   readonly durationMs: number;
-  readonly faults: readonly FaultName[];
+  readonly faults: readonly AnyFaultName[];
   readonly workloads: readonly WorkloadName[];
 }
 
 export class ChaosRun implements Notes {
   readonly #options: RunOptions;
-  readonly #nodes: Cluster | ChaosShards;
+  readonly #nodes: Tested;
   readonly #history: HistoryFile;
   readonly startedMs = performance.now();
   readonly findings: Finding[] = [];
   readonly counts = { answered: 0, refused: 0, unknown: 0, wrong: 0, undecided: 0 };
-  readonly faults = new Map<FaultName, number>();
+  readonly faults = new Map<AnyFaultName, number>();
   /** Moves of slots that have ended well. */
   moves = 0;
+  switchovers = 0;
   /** Longest time without an answer to any command. */
   longestGapMs = 0;
   #lastAnswerMs = performance.now();
@@ -71,7 +85,7 @@ export class ChaosRun implements Notes {
   /** No more steps begin. */
   #isOver = false;
 
-  constructor(options: RunOptions, nodes: Cluster | ChaosShards, history: HistoryFile) {
+  constructor(options: RunOptions, nodes: Tested, history: HistoryFile) {
     this.#options = options;
     this.#nodes = nodes;
     this.#history = history;
@@ -83,8 +97,14 @@ export class ChaosRun implements Notes {
 
   async run(): Promise<void> {
     const { seed, workloads: names } = this.#options;
-    const workloads: readonly Workload[] = names.map((name) => WORKLOADS[name](this));
+    const pair = this.#nodes instanceof ChaosPair ? this.#nodes : undefined;
     let gaveUp = false;
+    const consumers = (pair?.groups ?? []).map((_, cluster) => {
+      const id = CLIENTS + 3 + cluster;
+      return new ChaosClient(id, pair!.servingIn(cluster), new Prng(seed, id), () => gaveUp);
+    });
+    const feeds = pair && { callers: consumers, caughtUp: () => this.#demand(pair.caughtUp()) };
+    const workloads: readonly Workload[] = names.map((name) => WORKLOADS[name](this, feeds));
     const witness = new ChaosClient(0, this.#nodes.serving, new Prng(seed, 0), () => gaveUp);
     for (const workload of workloads) await workload.prepare?.(witness);
     const clients = Array.from({ length: CLIENTS }, (_, i) => this.#client(i + 1, workloads));
@@ -92,7 +112,8 @@ export class ChaosRun implements Notes {
     const working = Promise.all(clients).finally(() => (this.#isOver = true));
     working.catch(() => undefined);
     let isCalm = false;
-    const moving = this.#moveSlots(new Prng(seed, CLIENTS + 2), () => isCalm);
+    const random = new Prng(seed, CLIENTS + 2);
+    const moving = pair ? this.#switchOver(pair, random, () => isCalm) : this.#moveSlots(random, () => isCalm);
     await this.#faults(new Prng(seed, CLIENTS + 1));
     isCalm = true;
     await moving;
@@ -103,7 +124,7 @@ export class ChaosRun implements Notes {
       answered = this.counts.answered;
       if (silentTicks * TICK_MS < RECOVERY_MS_MAX) return;
       gaveUp = true;
-      witness.close();
+      for (const client of [witness, ...consumers]) client.close();
     }, TICK_MS);
     this.#isOver = true;
     try {
@@ -117,8 +138,14 @@ export class ChaosRun implements Notes {
       });
     } finally {
       clearInterval(timer);
-      witness.close();
+      for (const client of [witness, ...consumers]) client.close();
     }
+    if (pair !== undefined) await this.#demand(pair.equalData());
+  }
+
+  /** Counts the failure of a step as a violation. */
+  #demand(step: Promise<void>): Promise<void> {
+    return step.catch((thrown: unknown) => this.violated({ workload: 'all', text: errorText(thrown) }));
   }
 
   async #client(id: number, workloads: readonly Workload[]): Promise<void> {
@@ -139,7 +166,43 @@ export class ChaosRun implements Notes {
       if (error === undefined) this.moves++;
       this.#history.write({ move, at: this.#history.at(performance.now()), ...(error === undefined ? {} : { error }) });
     });
-    await shards.settle().catch((thrown: unknown) => this.violated({ workload: 'all', text: errorText(thrown) }));
+    await this.#demand(shards.settle());
+  }
+
+  /** Has the clusters switch over until `isCalm`, and then demands one more switchover. */
+  async #switchOver(pair: ChaosPair, random: Prng, isCalm: () => boolean): Promise<void> {
+    const ended = (switchover: string, error?: string): void => {
+      if (error === undefined) this.switchovers++;
+      this.#history.write({ switchover, at: this.#history.at(performance.now()), error });
+    };
+    await pair.keepSwitching(random, isCalm, ended);
+    await this.#demand(pair.settle(ended));
+  }
+
+  /** Picks the cluster that a fault strikes. Nodes are numbered through all clusters. */
+  async #aim(name: AnyFaultName, random: Prng): Promise<Strike> {
+    const nodes = this.#nodes;
+    if (isLinkFault(name)) {
+      assert(nodes instanceof ChaosPair, 'only a run with a standby has faults of the link');
+      const run: Strike['run'] = (begins) => {
+        begins([...nodes.members.keys()]);
+        return nodes.disturbLink(name, random);
+      };
+      return { shard: 0, leader: undefined, run };
+    }
+    const groups = 'groups' in nodes ? nodes.groups : [nodes];
+    const place = groups.length === 1 ? 0 : random.below(groups.length);
+    const group = groups[place]!;
+    const first = place * group.members.length;
+    const leader = await group.leader();
+    return {
+      shard: nodes instanceof ChaosShards ? place : 0,
+      leader: leader === undefined ? undefined : first + leader,
+      run: (begins) => {
+        const struck = (victims: readonly number[]): void => begins(victims.map((node) => first + node));
+        return group instanceof ChaosNodes ? FAULTS[name](group, random, struck) : killLeader(group, random, struck);
+      },
+    };
   }
 
   async #faults(random: Prng): Promise<void> {
@@ -148,19 +211,16 @@ export class ChaosRun implements Notes {
       await pause(Math.min(random.between(BETWEEN_FAULTS_MS.min, BETWEEN_FAULTS_MS.max), durationMs - this.elapsedMs));
       if (faults.length === 0 || this.elapsedMs >= durationMs) continue;
       const name = random.pick(faults);
-      const groups = this.#nodes instanceof ChaosShards ? this.#nodes.groups : [this.#nodes];
-      const shard = groups.length === 1 ? 0 : random.below(groups.length);
-      const group = groups[shard]!;
-      const nameOf = (node: number): string => this.#nodes.nameOf(shard * group.members.length + node);
-      const leader = await group.leader();
+      const strike = await this.#aim(name, random);
+      const { shard, leader } = strike;
+      const nameOf = (node: number): string => this.#nodes.nameOf(node);
       let beginMs = performance.now();
       let victims: readonly number[] = [];
       try {
-        const begins = (nodes: readonly number[]): void => {
+        await strike.run((nodes) => {
           victims = nodes;
           beginMs = performance.now();
-        };
-        await (group instanceof ChaosNodes ? FAULTS[name](group, random, begins) : killLeader(group, random, begins));
+        });
       } catch (thrown) {
         this.#history.write({ fault: name, error: errorText(thrown) });
         if (thrown instanceof NotDone) return this.violated({ workload: 'all', text: `${name}: ${thrown.message}` });
@@ -181,6 +241,11 @@ export class ChaosRun implements Notes {
           workload: 'all',
           text: `${RECOVERY_MS_MAX / 1000} s after ${name} ended, the cluster still does not serve`,
         });
+      try {
+        if (this.#nodes instanceof ChaosPair) await this.#nodes.caughtUp();
+      } catch (thrown) {
+        return this.violated({ workload: 'all', text: `after ${name}: ${errorText(thrown)}` });
+      }
     }
   }
 
@@ -202,7 +267,8 @@ export class ChaosRun implements Notes {
     { kind, calledMs, returnedMs, node, reply, error }: Outcome,
   ): void {
     this.counts[kind]++;
-    if (kind === 'answered') {
+    // A standby answers its consumer of the feed also while no cluster takes writes.
+    if (kind === 'answered' && id <= CLIENTS) {
       this.longestGapMs = Math.max(this.longestGapMs, returnedMs - this.#lastAnswerMs);
       this.#lastAnswerMs = returnedMs;
       const { shard = 0 } = this.#nodes.members[node]!;

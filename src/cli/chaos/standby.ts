@@ -1,0 +1,209 @@
+// Runs a primary and its standby under test, has them switch over all the time, and disturbs the link between them.
+import path from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { must } from '../../base/assert.ts';
+import { errorText } from '../../base/errors.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { FollowReport } from '../../commands/following/state.ts';
+import { RespClient } from '../../node/resp-client.ts';
+import { type ClusterPlan, SECRET_FILE } from '../embedded/nodes.ts';
+import type { Member } from './client.ts';
+import { DELAY_MS_MAX, LOSS_CHANCE, NETWORK_MS } from './faults.ts';
+import { NotDone, until } from './member-faults.ts';
+import { OUTSIDE, type Trouble } from './network.ts';
+import { ChaosNodes, type Cluster } from './nodes.ts';
+
+const NAMES = ['east', 'west'] as const;
+const BETWEEN_SWITCHOVERS_MS = { min: 1000, max: 10_000 };
+/** Time within which the standby may ask its primary to yield. */
+const PROMOTE_MS = 5000;
+const ANSWER_MS_MAX = 5000;
+const LOOK_MS = 100;
+
+/** Faults of the link. Each returns what happens to the bytes in one direction. */
+const LINK_FAULTS = {
+  'link-cut': () => ({ isCut: true }),
+  'link-slow': (random) => ({ delayMs: random.between(1, DELAY_MS_MAX) }),
+  'link-lossy': (random) => ({ loss: { chance: LOSS_CHANCE, random } }),
+} as const satisfies Readonly<Record<string, (random: Prng) => Trouble>>;
+
+export type LinkFaultName = keyof typeof LINK_FAULTS;
+export const LINK_FAULT_NAMES = Object.keys(LINK_FAULTS) as readonly LinkFaultName[];
+export const isLinkFault = (name: string): name is LinkFaultName => Object.hasOwn(LINK_FAULTS, name);
+
+/** The two clusters between switchovers. */
+interface Roles {
+  /** Place of the standby. */
+  readonly standby: number;
+  /** Log time of the primary, and the time up to which the standby has its writes. */
+  readonly nowMs: number;
+  readonly asOfMs: number;
+  /** The standby may still ask the primary to yield. */
+  readonly isPromoting: boolean;
+}
+
+/** Gets the cluster that was to take over, and why it has not, if so. */
+type Switched = (to: string, fault?: string) => void;
+
+export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' | 'nameOf' | 'end'> {
+  readonly groups: readonly ChaosNodes[];
+  readonly members: readonly Member[];
+  /** Has all members, so that clients number them alike. Those with the log only get no client. */
+  readonly serving: readonly Member[];
+  readonly names: readonly string[];
+  /** Set once both clusters were seen as primaries. */
+  #splitBrain: string | undefined;
+
+  private constructor(groups: readonly ChaosNodes[]) {
+    this.groups = groups;
+    this.members = groups.flatMap((group) => group.members);
+    this.serving = this.#membersWhere(() => true).map((member) => ({ ...member, mayBeStandby: true }));
+    this.names = groups.flatMap(({ names }, i) => [...names, SECRET_FILE].map((name) => path.join(NAMES[i]!, name)));
+  }
+
+  /** Resolves when the second cluster has a copy of the first. */
+  static async start(all: ClusterPlan): Promise<ChaosPair> {
+    const groups: ChaosNodes[] = [];
+    try {
+      for (const [i, name] of NAMES.entries()) {
+        const plan = { ...all, dir: path.join(all.dir, name), port: all.port + i * all.nodes };
+        groups.push(await ChaosNodes.start(plan, true));
+      }
+      const pair = new ChaosPair(groups);
+      const [primary, standby] = groups as [ChaosNodes, ChaosNodes];
+      await until('the standby to follow', async () => {
+        await standby.askLeader('HOLDFAST', 'FOLLOW', primary.outerAddresses.join());
+        return true;
+      });
+      await pair.caughtUp();
+      return pair;
+    } catch (thrown) {
+      await new ChaosPair(groups).end();
+      throw thrown;
+    }
+  }
+
+  #membersWhere(isWanted: (cluster: number) => boolean): Member[] {
+    return this.groups.flatMap((group, cluster) =>
+      group.members.map((member, node) => ({ ...member, shard: isWanted(cluster) && group.hasData(node) ? 0 : -1 })),
+    );
+  }
+
+  /** Returns the members for a client that stays with this cluster, whatever its role. */
+  servingIn(cluster: number): readonly Member[] {
+    return this.#membersWhere((each) => each === cluster);
+  }
+
+  nameOf(node: number): string {
+    const nodes = this.members.length / NAMES.length;
+    const cluster = Math.floor(node / nodes);
+    return path.posix.join(must(NAMES[cluster]), must(this.groups[cluster]).nameOf(node % nodes));
+  }
+
+  async end(): Promise<void> {
+    await Promise.all(this.groups.map((group) => group.end()));
+  }
+
+  /** Disturbs the bytes from one cluster to the other, or in both directions. */
+  async disturbLink(name: LinkFaultName, random: Prng): Promise<void> {
+    const trouble = LINK_FAULTS[name](random);
+    for (const from of random.pick([[0], [1], [0, 1], [0, 1]])) {
+      const [sender, receiver] = [must(this.groups[from]), must(this.groups[1 - from])];
+      for (const node of sender.members.keys()) {
+        sender.network.trouble(node, OUTSIDE, trouble);
+        receiver.network.trouble(OUTSIDE, node, trouble);
+      }
+    }
+    await pause(random.between(NETWORK_MS.min, NETWORK_MS.max));
+    for (const { network } of this.groups) network.heal();
+  }
+
+  async #reportOf(cluster: number): Promise<FollowReport> {
+    return JSON.parse(await must(this.groups[cluster]).askLeader('HOLDFAST', 'FOLLOWING')) as FollowReport;
+  }
+
+  /** Throws while a cluster does not answer, or a switchover is under way. */
+  async #roles(): Promise<Roles> {
+    const reports = [await this.#reportOf(0), await this.#reportOf(1)] as const;
+    const [first, second] = [reports[0].state, reports[1].state];
+    // The second was asked later, so it may have taken over meanwhile, but never with a lower epoch.
+    if (first.role.kind === 'primary' && second.role.kind === 'primary' && second.epoch <= first.epoch)
+      this.#splitBrain ??= `both clusters took writes, in the epochs ${first.epoch} and ${second.epoch}`;
+    for (const [standby, { state, nowMs }] of reports.entries()) {
+      const { role } = state;
+      const other = reports[1 - standby]!;
+      if (role.kind === 'follower' && role.position?.cluster === other.cluster && other.state.role.kind === 'primary')
+        return { standby, nowMs: other.nowMs, asOfMs: role.asOfMs, isPromoting: nowMs <= role.promoteUntilMs };
+    }
+    const texts = [first, second].map(
+      ({ role, problem }, i) => `${NAMES[i]} is ${role.kind} (${problem ?? 'no problem'})`,
+    );
+    throw new Error(texts.join(', '));
+  }
+
+  /** Waits until the standby has all that the primary has now. Throws NotDone otherwise. */
+  async caughtUp(): Promise<void> {
+    let sinceMs: number | undefined;
+    await until('the standby to catch up', async () => {
+      const { nowMs, asOfMs } = await this.#roles();
+      sinceMs ??= nowMs;
+      return asOfMs > sinceMs;
+    });
+  }
+
+  /** Orders one switchover after another until `isOver`, whatever faults there are. */
+  async keepSwitching(random: Prng, isOver: () => boolean, ended: Switched): Promise<void> {
+    while (!isOver()) {
+      const dueMs = performance.now() + random.between(BETWEEN_SWITCHOVERS_MS.min, BETWEEN_SWITCHOVERS_MS.max);
+      while (!isOver() && performance.now() < dueMs) await pause(LOOK_MS);
+      if (!isOver()) await this.#switchOver(isOver, ended);
+    }
+  }
+
+  async #switchOver(isOver: () => boolean, ended: Switched): Promise<void> {
+    // The run causes the faults that keep a cluster from answering.
+    const look = (): Promise<Roles | undefined> => this.#roles().catch(() => undefined);
+    const before = await look();
+    if (before === undefined) return;
+    const name = must(NAMES[before.standby]);
+    // An order whose reply is lost may be in the log all the same.
+    const error = await this.#promote(before).then(() => undefined, errorText);
+    for (; !isOver(); await pause(LOOK_MS)) {
+      const roles = await look();
+      if (roles === undefined) continue;
+      if (roles.standby !== before.standby) return ended(name);
+      if (!roles.isPromoting) return ended(name, error ?? 'the standby has not caught up in time');
+    }
+  }
+
+  #promote({ standby }: Roles): Promise<string> {
+    return must(this.groups[standby]).askLeader('HOLDFAST', 'PROMOTE', 'TIMEOUT', String(PROMOTE_MS));
+  }
+
+  /** Demands one more switchover once the faults have ended. Throws NotDone if it fails. */
+  async settle(ended: Switched): Promise<void> {
+    let wanted: number | undefined;
+    await until('a switchover without faults', async () => {
+      const roles = await this.#roles();
+      wanted ??= roles.standby;
+      if (roles.standby === wanted && !roles.isPromoting) await this.#promote(roles);
+      return roles.standby !== wanted;
+    });
+    ended(must(NAMES[must(wanted)]));
+    if (this.#splitBrain !== undefined) throw new NotDone(this.#splitBrain);
+  }
+
+  /** Waits until every node of both clusters has the same keys and values. Throws NotDone otherwise. */
+  async equalData(): Promise<void> {
+    const nodes = this.groups.flatMap(({ serving }) => serving);
+    await until('both clusters to have the same data', async () => {
+      const digests = await Promise.all(
+        nodes.map((node) =>
+          RespClient.during({ ...node, password: '' }, ANSWER_MS_MAX, (client) => client.askText('DEBUG', 'DIGEST')),
+        ),
+      );
+      if (new Set(digests).size > 1) throw new Error(`the digests are ${digests.join(', ')}`);
+      return true;
+    });
+  }
+}
