@@ -13,6 +13,7 @@ import { ExactlyOnce } from './migration/exactly-once.ts';
 import { LiveImport } from './migration/live-import.ts';
 import { isRepeated } from './migration/newer-commands.ts';
 import { commandNames, unknownWrites } from './migration/source-commands.ts';
+import { demandNoShard } from './migration/shard-target.ts';
 import { takeTarget } from './target.ts';
 
 const LOOK_MS = 500;
@@ -48,6 +49,7 @@ export async function importLive(words: string[]): Promise<void> {
   try {
     await demandSource(control);
     named = await RespClient.connect(to);
+    await demandNoShard(named);
     const waits = reasonsOnce((reason) => says(`waiting: ${reason}`));
     target = await ExactlyOnce.open(await clientAddresses(to, named), { waits });
     if (target.position === undefined && !flushes) await demandEmpty(named);
@@ -301,7 +303,7 @@ class CutOver {
       if (rows.some(([, theirs, ours]) => (this.#options.skips ? theirs < ours : theirs !== ours)))
         throw new OperationalError(
           'PEER',
-          `the key counts differ; check whether another client wrote here during the import\n${table}`,
+          `the key counts differ; check whether another client wrote here during the import, or whether maxmemory evicted keys\n${table}`,
         );
       await target.apply([], undefined);
       print(

@@ -11,6 +11,7 @@ import { leftOutText } from '../store/rdb/left-out.ts';
 import { databasesOf, keysOf } from './live-server.ts';
 import { KeyCommands } from './migration/key-commands.ts';
 import { type LoadedFile, loadFile } from './migration/load-file.ts';
+import { demandOwnSlots } from './migration/shard-target.ts';
 import { takeTarget } from './target.ts';
 
 export async function importDump(args: readonly string[]): Promise<void> {
@@ -38,6 +39,7 @@ export async function importDump(args: readonly string[]): Promise<void> {
     }
     const loaded = await load(file, await databasesOf(client), line);
     if (loaded.leftOut.length > 0 && !skips) throw unsupported(file, loaded);
+    await demandOwnSlots(client, loaded.keyspace);
     const sender = new Sender(client, loaded, line);
     await sender.run();
     await sender.sendFunctions(loaded.functionLibraries, force);
@@ -191,7 +193,7 @@ async function resultText(
     throw new OperationalError(
       'PEER',
       `the dump was sent, but the counts differ in database ${wrong.join(', ')}; check whether another client ` +
-        'wrote during the import\n' +
+        'wrote during the import, or whether maxmemory evicted keys\n' +
         `${tableText(rows)}`,
     );
   }

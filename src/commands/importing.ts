@@ -34,6 +34,12 @@ export function isImporting(keyspace: Keyspace, nowMs: number): boolean {
   );
 }
 
+/** Returns the key that holds an import's position, or 0. */
+export function positionKeyOf(keyspace: Keyspace): Handle {
+  const key = keyspace.database(0).find(KEY_BYTES, 0, KEY_BYTES.length);
+  return key !== 0 && isPosition(keyspace, key) ? key : 0;
+}
+
 function isPosition(keyspace: Keyspace, key: Handle): boolean {
   if (keyspace.type(key) !== ValueType.string) return false;
   for (const { bytes, start, end } of keyspace.values(ValueType.string).elements(key)) {

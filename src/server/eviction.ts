@@ -11,6 +11,7 @@ import { copyBytes } from '../base/bytes.ts';
 import { BATCH_TARGET_BYTES, KiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
+import { positionKeyOf } from '../commands/importing.ts';
 import { isFlushKey } from '../commands/memcached/items.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
@@ -247,6 +248,8 @@ export class Eviction {
     let total = 0;
     for (let i = 0; i < keyspace.databases; i++) total += this.#sizeOf(keyspace.database(i), onlyVolatile);
     if (total === 0) return undefined;
+    // An import that has lost its position can't go on.
+    const position = positionKeyOf(keyspace);
     const isRandom = policy.endsWith('random');
     const wanted = isRandom ? 1 : Math.max(samples, CANDIDATES_MAX - candidates.length);
     for (let looked = 0, misses = 0; looked < wanted && misses < MISSES_MAX;) {
@@ -254,6 +257,7 @@ export class Eviction {
       if (
         this.#leaving.has(key) ||
         isFlushKey(keyspace, db, key) ||
+        key === position ||
         candidates.some((candidate) => candidate.key === key)
       ) {
         misses++;

@@ -276,3 +276,13 @@ test('whatever maxmemory says, writes that need memory are refused before the se
   settle(node);
   expect(client.take()).toBe(`:${13 * MB + 1}\r\n+OK\r\n+OK\r\n`);
 });
+
+test('the position of an import is never evicted, though it may be the only key with a deadline', () => {
+  const { node, client } = evicting('volatile-lru');
+  const position = `following ${'0'.repeat(40)} 1 0 0 ${'0'.repeat(16)}`;
+  client.sendBytes(resp(['SET', 'holdfast:import', position, 'EX', '3600']), sets(30_000));
+  settle(node);
+  expect(client.take()).toContain(OOM);
+  client.send('EXISTS holdfast:import');
+  expect(client.take()).toBe(':1\r\n');
+});

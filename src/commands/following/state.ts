@@ -210,6 +210,7 @@ export interface FollowReport {
   readonly addresses: readonly string[];
   readonly databases: number;
   readonly machineVersion: number;
+  readonly isShard?: boolean | undefined;
   /** Log time of the reply. */
   readonly nowMs: number;
   readonly state: FollowState;
@@ -220,6 +221,7 @@ const isReport = shape({
   addresses: CLUSTER.addresses,
   databases: isCount,
   machineVersion: isCount,
+  isShard: optional(isFlag),
   nowMs: isCount,
   state: isState,
 });

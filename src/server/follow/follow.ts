@@ -154,7 +154,16 @@ export class Follow implements FollowApi {
     const socket = asker?.socket;
     const { addresses } = ownCluster(this.#server, addressOf(socket?.localAddr ?? '').host, socket?.isTls === true);
     const { databases } = keyspace;
-    return { cluster: options.clusterId, addresses, databases, machineVersion: version, nowMs, state: this.#state };
+    const isShard = options.config.values.shard !== '' || undefined;
+    return {
+      cluster: options.clusterId,
+      addresses,
+      databases,
+      machineVersion: version,
+      isShard,
+      nowMs,
+      state: this.#state,
+    };
   }
 
   pull(session: number, request: PullRequest, nowMs: number): readonly PulledPage[] | string {

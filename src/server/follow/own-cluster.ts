@@ -22,6 +22,7 @@ export function ownCluster({ group, options }: Host, localHost: string, isTls: b
 /** Returns why this cluster cannot apply the commands of that one. */
 export function mismatchWith({ engine: { machine } }: Host, address: string, report: FollowReport): string | undefined {
   const { databases } = machine.keyspace;
+  if (report.isShard === true) return `${address} is a shard, and cannot be followed`;
   if (report.databases !== databases)
     return `${address} has ${report.databases} databases, and this cluster has ${databases} (directive databases)`;
   if (report.machineVersion > machine.version)

@@ -72,7 +72,11 @@ export class SlotKeeper {
 
   *#becomeShard(): Job {
     const { name, firstSlots, hasSeeds = false } = this.#shard;
-    const reason = strandedKeysFault(this.#server.engine.machine, firstSlots)?.replace(/^ERR /, '');
+    const { machine } = this.#server.engine;
+    const reason =
+      machine.following.writeRefusal === undefined
+        ? strandedKeysFault(machine, firstSlots)?.replace(/^ERR /, '')
+        : 'it takes no writes: promote it first';
     if (reason === undefined) return yield* this.#errands.log(hasSeeds ? 'JOIN' : 'SHARD', name, firstSlots.text);
     if (this.#isNews(reason))
       this.#server.log.error({ shard: name, reason }, 'this cluster cannot become a shard, and serves no keys');

@@ -1,0 +1,34 @@
+// Refuses, before anything is sent, an import that a shard could take only in part.
+import { OperationalError } from '../../base/errors.ts';
+import type { OwnershipRecord } from '../../commands/ownership/record.ts';
+import { SlotSet } from '../../commands/ownership/slot-set.ts';
+import { keySlot } from '../../commands/slots.ts';
+import type { RespClient } from '../../node/resp-client.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { infoOf } from '../live-server.ts';
+
+const isShard = async (target: RespClient): Promise<boolean> => (await infoOf(target, 'shards')).has('shard_name');
+
+const refusal = ({ address }: RespClient, why: string): OperationalError =>
+  new OperationalError(
+    'CONFIG',
+    `${address} is a shard, ${why}; nothing was sent. Import into a cluster without shards, and shard it afterwards`,
+  );
+
+/** A live import writes keys of many slots, and its position, in one transaction. */
+export async function demandNoShard(target: RespClient): Promise<void> {
+  if (await isShard(target)) throw refusal(target, 'which takes no live import');
+}
+
+export async function demandOwnSlots(target: RespClient, file: Keyspace): Promise<void> {
+  if (!(await isShard(target))) return;
+  for (let number = 1; number < file.databases; number++)
+    if (file.database(number).size > 0) throw refusal(target, `and the file has keys in database ${number}`);
+  const owned = SlotSet.ofText((JSON.parse(await target.askText('HOLDFAST', 'SLOTS')) as OwnershipRecord).owned);
+  const db = file.database(0);
+  for (let position = 0; position < db.size; position++) {
+    const { bytes, start, end } = file.keySpan(db.at(position));
+    const slot = keySlot(bytes, start, end);
+    if (!owned.has(slot)) throw refusal(target, `and the file has a key of slot ${slot}, which it does not have`);
+  }
+}
