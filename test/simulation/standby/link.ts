@@ -14,7 +14,9 @@ import { SimSocket, type SocketPeer } from '../workload.ts';
 
 const FAULTS = ['reset', 'stall', 'stall one way', 'refuse', 'refuse one way', 'slow'] as const;
 const LOOK_MS = 100;
-const LATE_MS_MAX = 4000;
+const LATE_MS_MAX = 2500;
+/** Chance that a request which changes a role arrives after its sender has given up. */
+const LATE_CHANCE = 0.2;
 
 type Done = (reply: RespValue | OperationalError) => void;
 
@@ -37,7 +39,7 @@ export class Link {
   readonly #seed: number;
   readonly #without: readonly number[];
   readonly #latencyMs: number;
-  /** Chance that a connection breaks at a request or at a reply. */
+  /** Chance of a fault at a request or at a reply. */
   readonly #breakChance: number;
   readonly #ways = new Map<string, Way>();
 
@@ -195,7 +197,7 @@ class LinkConnection implements Remote, SocketPeer {
     this.#waiting.push({ text, done });
     const decides = /^LINK (YIELD|FENCE)/.test(text);
     if (link.breaks(decides ? 5 : 1)) return this.fail('the request is lost');
-    const isLate = link.breaks(decides ? 10 : 0);
+    const isLate = decides && !link.world.isCalm && link.prng.chance(LATE_CHANCE);
     if (isLate) {
       link.counts['late requests']++;
       this.#lastMs.there = Math.max(this.#lastMs.there, this.scheduler.nowMs) + link.prng.unit() * LATE_MS_MAX;
@@ -222,8 +224,15 @@ class LinkConnection implements Remote, SocketPeer {
         if (asked === undefined) throw new Violation('protocol', `${this.address} replies to nothing`);
         if (reply.kind === 'error' || reply.kind === 'simple') this.#trace(`${asked.text} ← ${reply.text}`);
         this.#answer(asked.done, reply);
+        if (asked.text.startsWith('PULL') && this.#link.breaks()) this.#depose();
       }
     });
+  }
+
+  /** Has the dialler hand over its leadership, so that its step may reach the log beside its successor's. */
+  #depose(): void {
+    const { engine, engineThread } = this.#ends.dialler;
+    engineThread.post(0, () => engine.requests.transfer(0, () => undefined));
   }
 
   #trace(text: string): void {

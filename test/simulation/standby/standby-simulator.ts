@@ -56,6 +56,8 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
       faults: FAULT_KINDS.filter((kind) => prng.chance(kind === 'crash' ? 0.8 : 0.4) && kind !== 'wall-jump'),
       faultGapMs: 800 + prng.unit() * 3000,
       snapshotProfile: { gapMs: (this.ballastBytes > 0 ? 700 : 200) + prng.unit() * 1000 },
+      // Heartbeats would take much of the time of a run.
+      timing: { tickMs: 30, heartbeatTicks: 2, electionTicks: 6 + prng.below(3) },
       network: { meanMs: 0.2 + prng.unit() * 2 },
     };
     const searchesExpired = prng.chance(0.6);
