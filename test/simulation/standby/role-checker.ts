@@ -72,7 +72,7 @@ export class RoleChecker {
     this.counts[isForced ? 'forced promotions' : 'switchovers']++;
     if (takesBack) this.counts['taken back']++;
     if (isForced) {
-      if (before.role.kind === 'follower' && !(own.data?.isWhole === true && other.hasHad(own.data.digest)))
+      if (before.role.kind === 'follower' && (before.role.isPartial || !other.hasHad(own.data?.digest)))
         throw new Violation('survivor', `${own.name} is promoted with data that ${other.name} never had`);
       return;
     }

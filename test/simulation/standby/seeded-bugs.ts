@@ -10,7 +10,8 @@ const WRONG_WRITE = ['frozen', 'standby state'];
 const bug = (name: string, rules: readonly string[], file: string, from: string, to: string): SeededBug => ({
   name: `standby: ${name}`,
   edits: [{ file: `src/${file}`, from, to }],
-  options: { standby: true },
+  // Clusters of one node run more seeds in the time.
+  options: { standby: true, nodes: 1 },
   rules,
 });
 const forced = (seeded: SeededBug): SeededBug => ({ ...seeded, options: { ...seeded.options, forces: true } });
@@ -40,7 +41,10 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     'return passes ? undefined : following.refusalOf(spec);',
     'return undefined;',
   ),
-  bug('a step counts in any state', ['standby state'], FOLLOWING, 'steps !== this.state.steps || ', ''),
+  {
+    ...bug('a step counts in any state', ['standby state'], FOLLOWING, 'steps !== this.state.steps || ', ''),
+    options: { standby: true, nodes: 3, faults: ['transfer', 'isolate-leader'], faultGapMs: 200, forces: false },
+  },
   bug(
     'a backlog that has moved on gives what it has',
     ['standby state'],
