@@ -9,6 +9,10 @@ const LOOK_MS = 30;
 /** Errors of HOLDFAST FOLLOW and PROMOTE when the link is down, or the roles have changed meanwhile. */
 const UNTIMELY = /is lost: |answered HOLDFAST FOLLOWING|is no primary|only with FORCE|only a part of its copy|has keys/;
 
+/** Returns whether the region has yielded, or has a part of a copy. Both are brief, and orders then are the hardest. */
+const isInBetween = ({ state: { role } }: RegionLog): boolean =>
+  role.kind === 'yielded' || (role.kind === 'follower' && role.isPartial);
+
 export interface Habits {
   /** Mean time between promotions. */
   readonly gapMs: number;
@@ -54,10 +58,8 @@ export class Operator extends StandbyClient {
     const { logs } = this.world;
     yield* this.#connect();
     while (!this.world.isCalm) {
-      // A region that has yielded is in that role only briefly.
       const untilMs = this.nowMs + this.prng.unit() * 2 * habits.gapMs;
-      while (this.nowMs < untilMs && !(logs.some(({ role }) => role === 'yielded') && this.prng.chance(0.2)))
-        yield* this.sleep(LOOK_MS);
+      while (this.nowMs < untilMs && !(logs.some(isInBetween) && this.prng.chance(0.3))) yield* this.sleep(LOOK_MS);
       const others = logs.filter(({ role }) => role !== 'primary');
       if (others.length > 0 && !this.world.isCalm) yield* this.#actOn(this.prng.pick(others), habits);
     }

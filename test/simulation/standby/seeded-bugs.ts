@@ -15,6 +15,7 @@ const bug = (name: string, rules: readonly string[], file: string, from: string,
   rules,
 });
 const forced = (seeded: SeededBug): SeededBug => ({ ...seeded, options: { ...seeded.options, forces: true } });
+const planned = (seeded: SeededBug): SeededBug => ({ ...seeded, options: { ...seeded.options, forces: false } });
 const quick = (seeded: SeededBug): SeededBug => ({ ...seeded, isQuick: true });
 
 export const STANDBY_BUGS: readonly SeededBug[] = [
@@ -60,7 +61,9 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     'isSamePlace(takeover.from, position)',
     'false',
   ),
-  bug("a standby's time is not raised", ['expiry'], LINK, 'this.#server.engine.logClock.observe(head.asOfMs);', ''),
+  planned(
+    bug("a standby's time is not raised", ['expiry'], LINK, 'this.#server.engine.logClock.observe(head.asOfMs);', ''),
+  ),
   forced(bug('a part of a copy is promoted', ['survivor'], FOLLOWING, 'role.isPartial && !mayBeIncomplete', 'false')),
   forced(
     bug(
