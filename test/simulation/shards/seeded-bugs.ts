@@ -54,7 +54,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'changes during the copy are not sent after CLOSE',
     WRONG_DATA,
     'server/ownership/giver.ts',
-    '(yield* sendAll(() => copy.nextKeys(), send)) ??',
+    '(yield* sendAll(() => copy.nextKeys(true), send)) ??',
     '',
   ),
   bug(
