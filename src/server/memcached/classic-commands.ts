@@ -220,9 +220,8 @@ export function loginIn(tokens: Tokens, value: Uint8Array, host: RequestHost): R
   const text = Buffer.from(value).toString('latin1');
   const found = host.credentials(text.slice(0, space), text.slice(space + 1));
   const [, key, flags, exptime] = tokens;
+  const hasLoginForm = flags === '0' && exptime === '0' && !isSilent(tokens);
   const isLogin =
-    found === 'right' ||
-    (found !== undefined && key === LOGIN_KEY) ||
-    (found === 'wrong' && flags === '0' && exptime === '0' && !isSilent(tokens));
+    key === LOGIN_KEY ? found !== undefined || hasLoginForm : found === 'right' || (found === 'wrong' && hasLoginForm);
   return isLogin ? logIn(tokens, value, space) : undefined;
 }

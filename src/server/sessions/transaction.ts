@@ -37,7 +37,7 @@ export function recordFault(bytes: number): string | undefined {
 
 /** Returns the command as the log must have it, or its error. */
 export function loggedForm(
-  { forLog, name }: CommandSpec,
+  { forLog }: CommandSpec,
   args: Args,
   server: ServerApi,
   session: SessionApi,
@@ -50,7 +50,7 @@ export function loggedForm(
   assert(parseRequestInto(logged, bytes, 0, bytes.length), 'a command that was just encoded must parse');
   const fault = recordFault(bytes.length);
   if (fault !== undefined) return fault;
-  if (name !== 'debug') server.accounts.changesUsers(session, words);
+  if (logged.is(0, 'ACL')) server.accounts.changesUsers(session, words);
   return logged;
 }
 

@@ -106,6 +106,12 @@ describe('a command needs the right to what it does', () => {
     expect(client.ask('DBSIZE', 'GET k')).toBe(':1 | $1 | v');
   });
 
+  test('a delayed flush_all is no change of users in the audit log', () => {
+    const one = new CacheNode('--audit-log', 'audit');
+    expect([one.cache.ask('flush_all 60'), one.redis.ask('ACL SETUSER app')]).toEqual(['OK', '+OK']);
+    expect(one.node.audited.filter((line) => 'command' in line)).toMatchObject([{ command: 'ACL SETUSER' }]);
+  });
+
   test('each command that ordinary users may run on data under a name of ours says whose work it does', () => {
     const specs = table.specs.flatMap((spec) => spec.subcommands ?? [spec]);
     const silent = specs.filter(
@@ -147,6 +153,12 @@ describe('neither passwords nor values go astray', () => {
     const shown = monitor.send('');
     expect(shown).toContain('"AUTH"');
     expect(shown).not.toContain('s3cret');
+  });
+
+  test('the login of a user that does not exist is refused, and its password is not stored', () => {
+    const one = new CacheNode();
+    expect(one.cache.ask(...set('auth', 'typo s3cret'), 'get auth')).toBe('CLIENT_ERROR authentication failure | END');
+    expect(one.cache.ask('set auth 0 60 8', 'Bearer x', 'get auth')).toBe('STORED | VALUE auth 0 8 | Bearer x | END');
   });
 
   test.each([
