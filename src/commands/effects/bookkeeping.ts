@@ -15,7 +15,8 @@ import { replyOutcome } from '../reply-forms.ts';
 import { type CommandSpec, family } from '../spec.ts';
 import { findGroup, noSuchGroup } from '../stream/groups.ts';
 import { addReceipt, forgetReceipts, spanAt } from '../stream/idempotence.ts';
-import { addOne, IDMP_DUPLICATES, NEVER, STREAM_ENTRY_BYTES_MAX } from '../stream/layout.ts';
+import { addOne, IDMP_DUPLICATES, STREAM_ENTRY_BYTES_MAX } from '../stream/layout.ts';
+import { areConsumerTimes } from '../stream/reader.ts';
 import { badId, idAt, streamsOf, tooLarge } from '../stream/values.ts';
 import { Audience, EFFECTS_SINCE, type Propagation } from './effects.ts';
 import { noEvents } from './events.ts';
@@ -36,7 +37,7 @@ function quietly({ db, keyspace }: CommandContext, key: Handle, change: () => vo
 const consumer: Apply = (context, key) => {
   const { args } = context;
   const [seenMs, activeMs] = [args.integer(6), args.integer(7)];
-  if (!(seenMs >= 0 && activeMs >= NEVER)) return Errors.notInteger;
+  if (!areConsumerTimes(seenMs, activeMs)) return Errors.notInteger;
   const group = findGroup(context, key, 4);
   if (group === undefined) return noSuchGroup(context, KEY, 4);
   const { form, handle, root, words } = group;

@@ -15,6 +15,8 @@ type Adder = (context: CommandContext) => string | undefined;
 
 const BAD_PART = 'ERR this part does not fit its value';
 
+export const isFromCluster = ({ isFromShard, isOwnRecord }: CommandContext): boolean => isOwnRecord || isFromShard;
+
 /** Runs the write in `context.args` without its reply. Returns its first error. */
 export function runWrite(context: CommandContext): string | undefined {
   const { args, command, reply } = context;
@@ -40,8 +42,9 @@ function append(context: CommandContext): string | undefined {
   const { args, db, keyspace, settings } = context;
   const h = context.lookupWrite(1);
   if (args.count !== 3 || (h !== 0 && keyspace.type(h) !== ValueType.string)) return BAD_PART;
-  const isFromCluster = context.isOwnRecord || context.isFromShard;
-  const bytesMax = isFromCluster ? REPLICATED_SETTING_RANGES['proto-max-bulk-len'].max : settings['proto-max-bulk-len'];
+  const bytesMax = isFromCluster(context)
+    ? REPLICATED_SETTING_RANGES['proto-max-bulk-len'].max
+    : settings['proto-max-bulk-len'];
   if ((h === 0 ? 0 : stringsOf(keyspace).length(h)) + args.length(2) > bytesMax) return Errors.stringTooLong;
   if (h === 0) db.setString(args.bytes, args.start(1), args.end(1), args.bytes, args.start(2), args.end(2), NO_EXPIRY);
   else db.append(h, args.bytes, args.start(2), args.end(2));

@@ -14,7 +14,7 @@ import { replyOutcome } from '../reply-forms.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { STREAM_VERBS } from '../stream/parts.ts';
 import { stringsOf } from '../string/values.ts';
-import { addPart } from './add.ts';
+import { addPart, isFromCluster } from './add.ts';
 import { aside, dropValue } from './hidden.ts';
 import { PARTS_SINCE } from './part.ts';
 
@@ -44,6 +44,14 @@ function partsSoFar({ args, keyspace }: CommandContext): number {
   return h === 0 ? 0 : stringsOf(keyspace).integer(h);
 }
 
+/** Keeps clients from another cluster's parts: its ids can be guessed, and its keys may be outside their rights. */
+function ownerFault(context: CommandContext): string | undefined {
+  const { args, keyspace } = context;
+  const h = keyspace.hidden.partCounts.find(args.bytes, args.start(ID), args.end(ID));
+  const isForeign = h !== 0 && keyspace.expiryMs(h) === NO_EXPIRY && !isFromCluster(context);
+  return isForeign ? 'ERR another cluster is sending a value with this id' : undefined;
+}
+
 /** Returns the part as a command whose key is the id. */
 function asCommand(args: Args): Args {
   const command = new Args();
@@ -61,7 +69,7 @@ function part(context: CommandContext): string | undefined {
   if (number === 0) dropValue(keyspace, idOf(args));
   if (number !== partsSoFar(context)) return PARTS_MISSING;
   // Another cluster's transfer ends by a record (src/engine/machine/transfers.ts). A client may just go away.
-  const deadlineMs = context.isOwnRecord || context.isFromShard ? NO_EXPIRY : context.nowMs + PARTS_IDLE_MS;
+  const deadlineMs = isFromCluster(context) ? NO_EXPIRY : context.nowMs + PARTS_IDLE_MS;
   return hidden.unheard(() => {
     hidden.partCounts.setInteger(args.bytes, args.start(ID), args.end(ID), number + 1, deadlineMs);
     const error = aside(context, asCommand(args), () => {
@@ -128,7 +136,7 @@ export const partSubcommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the size of the part',
     propagates: changesNoKey,
     events: noEvents,
-    handler: (context) => replyOutcome(context.reply, part(context)),
+    handler: (context) => replyOutcome(context.reply, ownerFault(context) ?? part(context)),
   }),
   command('install', {
     usage: 'key id parts:int deadline:int',
@@ -138,6 +146,6 @@ export const partSubcommands: readonly CommandSpec[] = [
     summary: 'Makes a key of a value whose parts have arrived',
     propagates: wholeKeys,
     events: restoreEvents,
-    handler: (context) => replyOutcome(context.reply, install(context)),
+    handler: (context) => replyOutcome(context.reply, ownerFault(context) ?? install(context)),
   }),
 ];

@@ -12,6 +12,7 @@ import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { groupToWrite, type OpenGroup, propagatePending, propagatePosition } from './groups.ts';
 import { compareIds, copyId, ID_MIN, type Id, newId } from './ids.ts';
 import { GROUP_LAST_ID, GROUP_PENDING, limitDeliveries } from './layout.ts';
+import { isTime } from './reader.ts';
 import { badId, boundAt, idAt, idText, replyEntry, replyId } from './values.ts';
 
 const CONSUMER_AT = 3;
@@ -88,7 +89,7 @@ function handleClaim(context: CommandContext): void {
   }
   // The clock of an import's source may be ahead of this cluster's.
   const mayBeAhead = context.isImported && context.machineVersion >= EFFECTS_SINCE;
-  if (claim.deliveredMs < 0 || (claim.deliveredMs > nowMs && !mayBeAhead)) claim.deliveredMs = nowMs;
+  if (!isTime(claim.deliveredMs) || (claim.deliveredMs > nowMs && !mayBeAhead)) claim.deliveredMs = nowMs;
   const changesBefore = context.dirty;
   const mark = reply.beginArray();
   let claimed = 0;

@@ -30,7 +30,6 @@ import {
   GROUP_WORDS,
   GROUPS,
   IDMP_ADDED,
-  NEVER,
   PRODUCER_WORDS,
   PRODUCERS,
   RECEIPT_ID,
@@ -38,7 +37,7 @@ import {
   STREAM_ENTRY_BYTES_MAX,
 } from './layout.ts';
 import type { ProducerForm } from './producer-form.ts';
-import { liveEntries, TIME_MS_MAX } from './reader.ts';
+import { areConsumerTimes, isTime, liveEntries } from './reader.ts';
 import type { Streams } from './streams.ts';
 import { streamsOf } from './values.ts';
 
@@ -122,7 +121,6 @@ interface Target {
 const wordsAt = (args: Args, i: number, count: number): Uint32Array | undefined =>
   args.length(i) === 4 * count ? new Uint32Array(args.copy(i).buffer) : undefined;
 const spanAt = (args: Args, i: number): ByteSpan => ({ bytes: args.bytes, start: args.start(i), end: args.end(i) });
-const isTime = (timeMs: number): boolean => timeMs >= 0 && timeMs <= TIME_MS_MAX;
 
 /** Calls `add` with the first position of each element of `size` arguments, from `from` on. */
 function forAll(args: Args, from: number, size: number, add: (i: number) => boolean): boolean {
@@ -175,7 +173,7 @@ function addConsumers(target: Target): boolean {
   const group = groupOf(target);
   const add = (i: number): boolean => {
     const [seenMs, activeMs] = [args.integer(i + 1), args.integer(i + 2)];
-    if (!isTime(seenMs) || !(isTime(activeMs) || activeMs === NEVER)) return false;
+    if (!areConsumerTimes(seenMs, activeMs)) return false;
     if (groups.findConsumer(group, args.bytes, args.start(i), args.end(i)) !== 0) return false;
     const consumer = groups.addConsumer(words, root, group, args.bytes, args.start(i), args.end(i));
     groups.see(words, root, group, consumer, seenMs, activeMs);

@@ -33,7 +33,7 @@ import {
 } from './layout.ts';
 import type { Streams } from './streams.ts';
 
-export const TIME_MS_MAX = 2 ** 48 - 1;
+const TIME_MS_MAX = 2 ** 48 - 1;
 
 /** Name of the consumer that gets released entries below machine version 5. */
 const NOBODY = new Uint8Array(0);
@@ -401,6 +401,11 @@ export function liveEntries(list: Listpack, { bytes, start, end }: ByteSpan): nu
   }
   return isSound && found[0] === live && found[1] === deleted ? live : -1;
 }
+
+/** Returns whether a snapshot keeps the time as it is. */
+export const isTime = (timeMs: number): boolean => timeMs >= 0 && timeMs <= TIME_MS_MAX;
+export const areConsumerTimes = (seenMs: number, activeMs: number): boolean =>
+  isTime(seenMs) && (isTime(activeMs) || activeMs === NEVER);
 
 /** Clamps a time to its range. */
 const kept = (timeMs: number): number => Math.min(Math.max(0, timeMs), TIME_MS_MAX);

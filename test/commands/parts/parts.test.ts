@@ -196,6 +196,39 @@ test.each(TYPES)('damaged parts of a %s leave a state that a snapshot can hold',
   }
 });
 
+const FAR = Number.MAX_SAFE_INTEGER;
+
+test.each([
+  ['a field', ['HOLDFAST PART h id 0 HSET f v', `HOLDFAST PART h id 1 DEADLINES f ${FAR}`]],
+  ['a key', ['HOLDFAST PART h id 0 HSET f v', `HOLDFAST INSTALL h id 1 ${FAR}`]],
+  ['a consumer that was seen', [`HOLDFAST EFFECT CONSUMER x g c ${FAR} 1`]],
+  ['a consumer that was active', [`HOLDFAST EFFECT CONSUMER x g c 1 ${FAR}`]],
+])('the latest time for %s leaves a state that a snapshot can hold', (_what, commands) => {
+  const node = new Node();
+  for (const command of ['XADD x 1-1 f v', 'XGROUP CREATE x g 0', ...commands]) node.run(command);
+  expect(node.node.threw).toEqual([]);
+  expect(restored(snapshotOf(node.machine)).digest()).toEqual(node.machine.digest());
+});
+
+test("the latest time for an imported XCLAIM leaves the entry's count of deliveries alone", () => {
+  const node = new Node();
+  const claim = `XCLAIM x g c 0 1-1 FORCE RETRYCOUNT 3 TIME ${FAR}`;
+  for (const command of ['XADD x 1-1 f v', 'XGROUP CREATE x g 0', 'MULTI', 'HOLDFAST IMPORTED', claim, 'EXEC'])
+    node.run(command);
+  expect(node.run('XPENDING x g - + 1')).toMatch(/:3\r\n$/);
+});
+
+test.each(['INSTALL mine move 1 -1', 'PART mine move 0 RPUSH x', 'PART mine move 1 RPUSH x'])(
+  "a client cannot touch another cluster's parts by %s",
+  (command) => {
+    const node = new Node();
+    expect(node.step([['HOLDFAST', 'PART', 'secret', 'move', 0, 'RPUSH', 'a']])).toBeUndefined();
+    expect(node.run(`HOLDFAST ${command}`)).toMatch(/^-ERR another cluster /);
+    expect(node.step([['HOLDFAST', 'INSTALL', 'secret', 'move', 1, -1]])).toBeUndefined();
+    expect(node.run('EXISTS mine') + node.run('LRANGE secret 0 -1')).toBe(':0\r\n*1\r\n$1\r\na\r\n');
+  },
+);
+
 /** Returns a node with one key, and a hidden string that takes several fields of a snapshot. */
 function withHiddenString(): Node {
   const node = new Node();
