@@ -26,6 +26,8 @@ export class ChangedKey {
   isVisible = false;
   isNew = false;
   isGone = false;
+  /** The key was removed and added again. A copy under way then takes it for a new key, which it need not visit. */
+  isReplaced = false;
   /** The key had a deadline at its first change. */
   hasDeadline = false;
   /** The key was past its deadline when it was removed. */
@@ -52,6 +54,7 @@ export class ChangedKey {
     this.end = this.names.length;
     this.handle = this.wholeFor = 0;
     this.isVisible = this.isNew = this.isGone = this.hasDeadline = this.isExpired = this.isStated = false;
+    this.isReplaced = false;
     this.#name = undefined;
     return this;
   }
@@ -174,6 +177,7 @@ export class ChangedKeys implements KeyChanges {
 
   #note(db: number, h: Handle, isNew: boolean): ChangedKey {
     const key = this.of(db, h);
+    key.isReplaced ||= key.isGone;
     key.isGone = key.isExpired = false;
     if (key.isVisible) return key;
     key.isVisible = true;

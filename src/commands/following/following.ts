@@ -28,7 +28,7 @@ export type Step =
   /** The commands add to that copy. */
   | { readonly kind: 'staged'; readonly epoch: number }
   | { readonly kind: 'page'; readonly head: PageHead }
-  /** The primary has taken over at this cluster's position, which is `position` in its own log. */
+  /** The primary has taken over at this cluster's position, which is `position` in its own log. Drops a staged copy. */
   | { readonly kind: 'continue'; readonly position: Position; readonly epoch: number; readonly asOfMs: number }
   /** The primary has other addresses, or a successor. */
   | { readonly kind: 'primary'; readonly primary: OtherCluster }

@@ -4,6 +4,7 @@ import type { Args } from '../../resp/args.ts';
 import type { ChangedKey } from '../effects/changed-keys.ts';
 import { Audience, type Effects, EVERYONE, type Propagation, type Word } from '../effects/effects.ts';
 import { beginFor, outcome } from '../effects/propagation.ts';
+import { FIELD_DEADLINE_MS_MAX } from './field-arguments.ts';
 import { hashesOf } from './values.ts';
 
 /** Returns the words `FIELDS n field…` for the fields at these argument positions. */
@@ -21,6 +22,8 @@ function stateFields(
   places: readonly number[],
   deadlineMs: number,
 ): void {
+  // A restored hash may have a later deadline than a command can set.
+  if (deadlineMs > FIELD_DEADLINE_MS_MAX) return effects.writeWhole(key);
   const { frames } = effects;
   // Redis 7.4 has deadlines of fields, but no HSETEX.
   const plain = deadlineMs === 0 ? EVERYONE : Audience.redis;

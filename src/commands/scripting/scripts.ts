@@ -4,7 +4,7 @@ import { must } from '../../base/assert.ts';
 import { sha1Hex } from '../../base/sha.ts';
 import { MiB } from '../../base/limits.ts';
 import type { CommandContext } from '../context.ts';
-import { Audience } from '../effects/effects.ts';
+import { Audience, EFFECTS_SINCE } from '../effects/effects.ts';
 import {
   type KnownScript,
   type KnownScripts,
@@ -126,10 +126,12 @@ export class Scripts {
     if (context.args.length(2) > SOURCE_BYTES_MAX) return reply.error(sourceTooLong);
     const { sha, text: source } = this.#sourceAt(context, 2);
     const known = this.#known.find(sha);
-    const compiled = known === undefined ? this.#compileNew(context, sha, source) : undefined;
+    // The primary has compiled what a standby's step loads. A step may have any number of scripts, and only one budget.
+    const isFromPrimary = context.isOwnRecord && context.machineVersion >= EFFECTS_SINCE;
+    const compiled = known === undefined && !isFromPrimary ? this.#compileNew(context, sha, source) : undefined;
     if (typeof compiled === 'string') return reply.error(compiled);
     // A standby's own clients may have filled its room. That is no reason to stop following.
-    if (!this.#known.load(sha, source) && !context.isOwnRecord) return reply.error(noRoom);
+    if (!this.#known.load(sha, source) && !isFromPrimary) return reply.error(noRoom);
     // Redis sends its replicas no scripts.
     context.effects?.addOfCode(['SCRIPT', 'LOAD', source], Audience.holdfast);
     reply.bulkText(sha);

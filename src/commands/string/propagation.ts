@@ -25,7 +25,8 @@ export const asString: Propagation = outcome((effects, key) => stateString(effec
 
 export const asStringKeepingDeadline: Propagation = outcome((effects, key) => stateString(effects, key, true));
 
-/** Propagates SET itself, which keeps the deadline with the option KEEPTTL. */
-export const asSet: Propagation = outcome((effects, key, { args }) =>
-  stateString(effects, key, args.count > 3 && parseStringOptions(args, 3, 'set') && stringOptions.keepTtl),
-);
+/** Propagates SET itself, which keeps the deadline with the option KEEPTTL. A receiver may lack a replaced key. */
+export const asSet: Propagation = outcome((effects, key, { args }) => {
+  const keepsDeadline = args.count > 3 && parseStringOptions(args, 3, 'set') && stringOptions.keepTtl;
+  stateString(effects, key, keepsDeadline && !key.isReplaced);
+});

@@ -31,6 +31,8 @@ export interface BacklogPage {
   readonly timeMs: number;
   /** Steps with the parts of the first record's large values. They come before the commands, and move no position. */
   readonly parts: readonly Uint8Array[];
+  /** Log time up to which a standby has all changes while it gets the parts. */
+  readonly partsTimeMs: number;
   readonly commands: Uint8Array;
 }
 
@@ -235,8 +237,8 @@ export class Backlog implements EffectHearer, EffectSink {
     if (first < 0) return undefined;
     const commands: Uint8Array[] = [];
     let parts: readonly Uint8Array[] = [];
-    let [timeMs, size, workMs] = [0, 0, 0];
-    const upTo = (to: LogPlace): BacklogPage => ({ to, timeMs, parts, commands: Buffer.concat(commands) });
+    let [timeMs, partsTimeMs, size, workMs] = [0, 0, 0, 0];
+    const upTo = (to: LogPlace): BacklogPage => ({ to, timeMs, parts, partsTimeMs, commands: Buffer.concat(commands) });
     for (let b = first; b < blocks.length; b++) {
       const block = blocks[b]!;
       const { marks } = block;
@@ -248,9 +250,9 @@ export class Backlog implements EffectHearer, EffectSink {
         const sizeBefore = size + block.startOf(n) - at;
         const own = block.partBytes === 0 ? undefined : block.parts.get(n);
         if (sizeBefore >= PAGE_BYTES || workMs >= PAGE_WORK_MS || (own !== undefined && sizeBefore > 0)) break;
-        parts = own ?? parts;
         workMs += marks[n * Mark.length + Mark.workMs]!;
         timeMs = marks[n * Mark.length + Mark.timeMs]!;
+        if (own !== undefined) [parts, partsTimeMs] = [own, timeMs - 1];
       }
       commands.push(block.frames.bytes.subarray(at, block.startOf(n)));
       size += block.startOf(n) - at;

@@ -175,6 +175,7 @@ class Visit implements CopyLink {
       const pages = yield* unlessGone(next);
       const last = pages.at(-1);
       if (last?.head.position === undefined) return this.#isStreaming;
+      yield* this.#dropStaged(from);
       const { position, behindEntries, handover } = last.head;
       if (handover !== undefined) {
         yield* this.apply(pages);
@@ -199,6 +200,13 @@ class Visit implements CopyLink {
       this.#isStreaming = true;
       yield* this.reportIfDue();
     }
+  }
+
+  /** Ends a copy that an earlier leader was staging. That drops all parts, so it cannot share a step with a page. */
+  *#dropStaged(position: Position): Job {
+    const { epoch, role } = this.#state;
+    if (role.kind === 'follower' && role.isStaging === true)
+      yield* this.step({ kind: 'continue', position, epoch, asOfMs: role.asOfMs });
   }
 
   get #wantsPromotion(): boolean {

@@ -186,7 +186,7 @@ export class FollowSource {
       const page = this.#backlog?.page(at, end);
       if (page === undefined) break;
       for (const commands of page.parts) {
-        pages.push({ head: { ...this.#headAt(at, page.timeMs), ids }, commands });
+        pages.push({ head: { ...this.#headAt(at, page.partsTimeMs), ids }, commands });
         bytes += commands.length;
       }
       at = page.to;
