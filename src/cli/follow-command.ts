@@ -3,6 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { PROMOTE_MS_DEFAULT, PROMOTE_MS_MAX } from '../commands/following/commands.ts';
+import { IDS_TRAVEL_SINCE } from '../commands/following/ids.ts';
 import {
   addressesFrom,
   type FollowReport,
@@ -140,6 +141,9 @@ function takeTimeoutMs(words: string[]): number | undefined {
   throw wrong(`--timeout must be a number of seconds up to ${PROMOTE_MS_MAX / 1000}, not '${text}'`);
 }
 
+const NO_IDS =
+  'that primary sends no ids of HOLDFAST ONCE, so this cluster will answer IDEXPIRED to all ids for once-retention.';
+
 export async function promote(args: readonly string[]): Promise<void> {
   const words = [...args];
   const ways = ['force', 'detach'].filter((name) => takeFlag(words, name));
@@ -158,6 +162,9 @@ export async function promote(args: readonly string[]): Promise<void> {
     );
     const older = state.role.kind === 'follower' ? olderText(state.role.primary, machineVersion) : undefined;
     if (older !== undefined && ways.length === 0) process.stderr.write(`warning: ${older}\n`);
+    const primaryVersion = state.role.kind === 'follower' ? state.role.primary.machineVersion : undefined;
+    if (machineVersion >= IDS_TRAVEL_SINCE && (primaryVersion ?? machineVersion) < IDS_TRAVEL_SINCE)
+      process.stderr.write(`warning: ${NO_IDS}\n`);
     const lastWhole = state.role.kind === 'follower' ? state.role.lastWhole : undefined;
     if (lastWhole !== undefined)
       print(

@@ -110,6 +110,7 @@ test(
     const older = `${addressOf(east.node(0))} has machine version ${MACHINE_VERSION - 1}, and cannot follow this cluster`;
     const output = await promote(west);
     expect(output).toContain(`warning: ${older}`);
+    expect(output).toContain('will answer IDEXPIRED to all ids for once-retention');
     expect(output).toContain('Nothing was lost');
     expect(output).toContain(`refuses writes, and keeps its data. ${older}`);
     // The older release sends no ids, so they can only be refused.
