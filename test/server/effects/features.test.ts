@@ -79,6 +79,20 @@ test("a promoted standby has a group's lag, and knows the idempotent adds", asyn
   expect(b.ask('XADD s IDMP producer job2 * n 2')).toBe(ids[1]);
 });
 
+test('a trim that leaves pending entries has the same result on a standby whose blocks differ', async () => {
+  const { regions, a, b } = await pair();
+  a.ask('CONFIG SET stream-node-max-entries 10');
+  await regions.caughtUp(b, a);
+  b.node.machine.settings['stream-node-max-entries'] = 7;
+  for (let i = 1; i <= 40; i++) a.ask(`XADD s ${i} f v`);
+  a.ask('XGROUP CREATE s g 0');
+  a.ask('XREADGROUP GROUP g alice COUNT 3 STREAMS s >');
+  a.ask('XREADGROUP GROUP g alice NOACK STREAMS s >');
+  expect(a.ask('XTRIM s MAXLEN ~ 0 LIMIT 18 ACKED')).toBe(17);
+  await regions.caughtUp(b, a);
+  expect(b.ask('XRANGE s - +')).toEqual(a.ask('XRANGE s - +'));
+});
+
 test("a standby's steps are cut by the work of the primary's records, and never inside one", async () => {
   const { regions, a, b } = await pair();
   a.ask(['RPUSH', 'jobs', ...Array.from({ length: 200 }, (_, i) => i)]);
