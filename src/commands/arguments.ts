@@ -1,5 +1,6 @@
 // Parsers that several families share. They need no state, so `validate` and handlers both use them.
 import type { Args } from '../resp/args.ts';
+import type { ByteSpan } from '../store/keyspace/types.ts';
 import type { LaterOptions } from './declaration.ts';
 import { Errors, invalidExpire, lateExpire } from './errors.ts';
 
@@ -200,3 +201,9 @@ function takeComparison(args: Args, i: number): boolean {
   options.comparedAt = i + 1;
   return true;
 }
+
+export const spanAt = (args: Args, i: number): ByteSpan => ({
+  bytes: args.bytes,
+  start: args.start(i),
+  end: args.end(i),
+});

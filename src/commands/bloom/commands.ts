@@ -2,7 +2,7 @@
 import { MiB } from '../../base/limits.ts';
 import type { Args } from '../../resp/args.ts';
 import { type ByteSpan, type Handle, ValueType } from '../../store/keyspace/types.ts';
-import { integerClamped } from '../arguments.ts';
+import { integerClamped, spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { onlyNewEvent } from '../effects/events.ts';
 import { asSent, wordsOf } from '../effects/propagation.ts';
@@ -42,7 +42,6 @@ const ZEROED_BYTES_PER_PROBE = 256;
 
 const filtersOf = ({ keyspace }: CommandContext): BloomFilters => keyspace.values(ValueType.bloom) as BloomFilters;
 const isFilter = ({ keyspace }: CommandContext, key: Handle): boolean => keyspace.type(key) === ValueType.bloom;
-const spanAt = (args: Args, i: number): ByteSpan => ({ bytes: args.bytes, start: args.start(i), end: args.end(i) });
 const faultOf = (parsed: object | string): string | undefined => (typeof parsed === 'string' ? parsed : undefined);
 
 /** Replies an error and returns undefined if the key is missing or holds another type. */

@@ -8,13 +8,14 @@
 //   ITEM key flags cas marks                         makes a string an item of memcached
 import { ITEM_MARKS_MAX } from '../../store/keyspace/item.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
+import { spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { fitsItem, setTrailer } from '../memcached/items.ts';
 import { replyOutcome } from '../reply-forms.ts';
 import { type CommandSpec, family } from '../spec.ts';
 import { findGroup, noSuchGroup } from '../stream/groups.ts';
-import { addReceipt, forgetReceipts, spanAt } from '../stream/idempotence.ts';
+import { addReceipt, forgetReceipts } from '../stream/idempotence.ts';
 import { addOne, IDMP_DUPLICATES, STREAM_ENTRY_BYTES_MAX } from '../stream/layout.ts';
 import { areConsumerTimes } from '../stream/reader.ts';
 import { badId, idAt, streamsOf, tooLarge } from '../stream/values.ts';

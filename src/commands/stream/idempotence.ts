@@ -6,7 +6,7 @@ import { xxh128 } from '../../base/xxh3.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import { integerClamped, NEWER_COMMANDS_SINCE, spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
@@ -25,12 +25,6 @@ export interface Identity {
   readonly producer: ByteSpan;
   readonly ownId: ByteSpan;
 }
-
-export const spanAt = (args: Args, i: number): ByteSpan => ({
-  bytes: args.bytes,
-  start: args.start(i),
-  end: args.end(i),
-});
 
 /** Returns what IDMP or IDMPAUTO at argument `at` names. The entry's fields begin at `from`. */
 export function identityOf(args: Args, at: number, from: number): Identity {

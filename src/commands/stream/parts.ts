@@ -14,6 +14,7 @@ import type { Args } from '../../resp/args.ts';
 import { type ByteSpan, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
+import { spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { copyOf, type Part, partsFrom } from '../parts/part.ts';
 import type { GroupForm } from './group-form.ts';
@@ -120,8 +121,6 @@ interface Target {
 
 const wordsAt = (args: Args, i: number, count: number): Uint32Array | undefined =>
   args.length(i) === 4 * count ? new Uint32Array(args.copy(i).buffer) : undefined;
-const spanAt = (args: Args, i: number): ByteSpan => ({ bytes: args.bytes, start: args.start(i), end: args.end(i) });
-
 /** Calls `add` with the first position of each element of `size` arguments, from `from` on. */
 function forAll(args: Args, from: number, size: number, add: (i: number) => boolean): boolean {
   if (args.count < from || (args.count - from) % size !== 0) return false;

@@ -3,7 +3,8 @@ import { payloadOf } from '../../commands/dump/payload.ts';
 import type { ChangedKey } from '../../commands/effects/changed-keys.ts';
 import type { Word } from '../../commands/effects/effects.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
-import type { ByteSpan, Handle } from '../../store/keyspace/database.ts';
+import { copyOf } from '../../commands/parts/part.ts';
+import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 
@@ -43,5 +44,3 @@ function datedHash(keyspace: Keyspace, name: string, h: Handle): readonly Words[
     ...Array.from(dated, ([deadlineMs, names]) => ['HPEXPIREAT', name, deadlineMs, 'FIELDS', names.length, ...names]),
   ];
 }
-
-const copyOf = ({ bytes, start, end }: ByteSpan): Uint8Array => bytes.slice(start, end);
