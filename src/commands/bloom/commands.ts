@@ -1,7 +1,7 @@
 // Commands on Bloom filters, with the replies and errors of Redis 8.
 import { MiB } from '../../base/limits.ts';
 import type { Args } from '../../resp/args.ts';
-import { type ByteSpan, type Handle, ValueType } from '../../store/keyspace/types.ts';
+import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped, spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { onlyNewEvent } from '../effects/events.ts';

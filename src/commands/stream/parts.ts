@@ -11,7 +11,7 @@
 //   XRECEIPTS producer (own-id id)…             oldest first
 import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
 import type { Args } from '../../resp/args.ts';
-import { type ByteSpan, type Handle, ValueType } from '../../store/keyspace/types.ts';
+import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { spanAt } from '../arguments.ts';
