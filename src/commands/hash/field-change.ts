@@ -2,6 +2,7 @@
 // its deadline counts as missing.
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
+import { Audience, type Effects, EVERYONE, type Word } from '../effects/effects.ts';
 import type { Hashes } from './hashes.ts';
 import { fieldWords } from './propagation.ts';
 import { findField, hashesOf } from './values.ts';
@@ -63,10 +64,22 @@ export class FieldChange {
     if (this.#isBegun && effects !== undefined) {
       const [key, fields] = [args.view(1), fieldWords(args, this.#places)];
       if (this.#event === 'hexpire') effects.add(this.#context, ['HPEXPIREAT', key, this.#deadlineMs, ...fields]);
-      else if (this.#event === 'hpersist') effects.add(this.#context, ['HPERSIST', key, ...fields]);
+      else if (this.#event === 'hpersist') this.#statePersisted(effects, key, fields);
       else effects.add(this.#context, ['HDEL', key, ...fields.slice(2)]);
     }
     this.endUnstated(true);
+  }
+
+  /** Redis gets HSET: as a replica that is behind, it ignores HPERSIST of a field whose old deadline has passed. */
+  #statePersisted(effects: Effects, key: Uint8Array, fields: readonly Word[]): void {
+    const context = this.#context;
+    effects.add(context, ['HPERSIST', key, ...fields], EVERYONE & ~Audience.redis);
+    if ((effects.audience & Audience.redis) === 0) return;
+    const pairs = this.#places.flatMap((i) => {
+      const { bytes, start, end } = findField(context, this.key, i)!;
+      return [context.args.view(i), bytes.subarray(start, end)];
+    });
+    effects.add(context, ['HSET', key, ...pairs], Audience.redis);
   }
 
   /** Ends the change of a command whose declaration states its effect. `isTold`: subscribers get the event. */

@@ -152,6 +152,16 @@ test('a hash whose fields have deadlines goes to replicas in words that Redis an
   expect(file).toContain(`\x16\x01h\x02\x01a\x011${deadline}\x01b\x013${'\xff'.repeat(8)}\xff`);
 });
 
+test('a replica gets HSET for HPERSIST, which Redis ignores once the old deadline has passed there', () => {
+  const source = new Source();
+  source.write(['HSETEX', 'h', 'PX', 1500, 'FIELDS', 2, 'a', 1, 'b', 2]);
+  const told: string[] = [];
+  const hear = (frame: Uint8Array): void => void told.push(Buffer.from(frame).toString('latin1'));
+  source.stream.add({ dump: undefined, hear, takes: () => true }, source.keyspace);
+  source.write(['HPERSIST', 'h', 'FIELDS', 3, 'a', 'b', 'missing']);
+  expect(told.join('').replace(/[*$]\d+\r\n/g, '')).toBe('SELECT\r\n0\r\nHSET\r\nh\r\na\r\n1\r\nb\r\n2\r\n');
+});
+
 test('replicas get no COPY of a Bloom filter, which Redis refuses, and no item that was refused', () => {
   const source = new Source();
   source.settings['proto-max-bulk-len'] = 2 ** 20;
