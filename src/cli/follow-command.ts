@@ -124,7 +124,8 @@ export async function follow(args: readonly string[]): Promise<void> {
       COPY_LOOK_MS,
       ({ state: { role } }) =>
         role.kind !== 'yielded' &&
-        (role.kind !== 'follower' || (role.position?.cluster === role.primary.id && role.isStaging !== true)),
+        (role.kind !== 'follower' ||
+          (role.position?.cluster === role.primary.id && role.isStaging !== true && role.needsCopy !== true)),
     );
     if (state.role.kind !== 'follower')
       throw new OperationalError('PEER', `this cluster has stopped following: its role is now ${state.role.kind}`);

@@ -104,7 +104,7 @@ ${FILE}`,
 Its nodes log in at the primary with their directives follow-user and follow-password. With one address they learn the
 primary's other members; with several they use only those.
 
-  --flush               delete the data that the cluster has
+  --flush               replace the data that the cluster has, also if it follows that primary already
   --primary-tls         PRIMARY's port is a tls-port; the nodes use their own certificate and tls-ca-cert-file
 ${TARGET}`,
   },

@@ -75,25 +75,34 @@ const follow = (standby: Cluster, primary: Cluster): Promise<string> =>
   holdfast('follow', addressOf(primary.node(0)), '--to', addressOf(standby.node(0)));
 const promote = (standby: Cluster): Promise<string> => holdfast('promote', '--to', addressOf(standby.node(0)));
 
-test('the standby and then its primary are upgraded without a new copy', { timeout: TIMEOUT_MS }, async (context) => {
-  const random = new Prng(1);
-  const [east, west] = await Promise.all([startOlder(context, 3), startOlder(context, 1)]);
-  await write(east, random);
-  await follow(west, east);
-  await upgrade(west);
-  await expectChangesArrive(west, east, random);
-  const retryOlder = await writeOnce(east, 'before the upgrade');
-  await upgrade(east, () => expectChangesArrive(west, east, random));
-  await expectChangesArrive(west, east, random);
-  expect(await fieldOf(west.node(0), 'follow_copies')).toBe('1');
+test(
+  'the standby and then its primary are upgraded, and one new copy brings what was not sent',
+  { timeout: TIMEOUT_MS },
+  async (context) => {
+    const random = new Prng(1);
+    const [east, west] = await Promise.all([startOlder(context, 3), startOlder(context, 1)]);
+    await write(east, random);
+    await follow(west, east);
+    await upgrade(west);
+    await expectChangesArrive(west, east, random);
+    const retryOlder = await writeOnce(east, 'before the upgrade');
+    const add = ['XADD', 'idempotent', 'IDMP', 'producer', 'job', '*', 'f', 'v'];
+    await east.node(0).ask('XGROUP', 'CREATE', 'idempotent', 'g', '$', 'MKSTREAM');
+    await east.node(0).ask('XCFGSET', 'idempotent', 'IDMP-DURATION', 3600);
+    const added = String(await east.node(0).ask(...add));
+    await upgrade(east, () => expectChangesArrive(west, east, random));
+    await until('the new copy', async () => (await fieldOf(west.node(0), 'follow_copies')) !== '1');
+    await expectChangesArrive(west, east, random);
 
-  const output = await promote(west);
-  expect(output).toContain('Nothing was lost');
-  expect(output).not.toContain('machine version');
-  expect([1, 'IDEXPIRED']).toContain(await retryOlder(west));
-  await expectChangesArrive(east, west, random);
-  expect(await fieldOf(east.node(0), 'follow_copies')).toBe('0');
-});
+    const output = await promote(west);
+    expect(output).toContain('Nothing was lost');
+    expect(output).not.toContain('machine version');
+    expect(await retryOlder(west)).toBe(1);
+    expect(String(await west.node(0).ask(...add))).toBe(added);
+    await expectChangesArrive(east, west, random);
+    expect(await fieldOf(east.node(0), 'follow_copies')).toBe('0');
+  },
+);
 
 test(
   'a standby copies an older primary and takes over from it, which follows once it is upgraded',

@@ -3,6 +3,7 @@
 import { isRecord } from '../../base/checks.ts';
 import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { CommandDeclaration } from '../declaration.ts';
+import { EFFECTS_SINCE } from '../effects/effects.ts';
 import {
   ALONE,
   type Follower,
@@ -66,6 +67,12 @@ const restoreText = (lastWhole: LastWhole | undefined): string =>
   lastWhole === undefined
     ? 'restore a backup'
     : `restore its backup with --to-index ${lastWhole.index}, which has the primary's state of Unix time ${Math.floor(lastWhole.asOfMs / 1000)}`;
+
+/** Returns whether the primary has begun to send state that it kept to itself, such as a stream's idempotent ids. */
+const sendsMore = (before: OtherCluster, now: OtherCluster): boolean =>
+  before.id === now.id &&
+  (before.machineVersion ?? EFFECTS_SINCE) < EFFECTS_SINCE &&
+  (now.machineVersion ?? 0) >= EFFECTS_SINCE;
 
 const newFollower = (primary: OtherCluster): Follower => ({
   kind: 'follower',
@@ -134,6 +141,8 @@ export class Following {
 
   follow(primary: OtherCluster, hasKeys: boolean, mayDelete: boolean): string | undefined {
     const { role, fencing } = this.state;
+    if (role.kind === 'follower' && mayDelete && role.primary.id === primary.id)
+      return this.#advance({ role: { ...this.#needingCopy(role), primary, promoteUntilMs: 0 } });
     // A follower keeps its position: another primary may have taken over exactly there.
     if (role.kind === 'follower' && (mayDelete || role.primary.id === primary.id))
       return this.#advance({ role: { ...role, primary, promoteUntilMs: 0 } });
@@ -233,7 +242,10 @@ export class Following {
     if (steps !== this.state.steps || role.kind === 'primary' || role.kind === 'fenced') return STALE;
     this.#beforeStep = role;
     const heardMs = this.#log.timeMs;
-    if (step.kind === 'primary') return this.#advance({ role: { ...role, primary: step.primary } });
+    if (step.kind === 'primary') {
+      const next = role.kind === 'follower' && sendsMore(role.primary, step.primary) ? this.#needingCopy(role) : role;
+      return this.#advance({ role: { ...next, primary: step.primary } });
+    }
     if (step.kind === 'continue') {
       const follower = role.kind === 'follower' ? role : newFollower(role.primary);
       return this.#advance({
@@ -257,10 +269,11 @@ export class Following {
         return role.isStaging === true ? this.#advance({ role: { ...role, heardMs }, epoch: step.epoch }) : STALE;
       case 'page': {
         const { position, epoch, asOfMs, behindEntries } = step.head;
+        const needsCopy = role.isStaging === true ? undefined : role.needsCopy;
         const next =
           position === undefined
             ? this.#partial(role)
-            : { ...role, position, isPartial: false, isStaging: undefined, lastWhole: undefined };
+            : { ...role, position, isPartial: false, isStaging: undefined, needsCopy, lastWhole: undefined };
         return this.#advance({ role: { ...next, asOfMs, behindEntries, heardMs }, epoch });
       }
       case 'takeover':
@@ -273,7 +286,20 @@ export class Following {
     const before = this.#beforeStep.kind === 'follower' ? this.#beforeStep : role;
     const wasWhole = before.position !== undefined && this.#log.version >= STAGING_SINCE;
     const lastWhole = wasWhole ? { index: this.#log.place.index - 1, asOfMs: before.asOfMs } : before.lastWhole;
-    return { ...role, position: undefined, isPartial: true, isStaging: undefined, lastWhole, asOfMs: 0 };
+    return {
+      ...role,
+      position: undefined,
+      isPartial: true,
+      isStaging: undefined,
+      needsCopy: undefined,
+      lastWhole,
+      asOfMs: 0,
+    };
+  }
+
+  /** Returns the role with a new copy due. Without a position it gets one anyway. */
+  #needingCopy(role: Follower): Follower {
+    return role.position === undefined || this.#log.version < STAGING_SINCE ? role : { ...role, needsCopy: true };
   }
 
   #takeOver({ position, primary }: Follower, { askedMs, place }: Handover): string | undefined {

@@ -78,6 +78,8 @@ export interface Follower {
   readonly isPartial: boolean;
   /** A new copy is being loaded beside the data, which stay those of `position`. */
   readonly isStaging?: boolean | undefined;
+  /** A new copy is due although changes could go on: an operator has asked for it, or an older primary sent less. */
+  readonly needsCopy?: boolean | undefined;
   /** Set while the data are partial, if they were whole before. */
   readonly lastWhole?: LastWhole | undefined;
   /** Primary's time before which all its writes are here; 0: none. */
@@ -183,6 +185,7 @@ const ROLES: readonly Check[] = [
     position: optional(isPosition),
     isPartial: isFlag,
     isStaging: optional(isFlag),
+    needsCopy: optional(isFlag),
     lastWhole: optional(shape({ index: isCount, asOfMs: isCount })),
     asOfMs: isCount,
     behindEntries: isCount,

@@ -4,7 +4,8 @@
 // What must hold:
 // - A step names the state that its page was pulled for. After any failure the work begins again at the machine's
 //   state, so no page is applied twice or skipped.
-// - The data are deleted for a copy only after every reachable node has said that it lacks the changes.
+// - The data are deleted for a copy only after every reachable node has said that it lacks the changes, or when
+//   the state says that one is due.
 // - A cluster that has yielded keeps its data until its successor has taken over at exactly that place.
 import { OperationalError } from '../../base/errors.ts';
 import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
@@ -97,18 +98,25 @@ class Visit implements CopyLink {
     return handover && { ...handover.place, cluster: this.#server.options.clusterId };
   }
 
+  get #needsCopy(): boolean {
+    const { role } = this.#state;
+    return role.kind === 'follower' && role.needsCopy === true;
+  }
+
   *run(mayCopy: boolean): Job<Outcome> {
     const report = yield* this.#greet();
     yield* this.#report(report);
     const position = this.position;
+    // A primary that has yielded takes no writes, so its last changes must not wait for a copy.
+    const isCopyDue = this.#needsCopy && report.state.role.kind === 'primary';
     try {
-      if (position?.cluster === report.cluster && (yield* this.#stream(position))) return 'ended';
+      if (!isCopyDue && position?.cluster === report.cluster && (yield* this.#stream(position))) return 'ended';
     } catch (thrown) {
       if (!this.#isStreaming || !(thrown instanceof OperationalError)) throw thrown;
       this.#server.log.warn({ problem: thrown.message }, 'the link to the primary is interrupted; connecting again');
       return 'ended';
     }
-    if (!mayCopy) return 'lacks-changes';
+    if (!mayCopy && !isCopyDue) return 'lacks-changes';
     const { role, handover } = report.state;
     if (role.kind === 'follower' && handover !== undefined) yield* this.#succeed(handover);
     else yield* loadFullCopy(this.#server, this);
@@ -199,6 +207,7 @@ class Visit implements CopyLink {
         this.#server.log.info({ primary: this.remote.address, index: position.index }, 'following the primary');
       this.#isStreaming = true;
       yield* this.reportIfDue();
+      if (this.#needsCopy) return true;
     }
   }
 

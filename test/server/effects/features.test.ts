@@ -153,3 +153,15 @@ test('the feed of a shard does not show a library that it takes from another', (
   shards.ask('one', 'SET k v');
   expect(feed()).toEqual(['set k: SET k v']);
 });
+
+test('FOLLOW with FLUSH gives a standby of that primary one new copy', async () => {
+  const { regions, a, b } = await pair();
+  const stray = Buffer.from('stray');
+  b.node.machine.keyspace.database(0).setString(stray, 0, stray.length, stray, 0, stray.length, -1);
+  await regions.follow(b, a);
+  expect(b.state.role).toMatchObject({ copies: 1 });
+  await regions.follow(b, a, ' FLUSH');
+  await regions.pass(2000);
+  expect(b.state.role).toMatchObject({ copies: 2, needsCopy: undefined });
+  expect(difference(a, b)).toBeUndefined();
+});
