@@ -2,6 +2,8 @@
 // test with: it stores the bytes that the SDK sends, and refuses what is signed wrongly.
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { readObject } from '../../../src/base/interfaces/object-store.ts';
 import { PART_BYTES_MIN, openS3Store } from '../../../src/snapshots/stores/s3-store.ts';
@@ -11,6 +13,9 @@ import { FaultProxy } from './fault-proxy.ts';
 import type { Fault, SeenRequest } from './fault-proxy.ts';
 import { CREDENTIALS, makeBucket, rawClient, startSwift, swiftMissing } from './swift-server.ts';
 import type { SwiftServer } from './swift-server.ts';
+
+setFlagsFromString('--expose-gc');
+const collect = runInNewContext('gc') as () => void;
 
 const LARGE = content(PART_BYTES_MIN + 1000, 7);
 const LARGER = content(2 * PART_BYTES_MIN + 1000, 7);
@@ -273,28 +278,32 @@ describe.skipIf(swiftMissing !== undefined)(
       const store = await open({ endpoint: swift.endpoint });
       const chunk = content(1_000_000);
       const peak = { bytes: 0 };
-      const before = process.memoryUsage().arrayBuffers;
-      const watch = setInterval(() => {
-        peak.bytes = Math.max(peak.bytes, process.memoryUsage().arrayBuffers - before);
-      }, 5);
+      // Garbage is collected before each look: that of earlier tests would otherwise count, with either sign.
+      const liveBytes = (): number => {
+        collect();
+        return process.memoryUsage().arrayBuffers;
+      };
+      const before = liveBytes();
+      const look = (): void => void (peak.bytes = Math.max(peak.bytes, liveBytes() - before));
       await store.put(
         'k',
         (function* () {
-          for (let i = 0; i < 64; i++) yield chunk;
+          for (let i = 0; i < 64; i++) {
+            yield chunk;
+            look();
+          }
         })(),
       );
-      clearInterval(watch);
       expect(peak.bytes).toBeGreaterThan(PART_BYTES_MIN / 2);
       // Three parts, and what a connection has copied of one.
       expect(peak.bytes).toBeLessThan(5 * PART_BYTES_MIN);
       peak.bytes = 0;
       let bytes = 0;
       for await (const piece of await store.get('k')) {
-        bytes += piece.length;
-        peak.bytes = Math.max(peak.bytes, process.memoryUsage().arrayBuffers - before);
+        if (Math.floor(bytes / chunk.length) !== Math.floor((bytes += piece.length) / chunk.length)) look();
       }
       expect(bytes).toBe(64_000_000);
-      expect(peak.bytes).toBeLessThan(9 * PART_BYTES_MIN); // most of it not collected yet
+      expect(peak.bytes).toBeLessThan(9 * PART_BYTES_MIN);
     });
 
     test('passing trouble is ridden out: 503, 500, connections that break, answers that are lost, damage on the way', async () => {
