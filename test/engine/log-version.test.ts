@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { entryMachineVersion } from '../../src/base/entry.ts';
 import type { MemberVersion } from '../../src/base/interfaces/link.ts';
+import { noEvents } from '../../src/commands/effects/events.ts';
+import { wholeKeys } from '../../src/commands/effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../../src/commands/spec.ts';
 import { digestText, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { ManualNode } from '../server/manual-node.ts';
@@ -9,6 +11,8 @@ import { ManualNode } from '../server/manual-node.ts';
 const NEWER = family({ group: 'string' })('newer', {
   arity: 2,
   flags: ['write'],
+  propagates: wholeKeys,
+  events: noEvents,
   keys: ONE_KEY,
   since: '7.0.0',
   summary: 'For this test',

@@ -244,16 +244,25 @@ describe('a primary of machine version 6 sends no ids', () => {
     expect(restoredFrom(b).once.ids.forgottenBeforeMs).toBeGreaterThan(parseInt(command.split(' ')[2]!));
   });
 
-  test('after its upgrade the earlier ids stay refused, and later ones travel, without a new copy', async () => {
+  test('after its upgrade a new copy brings the earlier ids, and later ones travel', async () => {
     const { regions, a, b, command } = await oldPair();
     upgrade(a);
     const later = withId(a, 0, 'INCR n');
     a.ask(later);
     await switchTo(regions, b);
-    expect([b.ask(command), b.ask(later), b.ask('GET n')]).toEqual([expect.stringMatching(EXPIRED), 2, '2']);
+    expect([b.ask(command), b.ask(later), b.ask('GET n')]).toEqual([1, 2, '2']);
   });
 
-  test('after its upgrade a successor takes new ids at once, if no clock was ahead', async () => {
+  test('after its upgrade the earlier ids stay refused until that copy is whole', async () => {
+    const { regions, a, b, command } = await oldPair();
+    regions.breaksAt = (words) => words.endsWith('MORE');
+    upgrade(a);
+    await regions.until('a copy to begin', () => b.info('follow_copies') !== '1');
+    force(regions, b, a);
+    expect([b.ask(command), b.ask('GET n')]).toEqual([expect.stringMatching(EXPIRED), '1']);
+  });
+
+  test('after its upgrade a successor takes new ids at once', async () => {
     const regions = new Regions();
     const [a, b] = [addAtVersion6(regions, 'a'), regions.add('b')];
     const command = withId(a, -5000, 'INCR n');
@@ -261,9 +270,9 @@ describe('a primary of machine version 6 sends no ids', () => {
     await regions.follow(b, a);
     upgrade(a);
     await regions.caughtUp(b, a);
-    expect(b.info('follow_copies')).toBe('1');
+    expect(b.info('follow_copies')).toBe('2');
     force(regions, b, a);
-    expect([b.ask(command), b.ask(withId(b, 0, 'INCR n'))]).toEqual([expect.stringMatching(EXPIRED), 2]);
+    expect([b.ask(command), b.ask(withId(b, 0, 'INCR n'))]).toEqual([1, 2]);
   });
 
   test('a copy during which it is upgraded gets all ids', async () => {

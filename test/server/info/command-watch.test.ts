@@ -2,6 +2,8 @@
 // looks.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { allCommands } from '../../../src/commands/all.ts';
+import { noEvents } from '../../../src/commands/effects/events.ts';
+import { changesNoKey } from '../../../src/commands/effects/propagation.ts';
 import type { CommandSpec } from '../../../src/commands/spec.ts';
 import { family } from '../../../src/commands/spec.ts';
 import { CommandTable } from '../../../src/commands/table.ts';
@@ -157,7 +159,7 @@ describe('with commands that take their time', () => {
   beforeAll(() => {
     ManualNode.moreCommands = [
       command('takes', { class: 'read', handler: takes }),
-      command('writes', { class: 'write', handler: takes }),
+      command('writes', { class: 'write', propagates: changesNoKey, events: noEvents, handler: takes }),
       command('quick', { class: 'read', complexity: 'O(1)', handler: takes }),
     ];
   });
