@@ -90,7 +90,8 @@ const KINDS = [
 function applyEffect(context: CommandContext): string | undefined {
   const { args, keyspace } = context;
   const kind = KINDS.find(({ name }) => args.is(2, name));
-  if (kind?.counts.includes(args.count) !== true) return Errors.syntax;
+  if (kind === undefined) return `ERR the kind of an effect is one of ${KINDS.map(({ name }) => name).join(', ')}`;
+  if (!kind.counts.includes(args.count)) return Errors.syntax;
   const key = context.lookupWrite(KEY);
   if (key === 0) return Errors.noSuchKey;
   if (keyspace.typeName(key) !== kind.type) return Errors.wrongType;
