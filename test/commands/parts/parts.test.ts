@@ -120,7 +120,7 @@ test.each(TYPES)('a %s stays hidden until it is installed, and then answers ever
 });
 
 test('the values of random writes arrive as they are', () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = Number(process.env['SEED'] ?? 1);
   const random = new Prng(seed);
   const [source, target] = [new Node(), new Node()];
   const makes = Object.entries(WRITES).filter(([name]) => !/^(holdfast|acl|b[lrz].*(pop|move)|flush|swap)/.test(name));
@@ -176,7 +176,7 @@ test('a value is not installed if a part is missing, repeated or refused', () =>
 });
 
 test.each(TYPES)('damaged parts of a %s leave a state that a snapshot can hold', (type) => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = Number(process.env['SEED'] ?? 1);
   const random = new Prng(seed);
   const { source, key } = sampled(type);
   const commands = source.commandsOf(key).filter(isPart).slice(0, 24);

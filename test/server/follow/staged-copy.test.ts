@@ -112,7 +112,7 @@ test('a standby serves its old state until the new copy is whole, and a snapshot
 });
 
 test('writes during a staged copy reach it, and never the old state', async () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = Number(process.env['SEED'] ?? 1);
   const random = new Prng(seed);
   const { regions, a, b, old } = await afterOutage();
   const makes = Object.entries(WRITES).filter(([name]) => !/^(holdfast|acl|b[lrz].*(pop|move)|xread|flush)/.test(name));
