@@ -1,5 +1,5 @@
-// Ways in which a write propagates, for the field `propagates` of its declaration. Each leaves alone the keys for which
-// the handler has stated commands itself. Ways that need to know a type stand in that type's folder.
+// Ways in which a write propagates, for the field `propagates` of its declaration. `asSent` and `outcome` leave alone
+// the keys for which the handler has stated commands itself. Ways that need to know a type stand in that type's folder.
 import type { Args } from '../../resp/args.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { ChangedKey } from './changed-keys.ts';
