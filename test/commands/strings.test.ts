@@ -201,11 +201,20 @@ describe('parts of strings', () => {
     [-50, -100, ''],
     [0, '9223372036854775807', 'This is a string'],
     ['-9223372036854775808', 3, 'This'],
+    ['-9007199254740993', '-9223372036854775808', ''],
+    ['-9223372036854775808', '-9007199254740993', 'T'],
   ])('GETRANGE %s %s', (start, end, part) => {
     const node = new Harness();
     node.run('SET', 'k', 'This is a string');
     expect(node.run('GETRANGE', 'k', start, end)).toBe(part);
     expect(node.run('SUBSTR', 'k', start, end)).toBe(part);
+  });
+
+  test('BITCOUNT tells offsets below -2^53 apart', () => {
+    const node = new Harness();
+    node.run('SET', 'k', 'T');
+    expect(node.run('BITCOUNT', 'k', '-9007199254740993', '-9223372036854775808')).toBe(0);
+    expect(node.run('BITCOUNT', 'k', '-9223372036854775808', '-9007199254740993')).toBe(3);
   });
 
   test('GETRANGE and STRLEN of a number and of nothing', () => {

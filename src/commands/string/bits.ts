@@ -8,7 +8,7 @@ import { eventOrDel, eventThenDel } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { isString, stringsOf } from './values.ts';
+import { areReversed, isString, stringsOf } from './values.ts';
 
 export const offsetFault = 'ERR bit offset is not an integer or out of range';
 const bitFault = 'ERR bit is not an integer or out of range';
@@ -76,7 +76,8 @@ function unitAt(args: Args, i: number): number {
 }
 
 /** Converts the range at argument `i` to bits [from, to). Returns errors as text. */
-function bitRange(args: Args, i: number, length: number): { from: number; to: number } | string {
+function bitRange(context: CommandContext, i: number, length: number): { from: number; to: number } | string {
+  const { args } = context;
   const unit = unitAt(args, i);
   const isBitpos = i === 3;
   let start = args.count > i ? integerClamped(args, i) : 0;
@@ -85,7 +86,7 @@ function bitRange(args: Args, i: number, length: number): { from: number; to: nu
   let last = args.count > i + 1 ? integerClamped(args, i + 1) : -1;
   if (Number.isNaN(last)) return Errors.notInteger;
   // BITCOUNT ends here before checking the unit, as in Redis.
-  if (!isBitpos && start < 0 && last < 0 && start > last) return { from: 0, to: 0 };
+  if (!isBitpos && areReversed(context, i, start, last)) return { from: 0, to: 0 };
   if (unit === 0) return Errors.syntax;
   const total = (length * 8) / unit;
   if (start < 0) start = Math.max(0, total + start);
@@ -100,7 +101,7 @@ function handleBitcount(context: CommandContext): void {
   if (key === 0) return reply.integer(0);
   if (!isString(context, key)) return;
   if (args.count === 3 || args.count > 5) return reply.error(Errors.syntax);
-  const range = bitRange(args, 2, stringsOf(keyspace).length(key));
+  const range = bitRange(context, 2, stringsOf(keyspace).length(key));
   if (typeof range === 'string') return reply.error(range);
   const { from, to } = range;
   if (from === to) return reply.integer(0);
@@ -136,7 +137,7 @@ function handleBitpos(context: CommandContext): void {
   if (!isString(context, key)) return;
   if (args.count > 6) return reply.error(Errors.syntax);
   const length = stringsOf(keyspace).length(key);
-  const range = bitRange(args, 3, length);
+  const range = bitRange(context, 3, length);
   if (typeof range === 'string') return reply.error(range);
   const { from, to } = range;
   if (from === to) return reply.integer(-1);

@@ -6,7 +6,7 @@ import { eventThenDel } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { isString, setTo, stringsOf } from './values.ts';
+import { areReversed, isString, setTo, stringsOf } from './values.ts';
 
 function handleStrlen(context: CommandContext): void {
   const key = context.lookupRead(1);
@@ -25,7 +25,7 @@ function handleGetrange(context: CommandContext): void {
   const span = stringsOf(context.keyspace).span(key);
   const length = span.end - span.start;
   // Negative offsets in the wrong order give an empty string, even if clamping would make both 0.
-  if (start < 0 && last < 0 && start > last) return reply.bulk(span.bytes, span.start, span.start);
+  if (areReversed(context, 2, start, last)) return reply.bulk(span.bytes, span.start, span.start);
   if (start < 0) start = Math.max(0, length + start);
   if (last < 0) last = Math.max(0, length + last);
   last = Math.min(last, length - 1);
