@@ -24,6 +24,19 @@ export default tseslint.config(
       'prefer-const': 'error',
     },
   },
+  {
+    files: ['test/**/*.ts'],
+    rules: {
+      'no-restricted-properties': [
+        'error',
+        {
+          object: 'Math',
+          property: 'random',
+          message: 'Use freshSeed (test/lib/seeds.ts), so that a run can be repeated.',
+        },
+      ],
+    },
+  },
   { files: ['src/**/*.ts'], ...linear },
   { files: ['src/**/*.ts'], ...plainComments },
   {

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { crc32 } from '../../src/base/crc32.ts';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 function byDefinition(bytes: Uint8Array): number {
   let crc = 0xffffffff;
@@ -19,7 +20,7 @@ test('known values', () => {
 });
 
 test('every length up to 300 at every offset of a word, whole and in two parts', () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   const prng = new Prng(seed);
   const memory = Uint8Array.from({ length: 320 }, () => prng.below(256));
   for (let length = 0; length <= 300; length++) {

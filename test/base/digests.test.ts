@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { Crc64 } from '../../src/base/crc64.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { sha1Hex, sha256Hex } from '../../src/base/sha.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 /** Bit by bit, on one number: the definition. */
 function slowCrc64(bytes: Uint8Array): string {
@@ -25,7 +26,7 @@ describe('CRC-64', () => {
   });
 
   test('is the slow one, at every alignment, whole and in parts', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     for (let i = 0; i < 300; i++) {
       const bytes = randomBytes(random, random.below(100));

@@ -21,6 +21,7 @@ import {
 } from '../../src/base/exponential.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { luaMissing, luaSkipped, runLua } from '../commands/lua/lua51.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 type Compute = (x: number, y: number) => number;
 type Pick = (random: Prng) => number;
@@ -118,7 +119,7 @@ describe.skipIf(luaMissing !== undefined)(`the functions of C's library${luaSkip
   const isLoose = (name: string): boolean => name.endsWith('h');
   test.each(FUNCTIONS.map((entry, i) => [entry[0], i] as const))('%s (%i)', (name, i) => {
     const [, ours, pickX, pickY] = FUNCTIONS[i]!;
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     const drawn = Array.from({ length: 3000 }, () => [pickX(random), pickY?.(random) ?? 0] as const);
     const special = SPECIAL.flatMap((x) =>

@@ -2,13 +2,14 @@ import { expect, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
 import { LogSizes } from '../../src/base/log-sizes.ts';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 const ENTRY_BYTES_MAX = 3 * MiB;
 
 test.each([{ truncates: false }, { truncates: true }])(
   'against a plain list: what may be cut with so many bytes left ($truncates)',
   ({ truncates }) => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const sizes = new LogSizes(100);
     let base = 100;

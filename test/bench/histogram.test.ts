@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { Histogram } from '../../bench/lib/histogram.mjs';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 describe('the histogram of waits', () => {
   test('gives each percentile to better than 1 %, and the longest as it was', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const histogram = new Histogram();
     const waits: number[] = [];

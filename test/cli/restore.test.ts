@@ -11,7 +11,8 @@ import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
 import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
 import { decodeRestoreMeta, RestoreFile } from '../../src/snapshots/restore-files.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
-import { freshSeed, tempDir } from '../lib/temp-dir.ts';
+import { freshSeed } from '../lib/seeds.ts';
+import { tempDir } from '../lib/temp-dir.ts';
 import { archived, type Archived } from '../snapshots/archived.ts';
 import { silentReport, table } from '../snapshots/log-model.ts';
 

@@ -9,7 +9,8 @@ import { readCatalog } from '../../src/snapshots/catalog.ts';
 import { Restore } from '../../src/snapshots/restore.ts';
 import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
-import { flipBit, freshSeed, tempDir } from '../lib/temp-dir.ts';
+import { freshSeed } from '../lib/seeds.ts';
+import { flipBit, tempDir } from '../lib/temp-dir.ts';
 import { archived, type Archived } from '../snapshots/archived.ts';
 import { LogModel, silentLogger, table } from '../snapshots/log-model.ts';
 

@@ -1,6 +1,7 @@
 // Shared helpers for tests that send the same commands to this node and to a live redis-server.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type NewerServer, whyMissing } from '../../scripts/newer-servers.mjs';
+import { freshSeed } from '../lib/seeds.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 
 type Tests = (oracle: () => Oracle) => void;
@@ -34,11 +35,7 @@ export function eachSeed(
   run: (seed: number) => Promise<void>,
   timeoutMs?: number,
 ): void {
-  test.each([...regressions, ...Array.from({ length: fresh }, () => Math.floor(Math.random() * 2 ** 32))])(
-    'seed %i',
-    run,
-    timeoutMs,
-  );
+  test.each([...regressions, ...Array.from({ length: fresh }, () => freshSeed())])('seed %i', run, timeoutMs);
 }
 
 /** Expects the reply to command i to equal redis-server's. On a difference it reports the preceding commands. */

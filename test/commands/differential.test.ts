@@ -7,7 +7,7 @@ import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
 
 /** Seeds that failed once. */
-const REGRESSIONS: readonly number[] = [];
+const REGRESSIONS: readonly number[] = [2006879831];
 const COMMANDS_PER_SEED = 20_000;
 const FRESH_SEEDS = 4;
 

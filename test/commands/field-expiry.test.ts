@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { contents, load, write } from '../snapshots/files.ts';
 import { type Argument, Harness } from './harness.ts';
 import type { ReplyValue } from './recorded-reply.ts';
@@ -217,7 +218,7 @@ const asRecord = (list: ReplyValue): Record<string, string> => {
 };
 
 test('random commands beside a model, deleted by the leader or not, and through snapshots', () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   const random = new Prng(seed);
   const h = new Harness();
   const model = new Model();

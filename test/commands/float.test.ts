@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { addLongDoubles, formatLongDouble, parseLongDouble } from '../../src/commands/float.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 import { parseReply } from './recorded-reply.ts';
 
@@ -113,7 +114,7 @@ describe.skipIf(oracleMissing !== undefined)(
     afterAll(() => oracle.stop());
 
     test('INCRBYFLOAT of 20000 random pairs', async () => {
-      const seed = Math.floor(Math.random() * 2 ** 32);
+      const seed = freshSeed();
       const random = new Prng(seed);
       const pairs = Array.from({ length: 20_000 }, () => [randomNumber(random), randomNumber(random)] as const);
       const replies = await oracle.wire(

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { globMatch, globMatchText } from '../../src/commands/glob.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 import { parseReply } from './recorded-reply.ts';
 
@@ -68,7 +69,7 @@ describe.skipIf(oracleMissing !== undefined)(
     afterAll(() => oracle.stop());
 
     test('KEYS with random patterns over random names', async () => {
-      const seed = Math.floor(Math.random() * 2 ** 32);
+      const seed = freshSeed();
       const random = new Prng(seed);
       const word = (letters: string, longest: number): string =>
         Array.from({ length: random.between(1, longest) }, () => random.pick([...letters])).join('');

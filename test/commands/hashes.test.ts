@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../src/store/keyspace/field-table.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { Harness } from './harness.ts';
 import type { ReplyValue } from './recorded-reply.ts';
 
-const fresh = Math.floor(Math.random() * 2 ** 32);
+const fresh = freshSeed();
 
 function list(value: ReplyValue): ReplyValue[] {
   if (!Array.isArray(value)) throw new Error(`not an array: ${JSON.stringify(value)}`);

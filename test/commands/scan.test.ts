@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { Harness } from './harness.ts';
 import { OneNode } from './one-node.ts';
 
@@ -29,7 +30,7 @@ describe('SCAN', () => {
   });
 
   test('what was there all the time is found once, whatever else comes and goes', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     for (let round = 0; round < 20; round++) {
       const node = new Harness();
@@ -60,7 +61,7 @@ describe('SCAN', () => {
     ['SSCAN', 'SADD', 'SREM', [], 1],
     ['ZSCAN', 'ZADD', 'ZREM', [], 2],
   ] as const)('%s, too', (scan, add, remove, value, step) => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     const node = new Harness();
     const put = (name: string): unknown =>
@@ -80,7 +81,7 @@ describe('SCAN', () => {
   });
 
   test('nothing is missed where a client goes on with the cursor of a script, or a script with that of a client', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     const node = new Harness();
     const kept = names(300);

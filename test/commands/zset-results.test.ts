@@ -2,6 +2,7 @@
 // (zset-reference.ts): the same members, scores to the bit, encodings, versions, and order of keys.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { Harness } from './harness.ts';
 import { type Aggregate, type Entry, type ReferenceSource, ZsetReference } from './zset-reference.ts';
 
@@ -115,7 +116,7 @@ class Pair {
   }
 }
 
-const fresh = Math.floor(Math.random() * 2 ** 32);
+const fresh = freshSeed();
 
 describe('stored results are those of the first build', () => {
   test.each([1, 2, 3, fresh, fresh + 1, fresh + 2])('seed %i', (seed) => {

@@ -5,6 +5,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { stringsOf } from '../../src/commands/string/values.ts';
 import { MEMBER_BYTES_MAX } from '../../src/commands/zset/values.ts';
 import { PACKED_BYTES_MAX } from '../../src/store/keyspace/value-kinds.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { Harness } from './harness.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 import type { ReplyValue } from './recorded-reply.ts';
@@ -305,7 +306,7 @@ describe.skipIf(oracleMissing !== undefined)('packed bytes', () => {
   afterAll(() => redis.stop());
 
   test('are those that redis-server dumps', async () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     for (let round = 0; round < 40; round++) {
       const node = new Harness();

@@ -17,6 +17,7 @@ import {
   type Score,
   type ScoreOp,
 } from '../e2e/lib/leaderboard-model.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 const set = (score: number): ScoreOp => ({ kind: 'set', score });
 const add = (by: number): ScoreOp => ({ kind: 'add', by });
@@ -126,7 +127,7 @@ describe('ScoreHistory', () => {
   });
 
   test('random histories: nothing is found in right ones, and an acknowledged write that is dropped always is', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     for (let round = 0; round < 300; round++) {
       const i = prng.below(3);
@@ -293,7 +294,7 @@ function written(prng: Prng, count: number, names = false): { model: BoardModel;
 }
 
 describe('the checks of a board', () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   /** What a quiet check of scores, one of names, and those under load are able to see. */
   const FOUND_BY: Readonly<Record<Mistake, readonly string[]>> = {
     none: [],

@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { Cluster, startCluster } from './lib/cluster.ts';
 import { anyCall, callable, described, filling, grammarOf, type Call, type Grammar } from './lib/cost-calls.ts';
 import { MeasuredServer, wireOf } from './lib/measured-server.ts';
@@ -12,7 +13,7 @@ import { RespClient } from './lib/resp.ts';
 
 const { COST_SECONDS } = process.env;
 const SECONDS = Number(COST_SECONDS ?? 8);
-const SEED = Number(process.env['COST_SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+const SEED = Number(process.env['COST_SEED'] ?? freshSeed());
 /** So many seeds share data and listeners; so many calls are made at once. */
 const BLOCK = 64;
 const GROUP = 16;

@@ -3,6 +3,7 @@
 import net from 'node:net';
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { sharedCluster, type Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { pause, until } from './lib/until.ts';
@@ -153,7 +154,7 @@ async function expectMemoryBack(node: TestNode, beforeKb: number): Promise<void>
 }
 
 test('garbage on the RESP port', async () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   console.log(`seed ${seed}`);
   const random = new Prng(seed, 1);
   const cluster = shared();
@@ -190,7 +191,7 @@ test(`${CONNECTIONS} connections opened and dropped`, async () => {
 });
 
 test('garbage, half messages and a wrong secret on the peer port', async () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   console.log(`seed ${seed}`);
   const random = new Prng(seed, 2);
   const cluster = shared();

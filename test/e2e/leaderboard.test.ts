@@ -2,6 +2,7 @@
 // neighbours and counts that any node gives are those of a plain sorted list.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { sharedCluster, type Cluster } from './lib/cluster.ts';
 import { Crew, fence, Fleet, killTheLeader, Roamer } from './lib/crew.ts';
 import { driverMissing, DRIVERS, type Driver } from './lib/drivers.ts';
@@ -189,7 +190,7 @@ describe.each(sampleOf(DRIVERS))('%s', (name) => {
     async (context) => {
       const missing = driverMissing(name);
       if (missing !== undefined) return context.skip(missing);
-      const seed = Math.floor(Math.random() * 2 ** 32);
+      const seed = freshSeed();
       const prng = new Prng(seed);
       const cluster = shared();
       const fleet = new Fleet(name, cluster);

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { REDIS_8, VALKEY_9 } from '../../scripts/newer-servers.mjs';
 import { Prng } from '../../src/base/prng.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { WRITES } from '../snapshots/any-command.ts';
 import { anyWrites, settledWrites } from './lib/any-writes.ts';
 import { type Cluster, startCluster } from './lib/cluster.ts';
@@ -93,7 +94,7 @@ async function differences(source: Oracle, cluster: Cluster): Promise<string[]> 
 test.skipIf(oracleMissing !== undefined)(
   'a redis-server moves in under writes, while the leader is killed',
   async () => {
-    const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+    const seed = Number(process.env['SEED'] ?? freshSeed());
     const random = new Prng(seed);
     const [source, cluster] = await Promise.all([
       startSource('redis-server'),

@@ -4,6 +4,7 @@ import { onTestFinished, test } from 'vitest';
 import { besideNewer } from '../commands/beside-redis.ts';
 import { expectSameReplies, WAYS } from '../commands/newer/compare.ts';
 import { FAMILIES } from '../commands/newer/families.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { sharedCluster, startCluster } from './lib/cluster.ts';
 
 const COMMANDS = Number(process.env['NEWER_COMMANDS'] ?? 150);
@@ -14,7 +15,7 @@ for (const family of FAMILIES) {
   const { options = [] } = family;
   besideNewer(family.server, family.name, options, (oracle) => {
     test('through a follower', async () => {
-      const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+      const seed = Number(process.env['SEED'] ?? freshSeed());
       const cluster = options.length === 0 ? shared() : await startCluster({ directives: [...DEBUG, ...options] });
       const [follower] = await cluster.followers();
       const ours = await oracle().connect(follower!.port);

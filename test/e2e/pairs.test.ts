@@ -5,13 +5,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
 import { anyWrites } from './lib/any-writes.ts';
 import { Cluster } from './lib/cluster.ts';
 import { ErrorReply, type RespClient } from './lib/resp.ts';
 
 const SECONDS = Number(process.env['PAIRS_SECONDS'] ?? 0);
-const SEED = Number(process.env['PAIRS_SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+const SEED = Number(process.env['PAIRS_SEED'] ?? freshSeed());
 const ROUNDS = 60;
 const KILL_ROUND = 30;
 const POLICIES = [

@@ -1,8 +1,10 @@
 // Stock redis-servers as read replicas of a node: whatever is written, also while they are sent all data, they end with
 // the same.
+import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { anyWrites } from './lib/any-writes.ts';
 import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
@@ -14,7 +16,7 @@ async function startReplica(node: TestNode): Promise<Oracle> {
     '--dir',
     node.dir,
     '--dbfilename',
-    `${Math.random()}.rdb`,
+    `${randomUUID()}.rdb`,
     '--replicaof',
     `127.0.0.1 ${node.port}`,
   );
@@ -31,7 +33,7 @@ test.skipIf(oracleMissing !== undefined)(
   'a redis-server that follows a node ends with the same data, whenever it begins',
   async () => {
     const node = (await startCluster({ nodes: 1, directives: ['--enable-debug-command', 'yes'] })).node(0);
-    const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+    const seed = Number(process.env['SEED'] ?? freshSeed());
     const random = new Prng(seed);
     const client = await node.connect();
     // Enough for a dump of many slices.

@@ -17,13 +17,14 @@ import { readCatalog, segmentChain } from '../../src/snapshots/catalog.ts';
 import { decodeRestoreMeta, RestoreFile } from '../../src/snapshots/restore-files.ts';
 import { loadMachine, loadSnapshot, soundSnapshots } from '../../src/snapshots/stored-snapshot.ts';
 import { DirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { startCluster, tempDir, type Cluster } from './lib/cluster.ts';
 import { HoldfastProcess, runHoldfast, type TestNode } from './lib/node-process.ts';
 import type { Reply, RespClient } from './lib/resp.ts';
 import { pause, until, within } from './lib/until.ts';
 
 const ROUNDS = Number(process.env['E2E_KILLS'] ?? (process.env['E2E_LONG'] === '1' ? 200 : 3));
-const SEED = Number(process.env['E2E_SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+const SEED = Number(process.env['E2E_SEED'] ?? freshSeed());
 const SLOW_MS = 180_000;
 const TIMEOUT_MS = 2 * SLOW_MS + ROUNDS * 30_000;
 const KEYS = 5000;

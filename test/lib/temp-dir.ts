@@ -41,9 +41,6 @@ export async function onSmallDisk(
   }
 }
 
-/** Returns a fresh seed. Every failure message must include it. */
-export const freshSeed = (): number => Math.floor(Math.random() * 0x1_0000_0000);
-
 /** Returns a sealed entry. Its bytes are not zeros by default, because zeros look like a torn write. */
 export function sealed(index: number, term: number, bytes: number, fill = index & 0xff || 1): Uint8Array {
   const entry = makeEntry(EntryKind.commands, 1, 1, 1_700_000_000_000 + index, new Uint8Array(bytes).fill(fill));

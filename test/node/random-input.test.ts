@@ -26,9 +26,10 @@ import { TokenKeys } from '../../src/node/token-keys.ts';
 import { loadConfig } from '../../src/server/config/load-config.ts';
 import { defaultValues } from '../../src/server/config/directives.ts';
 import { StepClock } from '../engine/step-clock.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
 
-const seed = Number(process.env['INPUT_SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+const seed = Number(process.env['INPUT_SEED'] ?? freshSeed());
 /** For each kind of input. */
 const ROUND_MS = 400;
 

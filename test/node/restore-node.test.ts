@@ -14,7 +14,8 @@ import { openWalLog } from '../../src/log/disk/wal-log.ts';
 import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
 import { RestoreFile } from '../../src/snapshots/restore-files.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
-import { flipBit, freshSeed, segmentsOf, tempDir } from '../lib/temp-dir.ts';
+import { freshSeed } from '../lib/seeds.ts';
+import { flipBit, segmentsOf, tempDir } from '../lib/temp-dir.ts';
 import { archived } from '../snapshots/archived.ts';
 import { LogModel, silentReport, table } from '../snapshots/log-model.ts';
 

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { createRing, FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../src/platform/frame-ring.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 test('frames of all sizes come in order and whole, and none is lost where the ring is full', () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   const random = new Prng(seed);
   const memory = createRing(2 ** 20);
   const [writer, reader] = [new FrameWriter(memory), new FrameReader(memory)];

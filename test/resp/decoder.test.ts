@@ -3,9 +3,8 @@ import { Prng } from '../../src/base/prng.ts';
 import { Args } from '../../src/resp/args.ts';
 import { RequestDecoder } from '../../src/resp/decoder.ts';
 import { parseRequestInto } from '../../src/resp/multibulk.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { bytesOf, cutAt, cutRandomly, decodeEveryWay, decodePieces, encode, LIMITS } from './decode-helper.ts';
-
-const freshSeed = (): number => Math.floor(Math.random() * 2 ** 32);
 
 describe('multibulk', () => {
   test('commands, one and many, whole and cut', () => {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { formatDouble17 } from '../../src/base/double.ts';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 describe('formatDouble17', () => {
   // Made with printf("%.17g") of glibc.
@@ -42,7 +43,7 @@ describe('formatDouble17', () => {
   });
 
   test('random doubles read back as themselves', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const words = new Uint32Array(2);
     const double = new Float64Array(words.buffer);

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import type { RespValue } from '../../src/resp/reply-parser.ts';
 import { parseReplies, plain, ReplyParser } from '../../src/resp/reply-parser.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { bytesOf, cutAt } from './decode-helper.ts';
 
 function parseCut(text: string, step: number): { values: RespValue[]; error: string | undefined; idle: boolean } {
@@ -84,7 +85,7 @@ describe('reply parser', () => {
   });
 
   test('garbage never throws, and means the same however cut', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const scraps = [
       '*',

@@ -8,6 +8,7 @@ import { parseReplies } from '../../src/resp/reply-parser.ts';
 import { ReplyPool } from '../../src/resp/reply-pool.ts';
 import { ReplyWriter } from '../../src/resp/reply-writer.ts';
 import type { Reply } from '../../src/resp/reply.ts';
+import { freshSeed } from '../lib/seeds.ts';
 
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'latin1'));
 
@@ -109,7 +110,7 @@ describe('every reply, in both protocols', () => {
     const sizes = [...Array.from({ length: 120 }, (_, i) => i), 4095, 4096, 5000, 70_000, 3, 0];
     const words = new Uint32Array(30_000);
     const bytes = new Uint8Array(words.buffer);
-    const random = new Prng(Math.floor(Math.random() * 2 ** 32));
+    const random = new Prng(freshSeed());
     for (let i = 0; i < bytes.length; i++) bytes[i] = random.below(256);
     const slices = new ByteRanges();
     slices.bytes = [new Uint8Array(0), bytes];
@@ -184,7 +185,7 @@ describe('marks', () => {
   });
 
   test('arrays of unknown length, nested, across buffers', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const writer = new ReplyWriter();
     const bytes = new Uint8Array(100_000).fill(0x7a);
@@ -253,7 +254,7 @@ describe('buffers', () => {
   test('what is sent goes in one piece up to 64 KiB, else in buffers that come back', () => {
     const pool = new ReplyPool();
     const writer = new ReplyWriter(pool);
-    const random = new Prng(Math.floor(Math.random() * 2 ** 32));
+    const random = new Prng(freshSeed());
     for (const size of [1, 4000, 4096, 5000, 16_384, 16_385, 60_000, 65_535, 65_536, 65_537, 200_000, 3]) {
       let sent = '';
       let short = 0;
@@ -299,7 +300,7 @@ describe('buffers', () => {
 
 describe('writer and parser', () => {
   test('random replies come back, in both protocols', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const pool = new ReplyPool();
     for (let round = 0; round < 1500; round++) {
@@ -313,7 +314,7 @@ describe('writer and parser', () => {
   });
 
   test('the null reply takes everything and counts errors', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const reply = new NullReply();
     for (let round = 0; round < 300; round++) randomReply(reply, prng, 0);

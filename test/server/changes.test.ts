@@ -4,6 +4,7 @@ import { MiB } from '../../src/base/limits.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { parseReplies, plain, type RespValue } from '../../src/resp/reply-parser.ts';
 import { OneNode } from '../commands/one-node.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { RARE, type Word, WRITES } from '../snapshots/any-command.ts';
 import { ManualNode, type ManualSocket, resp } from './manual-node.ts';
 
@@ -234,7 +235,7 @@ describe('the buffer', () => {
 });
 
 test('the commands of the feed give another node the same data, after any writes', async () => {
-  const seed = Number(process.env['SEED'] ?? Date.now() % 1_000_000);
+  const seed = Number(process.env['SEED'] ?? freshSeed());
   const random = new Prng(seed);
   const nodes = [await OneNode.start(DEBUG, 'yes'), await OneNode.start(DEBUG, 'yes')] as const;
   onTestFinished(() => nodes.forEach((node) => node.stop()));

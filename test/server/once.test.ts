@@ -9,6 +9,7 @@ import { OnceIds } from '../../src/engine/machine/once-ids.ts';
 import { RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
 import { withoutGrowth } from '../../src/engine/refused-records.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { READS, WRITES } from '../snapshots/any-command.ts';
 import { ManualNode, type ManualSocket, resp } from './manual-node.ts';
 
@@ -305,7 +306,7 @@ test('a record that the members refuse leaves its id free', () => {
 test.each([2, 3])(
   'random commands in RESP%i: replies repeat, and a restored node without clients agrees',
   (protocol) => {
-    const seed = Number(process.env['SEED'] ?? Date.now() % 2 ** 31);
+    const seed = Number(process.env['SEED'] ?? freshSeed(2 ** 31));
     const random = new Prng(seed);
     const { a, node } = start('--once-reply-bytes-max', '200');
     a.ask(`HELLO ${protocol}`);

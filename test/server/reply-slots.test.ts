@@ -2,6 +2,7 @@
 // depends on them.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { ManualNode, resp } from './manual-node.ts';
 
 const OK = '+OK\r\n';
@@ -145,7 +146,7 @@ function stream(random: Prng): string[] {
 }
 
 test('a pipeline gives the replies that its commands give one at a time', () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   const random = new Prng(seed);
   const node = ManualNode.leader();
   const run = (parts: string[][]): string => {

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { type Edit, loadSimulation } from '../../scripts/simulation.mjs';
+import { freshSeed } from '../lib/seeds.ts';
 import type { RunOptions } from './simulator.ts';
 
 const FIRST_SEED = 837_328_201_520;
@@ -23,7 +24,6 @@ interface Kept {
 
 const kept = JSON.parse(readFileSync(new URL('./regressions.json', import.meta.url), 'utf8')) as Kept[];
 const { addTo, describeFailure, describeTotals, newTotals, runSeed, SEEDED_BUGS } = await loadSimulation();
-const freshSeed = (): number => Math.floor(Math.random() * 2 ** 40);
 
 function commit(): string {
   try {
@@ -68,7 +68,7 @@ describe('the cluster in simulation', () => {
   });
 
   test('the same seed gives the same run of a primary and its standby', () => {
-    const options = { seed: freshSeed(), standby: true, chaosMs: 1500 };
+    const options = { seed: freshSeed(2 ** 40), standby: true, chaosMs: 1500 };
     expect(runSeed(options).traceHash, `seed ${options.seed}`).toBe(runSeed(options).traceHash);
   });
 
@@ -93,7 +93,7 @@ describe('the cluster in simulation', () => {
   });
 
   test('the same seed gives the same run, event for event', () => {
-    const seed = freshSeed();
+    const seed = freshSeed(2 ** 40);
     const first = runSeed({ seed });
     const second = runSeed({ seed });
     expect({ seed, hash: second.traceHash, steps: second.steps }).toEqual({

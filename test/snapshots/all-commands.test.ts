@@ -4,6 +4,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { VERSION_BUCKETS } from '../../src/store/keyspace/versions.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { LOCAL_READS, READS, WRITES } from './any-command.ts';
 import { namesOf, Twins } from './twins.ts';
 
@@ -21,8 +22,6 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'holdfast|step',
 ]);
 
-const fresh = (): number => Math.floor(Math.random() * 2 ** 32);
-
 test('every write and every read of the command table is in the stream', () => {
   expect(Object.keys(WRITES).sort()).toEqual(namesOf('write'));
   expect([...Object.keys(READS), ...LOCAL_READS].sort()).toEqual(namesOf('read'));
@@ -33,7 +32,7 @@ test('machines of snapshots go on as the one that never restarted', () => {
   const changed = new Map<string, number>();
   const counts = { restored: 0, executed: 0, aborted: 0 };
   const idle = (): string[] => namesOf('write').filter((name) => !WITHOUT_EFFECT.has(name) && !changed.has(name));
-  const seeds = [...REGRESSIONS, ...Array.from({ length: SEEDS_MAX }, fresh)];
+  const seeds = [...REGRESSIONS, ...Array.from({ length: SEEDS_MAX }, () => freshSeed())];
   for (const [i, seed] of seeds.entries()) {
     // More only until each command has changed something: a few seldom find what they need.
     if (i >= REGRESSIONS.length + SEEDS && idle().length === 0) break;
@@ -98,7 +97,7 @@ const DAMAGES: readonly (readonly [string, (machine: Machine) => void])[] = [
 
 describe('the comparison finds a machine that came of a snapshot without', () => {
   test.each(DAMAGES)('%s', (_, damage) => {
-    const first = fresh();
+    const first = freshSeed();
     for (let seed = first; seed < first + DAMAGE_SEEDS; seed++) {
       let difference: string | undefined;
       try {

@@ -9,8 +9,7 @@ import {
   readSegmentHeader,
   segmentBytes,
 } from '../../src/snapshots/archive-segments.ts';
-
-const freshSeed = (): number => Math.floor(Math.random() * 0x1_0000_0000);
+import { freshSeed } from '../lib/seeds.ts';
 
 function entry(index: number, term: number, timeMs: number, bytes: number): Uint8Array {
   const made = makeEntry(EntryKind.commands, 1, 1, timeMs, new Uint8Array(bytes).fill(index));

@@ -19,7 +19,8 @@ import { encodeManifest } from '../../src/snapshots/manifest.ts';
 import type { SnapshotManifest } from '../../src/snapshots/manifest.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { EncryptedStore } from '../../src/snapshots/stores/encrypted-store.ts';
-import { freshSeed, tempDir } from '../lib/temp-dir.ts';
+import { freshSeed } from '../lib/seeds.ts';
+import { tempDir } from '../lib/temp-dir.ts';
 
 const HOUR = 3_600_000;
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');

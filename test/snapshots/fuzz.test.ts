@@ -7,6 +7,7 @@ import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import { RdbError } from '../../src/store/rdb/error.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
 import { Harness } from '../commands/harness.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { contents, FileBuilder, load, newKeyspace, write, ziplist, zipmap } from './files.ts';
 
 /** Seeds that failed once. */
@@ -80,7 +81,7 @@ test('every truncation is an error', () => {
 
 test('a changed byte is an error, or another value where no CRC tells', () => {
   const file = smallFile();
-  const seeds = [...REGRESSIONS, Math.floor(Math.random() * 2 ** 32)];
+  const seeds = [...REGRESSIONS, freshSeed()];
   for (const seed of seeds) {
     const random = new Prng(seed);
     let loaded = 0;

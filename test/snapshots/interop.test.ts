@@ -12,6 +12,7 @@ import { DatasetDigest } from '../../src/commands/debug-digest.ts';
 import type { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import { Harness } from '../commands/harness.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { load, write } from './files.ts';
 import { fillCommands } from './fill.ts';
 
@@ -61,51 +62,48 @@ describe.skipIf(oracleMissing !== undefined)(`with redis-server (${oracleMissing
     fs.rmSync(dir, { recursive: true, force: true });
   });
 
-  test.for(Array.from({ length: SEEDS }, () => Math.floor(Math.random() * 2 ** 32)))(
-    'both ways, seed %i',
-    async (seed) => {
-      const random = new Prng(seed);
-      const harness = new Harness();
-      const oracle = await start('--dbfilename', `theirs-${seed}.rdb`);
-      // Without scores of −0: Redis makes them 0 where a sorted set comes to be packed in a load.
-      const commands = [...fillCommands(random, KEYS, FAR_MS, ['0'])];
-      for (const { db, words } of commands) {
-        harness.db = db;
-        harness.wire(...words);
-      }
-      await oracle.wire(commands.flatMap(({ db, words }) => [['SELECT', db], words]));
-      const digest = `+${new DatasetDigest(harness.keyspace).all()}\r\n`;
-      expect(await oracle.one('DEBUG', 'DIGEST')).toBe(digest);
+  test.for(Array.from({ length: SEEDS }, () => freshSeed()))('both ways, seed %i', async (seed) => {
+    const random = new Prng(seed);
+    const harness = new Harness();
+    const oracle = await start('--dbfilename', `theirs-${seed}.rdb`);
+    // Without scores of −0: Redis makes them 0 where a sorted set comes to be packed in a load.
+    const commands = [...fillCommands(random, KEYS, FAR_MS, ['0'])];
+    for (const { db, words } of commands) {
+      harness.db = db;
+      harness.wire(...words);
+    }
+    await oracle.wire(commands.flatMap(({ db, words }) => [['SELECT', db], words]));
+    const digest = `+${new DatasetDigest(harness.keyspace).all()}\r\n`;
+    expect(await oracle.one('DEBUG', 'DIGEST')).toBe(digest);
 
-      const ours = path.join(dir, `ours-${seed}.rdb`);
-      fs.writeFileSync(
-        ours,
-        write(harness.keyspace, [
-          ['redis-ver', '7.0.15'],
-          ['holdfast-index', '12'],
-        ]),
-      );
-      if (checkRdb === undefined) {
-        const check = spawnSync('redis-check-rdb', [ours], { encoding: 'utf8' });
-        expect(check.stdout).toContain('\\o/ RDB looks OK! \\o/');
-        expect(check.status).toBe(0);
-      }
-      const reader = await start('--dbfilename', path.basename(ours));
-      expect(await reader.one('DEBUG', 'DIGEST')).toBe(digest);
+    const ours = path.join(dir, `ours-${seed}.rdb`);
+    fs.writeFileSync(
+      ours,
+      write(harness.keyspace, [
+        ['redis-ver', '7.0.15'],
+        ['holdfast-index', '12'],
+      ]),
+    );
+    if (checkRdb === undefined) {
+      const check = spawnSync('redis-check-rdb', [ours], { encoding: 'utf8' });
+      expect(check.stdout).toContain('\\o/ RDB looks OK! \\o/');
+      expect(check.status).toBe(0);
+    }
+    const reader = await start('--dbfilename', path.basename(ours));
+    expect(await reader.one('DEBUG', 'DIGEST')).toBe(digest);
 
-      expect(await oracle.one('SAVE')).toBe('+OK\r\n');
-      const theirs = fs.readFileSync(path.join(dir, `theirs-${seed}.rdb`));
-      const { keyspace, report } = load(theirs, { settings: new ReplicatedSettings() }, 50_000, random);
-      expect(report.checked).toBe(true);
-      expect(report.aux.get('redis-ver')).toBe('7.0.15');
-      expect(keyspace.digest()).toEqual(keyspace.digestSlow());
-      const again = await start('--dbfilename', `theirs-${seed}.rdb`);
-      expect(`+${new DatasetDigest(keyspace).all()}\r\n`).toBe(digest);
-      const keys = allKeys(keyspace);
-      expect(await encodingsOf(again, keys)).toEqual(keys.map(({ encoding }) => encoding));
-      for (const one of oracles.splice(0)) await one.stop();
-    },
-  );
+    expect(await oracle.one('SAVE')).toBe('+OK\r\n');
+    const theirs = fs.readFileSync(path.join(dir, `theirs-${seed}.rdb`));
+    const { keyspace, report } = load(theirs, { settings: new ReplicatedSettings() }, 50_000, random);
+    expect(report.checked).toBe(true);
+    expect(report.aux.get('redis-ver')).toBe('7.0.15');
+    expect(keyspace.digest()).toEqual(keyspace.digestSlow());
+    const again = await start('--dbfilename', `theirs-${seed}.rdb`);
+    expect(`+${new DatasetDigest(keyspace).all()}\r\n`).toBe(digest);
+    const keys = allKeys(keyspace);
+    expect(await encodingsOf(again, keys)).toEqual(keys.map(({ encoding }) => encoding));
+    for (const one of oracles.splice(0)) await one.stop();
+  });
 
   test('digests of single values are those of Redis', async () => {
     const harness = new Harness();

@@ -6,11 +6,12 @@ import { LocalSums } from '../../src/snapshots/install/byte-sums.ts';
 import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
 import { RdbStrings } from '../../src/store/rdb/strings.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { contents, FileBuilder, load, newKeyspace, write } from './files.ts';
 import { LogModel, silentReport, table } from './log-model.ts';
 import { snapshotOf } from './twins.ts';
 
-const fresh = Math.floor(Math.random() * 2 ** 32);
+const fresh = freshSeed();
 const HUGE = [0x81, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff];
 const TWO_40 = [0x81, 0, 0, 1, 0, 0, 0, 0, 0];
 

@@ -5,6 +5,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
 import { RdbStrings } from '../../src/store/rdb/strings.ts';
 import { Harness } from '../commands/harness.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { RARE, WRITES } from './any-command.ts';
 import { newKeyspace, write } from './files.ts';
 import { fill } from './fill.ts';
@@ -33,7 +34,7 @@ function fileOf(random: Prng, longest: number): Uint8Array {
 
 describe('strings added up beside a load', () => {
   test('give the digest, in pieces of any length', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     const file = fileOf(random, 600_000);
     for (const pieceMax of [file.length, 100, 100_000]) {

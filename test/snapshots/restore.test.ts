@@ -4,7 +4,7 @@ import { OperationalError } from '../../src/base/errors.ts';
 import { deleteAll, readCatalog, type StoredSegment } from '../../src/snapshots/catalog.ts';
 import { decodeRestoreMeta, encodeRestoreMeta } from '../../src/snapshots/restore-files.ts';
 import { Restore, type Restored, type RestoreTarget } from '../../src/snapshots/restore.ts';
-import { freshSeed } from '../lib/temp-dir.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { archived, type Archived } from './archived.ts';
 import { silentLogger, table } from './log-model.ts';
 import { MemoryStore } from './memory-store.ts';

@@ -6,6 +6,7 @@ import { encodingName } from '../../src/store/keyspace/types.ts';
 import { CHUNK_BYTES } from '../../src/store/rdb/format.ts';
 import { RdbWriter } from '../../src/store/rdb/writer.ts';
 import { Harness } from '../commands/harness.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { contents, load, newKeyspace, write } from './files.ts';
 import { fill } from './fill.ts';
 
@@ -14,7 +15,7 @@ const SEEDS = 6;
 describe('what is written is loaded again', () => {
   test('keys, orders, elements, deadlines; whole and in pieces of any length', () => {
     for (let i = 0; i < SEEDS; i++) {
-      const seed = Math.floor(Math.random() * 2 ** 32);
+      const seed = freshSeed();
       const random = new Prng(seed);
       const harness = new Harness();
       fill(harness, random, random.pick([0, 1, 30, 200]));

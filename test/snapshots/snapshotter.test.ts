@@ -18,7 +18,7 @@ import { readSegment } from '../../src/snapshots/archive-segments.ts';
 import type { SnapshotterOptions, SnapshotterRules } from '../../src/snapshots/snapshotter-options.ts';
 import { Snapshotter } from '../../src/snapshots/snapshotter.ts';
 import { loadSnapshot, soundSnapshots } from '../../src/snapshots/stored-snapshot.ts';
-import { freshSeed } from '../lib/temp-dir.ts';
+import { freshSeed } from '../lib/seeds.ts';
 import { FastClock } from './fast-clock.ts';
 import { LogModel, silentLogger, silentReport, table } from './log-model.ts';
 import { Crash, FAULTS, type Fault, Faults, FaultyStore, MemoryStore } from './memory-store.ts';

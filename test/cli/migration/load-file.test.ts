@@ -10,6 +10,7 @@ import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
 import { leftOutText } from '../../../src/store/rdb/left-out.ts';
 import { Oracle, oracleMissing } from '../../commands/oracle.ts';
 import { settledWrites } from '../../e2e/lib/any-writes.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { contents, FileBuilder } from '../../snapshots/files.ts';
 
 const DATABASES = 16;
@@ -53,7 +54,7 @@ test.skipIf(oracleMissing !== undefined).each(['yes', 'no'])(
   'what a redis-server writes, with aof-use-rdb-preamble %s: its folder, its manifest, and the single file of older releases',
   async (preamble) => {
     const dir = folder();
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     const source = await Oracle.start(
       '--dir',

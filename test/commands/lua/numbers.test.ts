@@ -8,6 +8,7 @@ import {
   stringToInteger,
   stringToNumber,
 } from '../../../src/commands/lua/numbers.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { luaMissing, runLua } from './lua51.ts';
 
 const TIES = [
@@ -85,7 +86,7 @@ describe.skipIf(luaMissing !== undefined)(
   `numbers as lua5.1 writes and reads them${luaMissing === undefined ? '' : ` (skipped: ${luaMissing})`}`,
   () => {
     test('to text', () => {
-      const seed = Math.floor(Math.random() * 2 ** 32);
+      const seed = freshSeed();
       const numbers = [...TIES, ...TIES.map((x) => -x), ...someNumbers(new Prng(seed), 4000)];
       const ours = numbers.map((x) =>
         [

@@ -2,11 +2,12 @@
 // test/commands/lua/random-programs.test.ts
 import { describe, expect, test } from 'vitest';
 import { Budget } from '../../../src/commands/lua/budget.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { luaMissing, luaSkipped, outputOfOurs, outputsOfLua } from './lua51.ts';
 import { randomProgram } from './random-programs.ts';
 
 const COUNT = Number(process.env['LUA_PROGRAMS'] ?? 600);
-const SEED = Number(process.env['LUA_SEED'] ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = Number(process.env['LUA_SEED'] ?? freshSeed(2 ** 31));
 /** Those that once differed. */
 const REGRESSIONS: readonly number[] = [45, 379];
 const STEPS = 20_000_000;

@@ -8,6 +8,7 @@ import { MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
 import { RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { type Make, WRITES } from '../../snapshots/any-command.ts';
 import { anyScript } from '../../snapshots/any-script.ts';
 import { newMachine, put, restored, snapshotOf } from '../../snapshots/twins.ts';
@@ -15,7 +16,7 @@ import { type Applied, applyTo } from './applied.ts';
 import { OtherNode, otherMissing, otherVersion } from './other-node.ts';
 
 const COUNT = Number(process.env['SCRIPTS'] ?? 200);
-const SEED = Number(process.env['SCRIPTS_SEED'] ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = Number(process.env['SCRIPTS_SEED'] ?? freshSeed(2 ** 31));
 const HEADROOM = 40;
 const SCRIPTS_AN_ENTRY = 10;
 const BUDGET = [

@@ -1,4 +1,5 @@
 // A server process whose CPU time is measured around the commands sent to it.
+import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';
 import { encodeCommand } from './resp.ts';
@@ -104,7 +105,7 @@ class Answer {
   readonly #socket: net.Socket;
 
   constructor(port: number, call: Uint8Array) {
-    const marker = `marker${Math.random()}`;
+    const marker = `marker${randomUUID()}`;
     const socket = net.connect(port, '127.0.0.1');
     this.#socket = socket;
     let tail = '\r\n';

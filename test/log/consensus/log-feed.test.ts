@@ -13,6 +13,7 @@ import {
   LogFeedServer,
 } from '../../../src/log/consensus/log-feed.ts';
 import { StepClock } from '../../engine/step-clock.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { MemoryFeedLog } from './feed-log.ts';
 
 class Served implements ObserverTransport {
@@ -165,7 +166,7 @@ describe('the serving side of a log feed', () => {
   });
 
   test('many observers share what one may take of the thread, and none of them starves', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     const node = new Served();
     node.log.grow(4000, 1000);

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { DataFiles } from '../../../src/log/disk/data-files.ts';
-import { flipBit, freshSeed, tempDir } from '../../lib/temp-dir.ts';
+import { freshSeed } from '../../lib/seeds.ts';
+import { flipBit, tempDir } from '../../lib/temp-dir.ts';
 import { FORMS, logKeys } from './log-forms.ts';
 
 test.each(FORMS)('a file that is written with breaks, %s', async (form) => {

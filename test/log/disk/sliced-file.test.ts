@@ -5,7 +5,8 @@ import { describe, expect, test, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { SLICE_BYTES, SlicedFile } from '../../../src/platform/fsync.ts';
 import { openDirectoryStore } from '../../../src/snapshots/stores/directory-store.ts';
-import { freshSeed, tempDir } from '../../lib/temp-dir.ts';
+import { freshSeed } from '../../lib/seeds.ts';
+import { tempDir } from '../../lib/temp-dir.ts';
 
 describe('a file that is written in slices', () => {
   test('holds what was appended, and never more than a slice of it is not synced', async () => {

@@ -6,7 +6,8 @@ import { describe, expect, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { DIRECT_BLOCK_BYTES, DirectWriter, alignedFor, isRefusal } from '../../../src/log/disk/wal-direct.ts';
-import { freshSeed, tempDir } from '../../lib/temp-dir.ts';
+import { freshSeed } from '../../lib/seeds.ts';
+import { tempDir } from '../../lib/temp-dir.ts';
 
 const FILE_BYTES = 2 * MiB;
 

@@ -9,16 +9,8 @@ import type { HardState } from '../../../src/base/interfaces/log-store.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { createWalLog, openWalLog } from '../../../src/log/disk/wal-log.ts';
 import type { LogFailpoints, WalLog } from '../../../src/log/disk/wal-log.ts';
-import {
-  appended,
-  copyLog,
-  framesIn,
-  freshSeed,
-  onSmallDisk,
-  sealed,
-  segmentsOf,
-  tempDir,
-} from '../../lib/temp-dir.ts';
+import { freshSeed } from '../../lib/seeds.ts';
+import { appended, copyLog, framesIn, onSmallDisk, sealed, segmentsOf, tempDir } from '../../lib/temp-dir.ts';
 import { killOverAndOver } from './killed-log.ts';
 
 const identity = { clusterId: 'c1', incarnation: '0123456789abcdef0123456789abcdef' };

@@ -12,17 +12,8 @@ import { SurvivingLogFile } from '../../../src/log/disk/surviving-log.ts';
 import { FRAME_HEADER_BYTES } from '../../../src/log/disk/wal-frame.ts';
 import { createWalLog, openWalLog, type WalLog } from '../../../src/log/disk/wal-log.ts';
 import { EncryptionKeys } from '../../../src/platform/encryption-keys.ts';
-import {
-  allBytes,
-  appended,
-  copyLog,
-  framesIn,
-  freshSeed,
-  sealed,
-  segmentsOf,
-  tempDir,
-  wipe,
-} from '../../lib/temp-dir.ts';
+import { freshSeed } from '../../lib/seeds.ts';
+import { allBytes, appended, copyLog, framesIn, sealed, segmentsOf, tempDir, wipe } from '../../lib/temp-dir.ts';
 import { logKeys } from './log-forms.ts';
 
 const identity = { clusterId: 'c1', incarnation: '0123456789abcdef0123456789abcdef' };

@@ -14,13 +14,13 @@ import { createWalLog, failAfterSyncs, openWalLog } from '../../../src/log/disk/
 import type { LogFailpoints, WalLog } from '../../../src/log/disk/wal-log.ts';
 import { SEGMENT_HEADER_BYTES } from '../../../src/log/disk/wal-segment.ts';
 import { startScript } from '../../lib/child-script.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import {
   allBytes,
   appended,
   copyLog,
   flipBit,
   framesIn,
-  freshSeed,
   onSmallDisk,
   sealed,
   segmentsOf,

@@ -13,6 +13,7 @@ import {
   encodeMessage,
   peerMessageFault,
 } from '../../../src/log/peers/peer-frame.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
 type Item = 'ping' | 'pong' | { head: Uint8Array; body: readonly Uint8Array[] };
 
@@ -97,7 +98,7 @@ describe('frames', () => {
   });
 
   test('of any sizes survive any splitting', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     for (let round = 0; round < 40; round++) {
       const wanted: Item[] = [];
@@ -222,7 +223,7 @@ describe('bytes that break a rule', () => {
   });
 
   test('random bytes never deliver and never throw', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     for (let round = 0; round < 2000; round++) {
       expect(decode([randomBytes(prng, prng.below(200))]).items, `seed ${seed}`).toEqual([]);

@@ -7,6 +7,7 @@ import {
   type HandshakeOptions,
   type HandshakeOutcome,
 } from '../../../src/log/peers/peer-handshake.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
 const SECRET = 'a long enough secret of the cluster';
 
@@ -251,7 +252,7 @@ describe('a handshake', () => {
   });
 
   test('fails on random bytes, with little said in return', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     for (let round = 0; round < 500; round++) {
       const acceptor = new Side(2, 0);

@@ -17,6 +17,7 @@ import { PeerLogFeed, type PeerLogFeedOptions } from '../../../src/log/peers/pee
 import { TcpPeers, type TcpPeersOptions } from '../../../src/log/peers/tcp-peers.ts';
 import { NodeClock } from '../../../src/platform/node-clock.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { MemoryFeedLog } from '../consensus/feed-log.ts';
 import { until } from './peer-node.ts';
 
@@ -215,7 +216,7 @@ describe('a log feed over the peer port', () => {
   });
 
   test('goes on with another member when one goes, comes back, or is behind', async () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     const log = new MemoryFeedLog();
     const members = await Promise.all([1, 2, 3].map((id) => new Member(log, id).start()));

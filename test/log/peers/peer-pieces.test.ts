@@ -13,6 +13,7 @@ import { PeerPieces } from '../../../src/log/peers/peer-pieces.ts';
 import { decodePieceAnswer, encodePieceAnswer, encodePieceRequest } from '../../../src/log/peers/piece-messages.ts';
 import { TcpPeers } from '../../../src/log/peers/tcp-peers.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
 const SECRET = 'a long enough secret of the cluster';
 const packr = new Packr({ useRecords: false, int64AsType: 'number' });
@@ -210,7 +211,7 @@ describe('answers that are not believed', () => {
     for (const fields of [[9], [6, 1, 1, ''], [9, -1, 0, ''], [9, 1.5, 0, ''], [9, 3, 'x', ''], [9, 3, 0, 7], 'text']) {
       expect(typeof decodePieceAnswer(packr.pack(fields), body, request)).toBe('string');
     }
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     for (let i = 0; i < 500; i++) {
       const bytes = Uint8Array.from({ length: prng.below(30) }, () => prng.below(256));

@@ -6,6 +6,7 @@ import type { PeerAddress } from '../../../src/base/interfaces/transport.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { encodeMessage } from '../../../src/log/peers/peer-frame.ts';
 import { PENDING_MAX, clusterSecretWarning } from '../../../src/log/peers/tcp-peers.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import {
   addressBook,
   bothUp,
@@ -112,7 +113,7 @@ describe('two nodes', () => {
   });
 
   test('messages with bodies keep their order among themselves', async () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const [a, b] = await pair();
     await bothUp(a, b);
@@ -299,7 +300,7 @@ describe('who does not belong', () => {
 
 describe('the peer port', () => {
   test('outlives garbage of every sort, and good peers do not notice', async () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     const [a, b, book] = await pair();
     await bothUp(a, b);

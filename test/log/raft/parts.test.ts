@@ -13,6 +13,7 @@ import { RaftNode } from '../../../src/log/raft/raft.ts';
 import { ForwardedReads, LeaderReads } from '../../../src/log/raft/read-only.ts';
 import type { Entry, Ready } from '../../../src/log/raft/types.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { SimDisk, startOf, textEntry } from './sim-node.ts';
 
 function entry(index: number, term: number, text = '', timeMs = 0): Entry {
@@ -80,7 +81,7 @@ describe('quorum', () => {
   });
 
   test('the value is the largest that quorumHas agrees with', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const prng = new Prng(seed);
     for (let run = 0; run < 500; run++) {
       const values = Array.from({ length: 8 }, () => prng.below(6));

@@ -10,6 +10,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
 import type { Entry, Message, RaftConfig, Ready, SnapshotOffer } from '../../../src/log/raft/types.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { MEMBERSHIP_BUGS } from './membership-bugs.ts';
 import { addressOf, SimNode, startOf, textEntry } from './sim-node.ts';
 
@@ -485,7 +486,7 @@ describe('random groups', () => {
     let resets = 0;
     let changes = 0;
     while (runs < RUNS) {
-      const world = runSeed(Math.floor(Math.random() * 2 ** 32));
+      const world = runSeed(freshSeed());
       runs++;
       committed += world.committed.length;
       reads += world.readsServed;

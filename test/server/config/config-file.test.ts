@@ -10,6 +10,7 @@ import {
 } from '../../../src/server/config/config-file.ts';
 import { loadConfig } from '../../../src/server/config/load-config.ts';
 import { Config } from '../../../src/server/config/config.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { MemoryFiles } from '../memory-files.ts';
 
 function load(text: string, args: readonly string[] = [], more: Readonly<Record<string, string>> = {}): LoadedConfig {
@@ -49,7 +50,7 @@ describe('words of a line', () => {
   });
 
   test('a quoted word reads as itself, whatever is in it', () => {
-    const seed = Math.floor(Math.random() * 2 ** 31);
+    const seed = freshSeed(2 ** 31);
     const prng = new Prng(seed);
     for (let round = 0; round < 500; round++) {
       let word = '';

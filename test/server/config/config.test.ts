@@ -18,6 +18,7 @@ import {
 } from '../../../src/server/config/directives.ts';
 import { relationMistakes } from '../../../src/server/config/relations.ts';
 import { Oracle, oracleMissing } from '../../commands/oracle.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { MemoryFiles } from '../memory-files.ts';
 
 const PATH = '/etc/holdfast.conf';
@@ -309,7 +310,7 @@ describe('CONFIG REWRITE', () => {
   });
 
   test('any values, set in any order, are read back the same', () => {
-    const seed = Math.floor(Math.random() * 2 ** 31);
+    const seed = freshSeed(2 ** 31);
     const prng = new Prng(seed);
     const candidates: ReadonlyArray<readonly [string, readonly string[]]> = [
       ['maxmemory', ['0', '1gb', '12345', '100kb']],

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 import { Regions } from '../follow/regions.ts';
 import type { ManualNode, ManualSocket } from '../manual-node.ts';
@@ -140,7 +141,7 @@ test.each<[string, (seed: number) => Promise<void> | void]>([
 ])(
   '%s answers every read alike',
   async (name, run) => {
-    const first = Number(SEED ?? (SECONDS > 0 ? Math.floor(Math.random() * 2 ** 31) : 0));
+    const first = Number(SEED ?? (SECONDS > 0 ? freshSeed(2 ** 31) : 0));
     const untilMs = Date.now() + SECONDS * 500;
     let seed = first;
     do await run(seed++);

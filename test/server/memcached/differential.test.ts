@@ -8,12 +8,13 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { until } from '../../e2e/lib/until.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { anyRequest, KEYS } from './any-request.ts';
 import { CacheNode } from './cache-node.ts';
 import { packet, responses } from './packets.ts';
 
 const REQUESTS = Number(process.env['REQUESTS'] ?? 1500);
-const SEED = Number(process.env['SEED'] ?? (process.env['REQUESTS'] === undefined ? 1 : Date.now() % 1e9));
+const SEED = Number(process.env['SEED'] ?? (process.env['REQUESTS'] === undefined ? 1 : freshSeed(1e9)));
 /** Follows a text request, so that a block that is announced too long still ends. */
 const FILLER = 'mn\r\n'.repeat(3);
 

@@ -7,6 +7,7 @@ import { slotOfName } from '../../../src/commands/slots.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { WRITES } from '../../snapshots/any-command.ts';
 import { ManualShards, reloaded, replies } from './manual-shards.ts';
 
@@ -61,7 +62,7 @@ test('changes during the copy arrive, and the keys of a slot show on one shard a
 });
 
 test('the receiver ends with the data of the giver, whatever is written between the steps', () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   const random = new Prng(seed);
   const shards = new ManualShards({ from: '0-16383', to: '' });
   const { machine, server } = shards.node('from');

@@ -12,6 +12,7 @@ import { type Follower, ReplicaStream } from '../../../src/server/replicas/strea
 import { RdbReader } from '../../../src/store/rdb/reader.ts';
 import { Harness } from '../../commands/harness.ts';
 import { REDIS_STREAMS, STREAM_KEYS } from '../../commands/newer/stream-families.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { WRITES, type Make, type Situation } from '../../snapshots/any-command.ts';
 
 /** Seeds that failed once. */
@@ -101,7 +102,7 @@ class Replica extends Harness implements Follower {
   }
 }
 
-test.each([...REGRESSIONS, ...Array.from({ length: 4 }, () => Math.floor(Math.random() * 2 ** 32))])(
+test.each([...REGRESSIONS, ...Array.from({ length: 4 }, () => freshSeed())])(
   'replicas that begin while anything is written end with the same data: seed %i',
   (seed) => {
     const random = new Prng(seed);
@@ -177,7 +178,7 @@ test('replicas get no COPY of a Bloom filter, which Redis refuses, and no item t
   expect({ ...replica.keyspace.digest() }).toEqual({ ...source.keyspace.digest() });
 });
 
-test.each([Math.floor(Math.random() * 2 ** 32)])(
+test.each([freshSeed()])(
   'replicas that know only the streams of Redis 7.0 have the same entries pending: seed %i',
   (seed) => {
     const random = new Prng(seed);

@@ -9,8 +9,8 @@ import { Prng } from '../../../src/base/prng.ts';
 import { LocalSums } from '../../../src/snapshots/install/byte-sums.ts';
 import { type SumsThreadData, ThreadSums } from '../../../src/snapshots/install/sums-thread.ts';
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
-import { freshSeed } from '../../lib/temp-dir.ts';
 import { importInWorker } from '../../lib/native-sources.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
 const started: ThreadSums[] = [];
 afterEach(() => {

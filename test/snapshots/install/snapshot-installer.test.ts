@@ -27,7 +27,8 @@ import { encodeManifest } from '../../../src/snapshots/manifest.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../../src/snapshots/restore-files.ts';
 import { writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
-import { freshSeed, tempDir } from '../../lib/temp-dir.ts';
+import { freshSeed } from '../../lib/seeds.ts';
+import { tempDir } from '../../lib/temp-dir.ts';
 import { LogModel, silentReport, table } from '../log-model.ts';
 import { MemoryStore } from '../memory-store.ts';
 

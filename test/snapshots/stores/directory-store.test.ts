@@ -8,6 +8,7 @@ import { readObject } from '../../../src/base/interfaces/object-store.ts';
 import { openDirectoryStore } from '../../../src/snapshots/stores/directory-store.ts';
 import type { PutStep } from '../../../src/snapshots/stores/directory-store.ts';
 import { startScript } from '../../lib/child-script.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 import { content, keysOf, refusal } from './content.ts';
 
@@ -174,7 +175,7 @@ describe('the directory store', () => {
        }`,
       [dir],
     );
-    await script.lines(5 + Math.floor(Math.random() * 40));
+    await script.lines(5 + freshSeed(40));
     await script.kill('SIGKILL');
     const store = await openDirectoryStore(dir);
     expect(names(dir).filter((name) => name.includes('.put-'))).toEqual([]);

@@ -12,7 +12,8 @@ import {
   ENCRYPTED_HEADER_BYTES,
   EncryptedStore,
 } from '../../../src/snapshots/stores/encrypted-store.ts';
-import { flipBit, freshSeed, tempDir } from '../../lib/temp-dir.ts';
+import { freshSeed } from '../../lib/seeds.ts';
+import { flipBit, tempDir } from '../../lib/temp-dir.ts';
 import { content, refusal, sha256 } from './content.ts';
 
 const LINE_1 = `2026-01 ${'01'.repeat(32)}`;

@@ -3,8 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import type { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { Harness } from '../../commands/harness.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
-const seed = Math.floor(Math.random() * 2 ** 32);
+const seed = freshSeed();
 
 function fillZset(harness: Harness, key: string, members: number): void {
   for (let from = 0; from < members; from += 1000) {

@@ -8,6 +8,7 @@ import { INLINE_VALUE_BYTES_MAX } from '../../../src/store/keyspace/record.ts';
 import { encodingName } from '../../../src/store/keyspace/types.ts';
 import { BIG_BYTES } from '../../../src/store/memory/allocator.ts';
 import { Int64 } from '../../../src/store/memory/integer.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { canonicalInteger, HASH_KEY } from './model.ts';
 
 const MIB = 1024 * 1024;
@@ -358,7 +359,7 @@ describe('access clocks', () => {
 
 describe('SCAN order', () => {
   test('a walk down the positions meets every key that stays, whatever comes and goes', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const random = new Prng(seed);
     for (let round = 0; round < 30; round++) {
       const keyspace = make();

@@ -6,9 +6,10 @@ import { valueTypes } from '../../../src/commands/all.ts';
 import { ARRIVALS_MAX } from '../../../src/store/keyspace/keyspace-context.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { StringDigest } from '../../../src/store/keyspace/string-digest.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { contents } from '../../snapshots/files.ts';
 
-const fresh = Math.floor(Math.random() * 2 ** 32);
+const fresh = freshSeed();
 
 function newKeyspace(): Keyspace {
   const keyspace = new Keyspace({ databases: 2, types: valueTypes, hashKey: new Uint8Array(16).fill(3) });

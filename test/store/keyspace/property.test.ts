@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { valueTypes } from '../../../src/commands/all.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { DATABASES, Driver, HASH_KEY } from './model.ts';
 
-const fresh = Math.floor(Math.random() * 2 ** 32);
+const fresh = freshSeed();
 
 describe('keyspace against a model of maps', () => {
   test.each([

@@ -5,6 +5,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import { zsetType } from '../../../src/commands/zset/type.ts';
 import { zsetsOf } from '../../../src/commands/zset/values.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
 const KEY = Buffer.from('board');
 
@@ -25,7 +26,7 @@ const text = (bytes: Uint8Array, start: number, end: number): string =>
   Buffer.from(bytes.subarray(start, end)).toString('latin1');
 
 test('gathered or one by one, it is the same', () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = freshSeed();
   const random = new Prng(seed);
   const keyspace = new Keyspace({ databases: 1, types: [zsetType], hashKey: new Uint8Array(16) });
   const count = 1000;

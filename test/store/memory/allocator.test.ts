@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { BIG_BYTES, BLOCK_BYTES_MAX, Memory } from '../../../src/store/memory/allocator.ts';
 import { SEGMENT_BYTES, SEGMENT_SHIFT, UNIT_MASK } from '../../../src/store/memory/segments.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
 interface Block {
   handle: number;
@@ -43,7 +44,7 @@ function randomSize(random: Prng): number {
   return random.between(1, 3_000_000);
 }
 
-const seeds = [1, Math.floor(Math.random() * 2 ** 32)];
+const seeds = [1, freshSeed()];
 
 describe('allocator', () => {
   test.each(seeds)('blocks never overlap, accounting is exact, all comes back (seed %i)', (seed) => {

@@ -6,6 +6,7 @@ import { Memory } from '../../../src/store/memory/allocator.ts';
 import { BTreeCursor } from '../../../src/store/memory/btree-cursor.ts';
 import type { MemberOrder } from '../../../src/store/memory/btree-nodes.ts';
 import { BTree, TREE_WORDS } from '../../../src/store/memory/btree.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
 /** Seeds that failed once. */
 const REGRESSIONS: readonly number[] = [];
@@ -179,7 +180,7 @@ function run(seed: number, operations: number): void {
 }
 
 describe('BTree', () => {
-  const seeds = [...REGRESSIONS, ...Array.from({ length: 12 }, () => Math.floor(Math.random() * 2 ** 32))];
+  const seeds = [...REGRESSIONS, ...Array.from({ length: 12 }, () => freshSeed())];
   test.each(seeds)('against a sorted array, seed %i', (seed) => run(seed, 20_000));
 
   test('filled in order and emptied from an end, at every size around full nodes', () => {
@@ -219,7 +220,7 @@ describe('BTree', () => {
   });
 
   test('by member where all scores are the same', () => {
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = freshSeed();
     const model = new Model(seed, 1);
     const words = new Uint32Array(TREE_WORDS);
     for (let i = 0; i < 5000; i++) model.insert(5);

@@ -4,10 +4,11 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
 import { Dictionary, DICTIONARY_WORDS } from '../../../src/store/memory/dictionary.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 import { goodHash, type Hash, makeRecord, poorHash } from './member-records.ts';
 
 const AT = 1;
-const fresh = Math.floor(Math.random() * 2 ** 32);
+const fresh = freshSeed();
 
 class Table {
   readonly memory = new Memory();

@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
 import { CHUNK_PLACES, HANDLE_ARRAY_WORDS, HandleArray } from '../../../src/store/memory/handle-array.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
 const AT = 1;
-const fresh = Math.floor(Math.random() * 2 ** 32);
+const fresh = freshSeed();
 
 describe('array of handles', () => {
   test.each([1, 2, fresh])('agrees with an array (seed %i)', (seed) => {

@@ -4,8 +4,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { isListpack, Listpack, LISTPACK_EMPTY_BYTES, writeEmptyListpack } from '../../../src/store/memory/listpack.ts';
 import { Oracle, oracleMissing } from '../../commands/oracle.ts';
+import { freshSeed } from '../../lib/seeds.ts';
 
-const fresh = Math.floor(Math.random() * 2 ** 32);
+const fresh = freshSeed();
 /** So that offsets matter. */
 const AT = 13;
 
