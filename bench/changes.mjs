@@ -1,8 +1,11 @@
 // Measures what the hearers of effects add to the processor time of a write, on the node that serves them: the feed of
 // changes while another node has its consumer, the feed with a consumer here, and a standby.
+//
+// Two nodes get the same load at the same time, and one of them has the hearer. A busy neighbouring core makes every
+// instruction slower by up to a half, so a node that was measured alone would be no fair base.
 import { setTimeout as pause } from 'node:timers/promises';
 import { COMMON } from './cost.mjs';
-import { cpuSeconds, threadMs } from './lib/processes.mjs';
+import { cpuSeconds } from './lib/processes.mjs';
 import { redisBenchmark } from './lib/redis-benchmark.mjs';
 import { Connection, encode, parseReply } from './lib/resp.mjs';
 import { fixed, median, printTable, record } from './lib/results.mjs';
@@ -14,12 +17,12 @@ const hsetex = (fields) => [
   ...['HSETEX', 'sessions', 'EX', '3600', 'FIELDS', '1', 'f:__rand_int__', 'v'.repeat(64)],
 ];
 const loadsOf = (fields) => [
-  { name: 'SET P1', args: SET, pipeline: 1, requests: 100_000 },
-  { name: 'SET P16', args: SET, pipeline: 16, requests: 600_000 },
-  { name: 'HSETEX P1', args: hsetex(fields), pipeline: 1, requests: 100_000 },
-  { name: 'HSETEX P16', args: hsetex(fields), pipeline: 16, requests: 400_000 },
+  { name: 'SET P1', args: SET, pipeline: 1, requests: 50_000 },
+  { name: 'SET P16', args: SET, pipeline: 16, requests: 300_000 },
+  { name: 'HSETEX P1', args: hsetex(fields), pipeline: 1, requests: 50_000 },
+  { name: 'HSETEX P16', args: hsetex(fields), pipeline: 16, requests: 150_000 },
 ];
-const MODES = ['nobody', 'feed recorded', 'feed consumed', 'standby'];
+const MODES = ['feed recorded', 'feed consumed', 'standby'];
 /** Pause between two calls of a consumer that has caught up. */
 const POLL_MS = 10;
 
@@ -59,7 +62,6 @@ async function begin(mode, peer, standby) {
       await control.call('HOLDFAST', 'LINK', 'FORGET', cluster);
     };
   }
-  if (mode === 'nobody') return async () => undefined;
   await control.call('CONFIG', 'SET', 'changes-idle-seconds', '3600');
   await control.call('HOLDFAST', 'CHANGES', 'FROM', '$');
   const stop = mode === 'feed consumed' ? await consume(peer.port) : undefined;
@@ -70,17 +72,15 @@ async function begin(mode, peer, standby) {
   };
 }
 
-/** Returns µs of processor time a command, of the whole process and of its engine thread. */
-async function sample(peer, standby, mode, { args, pipeline, requests }, scale) {
+/** Loads the nodes together. Returns each one's µs of processor time a command. */
+async function sample(nodes, { args, pipeline, requests }, scale, settle) {
   const count = Math.max(1000, Math.round(requests * scale));
-  const times = () => [cpuSeconds(peer.pid) * 1000, threadMs(peer.pid, peer.pid)];
-  const before = times();
-  await redisBenchmark(peer.port, ['-P', String(pipeline), '-n', String(count), ...args]);
-  // What a standby fetches after the load counts too.
-  if (mode === 'standby')
-    await until(async () => (await standby.control.info('following')).get('follow_lag_entries') === '0');
-  const [us, engineUs] = times().map((ms, i) => ((ms - before[i]) * 1000) / count);
-  return { us, engineUs };
+  const before = nodes.map(({ pid }) => cpuSeconds(pid));
+  await Promise.all(
+    nodes.map(({ port }) => redisBenchmark(port, ['-P', String(pipeline), '-n', String(count), ...args])),
+  );
+  await settle();
+  return nodes.map(({ pid }, i) => ((cpuSeconds(pid) - before[i]) * 1e6) / count);
 }
 
 async function fillHash(control, fields) {
@@ -91,48 +91,55 @@ async function fillHash(control, fields) {
 }
 
 export async function benchChanges(options, peers) {
-  const peer = await peers.start('holdfast-1');
+  const nodes = [await peers.start('holdfast-1'), await peers.start('holdfast-1-twin')];
   const standby = await peers.start('holdfast-1-standby');
   try {
     const fields = Math.max(10_000, Math.round(FIELDS * options.scale));
-    const loads = loadsOf(fields);
-    await fillHash(peer.control, fields);
-    const samples = loads.map(() => MODES.map(() => []));
-    // Round -1 warms the code up.
-    for (let round = -1; round < options.rounds; round++) {
-      for (const [m, mode] of MODES.entries()) {
-        const end = await begin(mode, peer, standby);
-        for (const [l, load] of loads.entries()) {
-          const taken = await sample(peer, standby, mode, load, options.scale / (round < 0 ? 4 : 1));
-          if (round >= 0) samples[l][m].push(taken);
+    const loads = loadsOf(fields).filter(({ name }) => name.includes(options.case));
+    if (loads.some(({ args }) => args.includes('HSETEX')))
+      for (const { control } of nodes) await fillHash(control, fields);
+    // What a standby fetches after the load counts too.
+    const caughtUp = () =>
+      until(async () => (await standby.control.info('following')).get('follow_lag_entries') === '0');
+    const rows = [];
+    for (const mode of MODES) {
+      const samples = loads.map(() => []);
+      // The nodes take turns, so that a difference between them cancels out.
+      for (const [heard, plain] of [nodes, nodes.toReversed()]) {
+        const end = await begin(mode, heard, standby);
+        const settle = mode === 'standby' ? caughtUp : () => undefined;
+        // Round -1 warms the code up.
+        for (let round = -1; round < options.rounds; round++) {
+          for (const [l, load] of loads.entries()) {
+            const [us, plainUs] = await sample([heard, plain], load, options.scale, settle);
+            if (round >= 0) samples[l].push({ us, plainUs });
+          }
         }
         await end();
       }
+      rows.push(
+        ...loads.map(({ name }, l) => ({
+          load: name,
+          mode,
+          plainUs: median(samples[l].map(({ plainUs }) => plainUs)),
+          us: median(samples[l].map(({ us }) => us)),
+          addedPercent: median(samples[l].map(({ us, plainUs }) => 100 * (us / plainUs - 1))),
+        })),
+      );
     }
-    const rows = loads.flatMap(({ name }, l) =>
-      MODES.map((mode, m) => ({
-        load: name,
-        mode,
-        us: median(samples[l][m].map(({ us }) => us)),
-        engineUs: median(samples[l][m].map(({ engineUs }) => engineUs)),
-        // Compare samples of the same round, so that background load on the machine cancels out.
-        addedPercent: median(samples[l][m].map(({ us }, round) => 100 * (us / samples[l][0][round].us - 1))),
-      })),
-    );
-    console.log(`medians of ${options.rounds} alternating rounds; 50 clients; a hash of ${fields} fields\n`);
+    console.log(`medians of ${2 * options.rounds} pairs; 50 clients each; a hash of ${fields} fields\n`);
     printTable(
-      ['load', 'hearer', 'µs of the process', '% added', 'µs of the engine thread'],
-      rows.map(({ load, mode, us, addedPercent, engineUs }) => [
+      ['load', 'hearer', 'µs without it', 'µs with it', '% added'],
+      rows.map(({ load, mode, plainUs, us, addedPercent }) => [
         load,
         mode,
+        fixed(plainUs, 2),
         fixed(us, 2),
         fixed(addedPercent, 1),
-        fixed(engineUs, 2),
       ]),
     );
     record(options, 'changes', { rounds: options.rounds, fields, rows });
   } finally {
-    await peers.stop(standby);
-    await peers.stop(peer);
+    for (const peer of [standby, ...nodes]) await peers.stop(peer);
   }
 }

@@ -108,6 +108,7 @@ const KINDS = {
     command: (port, dir) => redis(port, dir, REPLICATED, REDIS_8.program),
   },
   'holdfast-1': { title: 'Holdfast, one node', offset: 10, nodes: 1, command: holdfast(1) },
+  'holdfast-1-twin': { title: 'Holdfast, one node, beside another', offset: 40, nodes: 1, command: holdfast(1) },
   'holdfast-1-standby': { title: 'Holdfast, one node, as a standby', offset: 39, nodes: 1, command: holdfast(1) },
   'holdfast-1-io-2': {
     title: 'Holdfast, one node, `io-threads 2`',

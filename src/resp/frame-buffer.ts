@@ -1,15 +1,18 @@
 // Buffer that commands are written into as RESP frames, one behind the other, without an allocation for each. Hot:
 // indexes typed arrays directly.
 import { arbitraryBytes } from '../base/bytes.ts';
+import { viewOf } from '../base/kept-view.ts';
 import { KiB, MiB } from '../base/limits.ts';
+import type { Args } from './args.ts';
 
 const LINE_END = 0x0a0d;
 const DIGIT_0 = 0x30;
 const ROOM_MIN = 4 * KiB;
 /** Largest room that `clear` keeps. */
 const ROOM_KEPT = MiB;
-/** Length up to which a loop copies faster than a call into the runtime. */
-const LOOP_BYTES_MAX = 48;
+/** Lengths up to which a loop over bytes, or over words, copies faster than a call into the runtime. */
+const LOOP_BYTES_MAX = 128;
+const LOOP_WORD_BYTES_MAX = 512;
 /** Most bytes of a word's head and line end. */
 const WORD_BYTES = 16;
 const BILLION = 1e9;
@@ -18,23 +21,6 @@ const BILLION = 1e9;
 export interface Viewed {
   readonly bytes: Uint8Array;
   readonly view: DataView;
-}
-
-/** Copies [start, end) of one buffer to `at` in another. */
-export function copyViewed(
-  from: Viewed,
-  start: number,
-  end: number,
-  bytes: Uint8Array,
-  view: DataView,
-  at: number,
-): void {
-  if (end - start > 8 * LOOP_BYTES_MAX) return bytes.set(from.bytes.subarray(start, end), at);
-  const source = from.view;
-  let i = start;
-  let to = at;
-  for (; i + 4 <= end; i += 4, to += 4) view.setInt32(to, source.getInt32(i, true), true);
-  for (; i < end; i++) bytes[to++] = source.getUint8(i);
 }
 
 const digitsOf = (value: number): number => {
@@ -108,19 +94,36 @@ export class FrameBuffer {
   }
 
   /** Does what `span` does, faster. */
-  viewedSpan(from: Viewed, start: number, end: number): void {
+  viewedSpan({ view }: Viewed, start: number, end: number): void {
     this.#reserve(end - start + WORD_BYTES);
     this.#head(0x24, end - start);
-    copyViewed(from, start, end, this.bytes, this.view, this.length);
-    this.length += end - start;
+    this.#copyWords(view, start, end);
+    this.#endLine();
+  }
+
+  /** Writes argument `i`. */
+  argument({ bytes, starts, ends }: Args, i: number): void {
+    const view = viewOf(bytes);
+    const start = starts[i]!;
+    const end = ends[i]!;
+    if (view === undefined) return this.span(bytes, start, end);
+    this.#reserve(end - start + WORD_BYTES);
+    this.#head(0x24, end - start);
+    this.#copyWords(view, start, end);
     this.#endLine();
   }
 
   /** Appends frames of another buffer. */
-  append(from: Viewed, start: number, end: number): void {
+  append({ view }: Viewed, start: number, end: number): void {
     this.#reserve(end - start);
-    copyViewed(from, start, end, this.bytes, this.view, this.length);
-    this.length += end - start;
+    this.#copyWords(view, start, end);
+  }
+
+  /** Leaves room for bytes that the caller writes itself, and returns its offset. */
+  skip(length: number): number {
+    this.#reserve(length);
+    this.length += length;
+    return this.length - length;
   }
 
   /** Appends text that is no word, in latin1. */
@@ -145,10 +148,36 @@ export class FrameBuffer {
     this.length += end - start;
   }
 
+  #copyWords(from: DataView, start: number, end: number): void {
+    const { view, length: at } = this;
+    const length = end - start;
+    this.length = at + length;
+    if (length > LOOP_WORD_BYTES_MAX) this.bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, length), at);
+    else if (length < 4) for (let i = 0; i < length; i++) view.setUint8(at + i, from.getUint8(start + i));
+    else {
+      // The last word overlaps the one before it.
+      const last = length - 4;
+      for (let i = 0; i < last; i += 4) view.setInt32(at + i, from.getInt32(start + i, true), true);
+      view.setInt32(at + last, from.getInt32(start + last, true), true);
+    }
+  }
+
   #head(sign: number, count: number): void {
+    const at = this.length;
+    if (count < 10) {
+      this.view.setInt32(at, sign | ((DIGIT_0 + count) << 8) | (LINE_END << 16), true);
+      this.length = at + 4;
+    } else if (count < 100) {
+      const tens = (count / 10) | 0;
+      this.view.setInt32(at, sign | ((DIGIT_0 + tens) << 8) | ((DIGIT_0 + count - 10 * tens) << 16), true);
+      this.length = at + 3;
+      this.#endLine();
+    } else this.#longHead(sign, count);
+  }
+
+  #longHead(sign: number, count: number): void {
     this.bytes[this.length++] = sign;
-    if (count < 10) this.bytes[this.length++] = DIGIT_0 + count;
-    else this.#digits(count, digitsOf(count));
+    this.#digits(count, digitsOf(count));
     this.#endLine();
   }
 
@@ -166,8 +195,11 @@ export class FrameBuffer {
   }
 
   #reserve(more: number): void {
+    if (this.length + more > this.bytes.length) this.#grow(more);
+  }
+
+  #grow(more: number): void {
     const { length } = this;
-    if (length + more <= this.bytes.length) return;
     const larger = arbitraryBytes(2 * length + more + ROOM_MIN);
     larger.set(this.bytes.subarray(0, length));
     this.#take(larger);

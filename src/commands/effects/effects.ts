@@ -195,8 +195,7 @@ export class Effects {
   /** Writes the command as it was sent. */
   writeArgs(key: ChangedKey | undefined, args: Args, audience: number = EVERYONE): void {
     if (!this.begin(key, args.count, audience)) return;
-    const { bytes, starts, ends, count } = args;
-    for (let i = 0; i < count; i++) this.frames.span(bytes, starts[i]!, ends[i]!);
+    for (let i = 0; i < args.count; i++) this.frames.argument(args, i);
     this.end();
   }
 

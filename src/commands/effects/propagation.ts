@@ -58,7 +58,7 @@ export const jointly =
 export function beginFor(effects: Effects, key: ChangedKey, name: string, words: number, audience: number): boolean {
   if (!effects.begin(key, words, audience)) return false;
   effects.frames.text(name);
-  effects.frames.span(key.names.bytes, key.start, key.end);
+  effects.frames.viewedSpan(key.names, key.start, key.end);
   return true;
 }
 

@@ -16,11 +16,17 @@ export interface PulledPage {
   readonly commands: Uint8Array;
 }
 
+/** Page as its sender has it. The commands are in pieces, which are valid until the next write. */
+export interface OfferedPage {
+  readonly head: PageHead;
+  readonly commands: readonly Uint8Array[];
+}
+
 export interface FollowApi {
   /** Checks that the primary can be followed, and has that logged. Calls back with an error text, if any. */
   begin(wish: FollowWish, done: (error: string | undefined) => void): void;
   /** `nowMs` is the time of the read. */
   report(session: number, nowMs: number): FollowReport;
   /** Returns one page or more, in order, or an error text. */
-  pull(session: number, request: PullRequest, nowMs: number): readonly PulledPage[] | string;
+  pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string;
 }

@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts';
 import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-settings.ts';
 import type { Args } from '../../resp/args.ts';
+import type { Reply } from '../../resp/reply.ts';
 import type { CommandContext } from '../context.ts';
 import { always } from '../declaration.ts';
 import { noEvents } from '../effects/events.ts';
@@ -83,8 +84,16 @@ function pull({ args, nowMs, reply, server, sessionId }: CommandContext): void {
   reply.array(2 * pages.length);
   for (const { head, commands } of pages) {
     reply.bulkText(JSON.stringify(head));
-    reply.bulk(commands, 0, commands.length);
+    replyJoined(reply, commands);
   }
+}
+
+/** Writes the pieces as one string. Joining them first would cost the primary two large allocations a page. */
+function replyJoined(reply: Reply, pieces: readonly Uint8Array[]): void {
+  const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
+  if (reply.raw === undefined) return reply.bulk(Buffer.concat(pieces), 0, length);
+  const [head, end] = [Buffer.from(`$${length}\r\n`), Buffer.from('\r\n')];
+  for (const bytes of [head, ...pieces, end]) reply.raw(bytes, 0, bytes.length);
 }
 
 /** Returns the words by which LINK names a cluster. */

@@ -1,6 +1,7 @@
 // Propagation of writes that set fields. It states the values and deadlines that the fields have now, and never a
 // condition: the receiver may still have a field that has expired here.
 import type { Args } from '../../resp/args.ts';
+import type { FrameBuffer } from '../../resp/frame-buffer.ts';
 import type { ChangedKey } from '../effects/changed-keys.ts';
 import { Audience, type Effects, EVERYONE, type Propagation, type Word } from '../effects/effects.ts';
 import { beginFor, outcome } from '../effects/propagation.ts';
@@ -14,68 +15,87 @@ export const fieldWords = (args: Args, places: readonly number[]): Word[] => [
   ...places.map((i) => args.view(i)),
 ];
 
-/** States the fields at these argument positions, which exist and have this deadline; 0: none. */
+/** Deadline that stands for a field which is gone. */
+const GONE = -1;
+
+/** Writes the value of the field at argument `i`. */
+type ValueWriter = (effects: Effects, key: ChangedKey, args: Args, i: number) => void;
+
+/** States every second argument in [from, to) as a field with this deadline; 0: none. */
 function stateFields(
   effects: Effects,
   key: ChangedKey,
   args: Args,
-  places: readonly number[],
+  from: number,
+  to: number,
   deadlineMs: number,
+  writeValue: ValueWriter,
 ): void {
   // A restored hash may have a later deadline than a command can set.
   if (deadlineMs > FIELD_DEADLINE_MS_MAX) return effects.writeWhole(key);
   const { frames } = effects;
+  const count = (to - from) / 2;
+  const endWithFields = (hasValues: boolean): void => {
+    for (let i = from; i < to; i += 2) {
+      frames.argument(args, i);
+      if (hasValues) writeValue(effects, key, args, i);
+    }
+    effects.end();
+  };
+  if (deadlineMs === GONE) {
+    if (beginFor(effects, key, 'HDEL', 2 + count, EVERYONE)) endWithFields(false);
+    return;
+  }
   // Redis 7.4 has deadlines of fields, but no HSETEX.
   const plain = deadlineMs === 0 ? EVERYONE : Audience.redis;
-  if (beginFor(effects, key, 'HSET', 2 + 2 * places.length, plain)) endWithPairs(effects, key, args, places);
+  if (beginFor(effects, key, 'HSET', 2 + 2 * count, plain)) endWithFields(true);
   if (deadlineMs === 0) return;
-  if ((effects.audience & plain) !== 0)
-    effects.write(key, ['HPEXPIREAT', args.view(1), deadlineMs, ...fieldWords(args, places)], plain);
-  if (!beginFor(effects, key, 'HSETEX', 6 + 2 * places.length, EVERYONE & ~plain)) return;
-  frames.text('PXAT');
+  if (beginFor(effects, key, 'HPEXPIREAT', 5 + count, plain)) {
+    writeDeadline(frames, deadlineMs, count);
+    endWithFields(false);
+  }
+  if (beginFor(effects, key, 'HSETEX', 6 + 2 * count, EVERYONE & ~plain)) {
+    frames.text('PXAT');
+    writeDeadline(frames, deadlineMs, count);
+    endWithFields(true);
+  }
+}
+
+function writeDeadline(frames: FrameBuffer, deadlineMs: number, fields: number): void {
   frames.number(deadlineMs);
   frames.text('FIELDS');
-  frames.number(places.length);
-  endWithPairs(effects, key, args, places);
+  frames.number(fields);
 }
 
-function endWithPairs(effects: Effects, key: ChangedKey, args: Args, places: readonly number[]): void {
-  const { frames } = effects;
-  const hashes = hashesOf(effects.keyspace);
-  for (const i of places) {
-    frames.span(args.bytes, args.start(i), args.end(i));
-    const { bytes, start, end } = hashes.find(key.handle, args.bytes, args.start(i), args.end(i))!;
-    frames.span(bytes, start, end);
-  }
-  effects.end();
+function deadlineOf({ keyspace }: Effects, key: ChangedKey, args: Args, i: number): number {
+  const hashes = hashesOf(keyspace);
+  return hashes.find(key.handle, args.bytes, args.start(i), args.end(i)) === undefined ? GONE : hashes.foundDeadline();
 }
 
-/** Deadline that stands for a field which is gone. */
-const GONE = -1;
+const nextArgument: ValueWriter = ({ frames }, _key, args, i) => frames.argument(args, i + 1);
 
-/** Propagates every second argument from `firstField` on as a field: its value and deadline, or its deletion. */
+const storedValue: ValueWriter = ({ frames, keyspace }, key, args, i) => {
+  const { bytes, start, end } = hashesOf(keyspace).find(key.handle, args.bytes, args.start(i), args.end(i))!;
+  frames.span(bytes, start, end);
+};
+
+/** Propagates a write that has set the pairs of field and value from `firstField` on. A field may be gone at once. */
 export const asFields = (firstField: (args: Args) => number): Propagation =>
   outcome((effects, key, { args }) => {
-    const hashes = hashesOf(effects.keyspace);
-    const state = (places: readonly number[], deadlineMs: number): void =>
-      deadlineMs === GONE
-        ? effects.write(key, ['HDEL', args.view(1), ...places.map((i) => args.view(i))])
-        : stateFields(effects, key, args, places, deadlineMs);
     // Neighbours with the same deadline share a command.
-    let run: number[] = [];
-    let runMs = 0;
-    for (let i = firstField(args); i < args.count; i += 2) {
-      const exists = hashes.find(key.handle, args.bytes, args.start(i), args.end(i)) !== undefined;
-      const deadlineMs = exists ? hashes.foundDeadline() : GONE;
-      if (deadlineMs !== runMs && run.length > 0) {
-        state(run, runMs);
-        run = [];
-      }
-      run.push(i);
+    let from = firstField(args);
+    let runMs = deadlineOf(effects, key, args, from);
+    for (let i = from + 2; i < args.count; i += 2) {
+      const deadlineMs = deadlineOf(effects, key, args, i);
+      if (deadlineMs === runMs) continue;
+      stateFields(effects, key, args, from, i, runMs, nextArgument);
+      from = i;
       runMs = deadlineMs;
     }
-    state(run, runMs);
+    stateFields(effects, key, args, from, args.count, runMs, nextArgument);
   });
 
 /** Propagates a write of the one field at argument 2. */
-export const asField: Propagation = asFields(() => 2);
+export const asField: Propagation = outcome((effects, key, { args }) =>
+  stateFields(effects, key, args, 2, 4, deadlineOf(effects, key, args, 2), storedValue),
+);

@@ -27,6 +27,10 @@ export const asStringKeepingDeadline: Propagation = outcome((effects, key) => st
 
 /** Propagates SET itself, which keeps the deadline with the option KEEPTTL. A receiver may lack a replaced key. */
 export const asSet: Propagation = outcome((effects, key, { args }) => {
-  const keepsDeadline = args.count > 3 && parseStringOptions(args, 3, 'set') && stringOptions.keepTtl;
-  stateString(effects, key, keepsDeadline && !key.isReplaced);
+  if (args.count > 3)
+    stateString(effects, key, parseStringOptions(args, 3, 'set') && stringOptions.keepTtl && !key.isReplaced);
+  else if (beginFor(effects, key, 'SET', 3, EVERYONE)) {
+    effects.frames.argument(args, 2);
+    effects.end();
+  }
 });

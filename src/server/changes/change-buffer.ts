@@ -8,8 +8,12 @@
 //   16  f64  log time
 //   24  f64  size of the key's value afterwards
 //   32  i32  database; -1: all
-//   36  words: user, event, key, type, value. Each is an i32 length and its bytes; ABSENT and AS_SET have none.
-//       Then the command in RESP up to the end, if there is one.
+//   36  u32  length of the key
+//   40  u32  offset of the command in the change
+//   44  u32  offset of the type's word in the change
+//   48  u32  bits of `Has`
+//   52  in RESP, as a consumer gets them: user, event, key, command, type, value. A null takes no bytes, since its form
+//       depends on the consumer's protocol.
 //
 // What must hold:
 // - Blocks cover one range of the log without a hole: each begins where the one before it ends.
@@ -17,17 +21,26 @@
 import { KiB } from '../../base/limits.ts';
 import { isBefore, type LogPlace } from '../../base/log-place.ts';
 import type { ChangesStart } from '../../commands/changes.ts';
-import { copyViewed, type FrameBuffer } from '../../resp/frame-buffer.ts';
+import { FrameBuffer } from '../../resp/frame-buffer.ts';
 
-export const At = { record: 4, index: 8, timeMs: 16, size: 24, db: 32, words: 36 } as const;
-/** Length of a word that is not there. */
-export const ABSENT = -1;
-/** Length of a value that is the third word of the command. */
-export const AS_SET = -2;
+export const At = {
+  record: 4,
+  index: 8,
+  timeMs: 16,
+  size: 24,
+  db: 32,
+  keyLength: 36,
+  commandAt: 40,
+  typeAt: 44,
+  has: 48,
+  words: 52,
+} as const;
+/** Words that a change has. `valueInSet`: its value is the third word of its command. */
+export const Has = { user: 1, key: 2, command: 4, value: 8, valueInSet: 16 } as const;
 
 const BLOCK_BYTES = 64 * KiB;
-/** Length up to which a loop copies faster than a call into the runtime. */
-const LOOP_BYTES_MAX = 32;
+/** Least room in which a block takes another record. */
+const SLACK_BYTES = KiB;
 
 /** All changes between two places of the log. */
 export interface Page {
@@ -40,14 +53,14 @@ interface Block {
   readonly from: LogPlace;
   /** Log time that no change before `from` exceeds. */
   readonly afterMs: number;
-  bytes: Uint8Array;
+  readonly frames: FrameBuffer;
   /** End of the last whole record. */
   end: number;
 }
 
 export const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
-export const behindWord = (view: DataView, at: number): number => at + 4 + Math.max(0, view.getInt32(at, true));
+export const commandAt = (view: DataView, at: number): number => at + view.getUint32(at + At.commandAt, true);
 
 export const placeAt = (view: DataView, at: number): LogPlace => ({
   index: view.getFloat64(at + At.index, true),
@@ -75,24 +88,21 @@ export class ChangeBuffer {
   readonly #blockBytes: number;
   readonly #blocks: Block[];
   #last: Block;
-  #view: DataView;
-  /** Write offset in the last block. The open record lies between the block's end and here. */
-  #at = 0;
+  /** Offset of the newest change in the last block. */
   #changeAt = 0;
-  /** Offset of the last whole change in the last block. */
-  #wholeAt = 0;
-  /** Memory of a dropped block, for the next one: the garbage collector would free it late. */
-  #spare: Uint8Array | undefined;
-  usedBytes: number;
+  /** Memory of the blocks before the last. */
+  #sealedBytes = 0;
 
   /** `afterMs`: log time at `from`. */
   constructor(from: LogPlace, afterMs: number, bytesMax: () => number, blockBytes = BLOCK_BYTES) {
     this.#bytesMax = bytesMax;
     this.#blockBytes = blockBytes;
-    this.#last = { from, afterMs, bytes: new Uint8Array(blockBytes), end: 0 };
+    this.#last = { from, afterMs, frames: new FrameBuffer(blockBytes), end: 0 };
     this.#blocks = [this.#last];
-    this.#view = viewOf(this.#last.bytes);
-    this.usedBytes = blockBytes;
+  }
+
+  get usedBytes(): number {
+    return this.#sealedBytes + this.#last.frames.bytes.length;
   }
 
   get from(): LogPlace {
@@ -101,7 +111,7 @@ export class ChangeBuffer {
 
   /** Size of the open record. */
   get openBytes(): number {
-    return this.#at - this.#last.end;
+    return this.#last.frames.length - this.#last.end;
   }
 
   has(start: ChangesStart): boolean {
@@ -125,108 +135,58 @@ export class ChangeBuffer {
       if (begins(blocks[middle]!, start)) low = middle;
       else high = middle - 1;
     }
-    const { from, bytes, end: length } = blocks[low]!;
-    return restOf({ from, to: blocks[low + 1]?.from ?? end, bytes: bytes.subarray(0, length) }, start);
+    const { from, frames, end: length } = blocks[low]!;
+    return restOf({ from, to: blocks[low + 1]?.from ?? end, bytes: frames.bytes.subarray(0, length) }, start);
   }
 
-  /** Begins a change. Its words must follow, in the order of the layout, and then `endChange`. */
-  beginChange(index: number, record: number, timeMs: number, db: number, size: number): void {
-    this.#changeAt = this.#at;
-    const at = this.#reserve(At.words);
-    const view = this.#view;
+  /** Begins a change. The caller writes its words to the returned buffer, and calls `endChange`. */
+  beginChange(index: number, record: number, timeMs: number, db: number, size: number): FrameBuffer {
+    const { frames } = this.#last;
+    const at = (this.#changeAt = frames.skip(At.words));
+    const { view } = frames;
     view.setUint32(at + At.record, record, true);
     view.setFloat64(at + At.index, index, true);
     view.setFloat64(at + At.timeMs, timeMs, true);
     view.setFloat64(at + At.size, size, true);
     view.setInt32(at + At.db, db, true);
+    return frames;
   }
 
-  /** Writes ABSENT or AS_SET. */
-  mark(length: number): void {
-    const at = this.#reserve(4);
-    this.#view.setInt32(at, length, true);
-  }
-
-  /** Writes latin1. */
-  text(text: string): void {
-    const { length } = text;
-    const at = this.#word(length);
-    const { bytes } = this.#last;
-    if (length > KiB) Buffer.from(bytes.buffer).write(text, at, 'latin1');
-    else for (let i = 0; i < length; i++) bytes[at + i] = text.charCodeAt(i);
-  }
-
-  span(from: Uint8Array, start: number, end: number): void {
-    let at = this.#word(end - start);
-    const { bytes } = this.#last;
-    if (end - start > LOOP_BYTES_MAX) bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, end - start), at);
-    else for (let i = start; i < end; i++) bytes[at++] = from[i]!;
-  }
-
-  /** Writes a command's name in lower case. */
-  lowerCase(from: Uint8Array, start: number, end: number): void {
-    let at = this.#word(end - start);
-    const { bytes } = this.#last;
-    for (let i = start; i < end; i++) bytes[at++] = from[i]! >= 0x41 && from[i]! <= 0x5a ? from[i]! | 0x20 : from[i]!;
-  }
-
-  /** Writes the command, behind the last word. */
-  command(frames: FrameBuffer, start: number, end: number): void {
-    const at = this.#reserve(end - start);
-    copyViewed(frames, start, end, this.#last.bytes, this.#view, at);
-  }
-
-  endChange(): void {
-    this.#view.setUint32(this.#changeAt, this.#at - this.#changeAt, true);
+  /** The offsets are those in the buffer that `beginChange` has returned. */
+  endChange(has: number, keyLength: number, commandStart: number, typeStart: number): void {
+    const { view, length } = this.#last.frames;
+    const at = this.#changeAt;
+    view.setUint32(at, length - at, true);
+    view.setUint32(at + At.keyLength, keyLength, true);
+    view.setUint32(at + At.commandAt, commandStart - at, true);
+    view.setUint32(at + At.typeAt, typeStart - at, true);
+    view.setUint32(at + At.has, has, true);
   }
 
   /** Makes the changes since the last call visible. */
   endRecord(): void {
-    if (this.#at === this.#last.end) return;
-    this.#last.end = this.#at;
-    this.#wholeAt = this.#changeAt;
+    const last = this.#last;
+    const { openBytes } = this;
+    if (openBytes === 0) return;
+    last.end += openBytes;
+    // A block doubles for a record that does not fit, and the next record is mostly as large as this one.
+    if (last.end + openBytes + SLACK_BYTES > this.#blockBytes) this.#beginBlock();
   }
 
-  #word(length: number): number {
-    const at = this.#reserve(4 + length);
-    this.#view.setInt32(at, length, true);
-    return at + 4;
-  }
-
-  #reserve(length: number): number {
-    if (this.#at + length > this.#last.bytes.length) this.#moveOn(length);
-    this.#at += length;
-    return this.#at - length;
-  }
-
-  /** Moves the open record into new memory with room for `more` bytes, and drops the oldest blocks. */
-  #moveOn(more: number): void {
-    const old = this.#last;
-    const needed = this.openBytes + more;
-    let bytes: Uint8Array;
-    if (needed > this.#blockBytes) bytes = new Uint8Array(needed + this.openBytes + KiB);
-    else {
-      bytes = this.#spare ?? new Uint8Array(this.#blockBytes);
-      this.#spare = undefined;
+  /** Drops the oldest blocks, and uses the memory of one again: the garbage collector would free it late. */
+  #beginBlock(): void {
+    const { bytes, view } = this.#last.frames;
+    let spare: FrameBuffer | undefined;
+    this.#sealedBytes += bytes.length;
+    while (this.#sealedBytes + this.#blockBytes > this.#bytesMax() && this.#blocks.length > 1) {
+      spare = this.#blocks.shift()!.frames;
+      this.#sealedBytes -= spare.bytes.length;
     }
-    bytes.set(old.bytes.subarray(old.end, this.#at));
-    this.#at -= old.end;
-    this.#changeAt -= old.end;
-    this.usedBytes += bytes.length;
-    if (old.end === 0) {
-      this.usedBytes -= old.bytes.length;
-      old.bytes = bytes;
-    } else {
-      const afterMs = this.#view.getFloat64(this.#wholeAt + At.timeMs, true);
-      this.#last = { from: placeAt(this.#view, this.#wholeAt), afterMs, bytes, end: 0 };
-      this.#blocks.push(this.#last);
-    }
-    this.#view = viewOf(bytes);
-    while (this.usedBytes > this.#bytesMax() && this.#blocks.length > 1) {
-      const dropped = this.#blocks.shift()!.bytes;
-      this.usedBytes -= dropped.length;
-      if (dropped.length === this.#blockBytes) this.#spare = dropped;
-    }
+    const frames = spare?.bytes.length === this.#blockBytes ? spare : new FrameBuffer(this.#blockBytes);
+    frames.length = 0;
+    const afterMs = view.getFloat64(this.#changeAt + At.timeMs, true);
+    this.#last = { from: placeAt(view, this.#changeAt), afterMs, frames, end: 0 };
+    this.#blocks.push(this.#last);
   }
 }
 

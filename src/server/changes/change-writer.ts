@@ -6,10 +6,11 @@ import { Args } from '../../resp/args.ts';
 import { FrameBuffer, type Viewed } from '../../resp/frame-buffer.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { ABSENT, AS_SET, At, behindWord } from './change-buffer.ts';
+import { At, commandAt, Has } from './change-buffer.ts';
 
 const PIECE_BYTES = 12 * KiB;
 const DIGIT_0 = 0x30;
+const LF = 0x0a;
 
 export class ChangeWriter {
   readonly #reply: Reply;
@@ -55,19 +56,31 @@ export class ChangeWriter {
   #writeChange(page: Viewed, at: number): void {
     const { view } = page;
     const out = this.#out;
-    const end = at + view.getUint32(at, true);
+    const has = view.getUint32(at + At.has, true);
+    const typeAt = at + view.getUint32(at + At.typeAt, true);
+    let from = at + At.words;
     this.#writeHead(view, at);
-    let typeAt = at + At.words;
-    for (let i = 0; i < 3; i++) typeAt = this.#writeWord(page, typeAt);
-    const valueAt = behindWord(view, typeAt);
-    const commandAt = behindWord(view, valueAt);
-    if (commandAt === end) out.rawText(this.#null);
-    else out.append(page, commandAt, end);
-    if (!this.#hasValues) return;
-    this.#writeWord(page, typeAt);
+    if ((has & Has.user) === 0) out.rawText(this.#null);
+    if ((has & Has.key) === 0) {
+      out.append(page, from, commandAt(view, at));
+      out.rawText(this.#null);
+      from = commandAt(view, at);
+    }
+    out.append(page, from, typeAt);
+    if ((has & Has.command) === 0) out.rawText(this.#null);
+    if (this.#hasValues) this.#writeValue(page, at, typeAt, has);
+  }
+
+  /** Writes type, size and value. */
+  #writeValue(page: Viewed, at: number, typeAt: number, has: number): void {
+    const { bytes, view } = page;
+    const out = this.#out;
+    const valueAt = bytes.indexOf(LF, bytes.indexOf(LF, typeAt) + 1) + 1;
+    out.append(page, typeAt, valueAt);
     out.rawText(`:${view.getFloat64(at + At.size, true)}\r\n`);
-    if (view.getInt32(valueAt, true) !== AS_SET) return void this.#writeWord(page, valueAt);
-    parseMultibulk(this.#command, page.bytes, commandAt, end, Infinity, Infinity);
+    if ((has & Has.value) !== 0) return out.append(page, valueAt, at + view.getUint32(at, true));
+    if ((has & Has.valueInSet) === 0) return out.rawText(this.#null);
+    parseMultibulk(this.#command, bytes, commandAt(view, at), typeAt, Infinity, Infinity);
     out.viewedSpan(page, this.#command.start(2), this.#command.end(2));
   }
 
@@ -92,13 +105,5 @@ export class ChangeWriter {
     let digitAt = out.length + this.#digitsEnd;
     out.append(head, 0, head.length);
     for (let rest = record; rest > 0; rest = (rest / 10) >>> 0) out.bytes[--digitAt] = DIGIT_0 + (rest % 10);
-  }
-
-  /** Returns the offset behind the word. */
-  #writeWord(page: Viewed, at: number): number {
-    const end = behindWord(page.view, at);
-    if (page.view.getInt32(at, true) === ABSENT) this.#out.rawText(this.#null);
-    else this.#out.viewedSpan(page, at + 4, end);
-    return end;
   }
 }

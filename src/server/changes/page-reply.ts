@@ -5,7 +5,7 @@ import type { Selector } from '../../commands/acl/selector.ts';
 import type { ChangesQuery } from '../../commands/changes.ts';
 import { globMatch, isMatchAll } from '../../commands/glob.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { ABSENT, At, behindWord, type Page, placeAt, viewOf } from './change-buffer.ts';
+import { At, commandAt, Has, type Page, placeAt, viewOf } from './change-buffer.ts';
 import { ChangeWriter } from './change-writer.ts';
 
 /** Bytes of changes after which a reply ends with the record, whether they were picked or not. */
@@ -71,9 +71,10 @@ export class PickedChanges {
     if (db === -1) return true;
     if (wantedDb !== undefined && db !== wantedDb) return false;
     if (pattern === undefined && this.#sights === undefined) return true;
-    const keyAt = behindWord(view, behindWord(view, at + At.words));
-    const isKeyless = view.getInt32(keyAt, true) === ABSENT;
-    const fits = (glob: Uint8Array): boolean => matches(glob, bytes, keyAt + 4, behindWord(view, keyAt));
+    const isKeyless = (view.getUint32(at + At.has, true) & Has.key) === 0;
+    const keyEnd = commandAt(view, at) - '\r\n'.length;
+    const keyAt = keyEnd - view.getUint32(at + At.keyLength, true);
+    const fits = (glob: Uint8Array): boolean => matches(glob, bytes, keyAt, keyEnd);
     if (pattern !== undefined && !isKeyless && !fits(pattern)) return false;
     return (
       this.#sights?.some(

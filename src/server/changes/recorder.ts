@@ -19,7 +19,7 @@ import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import type { EffectHearer } from '../effects/effect-stream.ts';
 import { plainKey } from '../replicas/plain-keys.ts';
-import { ABSENT, AS_SET, type ChangeBuffer } from './change-buffer.ts';
+import { type ChangeBuffer, Has } from './change-buffer.ts';
 
 export const COMMANDS_BYTES_MAX = 8 * MiB;
 export const RECORD_BYTES_MAX = 16 * MiB;
@@ -34,6 +34,14 @@ const SET_AT = 6;
 const [SET_LOW, SET_HIGH] = [0x4553_0a0d, 0x240a_0d54];
 const isSet = ({ view }: FrameBuffer, start: number): boolean =>
   view.getInt32(start + SET_AT, true) === SET_LOW && view.getInt32(start + SET_AT + 4, true) === SET_HIGH;
+
+/** Writes the name of a command in lower case. */
+function writeName(out: FrameBuffer, args: Args): void {
+  out.argument(args, 0);
+  const { bytes } = out;
+  const end = out.length - '\r\n'.length;
+  for (let i = end - args.length(0); i < end; i++) if (bytes[i]! >= 0x41 && bytes[i]! <= 0x5a) bytes[i]! |= 0x20;
+}
 
 /** Returns commands that give the key its present state; none if it is too large. */
 function wholeKey(keyspace: Keyspace, key: ChangedKey): ReadonlyArray<readonly Word[]> {
@@ -127,26 +135,30 @@ export class ChangeRecorder implements EffectHearer {
     const value = h !== 0 && keyspace.type(h) === ValueType.string ? stringsOf(keyspace).span(h) : undefined;
     const size = value ? value.end - value.start : h === 0 ? 0 : keyspace.values(keyspace.type(h)).count(h);
     const hasMoved = ownership.isSharded && ownership.isForeign(key.name);
-    this.#begin(hasMoved ? (h === 0 ? 'departed' : 'arrived') : event, key.db, size);
-    buffer.span(key.names.bytes, key.start, key.end);
-    buffer.text(h === 0 ? 'none' : keyspace.typeName(h));
-    if (value !== undefined && fits && isSet(frames, start)) buffer.mark(AS_SET);
-    else if (value !== undefined && size <= VALUE_BYTES_MAX) buffer.span(value.bytes, value.start, value.end);
-    else buffer.mark(ABSENT);
-    if (fits) buffer.command(frames, start, end);
-    buffer.endChange();
+    const out = this.#begin(hasMoved ? (h === 0 ? 'departed' : 'arrived') : event, key.db, size);
+    out.viewedSpan(key.names, key.start, key.end);
+    const commandAt = out.length;
+    if (fits) out.append(frames, start, end);
+    const typeAt = out.length;
+    out.text(h === 0 ? 'none' : keyspace.typeName(h));
+    let has = Has.key | (fits ? Has.command : 0);
+    if (value !== undefined && fits && isSet(frames, start)) has |= Has.valueInSet;
+    else if (value !== undefined && size <= VALUE_BYTES_MAX) {
+      out.span(value.bytes, value.start, value.end);
+      has |= Has.value;
+    }
+    this.#end(has, key.end - key.start, commandAt, typeAt);
   }
 
   #writeKeyless(event: 'overflow' | undefined, db: number, effects?: Effects): void {
-    const { buffer } = this;
     if (event !== 'overflow' && !this.#fits(0)) return;
-    this.#begin(event, db, 0);
-    buffer.mark(ABSENT);
-    buffer.text('none');
-    buffer.mark(ABSENT);
+    const out = this.#begin(event, db, 0);
+    const commandAt = out.length;
     const joint = effects?.jointFor(Audience.feed);
-    if (joint !== undefined) buffer.command(effects!.frames, joint.start, joint.end);
-    buffer.endChange();
+    if (joint !== undefined) out.append(effects!.frames, joint.start, joint.end);
+    const typeAt = out.length;
+    out.text('none');
+    this.#end(joint === undefined ? 0 : Has.command, 0, commandAt, typeAt);
   }
 
   /** Returns whether the record has room for another change. The first that has none becomes the overflow. */
@@ -159,14 +171,16 @@ export class ChangeRecorder implements EffectHearer {
   }
 
   /** Without an event, the change is named after its write. */
-  #begin(event: string | undefined, db: number, size: number): void {
-    const { buffer } = this;
+  #begin(event: string | undefined, db: number, size: number): FrameBuffer {
     const machine = this.#machine;
-    buffer.beginChange(machine.appliedIndex + 1, machine.recordsBegun, machine.timeMs, db, size);
-    if (this.#user === undefined) buffer.mark(ABSENT);
-    else buffer.text(this.#user);
-    const args = this.#args!;
-    if (event === undefined) buffer.lowerCase(args.bytes, args.start(0), args.end(0));
-    else buffer.text(event);
+    const out = this.buffer.beginChange(machine.appliedIndex + 1, machine.recordsBegun, machine.timeMs, db, size);
+    if (this.#user !== undefined) out.text(this.#user);
+    if (event !== undefined) out.text(event);
+    else writeName(out, this.#args!);
+    return out;
+  }
+
+  #end(has: number, keyLength: number, commandAt: number, typeAt: number): void {
+    this.buffer.endChange(this.#user === undefined ? has : has | Has.user, keyLength, commandAt, typeAt);
   }
 }

@@ -33,7 +33,8 @@ export interface BacklogPage {
   readonly parts: readonly Uint8Array[];
   /** Log time up to which a standby has all changes while it gets the parts. */
   readonly partsTimeMs: number;
-  readonly commands: Uint8Array;
+  /** Pieces that are valid until the next write. */
+  readonly commands: readonly Uint8Array[];
 }
 
 /** Whole records that follow one another. */
@@ -238,7 +239,7 @@ export class Backlog implements EffectHearer, EffectSink {
     const commands: Uint8Array[] = [];
     let parts: readonly Uint8Array[] = [];
     let [timeMs, partsTimeMs, size, workMs] = [0, 0, 0, 0];
-    const upTo = (to: LogPlace): BacklogPage => ({ to, timeMs, parts, partsTimeMs, commands: Buffer.concat(commands) });
+    const upTo = (to: LogPlace): BacklogPage => ({ to, timeMs, parts, partsTimeMs, commands });
     for (let b = first; b < blocks.length; b++) {
       const block = blocks[b]!;
       const { marks } = block;

@@ -4,7 +4,7 @@
 // What must hold: after its start, a node of a primary takes no write until it has asked the followers whether one of
 // them has taken over, or has tried for ASK_MS_MAX.
 import { OperationalError } from '../../base/errors.ts';
-import type { FollowApi, FollowWish, PulledPage, PullRequest } from '../../commands/following/api.ts';
+import type { FollowApi, FollowWish, OfferedPage, PullRequest } from '../../commands/following/api.ts';
 import { clusterWords } from '../../commands/following/commands.ts';
 import { problemText } from '../../commands/following/following.ts';
 import {
@@ -166,7 +166,7 @@ export class Follow implements FollowApi {
     };
   }
 
-  pull(session: number, request: PullRequest, nowMs: number): readonly PulledPage[] | string {
+  pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string {
     const { engine, sessions } = this.#server;
     const asker = sessions.get(session);
     const checked = asker && this.#checkedVersions.get(asker);

@@ -32,6 +32,8 @@ type Host = JobHost & Pick<ServerHost, 'group'>;
 
 /** Pause after a page without changes. */
 const IDLE_MS = 20;
+/** Least time between two requests of a standby that has caught up. Each costs the primary as much as 100 writes. */
+const PACE_MS = 10;
 /** Longest time without a step, since all nodes tell the lag from the last one. */
 const HEARTBEAT_MS = 500;
 /** Interval at which the primary is told of this follower, and asked for its members. */
@@ -196,9 +198,14 @@ class Visit implements CopyLink {
         yield* this.apply(pages);
         yield* this.#askToYield();
         next = pullFrom(position);
-      } else if (hasChanges || this.#server.monotonicMs() - this.#steppedMs >= HEARTBEAT_MS) {
+      } else if (behindEntries > 0) {
         next = pullFrom(position);
         yield* this.apply(pages);
+      } else if (hasChanges || this.#server.monotonicMs() - this.#steppedMs >= HEARTBEAT_MS) {
+        const dueMs = this.#server.monotonicMs() + PACE_MS;
+        yield* this.apply(pages);
+        yield* sleep(this.#server, Math.max(0, dueMs - this.#server.monotonicMs()));
+        next = pullFrom(position);
       } else {
         yield* sleep(this.#server, IDLE_MS);
         next = pullFrom(position);

@@ -11,7 +11,7 @@ import { isBefore, isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import { settingNamesAt } from '../../base/replicated-settings.ts';
 import { DEFAULT_USER } from '../../commands/acl/user.ts';
 import type { CommandContext } from '../../commands/context.ts';
-import type { PulledPage, PullRequest } from '../../commands/following/api.ts';
+import type { OfferedPage, PullRequest } from '../../commands/following/api.ts';
 import { ALONE, type FollowState, nameOf, type PageHead } from '../../commands/following/state.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
@@ -37,7 +37,6 @@ const REPLY_BYTES = 4 * MiB;
 /** Most pages in a reply. Pages of slow writes have few bytes, and the follower asks again only behind the last. */
 const REPLY_PAGES = 128;
 const GONE = 'GONE this node does not have the changes after that place';
-const NO_COMMANDS = new Uint8Array(0);
 
 function settingsFrame({ settings, version }: Machine): Uint8Array {
   return commandFrame([
@@ -147,7 +146,7 @@ export class FollowSource {
     else if (nowMs - this.#primaryMs > ENDED_BACKLOG_MS) this.#dropBacklog();
   }
 
-  pull(session: number, request: PullRequest, nowMs: number): readonly PulledPage[] | string {
+  pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string {
     const { engine, keyspace, options, replicas } = this.#server;
     const { role, handover } = engine.machine.following.state;
     replicas.watch(keyspace);
@@ -177,27 +176,27 @@ export class FollowSource {
     return { position, epoch, asOfMs, behindEntries: Math.max(1, end.index - to.index) };
   }
 
-  #changesFrom(from: LogPlace, nowMs: number): PulledPage[] | string {
+  #changesFrom(from: LogPlace, nowMs: number): OfferedPage[] | string {
     const end = this.#end;
     const ids = idsHead(this.#server.engine.machine);
-    if (isSamePlace(from, end)) return [{ head: { ...this.#headAt(end, nowMs), ids }, commands: NO_COMMANDS }];
-    const pages: PulledPage[] = [];
+    if (isSamePlace(from, end)) return [{ head: { ...this.#headAt(end, nowMs), ids }, commands: [] }];
+    const pages: OfferedPage[] = [];
     for (let at = from, bytes = 0; isBefore(at, end) && bytes < REPLY_BYTES && pages.length < REPLY_PAGES;) {
       const page = this.#backlog?.page(at, end);
       if (page === undefined) break;
-      for (const commands of page.parts) {
-        pages.push({ head: { ...this.#headAt(at, page.partsTimeMs), ids }, commands });
-        bytes += commands.length;
+      for (const part of page.parts) {
+        pages.push({ head: { ...this.#headAt(at, page.partsTimeMs), ids }, commands: [part] });
+        bytes += part.length;
       }
       at = page.to;
-      bytes += page.commands.length;
+      for (const piece of page.commands) bytes += piece.length;
       const head = { ...this.#headAt(at, isSamePlace(at, end) ? nowMs : page.timeMs), ids };
       pages.push({ head, commands: page.commands });
     }
     return pages.length === 0 ? GONE : pages;
   }
 
-  #beginCopy(session: number): PulledPage {
+  #beginCopy(session: number): OfferedPage {
     const { machine } = this.#server.engine;
     this.#endCopy(session);
     this.#copies.set(session, {
@@ -205,27 +204,27 @@ export class FollowSource {
       ids: new IdCopy(machine),
       askedMs: this.#server.monotonicMs(),
     });
-    const commands = Buffer.concat([
+    const commands = [
       commandFrame(['FLUSHALL', 'ASYNC']),
       commandFrame(['FUNCTION', 'FLUSH']),
       settingsFrame(machine),
       ...machine.scripting.libraries.records.map(({ source }) => commandFrame(['FUNCTION', 'LOAD', source])),
-    ]);
+    ];
     return { head: { ...this.#headAt(undefined, 0), dataBytes: machine.keyspace.usedBytes }, commands };
   }
 
-  #moreOfCopy(session: number, nowMs: number): PulledPage | string {
+  #moreOfCopy(session: number, nowMs: number): OfferedPage | string {
     const under = this.#copies.get(session);
     if (under === undefined || under.copy.isLost) {
       this.#endCopy(session);
       return 'ERR the copy has ended: its changes came faster than they were fetched, or this node has loaded a snapshot';
     }
     under.askedMs = this.#server.monotonicMs();
-    const page = Buffer.concat([under.copy.take(), ...under.ids.take()]);
+    const page = [under.copy.take(), ...under.ids.take()];
     if (!under.copy.isWhole || !under.ids.isWhole) return { head: this.#headAt(undefined, 0), commands: page };
     this.#endCopy(session);
     const { machine } = this.#server.engine;
-    const commands = Buffer.concat([page, settingsFrame(machine), usersFrame(machine), ...under.ids.end()]);
+    const commands = [...page, settingsFrame(machine), usersFrame(machine), ...under.ids.end()];
     return { head: this.#headAt(this.#end, nowMs), commands };
   }
 

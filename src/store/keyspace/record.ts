@@ -19,10 +19,11 @@
 // except words 0, 1 and 8, which follow from replicated data, and `external`, which depends on history.
 // Hot: indexes typed arrays directly.
 import { assert } from '../../base/assert.ts';
+import { viewOf } from '../../base/kept-view.ts';
 import { MiB } from '../../base/limits.ts';
 import type { Memory } from '../memory/allocator.ts';
 import { BIG_BYTES, BLOCK_BYTES_MAX } from '../memory/allocator.ts';
-import { copyIn, copyWords, viewOf } from '../memory/bytes.ts';
+import { copyIn, copyWords } from '../memory/bytes.ts';
 import { Int64 } from '../memory/integer.ts';
 import { KEY_LENGTH_LONG, KEY_LENGTH_SHIFT, KEY_WORD_MASK } from '../memory/linear-hash-table.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';

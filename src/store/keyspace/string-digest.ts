@@ -1,6 +1,6 @@
 // Digest of strings, computed from the bytes of keys and values alone, for readers of files that have no records. Must
 // equal the result of record-digest.ts, so that each checks the other.
-import { viewOf } from '../memory/bytes.ts';
+import { viewOf } from '../../base/kept-view.ts';
 import { Int64 } from '../memory/integer.ts';
 import { DIGEST_CHUNK_BYTES, digestHead, Lanes, seedForChunk, seedForKey } from './digest.ts';
 import { stringEncoding } from './string-encoding.ts';

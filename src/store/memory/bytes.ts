@@ -2,29 +2,12 @@
 // cost more than they save. Hot: indexes typed arrays directly. Blocks are read both as words and as bytes, so the host
 // must be little-endian; this is asserted here.
 import { assert } from '../../base/assert.ts';
+import { viewOf } from '../../base/kept-view.ts';
 
 assert(new Uint8Array(new Uint32Array([1]).buffer)[0] === 1, 'Holdfast runs on little-endian hosts only');
 
 const LOOP_BYTES_MAX = 256;
 const LOOP_WORDS_MAX = 128;
-
-/** Largest source whose view is kept. A kept view holds its source in memory until another source is copied. */
-const VIEWED_BYTES_MAX = 2 ** 20;
-
-let viewed: Uint8Array = new Uint8Array(0);
-let view: DataView = new DataView(viewed.buffer);
-
-/**
- * Returns a view that reads a word at any offset in one instruction, or undefined for a source too large to keep.
- * Making a view costs more than a short copy, and most copies have the same source as the last one.
- */
-export function viewOf(source: Uint8Array): DataView | undefined {
-  if (source === viewed) return view;
-  if (source.length > VIEWED_BYTES_MAX) return undefined;
-  viewed = source;
-  view = new DataView(source.buffer, source.byteOffset, source.length);
-  return view;
-}
 
 /**
  * Copies source[start, end) to byte offset `at` of a block. `at` is a multiple of 4; `words` and `bytes` view the same

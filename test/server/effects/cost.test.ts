@@ -79,7 +79,7 @@ class Sized {
     const replyBytes = this.#run(words, client).length;
     backlog.seal();
     const { commands, parts } = backlog.page(from, machine.place)!;
-    const holdfast = parts.reduce((sum, { length }) => sum + length, commands.length);
+    const holdfast = parts.reduce((sum, { length }) => sum + length, Buffer.concat(commands).length);
     const feed = recorder.buffer.page(from, machine.place).bytes.length;
     const changes = machine.dirty - dirty;
     expect(effects.effects!.unstated, words.join(' ')).toBe(0);
