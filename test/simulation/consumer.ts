@@ -12,6 +12,7 @@ import { commandFrame } from '../../src/resp/frame.ts';
 import { parseReplies, plain, ReplyParser } from '../../src/resp/reply-parser.ts';
 import { ReplyWriter } from '../../src/resp/reply-writer.ts';
 import type { Page } from '../../src/server/changes/change-buffer.ts';
+import { ChangeWriter } from '../../src/server/changes/change-writer.ts';
 import type { OlderSource } from '../../src/server/changes/older-changes.ts';
 import { PickedChanges } from '../../src/server/changes/page-reply.ts';
 import { ChangeReplay } from '../../src/server/changes/replay.ts';
@@ -94,7 +95,7 @@ export class Consumer {
       const picked = new PickedChanges(EVERYTHING, undefined);
       place = picked.take(this.#page(place, this.#entries.length)!);
       const writer = new ReplyWriter();
-      picked.write(writer, '', false, cluster);
+      picked.write(writer, '', false, new ChangeWriter(cluster));
       for (const change of (plain(parseReplies(Buffer.concat(writer.take()))[0]!) as Answer)[1]) {
         const [index = 0, record = 0] = (change as [string])[0].split(/[-@]/).map(Number);
         if (!isBefore(this.#place, { index, record })) expected.push(JSON.stringify(change));

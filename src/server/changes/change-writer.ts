@@ -12,11 +12,11 @@ const PIECE_BYTES = 12 * KiB;
 const DIGIT_0 = 0x30;
 const LF = 0x0a;
 
+/** Serves all replies of a node: making its buffers costs as much as writing a hundred changes. */
 export class ChangeWriter {
-  readonly #reply: Reply;
   readonly #cluster: string;
-  readonly #hasValues: boolean;
-  readonly #null: string;
+  #hasValues = false;
+  #null = '';
   readonly #out = new FrameBuffer();
   readonly #command = new Args();
   /**
@@ -31,25 +31,29 @@ export class ChangeWriter {
   #digitsEnd = 0;
 
   /** `cluster`: tag for the positions. */
-  constructor(reply: Reply, cluster: string, hasValues: boolean) {
-    this.#reply = reply;
+  constructor(cluster: string) {
     this.#cluster = cluster;
-    this.#hasValues = hasValues;
-    this.#null = reply.protocol === 3 ? '_\r\n' : '$-1\r\n';
   }
 
   /** Writes the changes at these offsets of a page. */
-  write(page: Viewed, offsets: readonly number[]): void {
+  write(reply: Reply, hasValues: boolean, page: Viewed, offsets: readonly number[]): void {
+    this.#hasValues = hasValues;
+    this.#null = reply.protocol === 3 ? '_\r\n' : '$-1\r\n';
+    this.#recordMin = 0;
+    // A reply that was too long has left its last piece here.
+    this.#out.clear();
     for (const at of offsets) {
       this.#writeChange(page, at);
-      if (this.#out.length >= PIECE_BYTES) this.#flush();
+      if (this.#out.length >= PIECE_BYTES) this.#flush(reply);
     }
-    this.#flush();
+    this.#flush(reply);
+    // The page may be large, and is soon dropped.
+    this.#command.reset(this.#head.bytes);
   }
 
-  #flush(): void {
-    assert(this.#reply.raw !== undefined, 'the feed is read outside transactions and scripts');
-    this.#reply.raw(this.#out.bytes, 0, this.#out.length);
+  #flush(reply: Reply): void {
+    assert(reply.raw !== undefined, 'the feed is read outside transactions and scripts');
+    reply.raw(this.#out.bytes, 0, this.#out.length);
     this.#out.clear();
   }
 
@@ -80,8 +84,9 @@ export class ChangeWriter {
     out.rawText(`:${view.getFloat64(at + At.size, true)}\r\n`);
     if ((has & Has.value) !== 0) return out.append(page, valueAt, at + view.getUint32(at, true));
     if ((has & Has.valueInSet) === 0) return out.rawText(this.#null);
-    parseMultibulk(this.#command, bytes, commandAt(view, at), typeAt, Infinity, Infinity);
-    out.viewedSpan(page, this.#command.start(2), this.#command.end(2));
+    const command = this.#command;
+    parseMultibulk(command, bytes, commandAt(view, at), typeAt, Infinity, Infinity);
+    out.viewedSpan(page, command.start(2), command.end(2));
   }
 
   #writeHead(view: DataView, at: number): void {

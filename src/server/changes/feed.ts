@@ -24,6 +24,7 @@ import {
 import type { CommandContext } from '../../commands/context.ts';
 import type { ServerHost } from '../host.ts';
 import { ChangeBuffer, type Page } from './change-buffer.ts';
+import { ChangeWriter } from './change-writer.ts';
 import { OlderChanges } from './older-changes.ts';
 import { PickedChanges } from './page-reply.ts';
 import { ChangeRecorder } from './recorder.ts';
@@ -55,6 +56,7 @@ export class ChangeFeed implements ChangesApi {
   /** Tag of this cluster in positions. */
   readonly #cluster: string;
   readonly #older: OlderChanges;
+  readonly #writer: ChangeWriter;
   /** Calls that wait, by session. */
   readonly #waiting = new Map<number, Call>();
   /** Place of apply when the waiting calls were last woken. */
@@ -69,6 +71,7 @@ export class ChangeFeed implements ChangesApi {
   constructor(server: Host) {
     this.#server = server;
     this.#cluster = crc32Hex(Buffer.from(server.options.clusterId));
+    this.#writer = new ChangeWriter(this.#cluster);
     this.#older = new OlderChanges(
       server.options.olderChanges,
       () => server.monotonicMs(),
@@ -221,7 +224,7 @@ export class ChangeFeed implements ChangesApi {
     }
     const mayWait = !call.isOver && !picked.isFull && (hasMore() || call.query.blockMs !== undefined);
     if (picked.count === 0 && mayWait) return false;
-    picked.write(reply, startText(call.start, this.#cluster), hasMore(), this.#cluster);
+    picked.write(reply, startText(call.start, this.#cluster), hasMore(), this.#writer);
     return true;
   }
 

@@ -6,7 +6,7 @@ import type { ChangesQuery } from '../../commands/changes.ts';
 import { globMatch, isMatchAll } from '../../commands/glob.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { At, commandAt, Has, type Page, placeAt, viewOf } from './change-buffer.ts';
-import { ChangeWriter } from './change-writer.ts';
+import type { ChangeWriter } from './change-writer.ts';
 
 /** Bytes of changes after which a reply ends with the record, whether they were picked or not. */
 const EXAMINED_BYTES_MAX = MiB;
@@ -83,15 +83,12 @@ export class PickedChanges {
     );
   }
 
-  /** `cluster`: tag for the positions. */
-  write(reply: Reply, next: string, hasMore: boolean, cluster: string): void {
+  write(reply: Reply, next: string, hasMore: boolean, writer: ChangeWriter): void {
     reply.array(3);
     reply.bulkText(next);
     reply.array(this.count);
-    if (this.count > 0) {
-      const writer = new ChangeWriter(reply, cluster, this.#query.hasValues);
-      for (const { bytes, offsets } of this.#picked) writer.write({ bytes, view: viewOf(bytes) }, offsets);
-    }
+    for (const { bytes, offsets } of this.#picked)
+      if (offsets.length > 0) writer.write(reply, this.#query.hasValues, { bytes, view: viewOf(bytes) }, offsets);
     reply.integer(Number(hasMore));
   }
 }
