@@ -1,8 +1,11 @@
 // Propagation of memcached's requests. Everyone gets the value or the deadline in Redis's commands; another cluster also
 // gets the item's flags, cas and marks.
 import { ItemMark } from '../../store/keyspace/item.ts';
-import { ALL_BUT_HOLDFAST, Audience, EFFECTS_SINCE, type Propagation } from '../effects/effects.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import type { Handle } from '../../store/keyspace/types.ts';
+import { ALL_BUT_HOLDFAST, Audience, EFFECTS_SINCE, type Propagation, type Word } from '../effects/effects.ts';
 import { deadlineOfKey, type KeyRule, outcome } from '../effects/propagation.ts';
+import { copyOf } from '../parts/part.ts';
 import { stateString } from '../string/propagation.ts';
 import { isItem, trailerOf } from './items.ts';
 import { Options } from './options.ts';
@@ -10,14 +13,18 @@ import { Options } from './options.ts';
 const KEY = 2;
 const VALUE = 3;
 
-const stateTrailer: KeyRule = (effects, key, running) => {
+/** Returns the command that gives another cluster an item's flags, cas and marks; below version 7, what it can take. */
+export function trailerCommand(keyspace: Keyspace, h: Handle, machineVersion: number): readonly Word[] {
+  const { flags, cas, marks } = trailerOf(keyspace, h, false);
+  const key = copyOf(keyspace.keySpan(h));
+  if (machineVersion >= EFFECTS_SINCE) return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, marks];
+  return ['MEMCACHED', 'FLAGS', key, `F${flags}`, ...((marks & ItemMark.stale) === 0 ? [] : ['I'])];
+}
+
+const stateTrailer: KeyRule = (effects, key, { machineVersion }) => {
   const { keyspace } = effects;
-  if ((effects.audience & Audience.holdfast) === 0 || !isItem(keyspace, key.handle)) return effects.write(key, [], 0);
-  const { flags, cas, marks } = trailerOf(keyspace, key.handle, false);
-  if (running.machineVersion >= EFFECTS_SINCE)
-    return effects.addBookkeeping(running, key.handle, 'ITEM', [flags, cas, marks]);
-  const stale = (marks & ItemMark.stale) === 0 ? [] : ['I'];
-  effects.write(key, ['MEMCACHED', 'FLAGS', key.name, `F${flags}`, ...stale], Audience.holdfast);
+  if ((effects.audience & Audience.holdfast) === 0 || !isItem(keyspace, key.handle)) effects.write(key, [], 0);
+  else effects.write(key, trailerCommand(keyspace, key.handle, machineVersion), Audience.holdfast);
 };
 
 const stateValue: KeyRule = (effects, key) => stateString(effects, key);

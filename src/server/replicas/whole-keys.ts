@@ -1,8 +1,9 @@
 // Commands that create a key in another server.
 import { MiB } from '../../base/limits.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
-import type { Word } from '../../commands/effects/effects.ts';
+import { EFFECTS_SINCE, type Word } from '../../commands/effects/effects.ts';
 import { isItem, trailerOf } from '../../commands/memcached/items.ts';
+import { trailerCommand } from '../../commands/memcached/propagation.ts';
 import { partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PARTS_SINCE } from '../../commands/parts/part.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
@@ -42,9 +43,7 @@ export function* wholeKeyCommands(
     const deadlineMs = keyspace.expiryMs(h) === NO_EXPIRY ? 0 : Math.max(1, keyspace.expiryMs(h));
     yield ['RESTORE', copyOf(keyspace.keySpan(h)), deadlineMs, payloadOf(keyspace, h), 'REPLACE', 'ABSTTL'];
   }
-  if (!isItem(keyspace, h)) return;
-  const { flags, cas, marks } = trailerOf(keyspace, h, false);
-  yield ['HOLDFAST', 'EFFECT', 'ITEM', copyOf(keyspace.keySpan(h)), flags, cas, marks];
+  if (isItem(keyspace, h)) yield trailerCommand(keyspace, h, EFFECTS_SINCE);
 }
 
 /** Does what `wholeKeyCommands` does, in commands that a cluster of this machine version has. */
@@ -112,10 +111,7 @@ export function* commandsOfKey(keyspace: Keyspace, h: Handle): Generator<readonl
 export function commandsOfFlags(keyspace: Keyspace, h: Handle): ReadonlyArray<readonly Word[]> {
   if (!isItem(keyspace, h)) return [];
   const { flags, marks } = trailerOf(keyspace, h, false);
-  const stale = (marks & ItemMark.stale) === 0 ? [] : ['I'];
-  return flags === 0 && stale.length === 0
-    ? []
-    : [['MEMCACHED', 'FLAGS', copyOf(keyspace.keySpan(h)), `F${flags}`, ...stale]];
+  return flags === 0 && (marks & ItemMark.stale) === 0 ? [] : [trailerCommand(keyspace, h, EFFECTS_SINCE - 1)];
 }
 
 /** Returns commands that begin with `head`, and add all elements of the value. */
