@@ -3,6 +3,7 @@
 import { assert } from '../../base/assert.ts';
 import { sha1Hex } from '../../base/sha.ts';
 import type { CommandContext } from '../context.ts';
+import { EFFECTS_SINCE } from '../effects/effects.ts';
 import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.ts';
 import { SOURCE_BYTES_MAX, sourceTooLong } from '../known-scripts.ts';
 import { Budget, BudgetError } from '../lua/budget.ts';
@@ -78,7 +79,9 @@ export class Functions {
     if (engine.toLowerCase() !== 'lua') throw new LibraryFault(`ERR Engine '${engine}' not found`);
     if (others?.find(name) !== undefined) throw new LibraryFault(`ERR Library '${name}' already exists`);
     const isExact = hasExactBudgets(context);
-    const chunk = compileLibrary(code, isExact, this.#runner.budgetOf(context));
+    // A copy brings all libraries in one record, and its source has paid for each in a record of its own.
+    const isPaid = context.isImported && context.machineVersion >= EFFECTS_SINCE;
+    const chunk = compileLibrary(code, isExact, isPaid ? undefined : this.#runner.budgetOf(context));
     const { functionLibrary } = environmentOf(context.machineVersion);
     const run = this.#runner.prepare(context, functionLibrary, new Budget(LOADING_STEPS, LOADING_BYTES, isExact));
     let registered: ReadonlyMap<string, Registration>;

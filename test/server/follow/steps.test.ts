@@ -15,6 +15,19 @@ test('scripts that the primary has loaded one by one need no common budget', asy
   expect([b.ask(['EVALSHA_RO', shas[7]!, 0]), b.info('follow_copies')]).toEqual([7, '1']);
 });
 
+test('libraries that the primary has loaded one by one need no common budget in a copy', async () => {
+  const regions = new Regions();
+  const [a, b] = [regions.add('a'), regions.add('b')];
+  a.ask('CONFIG SET script-steps-max 100000');
+  for (let i = 0; i < 100; i++) {
+    const source = `#!lua name=l${i}\nredis.register_function{function_name='f${i}', callback=function() return ${i} end, flags={'no-writes'}}`;
+    expect(a.ask(['FUNCTION', 'LOAD', source])).toBe(`l${i}`);
+  }
+  await regions.follow(b, a);
+  await regions.caughtUp(b, a);
+  expect([b.ask('FCALL_RO f99 0'), b.info('follow_copies')]).toEqual([99, '1']);
+});
+
 test('a field keeps a deadline that is later than any command can set', async () => {
   const { regions, a, b } = await pair();
   // A payload of Valkey may have such a deadline too.
