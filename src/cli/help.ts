@@ -3,7 +3,8 @@ import { VERSION } from '../node/version.ts';
 import { shardsHelp } from './shards/help.ts';
 
 const FILE = `FILE has the syntax of redis.conf. config/holdfast.conf describes every directive and its default.
---directive value on the command line overrides FILE. --include PATH reads another file.`;
+The environment overrides FILE: HOLDFAST_NODE_ID sets node-id, and HOLDFAST_X_FILE names a file with the value of X.
+--directive value on the command line overrides both. --include PATH reads another file.`;
 
 const STORE = `STORE says where the snapshots are:
   --from URL            a directory, or s3://bucket/prefix?endpoint=…&region=…
@@ -11,7 +12,8 @@ const STORE = `STORE says where the snapshots are:
   --key-file FILE       the encryption keys
 or, instead of these, a node's configuration: [FILE] [--directive value ...].`;
 
-const TARGET = `  --to HOST:PORT        any member; or --config FILE, a node's configuration, which has its address and login
+const TARGET = `  --to HOST:PORT        any member; or --config FILE, a node's configuration, which has its address and login.
+                        With neither: the node that the variables HOLDFAST_… configure, as in its container
   --user U              the user to log in as (default)
   --askpass             prompt for the password. It can also come from --password-file FILE or the variable REDISCLI_AUTH,
                         or from --password P, which other users can see in the process list

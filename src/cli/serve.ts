@@ -37,11 +37,11 @@ function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {
   return hasOwnStore(loaded) && loaded.values.snapshotter ? 'here' : 'none';
 }
 
-/** Returns the values if they are sound and say `member-data no`. Such a member has no users, so none are read. */
-function logOnlyValues(file: string | undefined, words: readonly string[]): ConfigValues | undefined {
+/** Returns the configuration if it is sound and says `member-data no`. Such a member has no users, so none are read. */
+function logOnlyConfig(file: string | undefined, words: readonly string[]): LoadedConfig | undefined {
   try {
-    const { values } = readConfig(nodeConfigFiles, file, words, () => []);
-    return values['member-data'] ? undefined : values;
+    const loaded = readConfig(nodeConfigFiles, file, words, () => []);
+    return loaded.values['member-data'] ? undefined : loaded;
   } catch (thrown) {
     // The caller's loadConfig reports these mistakes, together with those of the users.
     if (thrown instanceof OperationalError) return undefined;
@@ -57,11 +57,11 @@ async function tlsOf(values: ConfigValues): Promise<NodeTls | undefined> {
 export async function serve(file: string | undefined, directives: readonly string[]): Promise<void> {
   const parent = followParent();
   const words = [...directives];
-  const logOnly = logOnlyValues(file, words);
+  const logOnly = logOnlyConfig(file, words);
   if (logOnly !== undefined) {
     for (const flag of [...V8_FLAGS, ...V8_FLAGS_LOG_ONLY]) setFlagsFromString(flag);
     const { serveLogOnly } = await import('../node/log-only/node.ts');
-    return serveLogOnly(logOnly, await tlsOf(logOnly), parent?.create);
+    return serveLogOnly(logOnly, await tlsOf(logOnly.values), parent?.create);
   }
   const [{ loadConfig }, { Access }] = await Promise.all([
     import('../server/config/load-config.ts'),

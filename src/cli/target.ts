@@ -1,9 +1,10 @@
 // Reads from the command line which node a command is for: --to HOST:PORT or --config FILE, the login, and redis-cli's
-// options for TLS.
+// options for TLS. With neither, it is the node that the environment configures, as inside its container.
 import { readFileSync } from 'node:fs';
 import type { SecureContextOptions } from 'node:tls';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
+import { environmentConfig } from '../node/environment-config.ts';
 import { parseAddress, type RespAddress } from '../node/resp-client.ts';
 import { ownClientAddress } from '../node/snapshotter-members.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
@@ -18,12 +19,15 @@ const PASSWORD_VARIABLE = 'REDISCLI_AUTH';
 export async function takeTarget(words: string[], option: 'to' | 'from' = 'to'): Promise<RespAddress | undefined> {
   const at = takeOption(words, option);
   const config = takeOption(words, 'config');
-  if (at === undefined && config === undefined) return undefined;
+  // An address alone may be any server's, which must not get the password of the environment's node.
+  const loaded =
+    config !== undefined ? loadConfig(nodeConfigFiles, config, []) : at === undefined ? environmentConfig() : undefined;
+  if (at === undefined && loaded === undefined) return undefined;
   const files = takeTlsFiles(words, '');
   const isTls = takeFlag(words, 'tls');
   if (!isTls && Object.keys(files).length > 0)
     throw new OperationalError('CONFIG', 'command line: --cacert, --cert and --key need --tls');
-  const own = config === undefined ? undefined : ownClientAddress(loadConfig(nodeConfigFiles, config, []).values);
+  const own = loaded === undefined ? undefined : ownClientAddress(loaded.values);
   return {
     ...(at === undefined ? own! : { ...parseAddress(at, ''), tls: own?.tls }),
     ...(isTls ? { tls: () => ({ options: files }) } : {}),

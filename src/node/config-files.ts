@@ -1,9 +1,12 @@
 import fs from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
+import type { Logger } from '../base/interfaces/logger.ts';
 import { replaceSynced } from '../platform/fsync.ts';
-import type { ConfigFiles } from '../server/config/config-file.ts';
+import type { ConfigFiles, LoadedConfig } from '../server/config/config-file.ts';
 
-export const nodeConfigFiles: ConfigFiles = {
+/** For clusters that a command or a program makes for itself: variables meant for one node must not reach them. */
+export const filesWithoutEnvironment: ConfigFiles = {
   read: (file) => fs.readFileSync(file),
   replace: (file, bytes) => replaceSynced(file, `${file}.${process.pid}.tmp`, bytes),
   names: (directory) =>
@@ -17,3 +20,16 @@ export const nodeConfigFiles: ConfigFiles = {
   },
   resolve: (from, file) => path.resolve(from === '' ? process.cwd() : path.dirname(from), file),
 };
+
+export const nodeConfigFiles: ConfigFiles = {
+  ...filesWithoutEnvironment,
+  environment: () => ({ variables: process.env, hostName: os.hostname() }),
+};
+
+/** Logs the parts of the configuration that have no effect. */
+export function logIgnored({ passedOver, unknownVariables }: LoadedConfig, logger: Logger): void {
+  if (passedOver.length > 0)
+    logger.info({ directives: passedOver.join(', ') }, 'ignored Redis directives that have no effect in Holdfast');
+  if (unknownVariables.length > 0)
+    logger.warn({ variables: unknownVariables.join(', ') }, 'ignored environment variables that name no directive');
+}

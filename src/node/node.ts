@@ -38,7 +38,7 @@ import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import type { Access } from './access.ts';
 import { ChangesChild } from './changes-child.ts';
-import { nodeConfigFiles } from './config-files.ts';
+import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { die } from './die.ts';
 import { followDial } from './follow-dial.ts';
@@ -112,12 +112,7 @@ export class Node {
     const machine = this.#makeMachine();
     const config = new Config(this.#loaded, nodeConfigFiles, machine);
     this.#limitClients(config);
-    const { passedOver } = this.#loaded;
-    if (passedOver.length > 0)
-      this.#logger.info(
-        { directives: passedOver.join(', ') },
-        'ignored Redis directives that have no effect in Holdfast',
-      );
+    logIgnored(this.#loaded, this.#logger);
     const server = this.#makeServer(config, machine, ready);
     const resolutionMs = this.#loaded.values['stall-resolution-ms'];
     server.stalls = {

@@ -14,6 +14,7 @@ import type { RestoredMember } from '../snapshots/restore-files.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
 import { firstMembers, identityIn } from './cluster-layout.ts';
 import { nodeConfigFiles } from './config-files.ts';
+import { environmentConfig } from './environment-config.ts';
 
 /** Space left to a log on the same disk: a tenth, up to this limit. */
 export const LEFT_TO_LOG = { share: 0.1, bytesMax: 4 * GiB } as const;
@@ -92,8 +93,8 @@ export async function chooseStore(words: string[]): Promise<StoreChoice> {
 }
 
 /**
- * Returns the store that belongs to a surviving data directory: the named one, else the node's own folder, if any; and
- * the file with the keys of both.
+ * Returns the store that belongs to a surviving data directory: the named one, else the environment's, else the node's
+ * own folder, if any; and the file with the keys of both.
  */
 export async function storeBeside(
   nodeDir: string,
@@ -101,12 +102,15 @@ export async function storeBeside(
   words: readonly string[],
 ): Promise<{ readonly store: ObjectStore | undefined; readonly keyFile: string }> {
   const others = [...words];
-  const keyFile = takeOption(others, 'key-file') ?? '';
+  const givenKeyFile = takeOption(others, 'key-file');
+  const ofEnvironment = others.length === 0 ? environmentConfig()?.values : undefined;
+  if ((ofEnvironment?.['object-store'] ?? '') !== '') return chooseStore([...words, '--cluster', clusterId]);
   if (others.length > 0)
     return chooseStore([
       ...words,
       ...(words.includes('--from') && !words.includes('--cluster') ? ['--cluster', clusterId] : []),
     ]);
+  const keyFile = givenKeyFile ?? ofEnvironment?.['object-store-key-file'] ?? '';
   const own = path.join(nodeDir, 'objects');
   return { store: fs.existsSync(own) ? await openStore(own, keyFile, true) : undefined, keyFile };
 }

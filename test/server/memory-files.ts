@@ -1,9 +1,12 @@
 // Configuration files that are only in memory; paths as on POSIX.
 import type { ConfigFiles } from '../../src/server/config/config-file.ts';
+import type { Environment, Variables } from '../../src/server/config/environment.ts';
 
 export class MemoryFiles implements ConfigFiles {
   readonly contents = new Map<string, string | Uint8Array>();
   failReplace: string | undefined;
+  variables: Variables = {};
+  hostName = 'localhost';
 
   constructor(contents: Readonly<Record<string, string | Uint8Array>> = {}) {
     for (const [path, text] of Object.entries(contents)) this.contents.set(path, text);
@@ -13,6 +16,10 @@ export class MemoryFiles implements ConfigFiles {
     const text = this.contents.get(path);
     if (text === undefined) throw new Error(`ENOENT: no such file or directory, open '${path}'`);
     return Buffer.from(text as string);
+  }
+
+  environment(): Environment {
+    return this;
   }
 
   /** As text. */

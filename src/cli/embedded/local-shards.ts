@@ -4,7 +4,7 @@ import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../base/errors.ts';
 import { shareOfSlots, slotRangesText } from '../../base/slot-ranges.ts';
-import { nodeConfigFiles } from '../../node/config-files.ts';
+import { filesWithoutEnvironment } from '../../node/config-files.ts';
 import { RespClient } from '../../node/resp-client.ts';
 import { ownClientAddress } from '../../node/snapshotter-members.ts';
 import { loadConfig } from '../../server/config/load-config.ts';
@@ -76,7 +76,7 @@ export function planShards(all: ClusterPlan, shards: number, seedPort: number): 
 export async function untilShardsMeet(plans: readonly NodePlan[]): Promise<void> {
   const untilMs = performance.now() + MEETING_MS_MAX;
   for (const { args } of plans.filter(({ hasData }) => hasData)) {
-    const address = ownClientAddress(loadConfig(nodeConfigFiles, undefined, args).values);
+    const address = ownClientAddress(loadConfig(filesWithoutEnvironment, undefined, args).values);
     // A node that refuses this login can't be asked; its own log says if it finds no other shard.
     const ask = (): Promise<string | undefined> =>
       RespClient.during(address, MEETING_MS_MAX, (client) => client.askText('CLUSTER', 'INFO')).catch(() => undefined);

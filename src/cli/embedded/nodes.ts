@@ -6,9 +6,10 @@ import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { DataDirInit } from '../../log/disk/data-dir.ts';
 import type { DataDirIdentity } from '../../log/disk/identity-file.ts';
-import { nodeConfigFiles } from '../../node/config-files.ts';
+import { filesWithoutEnvironment } from '../../node/config-files.ts';
 import { newDirectoryOf } from '../../node/new-directory.ts';
 import { MAIN, PARENT_VARIABLE, READY, type Upbringing } from '../../node/parent.ts';
+import { withoutDirectives } from '../../server/config/environment.ts';
 import { loadConfig } from '../../server/config/load-config.ts';
 import { readMeta } from '../../snapshots/install/snapshot-files.ts';
 import { RestoreFile } from '../../snapshots/restore-files.ts';
@@ -94,7 +95,7 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
       ...(i < nodes - logOnly ? [] : ['--member-data', 'no']),
       ...directives,
     ];
-    const { values } = loadConfig(nodeConfigFiles, file, among ? [...SECRET_TO_COME, ...words] : words);
+    const { values } = loadConfig(filesWithoutEnvironment, file, among ? [...SECRET_TO_COME, ...words] : words);
     const known = nodeIn(nodeDir);
     const made = known === undefined ? readMeta(path.join(nodeDir, RestoreFile.folder))?.members?.length : known.nodes;
     if (made !== undefined && made !== nodes) {
@@ -211,7 +212,7 @@ export function startNode(
   const child = spawn(process.execPath, [...(plan.isAlone ? V8_FLAGS_ALONE : []), MAIN, 'serve', ...plan.args], {
     stdio: ['ignore', output, output, 'ipc'],
     env: {
-      ...env,
+      ...withoutDirectives(env),
       GLIBC_TUNABLES: [env['GLIBC_TUNABLES'], plan.hasData && HUGE_PAGES].filter(Boolean).join(':'),
       [PARENT_VARIABLE]: JSON.stringify(upbringing),
     },

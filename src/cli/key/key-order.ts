@@ -4,6 +4,7 @@ import type { RespAddress } from '../../node/resp-client.ts';
 import { momentOf, takeFlag, takeOption } from '../../platform/options.ts';
 import { parseBytes } from '../../server/config/config-kinds.ts';
 import type { RestoreTarget } from '../../snapshots/restore.ts';
+import { environmentConfig } from '../../node/environment-config.ts';
 import { takeTarget } from '../target.ts';
 import { ARCHIVE_WAIT_MS } from './past-state.ts';
 
@@ -83,8 +84,9 @@ async function takePlaces(words: string[], verb: string): Promise<Pick<KeyOrder,
   const node = await takeTarget(words);
   if (words[0] !== undefined) throw wrong(`key ${verb} does not accept '${words[0]}' here; see holdfast key --help`);
   if (store.includes('--from')) return { node, store };
-  if (file === undefined) throw wrong(`key ${verb} needs --from URL, or a node's configuration file`);
-  return { node, store: [file, ...store] };
+  if (file !== undefined) return { node, store: [file, ...store] };
+  if (environmentConfig() === undefined) throw wrong(`key ${verb} needs --from URL, or a node's configuration file`);
+  return { node, store };
 }
 
 function targetOf(text: string | undefined, nowMs: number): RestoreTarget {

@@ -5,9 +5,11 @@ import { LogOnlyEngine } from '../../log/consensus/log-only-engine.ts';
 import { PinoLogger } from '../../platform/logger.ts';
 import { NodeClock } from '../../platform/node-clock.ts';
 import { tellServiceManager } from '../../platform/service-manager.ts';
+import type { LoadedConfig } from '../../server/config/config-file.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { createClientListener } from '../../server/sockets/client-listener.ts';
 import { HttpPort, METRICS_TYPE, textPage, type HttpPage } from '../../server/sockets/http-port.ts';
+import { logIgnored } from '../config-files.ts';
 import { openMember, setUpConsensus } from '../consensus-setup.ts';
 import { consensusSettingsOf, loggerOptionsOf } from '../consensus-start.ts';
 import { die } from '../die.ts';
@@ -22,11 +24,13 @@ const STATUS_MS = 100;
 
 /** Ends the process when the member stops. `create`: contents of a data directory to make first. */
 export async function serveLogOnly(
-  values: Readonly<ConfigValues>,
+  loaded: LoadedConfig,
   tls: NodeTls | undefined,
   create: DataDirInit | undefined,
 ): Promise<void> {
+  const { values } = loaded;
   const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'consensus' });
+  logIgnored(loaded, logger);
   const clock = new NodeClock();
   const settings = consensusSettingsOf(values, 'none', create);
   const engine = new LogOnlyEngine({ clock, logger, onStopped: () => process.exit(0) });

@@ -1,11 +1,13 @@
-// Reads the configuration: a file in redis.conf's syntax, the files that it includes, then the command line's
-// directives. Collects all mistakes, so that the operator sees them at once. Nothing starts while there is one.
+// Reads the configuration: a file in redis.conf's syntax, the files that it includes, then the environment's
+// directives (environment.ts), then the command line's. Collects all mistakes, so that the operator sees them at once.
+// Nothing starts while there is one.
 //
 // Syntax: words separated by blanks; "…" with \n \r \t \b \a \" \\ \xHH (a byte), '…' with \'; a line that begins with
 // # is a comment. Names may be in upper or lower case. `include <path>` reads another file at this point; a relative
 // path starts at the including file. With * ? [ it includes all matching files, if any, sorted by name. `--include
 // path` works too.
-// A later line wins. A directive that accumulates adds to earlier lines; its first use on the command line starts anew.
+// A later line wins. A directive that accumulates adds to earlier lines; its first use in the environment or on the
+// command line starts anew.
 import { unreachable } from '../../base/assert.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import { globMatchText } from '../../commands/glob.ts';
@@ -19,6 +21,7 @@ import {
   type ConfigValues,
   type DirectiveName,
 } from './directives.ts';
+import { directivesIn, nameOf, variableOf, type Assignment, type Environment } from './environment.ts';
 import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
 import { logDiskBytesOn, relationMistakes } from './relations.ts';
 import { mayBeSecret } from './secrets.ts';
@@ -35,11 +38,15 @@ export interface ConfigFiles {
   resolve(from: string, path: string): string;
   /** Returns the size of the disk that has or will have this directory; undefined: unknown. */
   diskBytes?(directory: string): number | undefined;
+  /** Absent: only files and the command line count. */
+  environment?(): Environment;
 }
 
 export type ConfigSource =
   | { readonly kind: 'default' }
   | { readonly kind: 'file'; readonly file: string; readonly line: number }
+  | { readonly kind: 'environment'; readonly variable: string }
+  | { readonly kind: 'host name' }
   | { readonly kind: 'command line' };
 
 export interface LoadedConfig {
@@ -51,6 +58,10 @@ export interface LoadedConfig {
   readonly passedOver: readonly string[];
   /** Users from the file or its aclfile, a line each, for a cluster without users. */
   readonly users: readonly string[];
+  /** Directives whose value is the environment's: from a variable, a file that one names, or the host name. */
+  readonly ofEnvironment: ReadonlySet<DirectiveName>;
+  /** Variables HOLDFAST_… that name no directive, each with a guess at what was meant. */
+  readonly unknownVariables: readonly string[];
 }
 
 /**
@@ -186,6 +197,7 @@ class Loader {
   readonly mistakes: string[] = [];
   readonly passedOver = new Set<string>();
   readonly users: GivenUser[] = [];
+  unknownVariables: readonly string[] = [];
   readonly #files: ConfigFiles;
 
   constructor(files: ConfigFiles) {
@@ -274,12 +286,40 @@ class Loader {
     }
   }
 
+  readEnvironment({ variables }: Environment): void {
+    const { assignments, unknown, mistakes } = directivesIn(variables, (path) => this.#files.read(path));
+    for (const mistake of mistakes) this.mistakes.push(mistake);
+    for (const assignment of assignments) this.#assign(assignment);
+    this.unknownVariables = unknown.map(withGuess);
+  }
+
+  #assign({ variable, name, value, isFromFile }: Assignment): void {
+    if (name === 'include') return this.include([value], '', variable, []);
+    const known = directiveNamed(name);
+    // A value of one word is taken as it is, so that a password needs no quotes.
+    const takesWords = value !== '' && (known === undefined || directive(known).multiple);
+    const words = takesWords ? splitWords(value) : [value];
+    if ('error' in words) this.mistakes.push(`${variable}: ${words.error}`);
+    else if (!takesWords && LINE_END.test(value)) this.mistakes.push(`${variable}: the value must be a single line`);
+    else if (isFromFile && known !== undefined && !directive(known).parse(words, undefined).ok)
+      this.mistakes.push(`${variable}: ${name}: given: ${NOT_SHOWN}; expected: ${directive(known).expected}`);
+    else this.set(name, words, variable, { kind: 'environment', variable }, false);
+  }
+
+  /** Lets all nodes have the same configuration, if their hosts are named as the members are. */
+  nameAfterHost({ hostName }: Environment): void {
+    const name = [hostName, hostName.split('.')[0]].find((one) => this.values.peers.some(({ id }) => id === one));
+    if (name === undefined || this.sources.has('node-id')) return;
+    this.values['node-id'] = name;
+    this.sources.set('node-id', { kind: 'host name' });
+  }
+
   set(given: string, words: readonly string[], where: string, source: ConfigSource, included: boolean): void {
     const name = directiveNamed(given);
     if (name === undefined) return this.#setForeign(given, words, where);
     const declaration = directive(name);
     const earlier = this.sources.get(name);
-    // The command line replaces values from files instead of adding to them.
+    // The environment and the command line replace earlier values instead of adding to them.
     const before = earlier?.kind === source.kind ? this.values[name] : undefined;
     const parsed = declaration.parse(words, before);
     if (!parsed.ok && wasOnceIgnored(given)) return void this.passedOver.add(given);
@@ -322,8 +362,17 @@ class Loader {
   /** Returns the place of the setting, for messages. */
   where(name: DirectiveName): string {
     const source = this.sources.get(name);
+    if (source?.kind === 'environment') return source.variable;
     return source === undefined ? 'default' : source.kind === 'file' ? `${source.file}:${source.line}` : source.kind;
   }
+}
+
+function withGuess(variable: string): string {
+  const name = nameOf(variable);
+  const ofFile = name.endsWith('-file') ? nearestDirective(name.slice(0, -'-file'.length)) : undefined;
+  const guesses = [nearestDirective(name), ofFile && `${ofFile}-file`].filter((one) => one !== undefined);
+  const [guess] = guesses.sort((a, b) => editDistance(name, a) - editDistance(name, b));
+  return guess === undefined ? variable : `${variable} (did you mean ${variableOf(guess)}?)`;
 }
 
 /** Splits `--name value … --name value …` into a list of words for each directive. */
@@ -354,10 +403,15 @@ export function readConfig(
   const loader = new Loader(files);
   const path = file === undefined ? undefined : files.resolve('', file);
   if (path !== undefined) loader.readFile(path, 'command line', []);
+  const ofFile = new Set(loader.sources.values());
+  const environment = files.environment?.();
+  if (environment !== undefined) loader.readEnvironment(environment);
+  const ofVariables = new Set([...loader.sources.values()].filter((source) => !ofFile.has(source)));
   for (const [name = '', ...words] of commandLineDirectives(args, loader.mistakes)) {
     if (name.toLowerCase() === 'include') loader.include(words, '', 'command line', []);
     else loader.set(name, words, 'command line', { kind: 'command line' }, false);
   }
+  if (environment !== undefined) loader.nameAfterHost(environment);
   const users = usersOf(loader);
   if (loader.values.shard !== '' && !loader.sources.has('cluster-enabled')) loader.values['cluster-enabled'] = true;
   const diskBytes = loader.sources.has('log-disk-bytes-max')
@@ -370,15 +424,21 @@ export function readConfig(
       loader.mistakes.push(`${loader.where(name)}: ${name}: ${problem}`);
     }
   }
-  failWith(loader.mistakes);
-  return { values: loader.values, sources: loader.sources, file: path, passedOver: [...loader.passedOver], users };
+  const { values, sources, unknownVariables } = loader;
+  failWith(loader.mistakes, unknownVariables);
+  const ofEnvironment = new Set(
+    [...sources].filter(([, source]) => ofVariables.has(source) || source.kind === 'host name').map(([name]) => name),
+  );
+  return { values, sources, file: path, passedOver: [...loader.passedOver], users, ofEnvironment, unknownVariables };
 }
 
-function failWith(mistakes: readonly string[]): void {
+/** `unknownVariables`: named too, since a misspelled one may be the cause. */
+function failWith(mistakes: readonly string[], unknownVariables: readonly string[] = []): void {
   if (mistakes.length === 0) return;
   const head =
     mistakes.length === 1 ? 'the configuration has an error' : `the configuration has ${mistakes.length} errors`;
-  throw new OperationalError('CONFIG', `${head}:\n${mistakes.map((mistake) => `  ${mistake}`).join('\n')}`);
+  const note = unknownVariables.length === 0 ? '' : `\nignored unknown variables: ${unknownVariables.join(', ')}`;
+  throw new OperationalError('CONFIG', `${head}:\n${mistakes.map((mistake) => `  ${mistake}`).join('\n')}${note}`);
 }
 
 /** Skips the relations between directives: they may hold only together with the command line. */
@@ -394,15 +454,21 @@ const REWRITE_SIGNATURE = '# Generated by CONFIG REWRITE';
 /**
  * Writes the values from `currentOf` into the file. Comments, order and correct lines stay. A changed directive is
  * replaced in its place; one that is missing, or set by an included file, is added at the end, where it wins. The new
- * text must give these values when it is read, or nothing is written.
+ * text must give these values when it is read, or nothing is written. The directives in `untouched` stay as the file has
+ * them.
  */
-export function rewriteFile(files: ConfigFiles, file: string, currentOf: (name: DirectiveName) => unknown): void {
+export function rewriteFile(
+  files: ConfigFiles,
+  file: string,
+  currentOf: (name: DirectiveName) => unknown,
+  untouched: ReadonlySet<DirectiveName> = new Set(),
+): void {
   const before = fileText(files.read(file));
   if (typeof before !== 'string') throw new OperationalError('CONFIG', `${file}: ${before.error}`);
   const old = readFileAlone(files, file);
   const differs = (loader: Loader, name: DirectiveName): boolean => {
     const { format } = directive(name);
-    return format(loader.values[name]) !== format(currentOf(name));
+    return !untouched.has(name) && format(loader.values[name]) !== format(currentOf(name));
   };
   const changed = DIRECTIVE_NAMES.filter((name) => differs(old, name));
   if (changed.length === 0) return;

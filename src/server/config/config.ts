@@ -76,8 +76,10 @@ export class Config {
   /** Users from the configuration or its aclfile, a line each. */
   readonly users: readonly string[];
   readonly #cluster: () => ClusterSettings;
-  /** Directives set in the file or on the command line. */
+  /** Directives set in the file, the environment or the command line. */
   readonly #given: ReadonlySet<DirectiveName>;
+  /** Values that the environment gave, as CONFIG GET shows them. */
+  readonly #ofEnvironment: ReadonlyMap<DirectiveName, string>;
   readonly #listeners: ConfigListener[] = [];
   /** Values for directives without a meaning here, since programs read back what they set. */
   readonly #passedOver = new Map<string, string>();
@@ -98,6 +100,9 @@ export class Config {
     this.files = files;
     this.users = loaded.users;
     this.#given = new Set(loaded.sources.keys());
+    this.#ofEnvironment = new Map(
+      [...loaded.ofEnvironment].map((name) => [name, directive(name).format(loaded.values[name])]),
+    );
     this.#logDiskBytesFollowed = this.#given.has('log-disk-bytes-max') ? undefined : this.#values['log-disk-bytes-max'];
     this.#cluster = () => cluster ?? { settings: this.seed(), version: 1 };
   }
@@ -294,8 +299,15 @@ export class Config {
     try {
       // A value that follows the size of the disk must go on following it.
       const isFollowed = this.#values['log-disk-bytes-max'] === this.#logDiskBytesFollowed;
-      rewriteFile(this.files, this.#file, (name) =>
-        name === 'log-disk-bytes-max' && isFollowed ? directive(name).defaultValue : this.#current(name),
+      // The environment's values stay out of the file: they may be secrets, or differ between nodes that share it.
+      const untouched = [...this.#ofEnvironment]
+        .filter(([name, given]) => directive(name).format(this.#current(name)) === given)
+        .map(([name]) => name);
+      rewriteFile(
+        this.files,
+        this.#file,
+        (name) => (name === 'log-disk-bytes-max' && isFollowed ? directive(name).defaultValue : this.#current(name)),
+        new Set(untouched),
       );
       return undefined;
     } catch (thrown) {
@@ -333,6 +345,7 @@ export function exampleConfig(): string {
     '# Sizes take units: 1k is 1000 bytes, 1kb 1024, and so on with m, mb, g, gb.',
     '# Names are case-insensitive. include <path> reads another file at that point. A later line overrides an ' +
       'earlier one.',
+    '# The variable HOLDFAST_NODE_ID overrides node-id, and so on; HOLDFAST_X_FILE names a file with the value of X.',
     '# (runtime): CONFIG SET can change the directive.',
   ];
   for (const [group, title] of titles) {

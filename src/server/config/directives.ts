@@ -536,7 +536,9 @@ const cluster = {
     group: 'cluster',
     form: /^[A-Za-z0-9_-]{1,32}$/,
     expected: 'a name of up to 32 letters, digits, - and _',
-    docs: "This node's name in peers. It cannot change once the node has data.",
+    docs:
+      "This node's name in peers. It cannot change once the node has data. Not set: the host name, or its first " +
+      'label, if peers has a member of that name.',
   }),
   'cluster-id': text('', {
     group: 'cluster',
