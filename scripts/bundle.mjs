@@ -14,6 +14,7 @@ const ENTRIES = {
   'cli/main': 'cli/main',
   'node/consensus-thread': 'node/consensus-thread',
   'node/snapshot-sums-thread': 'node/snapshot-sums-thread',
+  'node/restore-thread': 'node/restore-thread',
   'node/io-thread': 'node/io-thread',
   'embedded/index': 'cli/embedded/index',
 };

@@ -3,7 +3,7 @@
 //
 // Payload of a membership entry that holds one: JSON
 //   {op: 'configure', lastId, members: [{id, name, host, peerPort, clientPort, moved?}], voters: [id], outgoing: [id],
-//   learners: [id]}
+//   learners: [id], size?}
 // Valid: every id is ≥ 1, ≤ lastId and a member's; every member is in a list; voters is not empty; no voter is a
 // learner. lastId is the highest id ever given. Ids are not used again, so that a message about a removed member never
 // applies to another one.
@@ -29,6 +29,8 @@ export interface Configuration {
   /** Voters of the old configuration while the change is joint, otherwise empty. */
   readonly outgoing: readonly number[];
   readonly learners: readonly number[];
+  /** Number of members that the cluster should have (src/log/consensus/cluster-size.ts); absent: as many as it has. */
+  readonly size?: number;
 }
 
 /** Configuration with the index of the entry that holds it; 0 for the one that the node was created with. */
@@ -44,13 +46,13 @@ export function isMemberOf({ members }: Configuration, id: number): boolean {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-export function encodeConfiguration({ lastId, members, voters, outgoing, learners }: Configuration): Uint8Array {
+export function encodeConfiguration({ lastId, members, voters, outgoing, learners, size }: Configuration): Uint8Array {
   return makeEntry(
     EntryKind.membership,
     0,
     1,
     0,
-    encoder.encode(JSON.stringify({ op: 'configure', lastId, members, voters, outgoing, learners })),
+    encoder.encode(JSON.stringify({ op: 'configure', lastId, members, voters, outgoing, learners, size })),
   );
 }
 
@@ -69,8 +71,8 @@ export function decodeConfiguration(kind: number, bytes: Uint8Array): Configurat
 /** Checks a value parsed from JSON; returns undefined if it is no configuration. */
 export function configurationFrom(parsed: unknown): Configuration | undefined {
   if (typeof parsed !== 'object' || parsed === null) return undefined;
-  const { lastId, members, voters, outgoing, learners } = parsed as Partial<Configuration>;
-  if (!isId(lastId) || !isMemberList(members)) return undefined;
+  const { lastId, members, voters, outgoing, learners, size } = parsed as Partial<Configuration>;
+  if (!isId(lastId) || !isId(size ?? 1) || !isMemberList(members)) return undefined;
   const known = new Set(members.map(({ id }) => id));
   const isList = (ids: readonly number[] | undefined): ids is readonly number[] =>
     Array.isArray(ids) && new Set<unknown>(ids).size === ids.length && ids.every((id: number) => known.has(id));
@@ -87,7 +89,7 @@ export function configurationFrom(parsed: unknown): Configuration | undefined {
     clientPort,
     ...(moved === true ? { moved } : {}),
   }));
-  return { lastId, members: copies, voters, outgoing, learners };
+  return { lastId, members: copies, voters, outgoing, learners, ...(size === undefined ? {} : { size }) };
 }
 
 const isMemberList = (value: unknown): value is readonly MemberAddress[] =>
@@ -95,7 +97,7 @@ const isMemberList = (value: unknown): value is readonly MemberAddress[] =>
 
 const isId = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 1;
 
-function isMember(value: unknown): value is MemberAddress {
+export function isMember(value: unknown): value is MemberAddress {
   if (typeof value !== 'object' || value === null) return false;
   const { id, name, host, peerPort, clientPort } = value as Partial<MemberAddress>;
   return (

@@ -43,6 +43,22 @@ them all on Ctrl-C. The first start creates the data directories; later starts r
   --directive value     for every node, such as --maxmemory 1gb; config/holdfast.conf lists them all. Only warnings are
                         logged; --loglevel notice shows more`,
   },
+  start: {
+    usage: ['[FILE] [--directive value ...]'],
+    summary: 'run this node; if its directory is empty, first found, join or rejoin its cluster',
+    text: `The one command for every start of every node, as in a container. With data it is \`holdfast serve\`. With an empty
+directory it asks the nodes in peers, and enters their cluster. It founds one only if all founders answer that they are
+empty, and the object store has no backup of it. Otherwise it waits, and says why in its log, /ready and INFO.
+
+  --peers LIST          all members: n1=host:peer-port/port,n2=…
+  --cluster-secret S    the same on all nodes
+  --cluster-size N      found the cluster with the first N of peers, by their names (all)
+  --cluster-name NAME   the name of its backups in the object store
+  --restore-if-empty yes
+                        if all members are empty, restore the newest backup. Later writes are lost
+
+${FILE}`,
+  },
   init: {
     usage: ['[FILE] [--rejoin yes] [--join HOST:PORT] [--directive value ...]'],
     summary: "create this node's data directory (run once)",
@@ -145,6 +161,16 @@ The member keeps its data directory and its vote. This is not needed when only t
                         or if a single member with data would be left beside one with the log only
 
 The removed node stops by itself.`,
+  },
+  resize: {
+    usage: ['N --to HOST:PORT [--wait-seconds S] [--user U] [--askpass] [--tls ...]'],
+    summary: 'set the number of members',
+    text: `Nodes that run \`holdfast start\` join the cluster while it has fewer than N members. If it has more, the leader removes
+those with data and the highest names, one at a time, and this command returns once they are gone. Run it before you
+stop them. Members with the log only count too.
+
+  --wait-seconds S      give up after this time; a size that was set stays (120)
+${TARGET}`,
   },
   members: {
     usage: ['--to HOST:PORT [--user U] [--askpass] [--tls ...]'],

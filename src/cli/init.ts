@@ -1,9 +1,10 @@
-// Runs `holdfast init`: makes a node's data directory, once in its life. Only this bootstraps a cluster, so no node
-// starts a new one by mistake because its disk was not mounted.
+// Runs `holdfast init`: makes a node's data directory, once in its life. `serve` never makes one, so no node
+// starts a new cluster by mistake because its disk was not mounted.
 import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
-import { initDataDir, openDataDir } from '../log/disk/data-dir.ts';
+import { initDataDir } from '../log/disk/data-dir.ts';
 import type { DataDirIdentity } from '../log/disk/identity-file.ts';
+import { storedMembers } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { newDirectoryOf } from '../node/new-directory.ts';
 import { parseAddress } from '../node/resp-client.ts';
@@ -79,37 +80,22 @@ export function joinWith(
   self: KnownMember,
   rejoinReason: string | undefined,
 ): DataDirIdentity {
-  const identity = initDataDir(dir, {
+  return initDataDir(dir, {
     clusterId,
     nodeName: self.name,
     nodeId: self.id,
     hasData: self.hasData,
-    members: members.map(({ id, name, host, peerPort, clientPort }) => ({
-      id,
-      name,
-      host,
-      port: peerPort,
-      clientPort,
-    })),
+    members: storedMembers(members),
     bootstrap: {},
     // The log tells an added member's role. For an earlier member it does so only if members have come or gone;
     // otherwise all vote, as at the first start. A rejoining member does not act on that before it has the log.
-    ...(rejoinReason === undefined ? { joined: true } : {}),
+    joined: rejoinReason === undefined,
+    rejoinReason,
   });
-  return rejoinReason === undefined ? identity : rejoining(dir, rejoinReason);
-}
-
-function rejoining(dir: string, reason: string): DataDirIdentity {
-  const dataDir = openDataDir(dir);
-  dataDir.updateIdentity({ rejoining: { since: new Date().toISOString(), reason } });
-  const { identity } = dataDir;
-  dataDir.release();
-  return identity;
 }
 
 /** `rejoin`: the node has lost its directory, and votes only when its peers have taken it in again. */
 export function initWith(values: Readonly<ConfigValues>, rejoin: boolean): DataDirIdentity {
-  const dir = path.resolve(values.dir);
-  const identity = initDataDir(dir, newDirectoryOf(values));
-  return rejoin ? rejoining(dir, 'holdfast init --rejoin yes') : identity;
+  const rejoinReason = rejoin ? 'holdfast init --rejoin yes' : undefined;
+  return initDataDir(path.resolve(values.dir), { ...newDirectoryOf(values), rejoinReason });
 }

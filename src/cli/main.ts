@@ -41,9 +41,10 @@ async function run(argv: readonly string[]): Promise<void> {
   }
   const [command, ...args] = argv;
   switch (command) {
+    case 'start':
     case 'serve': {
       const { file, directives } = split(args);
-      await (await import('./serve.ts')).serve(file, directives);
+      await (await import('./serve.ts'))[command](file, directives);
       return;
     }
     case 'init':
@@ -60,6 +61,9 @@ async function run(argv: readonly string[]): Promise<void> {
       await { addnode: addNode, members, movenode: moveNode, removenode: removeNode }[command](args);
       return;
     }
+    case 'resize':
+      await (await import('./resize.ts')).resize(args);
+      return;
     case 'shards':
       await (await import('./shards/command.ts')).shardsCommand(args);
       return;

@@ -94,18 +94,25 @@ async function connectLeader(words: string[], verb: string): Promise<RespClient>
   const target = await takeTarget(words);
   if (target === undefined) throw wrong(`${verb} needs --to host:port, a member of the cluster`);
   if (words.length > 0) throw wrong(`${verb} does not take '${words[0]}'`);
+  return leaderAt(target);
+}
+
+/** Connects to the leader that the member at `target` knows. */
+export async function leaderAt(target: RespAddress): Promise<RespClient> {
   const client = await RespClient.connect(target);
-  const status = fieldsOf(await client.ask('HOLDFAST', 'STATUS'));
-  const leader = status.get('leader-address');
-  if (leader === undefined || textOf(leader) === '') {
-    client.close();
-    throw new OperationalError('PEER', `${client.address} knows of no leader; try again when the cluster has one`);
+  let leads = false;
+  try {
+    const status = fieldsOf(await client.ask('HOLDFAST', 'STATUS'));
+    const leader = status.get('leader-address');
+    if (leader === undefined || textOf(leader) === '')
+      throw new OperationalError('PEER', `${client.address} knows of no leader; try again when the cluster has one`);
+    leads = textOf(status.get('state') ?? leader) === 'leader';
+    if (leads) return client;
+    const { host, port } = parseAddress(textOf(leader), '');
+    return await RespClient.connect(await addressOf({ host, clientPort: port }, target, client));
+  } finally {
+    if (!leads) client.close();
   }
-  if (textOf(status.get('state') ?? leader) === 'leader') return client;
-  const { host, port } = parseAddress(textOf(leader), '');
-  const address = await addressOf({ host, clientPort: port }, target, client);
-  client.close();
-  return RespClient.connect(address);
 }
 
 export async function members(args: readonly string[]): Promise<void> {

@@ -46,6 +46,8 @@ interface Order {
 
 interface Beginning {
   readonly machine: Machine;
+  /** Id of the old cluster. */
+  readonly clusterId: string;
   /** Members of the old cluster, if known. */
   readonly members: readonly RestoredMember[] | undefined;
 }
@@ -64,7 +66,7 @@ export async function restore(args: readonly string[]): Promise<void> {
     return;
   }
   const newId = randomBytes(8).toString('hex');
-  for (const text of makeDirectories(beginning.machine, newMembers(order, beginning.members), order.dir, newId, line))
+  for (const text of makeDirectories(beginning, newMembers(order, beginning.members), order.dir, newId, line))
     out(text);
 }
 
@@ -109,7 +111,11 @@ async function ofStore(
     const restored = await restoring.run(target, events);
     out(planText(restored.plan));
     out(accountText(restored));
-    return { machine: restored.machine, members: oldMembers(await restoring.members(restored.machine), members) };
+    return {
+      machine: restored.machine,
+      clusterId,
+      members: oldMembers(await restoring.members(restored.machine), members),
+    };
   } finally {
     store.close();
   }
@@ -142,6 +148,7 @@ async function ofNode(
     out(survivedText(survived));
     return {
       machine: survived.machine,
+      clusterId,
       members: oldMembers(await survivor.members(survived.machine), membersIn(node.identity)),
     };
   } finally {
@@ -252,7 +259,7 @@ function survivedText({ machine, digest, from, entriesReplayed, next, remarks }:
 
 /** Removes the directories again if it fails. */
 function makeDirectories(
-  machine: Machine,
+  beginning: Beginning,
   members: readonly RestoredMember[],
   root: string,
   clusterId: string,
@@ -267,7 +274,7 @@ function makeDirectories(
       fs.mkdirSync(dir, { mode: 0o700 });
       made.push(dir);
     }
-    return writeDirectories(machine, members, root, dirs, clusterId, line);
+    return writeDirectories(beginning, members, root, dirs, clusterId, line);
   } catch (thrown) {
     for (const dir of made) fs.rmSync(dir, { recursive: true, force: true });
     const { code } = thrown as NodeJS.ErrnoException;
@@ -284,7 +291,7 @@ function makeDirectories(
 
 /** Writes the first directory, and copies it for the other nodes. */
 function writeDirectories(
-  machine: Machine,
+  { machine, clusterId: predecessor }: Beginning,
   members: readonly RestoredMember[],
   root: string,
   dirs: readonly string[],
@@ -293,7 +300,15 @@ function writeDirectories(
 ): string[] {
   beginNewCluster(machine);
   const { appliedIndex: index, appliedTerm: term, timeMs } = machine;
-  const meta: RestoreMeta = { clusterId, index, term, timeMs, digest: digestText(machine.digest()), members };
+  const meta: RestoreMeta = {
+    clusterId,
+    index,
+    term,
+    timeMs,
+    digest: digestText(machine.digest()),
+    members,
+    predecessor,
+  };
   for (const dir of dirs) {
     fs.mkdirSync(path.join(dir, RestoreFile.folder), { mode: 0o700 });
     syncPath(dir);

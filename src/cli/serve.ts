@@ -1,4 +1,4 @@
-// Runs `holdfast serve`: one node in this process. Loads the engine's code while the consensus thread opens the log.
+// Runs `holdfast serve` and `start`: one node in this process. Loads the engine's code while the consensus thread opens the log.
 import { setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
@@ -51,6 +51,15 @@ function logOnlyConfig(file: string | undefined, words: readonly string[]): Load
 
 async function tlsOf(values: ConfigValues): Promise<NodeTls | undefined> {
   return usesTls(values) ? new (await import('../node/node-tls.ts')).NodeTls(values, new NodeClock()) : undefined;
+}
+
+/** Serves once the directory has a node, which may take any time. */
+export async function start(file: string | undefined, directives: readonly string[]): Promise<void> {
+  const { values } =
+    logOnlyConfig(file, directives) ??
+    (await import('../server/config/load-config.ts')).loadConfig(nodeConfigFiles, file, directives);
+  await (await import('../node/start/prepare.ts')).prepareDirectory(values, await tlsOf(values));
+  await serve(file, directives);
 }
 
 /** Ends the process when the node stops. */

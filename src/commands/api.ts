@@ -1,5 +1,6 @@
 // Interfaces to the connection and the node, for session and read commands, never for write handlers. Declared here
 // because commands may not import src/server, which implements them.
+import type { MemberChange } from '../base/interfaces/link.ts';
 import type { LogPlace } from '../base/log-place.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
@@ -233,18 +234,6 @@ export interface GroupMember extends RaftMemberStatus {
   /** Incarnation of its data directory; '' if this node has never been connected to it. */
   readonly incarnation: string;
 }
-
-export type MemberChange =
-  /** move: changes the member's address. */
-  | {
-      readonly kind: 'add' | 'move';
-      readonly name: string;
-      readonly host: string;
-      readonly peerPort: number;
-      readonly clientPort: number;
-    }
-  /** isForced: even while its replacement is a learner. */
-  | { readonly kind: 'remove'; readonly name: string; readonly isForced?: boolean };
 
 export interface RaftMemberStatus {
   readonly name: string;

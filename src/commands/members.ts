@@ -1,7 +1,7 @@
-// HOLDFAST MEMBERS, ADDNODE, MOVENODE and REMOVENODE; and REFUSE, for a record that no member can apply.
+// HOLDFAST MEMBERS, ADDNODE, MOVENODE, REMOVENODE and RESIZE; and REFUSE, for a record that no member can apply.
+import type { MemberChange } from '../base/interfaces/link.ts';
 import type { CommandContext } from './context.ts';
 import { Errors, wrongArity } from './errors.ts';
-import type { MemberChange } from './api.ts';
 import { replyFields, replyOutcomeLater } from './reply-forms.ts';
 import { family, type CommandSpec } from './spec.ts';
 
@@ -17,6 +17,8 @@ export const MEMBERS_HELP = [
   '    Tell all where a member is from now on.',
   'REMOVENODE <node> [FORCE]',
   '    Have a member leave; it stops by itself. FORCE: also while a new member learns and the rest could bear one failure less, or if a single member with data is left.',
+  'RESIZE <members>',
+  '    Set the number of members. Nodes may then join up to it, and the leader removes those beyond it.',
   'REFUSE <entry> <record>',
   '    Take a command out of the log that ends every node that applies it, where the members cannot decide it; INFO raft names it.',
   'MEMBERS',
@@ -43,7 +45,7 @@ function change({ args, server, session }: CommandContext, wanted: MemberChange)
   server.accounts.audit(session, {
     event: 'members',
     change: wanted.kind,
-    member: wanted.name,
+    member: wanted.kind === 'resize' ? `${wanted.size} members` : wanted.name,
     ...(args.count > 3 ? { at: args.latin1(3) } : {}),
   });
   replyOutcomeLater(session, (done) => server.group.change(wanted, done));
@@ -69,6 +71,12 @@ function remove(context: CommandContext): void {
   if (args.count > 3 && !isForced)
     return reply.error(args.count > 4 ? wrongArity('holdfast|removenode') : Errors.syntax);
   change(context, { kind: 'remove', name: args.latin1(2), ...(isForced ? { isForced } : {}) });
+}
+
+function resize(context: CommandContext): void {
+  const size = context.args.integer(2);
+  if (Number.isNaN(size)) context.reply.error(Errors.notInteger);
+  else change(context, { kind: 'resize', size });
 }
 
 function members(context: CommandContext): void {
@@ -142,6 +150,12 @@ export const memberSubcommands: readonly CommandSpec[] = [
     categories: ['connection'],
     summary: 'The members, how far each is, and what it is',
     handler: members,
+  }),
+  command('resize', {
+    usage: 'members:int',
+    arity: 3,
+    summary: 'Sets the number of members',
+    handler: resize,
   }),
   command('removenode', {
     usage: 'node [FORCE]',

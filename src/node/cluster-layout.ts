@@ -2,7 +2,8 @@
 // node, whatever the order in `peers`.
 import { createHash } from 'node:crypto';
 import { OperationalError } from '../base/errors.ts';
-import { type DataDirIdentity, readIdentity } from '../log/disk/identity-file.ts';
+import type { ClusterLabel } from '../base/inquiry.ts';
+import { type DataDirIdentity, type DataDirMember, readIdentity } from '../log/disk/identity-file.ts';
 import { clientPortOf, peerPortOf, type ConfigValues } from '../server/config/directives.ts';
 import type { RestoredMember } from '../snapshots/restore-files.ts';
 
@@ -41,6 +42,15 @@ export function membersOf(values: Readonly<ConfigValues>): Member[] {
 export function numbered(members: ReadonlyArray<Omit<Member, 'id'>>): Member[] {
   return members.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map((member, i) => ({ id: i + 1, ...member }));
 }
+
+export function storedMembers(members: readonly Member[]): DataDirMember[] {
+  return members.map(({ id, name, host, peerPort, clientPort }) => ({ id, name, host, port: peerPort, clientPort }));
+}
+
+export const labelOf = (values: Readonly<ConfigValues>): ClusterLabel => ({
+  name: values['cluster-name'],
+  shard: values.shard,
+});
 
 export function membersIn({ members }: DataDirIdentity): RestoredMember[] {
   return members.map(({ name, host, port, clientPort }) => ({ name, host, peerPort: port, clientPort }));

@@ -2,6 +2,7 @@
 // and the node asks to rejoin.
 import type { MemberAddress } from '../base/configuration.ts';
 import { OperationalError } from '../base/errors.ts';
+import { type ClusterLabel, type Inquiry, isFounding, type Standing } from '../base/inquiry.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { Transport } from '../base/interfaces/transport.ts';
 import { MACHINE_VERSION } from '../base/machine-version.ts';
@@ -19,6 +20,7 @@ import {
 import { logIdentityOf, type DataDirIdentity } from '../log/disk/identity-file.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { delaySyncs, failAfterSyncs, openWalLog, type WalLog } from '../log/disk/wal-log.ts';
+import { memberStanding } from '../log/founding/member-standing.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { TcpPeers } from '../log/peers/tcp-peers.ts';
 import { initialConfiguration, seedConfiguration } from '../log/raft/membership.ts';
@@ -26,6 +28,7 @@ import { discard } from '../platform/discard.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
 import type { Peer } from '../server/config/config-kinds.ts';
+import { storedMembers } from './cluster-layout.ts';
 
 /** Transport of a cluster with one node: opens no port and sends nothing. */
 const noPeers: Transport = {
@@ -45,6 +48,7 @@ export interface ConsensusSettings {
   readonly hasData: boolean;
   /** '' if not configured. */
   readonly clusterId: string;
+  readonly label: ClusterLabel;
   readonly clusterSecret: string;
   /** Members' addresses in the configuration. */
   readonly peers: readonly Peer[];
@@ -195,6 +199,7 @@ async function connectPeers(
   entropy: NodeEntropy,
   { logger, tls }: ConsensusParts,
   isClosed: boolean,
+  answer: (inquiry: Inquiry) => Standing | undefined,
 ): Promise<{ peers: TcpPeers; port: number }> {
   const { nodeId, clusterId, incarnation, rejoining } = dataDir.identity;
   const peers = new TcpPeers({
@@ -209,6 +214,7 @@ async function connectPeers(
     listenHost: isClosed ? '127.0.0.1' : data.peerBind,
     listenPort: isClosed ? 0 : data.peerPort,
     tls,
+    answer,
     entropy,
     logger,
   });
@@ -266,12 +272,20 @@ export async function setUpConsensus(
   const entropy = new NodeEntropy();
   const alone =
     singleVoter && data.observers !== 'anywhere' && !data.hasPeerPort && store.meta(CONFIGURATIONS) === undefined;
+  const { founding } = dataDir.identity.bootstrap;
+  const self = {
+    name: data.nodeName,
+    label: data.label,
+    clusterId,
+    founding: isFounding(founding) ? founding : undefined,
+  };
+  const answer = (inquiry: Inquiry): Standing | undefined => memberStanding(self, inquiry, consensus);
   const listening =
-    alone && data.observers === 'none' ? undefined : await connectPeers(data, dataDir, entropy, parts, alone);
+    alone && data.observers === 'none' ? undefined : await connectPeers(data, dataDir, entropy, parts, alone, answer);
   const peers = listening?.peers;
   const electionTicks = Math.max(2, Math.round(data.electionMs / data.heartbeatMs));
   const clock = new NodeClock();
-  const consensus = new Consensus({
+  const consensus: Consensus = new Consensus({
     id: nodeId,
     marks,
     incarnation,
@@ -304,7 +318,7 @@ export async function setUpConsensus(
       if (dataDir.identity.members.length > 1 || now.length === 1) return;
       dataDir.updateIdentity({
         joined: true,
-        members: now.map(({ id, name, host, peerPort: port, clientPort }) => ({ id, name, host, port, clientPort })),
+        members: storedMembers(now),
       });
     },
     ...rejoiningIn(dataDir, peers),

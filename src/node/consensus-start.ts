@@ -8,6 +8,7 @@ import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { clientPortOf, peerPortOf, type ConfigValues } from '../server/config/directives.ts';
+import { labelOf } from './cluster-layout.ts';
 import type { ConsensusSettings } from './consensus-setup.ts';
 import type { ConsensusThreadData, ConsensusThreadMessage } from './consensus-thread.ts';
 
@@ -118,6 +119,7 @@ export function consensusSettingsOf(
     nodeName: values['node-id'],
     hasData: values['member-data'],
     clusterId: values['cluster-id'],
+    label: labelOf(values),
     clusterSecret: values['cluster-secret'],
     peers: values.peers,
     clientPort: clientPortOf(values),

@@ -10,7 +10,7 @@ import type { DataDirInit } from '../log/disk/data-dir.ts';
 import { type ConfigValues, peerPortOf } from '../server/config/directives.ts';
 import { readMeta } from '../snapshots/install/snapshot-files.ts';
 import { RestoreFile, type RestoredMember, type RestoreMeta } from '../snapshots/restore-files.ts';
-import { derivedClusterId, type Member, membersOf, numbered } from './cluster-layout.ts';
+import { derivedClusterId, type Member, membersOf, numbered, storedMembers } from './cluster-layout.ts';
 
 export function newDirectoryOf(values: Readonly<ConfigValues>): DataDirInit {
   const restored = restoredMeta(path.resolve(values.dir), values['cluster-id']);
@@ -30,13 +30,7 @@ export function newDirectoryOf(values: Readonly<ConfigValues>): DataDirInit {
       (values['cluster-id'] || (members.length > 1 ? derivedClusterId(members) : randomBytes(8).toString('hex'))),
     nodeName: self.name,
     nodeId: self.id,
-    members: members.map(({ id, name, host, peerPort, clientPort }) => ({
-      id,
-      name,
-      host,
-      port: peerPort,
-      clientPort,
-    })),
+    members: storedMembers(members),
     bootstrap: {},
     ...(restored === undefined
       ? {}

@@ -7,6 +7,8 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
+import type { Logger } from '../base/interfaces/logger.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import { allCommands } from '../commands/all.ts';
 import { CommandTable } from '../commands/table.ts';
@@ -20,9 +22,12 @@ import { bar, ProgressLine, sizeText } from '../platform/terminal.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { loadConfig } from '../server/config/load-config.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
-import { seedsIn } from '../snapshots/install/snapshot-files.ts';
+import { nameCluster } from '../snapshots/cluster-records.ts';
+import { seedsIn, usableMeta } from '../snapshots/install/snapshot-files.ts';
+import { RestoreFile } from '../snapshots/restore-files.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter-options.ts';
 import { Snapshotter } from '../snapshots/snapshotter.ts';
+import { labelOf } from './cluster-layout.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { RespPublisher } from './resp-publisher.ts';
 import { SnapshotterMembers } from './snapshotter-members.ts';
@@ -80,9 +85,10 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const name = snapshotterName(values['node-id']);
   const tls = peerTlsFrom(values);
   const publisher = new RespPublisher(members.clients, logger, name);
+  const objects = await openNodeStore(store);
   const making = new Snapshotter({
     clusterId,
-    store: await openNodeStore(store),
+    store: objects,
     openFeed: () =>
       new PeerLogFeed({
         members: () => members.feed,
@@ -127,6 +133,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const timer = setInterval(() => watch.look(), LOOK_MS);
   logger.info({ cluster: clusterId, pid: process.pid }, 'snapshotter started');
   try {
+    if (!store.isOwn) await recordCluster(objects, clusterId, values, logger);
     await making.run();
   } catch (thrown) {
     const reason =
@@ -139,6 +146,23 @@ export async function snapshotter(file: string | undefined, directives: readonly
     end(1);
   } finally {
     clearInterval(timer);
+  }
+}
+
+/** Tries until the store works: a backup without its name would keep other clusters from being founded. */
+async function recordCluster(
+  store: ObjectStore,
+  clusterId: string,
+  values: ConfigValues,
+  logger: Logger,
+): Promise<void> {
+  const predecessor = usableMeta(path.resolve(values.dir, RestoreFile.folder), clusterId, logger)?.predecessor;
+  try {
+    await nameCluster(store, { ...labelOf(values), clusterId, predecessor });
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown;
+    logger.warn({ reason: thrown.message }, "the cluster's name is not in the object store yet: trying again");
+    setTimeout(() => void recordCluster(store, clusterId, values, logger), TELL_MS);
   }
 }
 

@@ -1,5 +1,6 @@
 // Lists the objects of a cluster in the object store, and plans which of them to delete.
 //
+//   cluster-ID/cluster.json                             its name and predecessor (src/snapshots/cluster-records.ts)
 //   cluster-ID/snapshots/INDEX-ATTEMPT/manifest.json    makes the folder a snapshot (src/snapshots/manifest.ts)
 //   cluster-ID/snapshots/INDEX-ATTEMPT/…                the snapshot's parts
 //   cluster-ID/log/FIRST-LAST.segment                   entries FIRST to LAST (src/snapshots/archive-segments.ts)
@@ -24,7 +25,7 @@ const MANIFEST = 'manifest.json';
 const DIGITS = 16;
 
 const padded = (index: number): string => String(index).padStart(DIGITS, '0');
-const clusterFolder = (clusterId: string): string => `cluster-${clusterId}/`;
+export const clusterFolder = (clusterId: string): string => `cluster-${clusterId}/`;
 
 /** Returns the folder of a snapshot, with a slash at the end. `attempt`: random, hexadecimal. */
 export function snapshotFolder(clusterId: string, index: number, attempt: string): string {

@@ -6,7 +6,7 @@
 //   restore/restore.json   written last: without it, the folder is ignored
 //
 // restore.json, format 1: one JSON object, {"format": 1, "clusterId": …, "index": …, "term": …, "timeMs": …, "digest":
-// …, "members": […]}. Valid: the format is known and every field has its type. Index, term and digest must equal those
+// …, "members": […], "predecessor": …}. Valid: the format is known and every field has its type. Index, term and digest must equal those
 // in the other two files, which loading checks.
 import { isCount, isRecord } from '../base/checks.ts';
 import { OperationalError, errorText } from '../base/errors.ts';
@@ -44,11 +44,13 @@ export interface RestoreMeta {
    * Missing in snapshots fetched from a peer, and in those restored by older releases.
    */
   readonly members?: readonly RestoredMember[];
+  /** Id of the cluster that was restored. Missing as `members` is. */
+  readonly predecessor?: string;
 }
 
 export function encodeRestoreMeta(meta: RestoreMeta): string {
-  const { clusterId, index, term, timeMs, digest, members } = meta;
-  return `${JSON.stringify({ format: RESTORE_FORMAT_VERSION, clusterId, index, term, timeMs, digest, members })}\n`;
+  const { clusterId, index, term, timeMs, digest, members, predecessor } = meta;
+  return `${JSON.stringify({ format: RESTORE_FORMAT_VERSION, clusterId, index, term, timeMs, digest, members, predecessor })}\n`;
 }
 
 /** Decodes restore.json. Throws DATA_DIR with a text that begins with `where`. */
@@ -66,7 +68,7 @@ export function decodeRestoreMeta(text: string, where: string): RestoreMeta {
     throw damaged(errorText(thrown));
   }
   if (typeof file !== 'object' || file === null) throw damaged('it is not a JSON object');
-  const { format, clusterId, index, term, timeMs, digest, members } = file as Record<string, unknown>;
+  const { format, clusterId, index, term, timeMs, digest, members, predecessor } = file as Record<string, unknown>;
   if (format !== RESTORE_FORMAT_VERSION) {
     throw new OperationalError(
       'DATA_DIR',
@@ -77,9 +79,11 @@ export function decodeRestoreMeta(text: string, where: string): RestoreMeta {
   if (!isCount(index) || index === 0) throw damaged('index');
   if (!isCount(term) || !isCount(timeMs)) throw damaged('term or timeMs');
   if (typeof digest !== 'string' || !/^[0-9a-f]{16}$/.test(digest)) throw damaged('digest');
-  if (members === undefined) return { clusterId, index, term, timeMs, digest };
+  if (predecessor !== undefined && typeof predecessor !== 'string') throw damaged('predecessor');
+  const meta = { clusterId, index, term, timeMs, digest, ...(predecessor === undefined ? {} : { predecessor }) };
+  if (members === undefined) return meta;
   if (!Array.isArray(members) || members.length === 0 || !members.every(isRestoredMember)) throw damaged('members');
-  return { clusterId, index, term, timeMs, digest, members };
+  return { ...meta, members };
 }
 
 function isRestoredMember(value: unknown): value is RestoredMember {

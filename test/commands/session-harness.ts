@@ -1,5 +1,6 @@
 // Fakes of a connection and a node for tests of session commands. They record the calls made to them. The test decides
 // when a deferred reply is written.
+import type { MemberChange } from '../../src/base/interfaces/link.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import type { AccountApi } from '../../src/commands/acl/api.ts';
@@ -28,7 +29,6 @@ import type {
   SnapshotApi,
   SessionApi,
   GroupMember,
-  MemberChange,
 } from '../../src/commands/api.ts';
 import type { ReplicaApi } from '../../src/commands/replication.ts';
 import { serverAdminCommands } from '../../src/commands/server-admin.ts';

@@ -126,7 +126,7 @@ export class MemberWork {
     }
   }
 
-  #change(leader: Life, change: MemberChange): void {
+  #change(leader: Life, change: Exclude<MemberChange, { kind: 'resize' }>): void {
     this.#sim.note(`node ${leader.node.id} is asked to ${change.kind} ${change.name}`);
     if (this.#asked.has(leader) && !this.#hasty) return;
     this.#asked.add(leader);

@@ -25,6 +25,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'engine/machine': ['commands', 'store', 'resp', 'base'],
   'log/raft': ['base'],
   'log/consensus': ['log/raft', 'base'],
+  'log/founding': ['base'],
   'log/disk': ['platform', 'base'],
   'log/peers': ['platform', 'base'],
   snapshots: ['engine', 'commands', 'store', 'resp', 'base'],
@@ -72,8 +73,8 @@ const SYNCHRONOUS = new Set([
   'log/raft',
 ]);
 
-/** Folders whose jobs are generators (server/links/jobs.ts). */
-const JOBS = ['server/follow', 'server/links', 'server/ownership'];
+/** Folders whose jobs are generators (base/job.ts). */
+const JOBS = ['log/founding', 'server/follow', 'server/links', 'server/ownership'];
 
 /** Returns the folder of the tables above that `file` (a path under src) follows. */
 function folderOf(file: string): string {

@@ -102,7 +102,8 @@ export type MemberChange =
       readonly clientPort: number;
     }
   /** isForced: removes the member even while its replacement still learns, or if one member with data is left. */
-  | { readonly kind: 'remove'; readonly name: string; readonly isForced?: boolean };
+  | { readonly kind: 'remove'; readonly name: string; readonly isForced?: boolean }
+  | { readonly kind: 'resize'; readonly size: number };
 
 /** Committed entry for the engine: its bytes, or the number of the engine's own proposal that has them. */
 export interface CommittedEntry {

@@ -11,6 +11,7 @@ import type { ConfigurationAt } from '../../base/configuration.ts';
 import { EntryKind, entryRecordCount, entryTimeMs } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
 import { isLogOnly } from '../../base/incarnation.ts';
+import type { Inquiry, MemberView } from '../../base/inquiry.ts';
 import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
 import type { CommittedEntry, EngineMessage, HeldState, ConsensusLink } from '../../base/interfaces/link.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
@@ -221,6 +222,24 @@ export class Consensus {
     // A single voter need not wait for anyone.
     if (this.#raft.isSingleVoter) this.#guard(() => this.#raft.campaign());
     this.#scheduleTick();
+  }
+
+  /** Answers a node that starts, and adds it if it `joins`. Returns undefined once this node has stopped. */
+  inquire({ from, incarnation }: Inquiry, joins: boolean): MemberView | undefined {
+    if (this.#halted) return undefined;
+    const leads = this.#raft.role === 'leader' && !this.#isAway;
+    let refusal = '';
+    if (joins && leads)
+      this.#guard(() => {
+        const added = this.#changes.join(from);
+        if (typeof added === 'string') refusal = added;
+        else this.#peers.pinNew(added, incarnation);
+      });
+    const { index, configuration } = this.#memberNews.addresses.newest;
+    const members = configuration.members.map(this.#options.localAddress ?? ((member) => member));
+    const asker = members.find(({ name }) => name === from.name);
+    const askerIncarnation = (asker && this.#peers.logged(asker.id)) ?? '';
+    return { leads, committed: { index, configuration: { ...configuration, members } }, askerIncarnation, refusal };
   }
 
   /** Raft core, read only by tests and the simulation. */

@@ -1,14 +1,16 @@
-// Changes of members, on the leader: operators' requests, one at a time, and the promotion of learners. Owns the
-// request that waits for its commit, and the progress of each learner.
+// Changes of members, on the leader, one at a time: operators' requests, nodes that ask to join, the promotion of
+// learners, and removals down to the cluster's size. Owns the request that waits for its commit, and the progress of each learner.
 //
 // A learner gets its vote once it has caught up (Raft thesis 4.2.1): within an election timeout it has received
 // everything that was in the log at the start of that time. It then delays entries no longer than a follower may.
 import type { MemberAddress } from '../../base/configuration.ts';
+import type { NodeAddress } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { MemberChange } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { ConfigurationChange, PeerStatus } from '../raft/types.ts';
+import { sizeOf, surplusOf, withSize } from './cluster-size.ts';
 
 /** Most members of a cluster. More voters make each write wait for more disks, and the group no safer. */
 export const MEMBERS_MAX = 9;
@@ -58,32 +60,63 @@ export class MembershipChanges {
   }
 
   request(request: number, change: MemberChange): void {
-    const { raft, clock, done } = this.#options;
+    const { raft, done } = this.#options;
+    const isSet = change.kind === 'resize' && raft.role === 'leader' && raft.configurationSettled;
+    if (isSet && change.size === sizeOf(raft.configuration)) return done(request, undefined);
+    const begun = this.#begin(change);
+    if (typeof begun === 'string') done(request, begun);
+    else this.#pending = { request, ...begun };
+  }
+
+  /** Adds a node that asks for it as a learner. Returns its id, or why it is refused. */
+  join(address: NodeAddress): number | string {
+    const { configuration } = this.#options.raft;
+    const size = sizeOf(configuration);
+    if (configuration.members.some(({ name }) => name === address.name)) return 'a change of this member is under way';
+    if (configuration.members.length >= size)
+      return `it has no room, since its size is ${size}; holdfast resize ${configuration.members.length + 1} makes room`;
+    const begun = this.#begin({ ...address, kind: 'add' });
+    return typeof begun === 'string' ? begun : configuration.lastId + 1;
+  }
+
+  /** Proposes the change, or returns why it is refused. */
+  #begin(change: MemberChange): Omit<Pending, 'request'> | string {
+    const { raft, clock, logger } = this.#options;
+    const wanted = this.#wanted(change);
+    if (typeof wanted === 'string') return wanted;
+    const result = raft.proposeChange(wanted, clock.monotonicMs());
+    if (!result.ok)
+      return result.reason === 'not-leader'
+        ? 'this node is not the leader'
+        : 'another membership change or leadership transfer is in progress; try again when it has finished';
+    const name = change.kind === 'resize' ? `${change.size} members` : change.name;
+    logger.info({ change: change.kind, peer: name, index: result.index }, 'membership change started');
+    return { index: result.index, term: result.term, name };
+  }
+
+  #wanted(change: MemberChange): ConfigurationChange | string {
+    if (change.kind === 'resize') return this.#resizing(change.size);
+    const { configuration } = this.#options.raft;
     const wanted =
       change.kind === 'remove'
         ? this.#removing(change)
         : change.kind === 'add'
           ? this.#adding(change)
           : this.#moving(change);
-    if (typeof wanted === 'string') {
-      done(request, wanted);
-      return;
-    }
-    const result = raft.proposeChange(wanted, clock.monotonicMs());
-    if (!result.ok) {
-      done(
-        request,
-        result.reason === 'not-leader'
-          ? 'this node is not the leader'
-          : 'another membership change or leadership transfer is in progress; try again when it has finished',
-      );
-      return;
-    }
-    this.#options.logger.info(
-      { change: change.kind, peer: change.name, index: result.index },
-      'membership change started',
-    );
-    this.#pending = { request, index: result.index, term: result.term, name: change.name };
+    // The size grows with a member that an operator adds, or the leader would remove one again.
+    const sizeMin = change.kind === 'add' ? configuration.members.length + 1 : 1;
+    return typeof wanted === 'string' ? wanted : withSize(wanted, Math.max(sizeOf(configuration), sizeMin));
+  }
+
+  #resizing(size: number): ConfigurationChange | string {
+    const { raft } = this.#options;
+    const { members, voters, learners } = raft.configuration;
+    const logOnly = members.filter(({ id }) => !raft.hasData(id)).length;
+    const sizeMin = logOnly === 0 ? 1 : Math.min(logOnly + DATA_VOTERS_MIN, members.length);
+    if (size >= sizeMin && size <= MEMBERS_MAX) return withSize({ voters, learners }, size);
+    const why =
+      logOnly === 0 ? '' : `: members with the log only count, and need ${DATA_VOTERS_MIN} with data beside them`;
+    return `the size must be from ${sizeMin} to ${MEMBERS_MAX}${why}`;
   }
 
   /** Returns the change to propose, or why it is refused. */
@@ -202,7 +235,7 @@ export class MembershipChanges {
     this.#pending = undefined;
   }
 
-  /** Gives learners that have caught up their vote, if this node leads. */
+  /** Removes members beyond the size, and gives learners that have caught up their vote, if this node leads. */
   tick(): void {
     const { raft } = this.#options;
     const { learners } = raft.configuration;
@@ -211,7 +244,10 @@ export class MembershipChanges {
       this.#rounds.clear();
       return;
     }
-    if (learners.length === 0 || !raft.configurationSettled) return;
+    if (!raft.configurationSettled) return;
+    const surplus = surplusOf(raft.configuration, (id) => raft.hasData(id));
+    if (surplus.length > 0 && this.#shrink(surplus)) return;
+    if (learners.length === 0) return;
     const { peers } = raft.status();
     for (const peer of peers) {
       if (learners.includes(peer.id) && this.#hasCaughtUp(peer)) {
@@ -219,6 +255,18 @@ export class MembershipChanges {
         return;
       }
     }
+  }
+
+  /** Returns false if the next removal must wait, as for a member that is down. */
+  #shrink(surplus: readonly MemberAddress[]): boolean {
+    const { raft, id } = this.#options;
+    const next = surplus[0]!;
+    // A leader that removes itself leaves clients without one for an election timeout.
+    const heir = this.#live(raft.configuration.voters).find(
+      (one) => raft.hasData(one) && raft.isReady(one) && !surplus.some((member) => member.id === one),
+    );
+    if (next.id === id && heir !== undefined) return raft.transferLeadership(heir);
+    return typeof this.#begin({ kind: 'remove', name: next.name }) !== 'string';
   }
 
   #hasCaughtUp(peer: PeerStatus): boolean {
@@ -239,7 +287,7 @@ export class MembershipChanges {
     const { raft, clock, logger } = this.#options;
     const { voters, learners } = raft.configuration;
     const result = raft.proposeChange(
-      { voters: [...voters, id], learners: learners.filter((one) => one !== id) },
+      withSize({ voters: [...voters, id], learners: learners.filter((one) => one !== id) }, sizeOf(raft.configuration)),
       clock.monotonicMs(),
     );
     if (result.ok)

@@ -206,6 +206,16 @@ export class PeerAdmission {
     return peer !== undefined && !peer.rejoining && this.#incarnations.logged(node) === peer.incarnation;
   }
 
+  /** Returns the incarnation that the log names for this node, or undefined. */
+  logged(node: number): string | undefined {
+    return this.#incarnations.logged(node);
+  }
+
+  /** Has the log name the directory of a member that was just added, so that it need not come as a replacement. */
+  pinNew(node: number, incarnation: string): void {
+    this.#proposeMembership({ op: 'pin', node, incarnation });
+  }
+
   isRejoining(node: number): boolean {
     return this.#connected.get(node)?.rejoining === true;
   }

@@ -6,6 +6,7 @@
 //  applying        apply-marks.ts
 //  restore/        the snapshot that the node starts from, if holdfast restore made it (src/snapshots/restore-files.ts)
 //  damaged-TIME/   logs that were set aside, kept until an operator removes them
+// empty-dir.ts has the files of a directory without a node.
 //
 // What must hold:
 // - identity.json is written last at init, so a directory that has one has a log. A log that is missing later is lost,
@@ -33,7 +34,7 @@ import {
 } from './identity-file.ts';
 import { createWalLog } from './wal-log.ts';
 
-const LOG = 'log';
+export const LOG = 'log';
 /** Log of Holdfast before the first release, in SQLite. */
 const OLD_LOG = 'log.db';
 
@@ -43,6 +44,8 @@ export type DataDirInit = Pick<
   'clusterId' | 'nodeName' | 'nodeId' | 'members' | 'bootstrap' | 'joined'
 > & {
   readonly incarnation?: string;
+  /** Set for a member that had another directory: it does not vote until it is readmitted. */
+  readonly rejoinReason?: string | undefined;
   /** False for a member with the log only; the directory keeps that for life. */
   readonly hasData?: boolean;
   /** Last entry of the snapshot in restore/, after which the log begins. */
@@ -54,12 +57,13 @@ export type DataDirPatch = Partial<Pick<DataDirIdentity, 'members' | 'joined' | 
 /** Step before which a callback runs; a test throws there to simulate a crash. */
 export type DataDirStep = 'identity' | 'move' | 'create' | 'done';
 
-const makeIncarnation = (hasData: boolean): string => incarnationFrom(crypto.randomBytes(16).toString('hex'), hasData);
+export const makeIncarnation = (hasData: boolean): string =>
+  incarnationFrom(crypto.randomBytes(16).toString('hex'), hasData);
 
 const nextIncarnation = ({ incarnation }: DataDirIdentity): string => makeIncarnation(!isLogOnly(incarnation));
 
 /** Creates `path` and its parents, and makes their directory entries durable. */
-function makeDirectory(path: string): void {
+export function makeDirectory(path: string): void {
   const made = fs.mkdirSync(path, { recursive: true, mode: 0o700 });
   if (made === undefined) return;
   for (let at = resolve(path); ; at = dirname(at)) {
@@ -77,7 +81,7 @@ export function initDataDir(dir: string, init: DataDirInit): DataDirIdentity {
     incarnation: init.incarnation ?? makeIncarnation(init.hasData ?? true),
     members: init.members,
     ...(init.joined === true ? { joined: true } : {}),
-    rejoining: null,
+    rejoining: init.rejoinReason === undefined ? null : { since: new Date().toISOString(), reason: init.rejoinReason },
     bootstrap: init.bootstrap,
     settingAside: null,
   };

@@ -45,7 +45,7 @@ export interface DataDirIdentity {
    * it.
    */
   readonly rejoining: { readonly since: string; readonly reason: string } | null;
-  /** Content of the bootstrap entry: hash key, settings. Opaque here. */
+  /** Opaque here. `founding`: the decision by which holdfast start made this directory (src/base/inquiry.ts). */
   readonly bootstrap: Readonly<Record<string, unknown>>;
   /** Directory that the log is being moved to; null when that is done. */
   readonly settingAside: string | null;
@@ -62,8 +62,9 @@ export function logIdentityOf({ clusterId, incarnation, logIncarnation }: DataDi
 export const refuse = (text: string, cause?: unknown): OperationalError =>
   new OperationalError('DATA_DIR', text, { cause });
 
-export const identityPath = (dir: string): string => join(dir, 'identity.json');
-const copyPath = (dir: string): string => join(dir, 'identity.copy.json');
+export const IDENTITY_FILES = ['identity.copy.json', 'identity.json'] as const;
+const copyPath = (dir: string): string => join(dir, IDENTITY_FILES[0]);
+export const identityPath = (dir: string): string => join(dir, IDENTITY_FILES[1]);
 
 /** Error for a file of another release, which may have written no copy: an old copy must not be used then. */
 class OtherFormat extends OperationalError {

@@ -5,7 +5,7 @@ import { KiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import type { ObserverConnection } from './observer-book.ts';
 import { BulkEncoder, FrameDecoder, PONG_FRAME, encodeMessage } from './peer-frame.ts';
-import { Handshake, type HandshakeOptions, type HandshakeOutcome } from './peer-handshake.ts';
+import { Handshake, type HandshakeOptions, type HandshakeOutcome, INQUIRER } from './peer-handshake.ts';
 import { IDLE_TICKS, type LinkHost, type LinkTimings } from './peer-link.ts';
 import { PeerWire } from './peer-wire.ts';
 
@@ -18,7 +18,7 @@ const TLS_FIRST_BYTE = 0x16;
 
 export interface InboundHost {
   opened(peer: PeerIdentity): void;
-  observerOpened(): void;
+  observerOpened(isInquirer: boolean): void;
   observerMessage(head: Uint8Array, body: readonly Uint8Array[]): void;
   message(from: number, head: Uint8Array, body: readonly Uint8Array[]): void;
   refused(nodeId: number, reason: string): void;
@@ -160,7 +160,7 @@ export class InboundConnection implements ObserverConnection {
     // Observers' requests fit in a head, so no body is assembled for them.
     if (observer) {
       this.#decoder.bulkBytesMax = 0;
-      this.#host.observerOpened();
+      this.#host.observerOpened(peer.incarnation === INQUIRER);
     } else this.#host.opened(peer);
   }
 

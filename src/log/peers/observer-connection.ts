@@ -27,6 +27,8 @@ export interface ObserverOptions {
   readonly clusterSecret: string;
   /** Id of the cluster; '' if it is not known: then the member tells it. */
   readonly clusterId: string;
+  /** INQUIRER, or absent. */
+  readonly incarnation?: string;
   /** TLS between members; undefined: none. */
   readonly tls?: PeerTls | undefined;
   readonly timings: ObserverTimings;
@@ -138,7 +140,7 @@ export class ObserverConnection {
   #begin(
     socket: Socket,
     isTls: boolean,
-    { name, clusterSecret, clusterId }: ObserverOptions,
+    { name, clusterSecret, clusterId, incarnation = '0'.repeat(32) }: ObserverOptions,
   ): (chunk: Uint8Array) => void {
     const handshake = new Handshake(
       {
@@ -146,7 +148,7 @@ export class ObserverConnection {
           nodeId: 0,
           name,
           clusterId,
-          incarnation: '0'.repeat(32),
+          incarnation,
           rejoining: false,
           machineVersion: 1,
           observer: true,

@@ -41,6 +41,10 @@ export const CLUSTER_ID_BYTES_MAX = 64;
 
 /** Node id with which an observer means any member that answers. */
 export const ANY_MEMBER = 0xffff_ffff;
+/** Node id of a node without a data directory. Its `admit` is asked about every member, and must refuse. */
+export const NO_NODE = 0xffff_fffe;
+/** Incarnation of an observer that only makes an inquiry (inquiries.ts). */
+export const INQUIRER = 'f'.repeat(32);
 
 const VERSION = 2;
 const MAGIC = Buffer.from('HOLDPEER', 'latin1');
@@ -99,7 +103,7 @@ export interface HandshakeOptions {
   /** Called once, after the peer's proof and the comparison of ids; a returned text refuses the peer. */
   admit(peer: PeerIdentity): string | undefined;
   /** Called like admit, for an observer. Without it, observers are refused. */
-  readonly admitObserver?: () => string | undefined;
+  readonly admitObserver?: (isInquirer: boolean) => string | undefined;
 }
 
 /** Reason for a failed handshake; the first three before the peer proved itself, the last two after. */
@@ -348,6 +352,7 @@ export class Handshake {
     const peer = this.#peer;
     if (peer === undefined) return 'the peer has not introduced itself';
     if (self.observer !== true && peer.observer) return this.#observerRefusal(peer);
+    if (self.nodeId === NO_NODE) return this.#options.admit(identityOf(peer));
     if (peer.nodeId === self.nodeId) {
       return `both sides are node ${self.nodeId}: two nodes were started with one node id, or node ${self.nodeId}'s peers name its own address for another node`;
     }
@@ -367,7 +372,7 @@ export class Handshake {
       return `the observer meant to reach node ${peer.meantId}, but this is node ${self.nodeId} (${self.name})`;
     }
     if (admitObserver === undefined) return `node ${self.nodeId} (${self.name}) takes no observers`;
-    return this.#clusterRefusal(peer) ?? admitObserver();
+    return this.#clusterRefusal(peer) ?? admitObserver(peer.incarnation === INQUIRER);
   }
 
   #clusterRefusal(peer: Introduction): string | undefined {

@@ -15,6 +15,7 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import { performance } from 'node:perf_hooks';
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
+import type { Inquiry, Standing } from '../../base/inquiry.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -24,6 +25,7 @@ import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../.
 import { LogLimiter } from '../../platform/logger.ts';
 import { TlsAcceptor } from '../../platform/tls-acceptor.ts';
 import { InboundConnection } from './inbound-connection.ts';
+import { answerInquiry } from './inquiries.ts';
 import { ObserverBook } from './observer-book.ts';
 import type { PeerTls } from './peer-dial.ts';
 import { peerMessageFault } from './peer-frame.ts';
@@ -61,6 +63,8 @@ export interface TcpPeersOptions {
   readonly timings?: Partial<LinkTimings>;
   /** TLS between nodes; undefined: none. */
   readonly tls?: PeerTls | undefined;
+  /** Answers inquiries; undefined: there is no answer now. */
+  readonly answer?: (inquiry: Inquiry) => Standing | undefined;
   readonly entropy: Entropy;
   readonly logger: Logger;
 }
@@ -268,7 +272,10 @@ export class TcpPeers implements Transport, ObserverTransport {
         if (this.#events === undefined) return 'this node is shutting down';
         return this.#events.admit(peer);
       },
-      admitObserver: () => (this.#events === undefined ? 'this node is shutting down' : this.#observers.refusal()),
+      admitObserver: (isInquirer) => {
+        if (this.#events === undefined) return 'this node is shutting down';
+        return isInquirer ? undefined : this.#observers.refusal();
+      },
     };
   }
 
@@ -310,13 +317,20 @@ export class TcpPeers implements Transport, ObserverTransport {
         break;
       }
     }
+    let isInquirer = false;
     const connection: InboundConnection = new InboundConnection(socket, this.#timings, this.#handshakeOptions(isTls), {
       opened: (peer) => this.#inboundOpened(connection, peer),
-      observerOpened: () => {
+      observerOpened: (inquires) => {
+        // An inquiry is over in a moment, so it stays among the pending connections, whose number is bounded.
+        isInquirer = inquires;
+        if (isInquirer) return;
         this.#pending.delete(connection);
         this.#observers.opened(connection);
       },
-      observerMessage: (head, body) => this.#observers.message(connection, head, body),
+      observerMessage: (head, body) =>
+        isInquirer
+          ? answerInquiry(connection, head, (inquiry) => this.#options.answer?.(inquiry))
+          : this.#observers.message(connection, head, body),
       message: (from, head, body) => this.#events?.message(from, head, body),
       refused: (nodeId, reason) => this.#events?.refused(nodeId, reason),
       ...(isTls || this.#acceptor === undefined ? {} : { secure: (raw: Socket) => this.#acceptor?.take(raw) }),

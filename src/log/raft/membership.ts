@@ -39,7 +39,10 @@ function configurationOf(members: readonly MemberAddress[]): Configuration {
 }
 
 /** Returns the configuration after `from`, which must not be joint. The result is joint if the voters change. */
-export function entering(from: Configuration, { voters, learners, added, moved }: ConfigurationChange): Configuration {
+export function entering(
+  from: Configuration,
+  { voters, learners, added, moved, size }: ConfigurationChange,
+): Configuration {
   const same = voters.length === from.voters.length && voters.every((id) => from.voters.includes(id));
   return pruned({
     lastId: Math.max(from.lastId, added?.id ?? 0),
@@ -50,6 +53,7 @@ export function entering(from: Configuration, { voters, learners, added, moved }
     voters,
     outgoing: same ? [] : from.voters,
     learners,
+    ...(size === undefined ? {} : { size }),
   });
 }
 

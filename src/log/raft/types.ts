@@ -205,6 +205,7 @@ export interface ConfigurationChange {
   readonly learners: readonly NodeId[];
   readonly added?: MemberAddress;
   readonly moved?: MemberAddress;
+  readonly size?: number;
 }
 
 export type ChangeResult =

@@ -1,4 +1,5 @@
-// Client port of a member with the log only: answers INFO, PING, AUTH and QUIT, and refuses every other command.
+// Client port of a node without data, which has the log only or waits for a cluster: answers INFO, PING, AUTH and QUIT,
+// and refuses every other command.
 //
 // What must hold:
 // - Clients cost little memory: they are few, their commands are short, and one that does not read is disconnected.
@@ -23,6 +24,8 @@ export interface InfoPortOptions {
   readonly info: (sections: readonly string[]) => string;
   /** Returns the error for other commands. */
   readonly refusal: () => string;
+  /** True on a node that is meant to serve later: a check by PING must not send clients to it yet. */
+  readonly refusesPing?: boolean;
 }
 
 interface Client {
@@ -81,7 +84,7 @@ export class InfoPort implements ClientEvents {
     const args = this.#args;
     if (args.is(0, 'AUTH')) return this.#logIn(client);
     if (!client.isLoggedIn) return '-NOAUTH Authentication required.';
-    if (args.is(0, 'PING')) return '+PONG';
+    if (args.is(0, 'PING') && this.#options.refusesPing !== true) return '+PONG';
     if (!args.is(0, 'INFO')) return `-${this.#options.refusal()}`;
     const text = this.#options.info(Array.from({ length: args.count - 1 }, (_, i) => args.latin1(i + 1).toLowerCase()));
     return `$${Buffer.byteLength(text)}\r\n${text}`;
@@ -92,7 +95,7 @@ export class InfoPort implements ClientEvents {
     if (args.count < 2 || args.count > 3) return "-ERR wrong number of arguments for 'auth' command";
     const login = loginHash(args.count === 3 ? args.latin1(1) : 'default', args.latin1(args.count - 1));
     if (this.#logins.size > 0 && !this.#logins.has(login))
-      return '-WRONGPASS a member with the log only knows only the requirepass and the masteruser of its configuration';
+      return '-WRONGPASS a node without data knows only the requirepass and the masteruser of its configuration';
     client.isLoggedIn = true;
     return '+OK';
   }

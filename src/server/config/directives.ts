@@ -23,6 +23,7 @@ import { memcachedDirectives } from './memcached-directives.ts';
 import { memberDirectives } from './member-directives.ts';
 import { shardDirectives } from './shard-directives.ts';
 import { shutdownDirectives } from './shutdown-directives.ts';
+import { startDirectives } from './start-directives.ts';
 import { tlsDirectives } from './tls-directives.ts';
 
 const {
@@ -566,6 +567,7 @@ const cluster = {
     docs: 'Secret with which the nodes authenticate each other. The same on every node.',
   }),
   ...memberDirectives,
+  ...startDirectives,
   'read-consistency': oneOf('lease', ['lease', 'quorum'], {
     group: 'cluster',
     docs:

@@ -40,6 +40,9 @@ export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[
     `object-store, twice snapshot-log-bytes and log-keep-bytes-max (${needed})`);
   require(!values['disk-encryption'] ||
     values['object-store-key-file'] !== '', 'disk-encryption', 'yes needs a key: set object-store-key-file');
+  const named = Math.max(1, values.peers.length);
+  require(values['cluster-size'] <=
+    named, 'cluster-size', `${values['cluster-size']} is more than peers names (${named})`);
   const tlsPort = values['tls-port'];
   require(tlsPort === 0 ||
     ![values.port, values['sentinel-port'], peerPortOf(values)].includes(

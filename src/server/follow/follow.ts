@@ -4,6 +4,7 @@
 // What must hold: after its start, a node of a primary takes no write until it has asked the followers whether one of
 // them has taken over, or has tried for ASK_MS_MAX.
 import { OperationalError } from '../../base/errors.ts';
+import type { Job } from '../../base/job.ts';
 import type { FollowApi, FollowWish, OfferedPage, PullRequest } from '../../commands/following/api.ts';
 import { clusterWords } from '../../commands/following/commands.ts';
 import { problemText } from '../../commands/following/following.ts';
@@ -16,7 +17,7 @@ import {
 } from '../../commands/following/state.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { ServerHost } from '../host.ts';
-import { failureOf, firstResult, type Job, LeaderJobs, sleep, Task } from '../links/jobs.ts';
+import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../links/jobs.ts';
 import { submitStep } from '../links/steps.ts';
 import { addressOf } from '../shards/connection.ts';
 import type { Remote } from './dial.ts';

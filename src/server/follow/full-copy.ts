@@ -6,6 +6,7 @@
 //   and a step tells the other members.
 // - Commands that would change the old state wait here, and are logged in the step that installs the copy.
 import { OperationalError } from '../../base/errors.ts';
+import type { Job } from '../../base/job.ts';
 import { MiB, RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { PulledPage } from '../../commands/following/api.ts';
 import type { Step } from '../../commands/following/following.ts';
@@ -14,7 +15,7 @@ import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
 import { SEGMENTS_FILL_MAX } from '../eviction.ts';
-import { type Job, type JobHost, sleep } from '../links/jobs.ts';
+import { type JobHost, sleep } from '../links/jobs.ts';
 import { cutMs } from '../replicas/whole-keys.ts';
 import type { Remote } from './dial.ts';
 import { pagesOf } from './remote.ts';

@@ -8,6 +8,7 @@
 //   the state says that one is due.
 // - A cluster that has yielded keeps its data until its successor has taken over at exactly that place.
 import { OperationalError } from '../../base/errors.ts';
+import type { Job } from '../../base/job.ts';
 import { isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { PulledPage } from '../../commands/following/api.ts';
 import { clusterWords } from '../../commands/following/commands.ts';
@@ -21,7 +22,7 @@ import {
   type Position,
 } from '../../commands/following/state.ts';
 import type { ServerHost } from '../host.ts';
-import { type Job, type JobHost, sleep } from '../links/jobs.ts';
+import { type JobHost, sleep } from '../links/jobs.ts';
 import { submitStep } from '../links/steps.ts';
 import type { Remote } from './dial.ts';
 import { type CopyLink, loadFullCopy } from './full-copy.ts';

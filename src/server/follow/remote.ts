@@ -1,9 +1,9 @@
 // Asks the nodes of another cluster the questions of following.
 import { OperationalError } from '../../base/errors.ts';
+import { begun, type Job } from '../../base/job.ts';
 import type { PulledPage } from '../../commands/following/api.ts';
 import { type FollowReport, isFollowReport, isPageHead } from '../../commands/following/state.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
-import { begun, type Job } from '../links/jobs.ts';
 import type { Dial, Remote } from './dial.ts';
 
 /** Connects for the time of `use`. */

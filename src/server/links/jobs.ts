@@ -1,5 +1,4 @@
-// Runs the longer jobs between clusters, following and moving slots, as generators. Promises would not do: the
-// simulation must decide when each job goes on.
+// Runs the longer jobs between clusters (src/base/job.ts): following, and moving slots.
 //
 // What must hold:
 // - A job never runs inside apply.
@@ -7,36 +6,14 @@
 // - A deposed leader's job may overlap with its successor's, so the machine must judge what either logs.
 import { LocalFault } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
+import type { Job } from '../../base/job.ts';
+import { begun } from '../../base/job.ts';
 import type { ServerHost } from '../host.ts';
-
-/** Pause of a job, which goes on after `wake` is called. */
-type Wait = (wake: () => void) => void;
-/** Work that may wait. Jobs run one another with `yield*`. */
-export type Job<Result = void> = Generator<Wait, Result, void>;
 
 export type JobHost = Pick<ServerHost, 'engine' | 'flush' | 'log' | 'monotonicMs' | 'options'>;
 
 /** Pause after a job that could not do its work. */
 export const REST_MS = 500;
-
-/**
- * Calls `start` at once, and returns the job that waits for its result, or throws its error. The caller may do other
- * work before it runs that job, or drop it. Only the first call of `done` counts.
- */
-export function begun<Result>(start: (done: (outcome: Result | OperationalError) => void) => void): Job<Result> {
-  let settled: { readonly outcome: Result | OperationalError } | undefined;
-  let wake: (() => void) | undefined;
-  start((outcome) => {
-    if (settled !== undefined) return;
-    settled = { outcome };
-    wake?.();
-  });
-  return (function* (): Job<Result> {
-    while (settled === undefined) yield (resume) => (wake = resume);
-    if (settled.outcome instanceof OperationalError) throw settled.outcome;
-    return settled.outcome;
-  })();
-}
 
 export function* sleep({ options }: Pick<JobHost, 'options'>, delayMs: number): Job {
   yield (wake) => options.clock.after(delayMs, wake);

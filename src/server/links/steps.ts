@@ -1,13 +1,13 @@
 // Logs commands that came from another cluster as one step: a transaction of the node's own, whose first command is a
 // guard. The machine skips the rest if the guard replies an error, so a guard that counts steps has each applied once.
 import { OperationalError } from '../../base/errors.ts';
+import { begun, type Job } from '../../base/job.ts';
 import { KiB, RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { NO_WATCH, RecordKind } from '../../engine/machine/record-codec.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
-import { begun, type Job } from './jobs.ts';
 
 /** Leaves room for the envelope and the guard. */
 export const STEP_BYTES_MAX = RECORD_BYTES_MAX - 64 * KiB;

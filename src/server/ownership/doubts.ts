@@ -3,10 +3,10 @@
 // What must hold: doubted slots open only if there was a moment at which no other shard had them, and none had slots
 // closed for a move. Every shard is asked twice; equal answers show that all of them held at one moment. Of two shards
 // that doubt the same slot, one gives it up, and the other opens it only after that.
+import type { Job } from '../../base/job.ts';
 import { type OwnershipRecord, parseOwnership } from '../../commands/ownership/record.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
-import type { Job } from '../links/jobs.ts';
 import type { Errands } from './errands.ts';
 
 /** Returns why the doubt cannot be ended now, or undefined after a step was logged. */

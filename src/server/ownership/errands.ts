@@ -1,7 +1,8 @@
 // Steps that the jobs of a shard's leader wait for: records in this shard's log, and questions to other shards.
+import { begun, type Job } from '../../base/job.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../resp/frame.ts';
-import { begun, type Job, type JobHost, REST_MS, sleep } from '../links/jobs.ts';
+import { type JobHost, REST_MS, sleep } from '../links/jobs.ts';
 import type { ShardLink, Word } from './shard-options.ts';
 
 export class Errands {

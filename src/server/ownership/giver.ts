@@ -5,6 +5,7 @@
 // - OPEN is sent only by the process that began the attempt, after it has applied CLOSE and the receiver has
 //   acknowledged all changes before it.
 // - An attempt with closed slots ends only by the receiver's verdict. Any leader may ask for it, by REFUSE.
+import type { Job } from '../../base/job.ts';
 import { MiB } from '../../base/limits.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Giving, Move } from '../../commands/ownership/record.ts';
@@ -13,7 +14,7 @@ import type { Ownership } from '../../commands/ownership/state.ts';
 import { TIME_BEHIND } from '../../commands/ownership/steps.ts';
 import { PARTS_SINCE } from '../../commands/parts/part.ts';
 import type { EffectStream } from '../effects/effect-stream.ts';
-import { type Job, type JobHost, REST_MS, sleep } from '../links/jobs.ts';
+import { type JobHost, REST_MS, sleep } from '../links/jobs.ts';
 import type { Errands } from './errands.ts';
 import type { Word } from './shard-options.ts';
 import { type CopyStep, type Failure, SlotCopy, STEP_SIZE, TOO_BUSY } from './slot-copy.ts';

@@ -1,8 +1,9 @@
 // Does what the slot state asks of a shard's leader. It reads only the machine, so a new leader goes on wherever the
 // last one stopped.
+import type { Job } from '../../base/job.ts';
 import { SHARDS_SINCE } from '../../commands/ownership/commands.ts';
 import { strandedKeysFault } from '../../commands/ownership/steps.ts';
-import { type Job, LeaderJobs, REST_MS, sleep } from '../links/jobs.ts';
+import { LeaderJobs, REST_MS, sleep } from '../links/jobs.ts';
 import { askOthers } from './doubts.ts';
 import { Errands } from './errands.ts';
 import { Giver, type GiverHost } from './giver.ts';

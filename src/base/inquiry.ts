@@ -1,0 +1,143 @@
+// Inquiry: the question that `holdfast start` asks on the peer ports of the other nodes, and their answers. Both are
+// JSON (src/log/peers/inquiries.ts). A node with an empty directory decides by the answers whether to found a cluster,
+// to enter one, or to wait (src/log/founding/starter.ts).
+import { isCount, isRecord } from './checks.ts';
+import { type ConfigurationAt, configurationAtFrom, isMember, type MemberAddress } from './configuration.ts';
+
+/** Names that an operator gives a cluster: the directives cluster-name and shard. Unlike its id, they survive a restore. */
+export interface ClusterLabel {
+  readonly name: string;
+  readonly shard: string;
+}
+
+/** Returns false only if the labels are certainly of different clusters: a name that is not set matches any. */
+export const mayBeSame = (a: ClusterLabel, b: ClusterLabel): boolean =>
+  (['name', 'shard'] as const).every((part) => a[part] === '' || b[part] === '' || a[part] === b[part]);
+
+export type NodeAddress = Omit<MemberAddress, 'id'>;
+
+export interface Founder extends MemberAddress {
+  readonly incarnation: string;
+}
+
+/** State of an earlier cluster in the object store: after the entry at `index`. */
+export interface BackupPoint {
+  readonly clusterId: string;
+  readonly index: number;
+  readonly term: number;
+  readonly timeMs: number;
+  readonly digest: string;
+}
+
+/** Decision to begin a cluster. Every founder keeps it in its directory, and passes it on to those that are late. */
+export interface Founding {
+  readonly clusterId: string;
+  readonly founders: readonly Founder[];
+  readonly backup?: BackupPoint;
+}
+
+export interface Inquiry {
+  readonly from: NodeAddress;
+  readonly incarnation: string;
+  /** found: the asker founds a cluster if all answer as before. join: it asks to be added to the cluster `clusterId`. */
+  readonly wish: 'look' | 'found' | 'join';
+  readonly clusterId?: string;
+}
+
+/** Answer of a node without a data directory. */
+export interface EmptyStanding {
+  readonly kind: 'empty';
+  readonly name: string;
+  readonly label: ClusterLabel;
+  /** Incarnation that its directory will have. It is on its disk, and has never voted. */
+  readonly incarnation: string;
+  /** Names of the founders by its configuration. */
+  readonly founders: readonly string[];
+  readonly mayRestore: boolean;
+  /** Reason why no cluster may be founded with it; '': none. */
+  readonly objection: string;
+  /** Reason why the object store keeps it from founding; '': none. */
+  readonly obstacle: string;
+}
+
+/** Part of a member's answer that consensus knows. */
+export interface MemberView {
+  readonly leads: boolean;
+  readonly committed: ConfigurationAt;
+  /** Incarnation that the log names for the asker; '': none. */
+  readonly askerIncarnation: string;
+  /** Reason why the asker was not added, if it asked for that; otherwise ''. */
+  readonly refusal: string;
+}
+
+export interface MemberStanding extends MemberView {
+  readonly kind: 'member';
+  readonly name: string;
+  readonly label: ClusterLabel;
+  readonly clusterId: string;
+  readonly founding?: Founding | undefined;
+}
+
+export type Standing = EmptyStanding | MemberStanding;
+
+/** Orders names as people count: n2 before n10. Founders are the first in this order, and a cluster shrinks from its end. */
+export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  const padded = (name: string): string => `${name.replace(/\d+/g, (digits) => digits.padStart(32, '0'))} ${name}`;
+  return Number(padded(a.name) > padded(b.name)) - Number(padded(a.name) < padded(b.name));
+}
+
+const areTexts = (...values: readonly unknown[]): boolean => values.every((value) => typeof value === 'string');
+
+export const isIncarnation = (value: unknown): value is string =>
+  typeof value === 'string' && /^[0-9a-f]{32}$/.test(value);
+
+export const isLabel = (value: unknown): value is ClusterLabel =>
+  isRecord(value) && areTexts(value['name'], value['shard']);
+
+const isBackupPoint = (value: unknown): boolean =>
+  isRecord(value) &&
+  areTexts(value['clusterId'], value['digest']) &&
+  [value['index'], value['term'], value['timeMs']].every(isCount);
+
+export function isFounding(value: unknown): value is Founding {
+  if (!isRecord(value)) return false;
+  const { clusterId, founders, backup } = value;
+  return (
+    areTexts(clusterId) &&
+    Array.isArray(founders) &&
+    founders.every((founder) => isRecord(founder) && isIncarnation(founder['incarnation']) && isMember(founder)) &&
+    (backup === undefined || isBackupPoint(backup))
+  );
+}
+
+export function isInquiry(value: unknown): value is Inquiry {
+  if (!isRecord(value)) return false;
+  const { from, incarnation, wish, clusterId = '' } = value;
+  return (
+    isRecord(from) &&
+    isMember({ ...from, id: 1 }) &&
+    isIncarnation(incarnation) &&
+    (wish === 'look' || wish === 'found' || wish === 'join') &&
+    areTexts(clusterId)
+  );
+}
+
+export function isStanding(value: unknown): value is Standing {
+  if (!isRecord(value) || !areTexts(value['name']) || !isLabel(value['label'])) return false;
+  const { kind, founders, founding } = value;
+  if (kind === 'empty')
+    return (
+      isIncarnation(value['incarnation']) &&
+      Array.isArray(founders) &&
+      founders.every((name) => areTexts(name)) &&
+      typeof value['mayRestore'] === 'boolean' &&
+      areTexts(value['objection'], value['obstacle'])
+    );
+  return (
+    kind === 'member' &&
+    typeof value['leads'] === 'boolean' &&
+    areTexts(value['clusterId'], value['askerIncarnation'], value['refusal']) &&
+    configurationAtFrom(value['committed']) !== undefined &&
+    (founding === undefined || isFounding(founding))
+  );
+}

@@ -1,0 +1,27 @@
+// Jobs: work that waits, written as generators. Promises would not do, since the simulation must decide when each job
+// goes on.
+import { OperationalError } from './errors.ts';
+
+/** Pause of a job, which goes on after `wake` is called. */
+type Wait = (wake: () => void) => void;
+/** Work that may wait. Jobs run one another with `yield*`. */
+export type Job<Result = void> = Generator<Wait, Result, void>;
+
+/**
+ * Calls `start` at once, and returns the job that waits for its result, or throws its error. The caller may do other
+ * work before it runs that job, or drop it. Only the first call of `done` counts.
+ */
+export function begun<Result>(start: (done: (outcome: Result | OperationalError) => void) => void): Job<Result> {
+  let settled: { readonly outcome: Result | OperationalError } | undefined;
+  let wake: (() => void) | undefined;
+  start((outcome) => {
+    if (settled !== undefined) return;
+    settled = { outcome };
+    wake?.();
+  });
+  return (function* (): Job<Result> {
+    while (settled === undefined) yield (resume) => (wake = resume);
+    if (settled.outcome instanceof OperationalError) throw settled.outcome;
+    return settled.outcome;
+  })();
+}

@@ -1,0 +1,54 @@
+// Runs `holdfast resize`: sets the size of a cluster, and waits until the members beyond it are removed. Scripts run it
+// while leaders change, so it tries again until its time is up.
+import { setTimeout as pause } from 'node:timers/promises';
+import { OperationalError } from '../base/errors.ts';
+import type { RespAddress } from '../node/resp-client.ts';
+import { takeOption } from '../platform/options.ts';
+import { print } from '../platform/terminal.ts';
+import { leaderAt, membersAt } from './members-command.ts';
+import { takeTarget } from './target.ts';
+
+const WAIT_SECONDS_DEFAULT = '120';
+const PAUSE_MS = 250;
+/** Errors that no second try would change. */
+const FINAL = /\b(NOAUTH|WRONGPASS|NOPERM|DENIED|unknown subcommand|the size must)\b/;
+
+const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
+
+/** Returns the names of the members once they fit the size. */
+async function resized(target: RespAddress, size: number): Promise<string[]> {
+  const client = await leaderAt(target);
+  try {
+    await client.ask('HOLDFAST', 'RESIZE', String(size));
+    const members = await membersAt(client);
+    if (members.length <= size) return members.map(({ name }) => name);
+    const missing = members.filter(({ connected }) => !connected).map(({ name }) => name);
+    throw new OperationalError(
+      'PEER',
+      `the size is set, but there are still ${members.length} members${missing.length === 0 ? '' : `, and a removal may wait for ${missing.join(', ')}`}`,
+    );
+  } finally {
+    client.close();
+  }
+}
+
+export async function resize(args: readonly string[]): Promise<void> {
+  const [sizeText = '', ...words] = args;
+  if (!/^[1-9]\d?$/.test(sizeText)) throw wrong('resize needs the number of members: resize 5 --to host:port');
+  const seconds = takeOption(words, 'wait-seconds') ?? WAIT_SECONDS_DEFAULT;
+  if (!/^\d{1,6}$/.test(seconds)) throw wrong(`--wait-seconds must be a whole number, not '${seconds}'`);
+  const target = await takeTarget(words);
+  if (target === undefined) throw wrong('resize needs --to host:port, a member of the cluster');
+  if (words.length > 0) throw wrong(`resize does not take '${words[0]}'`);
+  const size = Number(sizeText);
+  for (const untilMs = performance.now() + Number(seconds) * 1000; ; await pause(PAUSE_MS)) {
+    try {
+      const names = await resized(target, size);
+      const room = names.length < size ? `; ${size - names.length} more may join by holdfast start` : '';
+      return print(`the size is ${size}, and the members are ${names.join(', ')}${room}.`);
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError) || FINAL.test(thrown.message) || performance.now() >= untilMs)
+        throw thrown;
+    }
+  }
+}

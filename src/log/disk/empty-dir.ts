@@ -1,0 +1,127 @@
+// Data directory before it has a node, as `holdfast start` keeps it:
+//  incarnation     the incarnation that the node will have: 32 hex digits. It is told to the other nodes.
+//  restoring/      a backup that is being restored, which becomes restore/ once the node exists
+//  removed-TIME/   the files of a member that its cluster has removed, kept until an operator removes them
+//
+// What must hold:
+// - The file `incarnation` is gone before the node first runs. So while it is there, its incarnation has never voted,
+//   and a log beside it is the rest of an interrupted `create`.
+// - Without that file, parts of a node are never taken for an empty directory.
+import fs from 'node:fs';
+import { join } from 'node:path';
+import { errorText, OperationalError } from '../../base/errors.ts';
+import { isLogOnly } from '../../base/incarnation.ts';
+import { isIncarnation } from '../../base/inquiry.ts';
+import { replaceSynced, syncPath } from '../../platform/fsync.ts';
+import { type DataDirInit, initDataDir, LOG, makeDirectory, makeIncarnation } from './data-dir.ts';
+import { lockDirectory } from './directory-lock.ts';
+import { IDENTITY_FILES, refuse } from './identity-file.ts';
+
+const INCARNATION = 'incarnation';
+export const RESTORING = 'restoring';
+const RESTORE = 'restore';
+const REMOVED = 'removed-';
+/** Files of a node besides its identity. The directory may hold others, such as the configuration. */
+const PARTS = [LOG, 'applying', 'objects', 'fetched', RESTORE, 'shards.json'];
+
+export const hasNode = (dir: string): boolean => IDENTITY_FILES.some((name) => fs.existsSync(join(dir, name)));
+
+/** Runs a change of the directory, and gives the system's errors its name. */
+function changing<Result>(dir: string, change: () => Result): Result {
+  try {
+    return change();
+  } catch (thrown) {
+    if (thrown instanceof OperationalError) throw thrown;
+    throw refuse(`${dir} cannot be written: ${errorText(thrown)}`, thrown);
+  }
+}
+
+const remove = (path: string): void => fs.rmSync(path, { recursive: true, force: true });
+
+/** Directory without a node, locked until `create`. */
+export class EmptyDir {
+  readonly incarnation: string;
+  readonly #dir: string;
+  #unlock: () => void;
+
+  constructor(dir: string, hasData: boolean) {
+    this.#dir = dir;
+    changing(dir, () => makeDirectory(dir));
+    this.#unlock = lockDirectory(dir);
+    this.incarnation = changing(dir, () => this.#storedIncarnation(hasData));
+  }
+
+  #storedIncarnation(hasData: boolean): string {
+    const dir = this.#dir;
+    const file = join(dir, INCARNATION);
+    const stored = fs.existsSync(file) ? fs.readFileSync(file, 'latin1').trim() : undefined;
+    const part = PARTS.find((name) => fs.existsSync(join(dir, name)));
+    if (stored === undefined && part !== undefined)
+      throw refuse(
+        `${dir} has ${part} but no identity.json, so it is neither a node nor empty: restore identity.json from a copy, or empty the directory`,
+      );
+    if (isIncarnation(stored) && isLogOnly(stored) !== hasData) return stored;
+    const incarnation = makeIncarnation(hasData);
+    replaceSynced(file, `${file}.new`, `${incarnation}\n`);
+    return incarnation;
+  }
+
+  /** Path of the files of a removed member, if there are any. */
+  get removed(): string | undefined {
+    const name = fs.readdirSync(this.#dir).find((one) => one.startsWith(REMOVED));
+    return name && join(this.#dir, name);
+  }
+
+  /** Makes the node. `finishDirectory` must follow before it runs. */
+  create(init: Omit<DataDirInit, 'incarnation'>): void {
+    const dir = this.#dir;
+    if (fs.existsSync(join(dir, RESTORE)))
+      throw refuse(`${join(dir, RESTORE)} has appeared: restart this node once the copy is whole`);
+    changing(dir, () => {
+      remove(join(dir, LOG));
+      if (init.logBase === undefined) remove(join(dir, RESTORING));
+    });
+    this.#unlock();
+    try {
+      changing(dir, () => initDataDir(dir, { ...init, incarnation: this.incarnation }));
+    } catch (thrown) {
+      // One of the two identity files makes the node.
+      if (hasNode(dir)) return;
+      this.#unlock = lockDirectory(dir);
+      throw thrown;
+    }
+  }
+}
+
+/** Ends the making of a node, also after a crash. */
+export function finishDirectory(dir: string): void {
+  if (!fs.existsSync(join(dir, INCARNATION))) return;
+  changing(dir, () => {
+    if (fs.existsSync(join(dir, RESTORING)) && !fs.existsSync(join(dir, RESTORE)))
+      fs.renameSync(join(dir, RESTORING), join(dir, RESTORE));
+    syncPath(dir);
+    remove(join(dir, RESTORING));
+    remove(join(dir, INCARNATION));
+    syncPath(dir);
+  });
+}
+
+/** Moves the files of a removed member away, and returns where. The identity goes last, so a crash leaves a node. */
+export function setRemovedAside(dir: string): string {
+  const target = join(dir, `${REMOVED}${new Date().toISOString().replaceAll(':', '')}`);
+  const unlock = lockDirectory(dir);
+  try {
+    changing(dir, () => {
+      makeDirectory(target);
+      for (const names of [PARTS, IDENTITY_FILES]) {
+        for (const name of names)
+          if (fs.existsSync(join(dir, name))) fs.renameSync(join(dir, name), join(target, name));
+        syncPath(target);
+        syncPath(dir);
+      }
+    });
+  } finally {
+    unlock();
+  }
+  return target;
+}

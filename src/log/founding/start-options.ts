@@ -1,0 +1,57 @@
+// Settings and surroundings of a node that starts with an empty directory. Real: src/node/start. Simulated:
+// test/simulation/founding.
+import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
+import type { MemberAddress } from '../../base/configuration.ts';
+import type { BackupPoint, ClusterLabel, Founding, Inquiry, NodeAddress, Standing } from '../../base/inquiry.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { Job } from '../../base/job.ts';
+
+/** Contents of a new data directory. */
+export interface NewMember {
+  /** founds: as a voter. joins: as a new learner. rejoins: in place of a lost directory, without a vote at first. */
+  readonly way: 'founds' | 'joins' | 'rejoins';
+  readonly clusterId: string;
+  readonly members: readonly MemberAddress[];
+  /** True if the members have changed since the founding, so that only the log can tell who votes. */
+  readonly isLate: boolean;
+  readonly founding?: Founding;
+}
+
+/** Object store that outlives the nodes' disks. All jobs throw an OperationalError if it fails. */
+export interface Backups {
+  readonly location: string;
+  /** Time without a new object after which the archive of a cluster that takes writes would have grown. */
+  readonly quietMs: number;
+  /** Lists the clusters that may have this node's label. */
+  list(): Job<readonly StoredCluster[]>;
+  record(record: ClusterRecord): Job;
+  /**
+   * Restores a cluster's state after an entry, or at the end of its archive, for the next `create`. Refuses the state
+   * of a standby, a fenced cluster or a shard.
+   */
+  restore(clusterId: string, index: number | undefined): Job<BackupPoint>;
+}
+
+export interface StartOptions {
+  readonly self: NodeAddress;
+  /** All nodes in the configuration, this one included. */
+  readonly peers: readonly NodeAddress[];
+  /** Number of founders. */
+  readonly size: number;
+  readonly label: ClusterLabel;
+  /** Id of the only cluster that this node may enter; '': any. */
+  readonly clusterId: string;
+  readonly mayRestore: boolean;
+  /** Incarnation that the directory will have; it is on disk. */
+  readonly incarnation: string;
+  /** Returns why no cluster may be founded with this node; '': no reason. */
+  readonly objection: () => string;
+  readonly backups: Backups | undefined;
+  readonly clock: Clock;
+  /** Calls back once, in a later turn, with the node's answer or why there is none. */
+  readonly ask: (to: NodeAddress, inquiry: Inquiry, done: (answer: Standing | string) => void) => void;
+  /** Makes the data directory, or throws an OperationalError. The node must not answer as empty after that. */
+  readonly create: (member: NewMember) => void;
+  /** Reports why the node still has no directory, again and again. */
+  readonly waits: (reason: string) => void;
+}

@@ -1,0 +1,317 @@
+// Decides what becomes of a node with an empty directory: it founds a cluster, finishes a founding, rejoins, joins, or
+// waits. It works in rounds, each of which begins by asking all other nodes.
+//
+// What must hold:
+// - A cluster is founded only after all founders have answered twice that they are empty, with the same incarnations.
+//   So there was a moment without any data directory, and the object store was read in between. Silence is never a yes.
+// - A node that answers the second of these questions drops its round. It may have heard of an earlier founding, whose
+//   last directory has been wiped since, and must not bring that one back to life.
+// - A node votes from the start only under an incarnation that the founding names. Such an incarnation was empty until
+//   now, so it has no vote and no entry to remember.
+// - A node enters a running cluster only on the word of its leader. Without a majority it stays empty, since nobody
+//   could admit it, and an empty directory leaves the way open for a restore.
+import type { StoredCluster } from '../../base/cluster-record.ts';
+import { isMemberOf } from '../../base/configuration.ts';
+import { OperationalError } from '../../base/errors.ts';
+import { isLogOnly } from '../../base/incarnation.ts';
+import {
+  type BackupPoint,
+  byName,
+  type EmptyStanding,
+  type Founder,
+  type Founding,
+  type Inquiry,
+  mayBeSame,
+  type MemberStanding,
+  type NodeAddress,
+  type Standing,
+} from '../../base/inquiry.ts';
+import { begun, type Job } from '../../base/job.ts';
+import { sha256Hex } from '../../base/sha.ts';
+import { descentOf } from './descent.ts';
+import type { Backups, NewMember, StartOptions } from './start-options.ts';
+
+const ROUND_PAUSE_MS = 250;
+/** Times for which an obstacle in the object store stands, before the store is read or restored again. */
+const STORE_PAUSE_MS = 5000;
+const RESTORE_PAUSE_MS = 60_000;
+const OVERTAKEN = 'another member is founding the cluster';
+
+/** Answers by the names in the configuration; a text says why there is none. */
+type Answers = ReadonlyMap<string, Standing | string>;
+
+/** Predecessor of a new cluster, and its first state. */
+interface Origin {
+  readonly predecessor?: string;
+  readonly backup?: BackupPoint;
+}
+
+/** Ends a round without a directory. */
+const waiting = (reason: string): OperationalError => new OperationalError('PEER', reason);
+
+const isMemberStanding = (answer: Standing | string): answer is MemberStanding =>
+  typeof answer !== 'string' && answer.kind === 'member';
+
+/** Returns true if a member of this cluster knows of a committed configuration that has removed the node. */
+export const saysRemoved = (answer: Standing | string, clusterId: string, nodeId: number): boolean =>
+  isMemberStanding(answer) &&
+  answer.clusterId === clusterId &&
+  answer.committed.index > 0 &&
+  nodeId <= answer.committed.configuration.lastId &&
+  !isMemberOf(answer.committed.configuration, nodeId);
+
+export class Starter {
+  readonly #options: StartOptions;
+  readonly #founders: readonly NodeAddress[];
+  /** Members that others have named, beyond the configuration. One of them may lead. */
+  #named: readonly NodeAddress[] = [];
+  /** True once the running round must not make a directory. */
+  #isOvertaken = false;
+  #obstacle = { reason: '', untilMs: 0, mayRestore: false };
+
+  constructor(options: StartOptions) {
+    this.#options = options;
+    this.#founders = options.peers.toSorted(byName).slice(0, options.size);
+  }
+
+  /** Runs rounds until `create` has returned. */
+  start(): void {
+    const job = this.#rounds();
+    const wake = (): void =>
+      this.#options.clock.endOfTurn(() => {
+        const step = job.next();
+        if (step.done !== true) step.value(wake);
+      });
+    wake();
+  }
+
+  answer({ wish }: Inquiry): EmptyStanding {
+    if (wish === 'found') this.#isOvertaken = true;
+    return this.#standing;
+  }
+
+  get #standing(): EmptyStanding {
+    const { self, label, incarnation, mayRestore, clusterId, objection } = this.#options;
+    return {
+      kind: 'empty',
+      name: self.name,
+      label,
+      incarnation,
+      founders: this.#founders.map(({ name }) => name),
+      mayRestore,
+      objection:
+        clusterId === ''
+          ? objection()
+          : `it has cluster-id ${clusterId}, and no member of that cluster answers; a new cluster needs a new id, so remove the directive to found one`,
+      obstacle: this.#obstacle.reason,
+    };
+  }
+
+  *#rounds(): Job {
+    for (;;) {
+      try {
+        this.#isOvertaken = false;
+        const answers = yield* this.#askAll('look');
+        const members = [...answers.values()].filter(isMemberStanding);
+        const member = members.length > 0 ? yield* this.#enter(members) : yield* this.#found(answers);
+        this.#mayGoOn();
+        return this.#options.create(member);
+      } catch (thrown) {
+        if (!(thrown instanceof OperationalError)) throw thrown;
+        this.#options.waits(thrown.message);
+      }
+      yield* this.#sleep(ROUND_PAUSE_MS);
+    }
+  }
+
+  #mayGoOn(): void {
+    if (this.#isOvertaken) throw waiting(OVERTAKEN);
+  }
+
+  *#sleep(delayMs: number): Job {
+    yield (wake) => this.#options.clock.after(delayMs, wake);
+  }
+
+  #ask(to: NodeAddress, wish: Pick<Inquiry, 'wish' | 'clusterId'>): Job<Standing | string> {
+    const { self, incarnation, ask } = this.#options;
+    return begun((done) => ask(to, { from: self, incarnation, ...wish }, done));
+  }
+
+  *#askAll(wish: Inquiry['wish']): Job<Answers> {
+    const { self, peers } = this.#options;
+    const others = new Map([...this.#named, ...peers].map((node) => [node.name, node]));
+    others.delete(self.name);
+    const asked = [...others.values()].map((node) => [node.name, this.#ask(node, { wish })] as const);
+    const answers = new Map<string, Standing | string>();
+    for (const [name, job] of asked) answers.set(name, yield* job);
+    return answers.set(self.name, this.#standing);
+  }
+
+  // --- A cluster exists
+
+  *#enter(members: readonly MemberStanding[]): Job<NewMember> {
+    const { self, label, clusterId, incarnation } = this.#options;
+    const stranger = members.find((one) => !mayBeSame(one.label, label) || ![one.clusterId, ''].includes(clusterId));
+    if (stranger !== undefined)
+      throw waiting(
+        `${stranger.name} belongs to cluster ${stranger.clusterId}, which has another cluster-name, shard or cluster-id than this node: correct these, or peers`,
+      );
+    const known = members.toSorted((a, b) => b.committed.index - a.committed.index);
+    this.#named = known[0]!.committed.configuration.members;
+    const leaders = known.filter(({ leads }) => leads);
+    const founding = known.find((one) =>
+      one.founding?.founders.some((founder) => founder.name === self.name && founder.incarnation === incarnation),
+    )?.founding;
+    try {
+      if (founding !== undefined) return yield* this.#finish(founding);
+    } catch (thrown) {
+      // The backup may be gone by now, but a running cluster can send its data.
+      if (leaders.length === 0 || !(thrown instanceof OperationalError)) throw thrown;
+    }
+    const [leader] = leaders;
+    if (leader === undefined)
+      throw waiting(
+        `cluster ${known[0]!.clusterId} exists on ${known.map(({ name }) => name).join(', ')}, but has no leader that could take this node in. ` +
+          'Start its other members. If most of their directories are lost, run holdfast restore --from-node with one that is left',
+      );
+    const rival = leaders.find((other) => other.clusterId !== leader.clusterId);
+    if (rival !== undefined)
+      throw waiting(`${leader.name} and ${rival.name} lead different clusters: correct peers, or set cluster-id`);
+    const { index, configuration } = leader.committed;
+    if (!configuration.members.some(({ name }) => name === self.name)) return yield* this.#askToJoin(leader);
+    const way = leader.askerIncarnation === incarnation ? 'joins' : 'rejoins';
+    return { way, clusterId: leader.clusterId, members: configuration.members, isLate: index > 0 };
+  }
+
+  *#finish(founding: Founding): Job<NewMember> {
+    const { backups, incarnation } = this.#options;
+    const { clusterId, founders, backup } = founding;
+    if (backup !== undefined && !isLogOnly(incarnation)) {
+      this.#mayGoOn();
+      if (backups === undefined)
+        throw waiting(
+          `cluster ${clusterId} begins with a backup, and this node has no object-store: set it as on the others`,
+        );
+      const { digest } = yield* backups.restore(backup.clusterId, backup.index);
+      if (digest !== backup.digest)
+        throw waiting(`the backup in ${backups.location} differs from the one that the other members have restored`);
+    }
+    return { way: 'founds', clusterId, members: founders, isLate: false, founding };
+  }
+
+  *#askToJoin({ name, clusterId, committed }: MemberStanding): Job<never> {
+    const address = [...this.#options.peers, ...committed.configuration.members].find((node) => node.name === name);
+    const answer = address && (yield* this.#ask(address, { wish: 'join', clusterId }));
+    const refusal = answer !== undefined && isMemberStanding(answer) ? answer.refusal : '';
+    throw waiting(
+      refusal === ''
+        ? `cluster ${clusterId} is adding this node`
+        : `cluster ${clusterId} does not add this node: ${refusal}`,
+    );
+  }
+
+  // --- No cluster is known
+
+  *#found(answers: Answers): Job<NewMember> {
+    const { self, backups, label } = this.#options;
+    const standings = this.#agreed(answers);
+    const first = standings.find(({ incarnation }) => !isLogOnly(incarnation));
+    if (first === undefined) throw waiting('all founders have member-data no: a cluster needs members with data');
+    if (first.name !== self.name) throw waiting(first.obstacle || `${first.name} is founding the cluster`);
+    const incarnations = standings.map(({ incarnation }) => incarnation);
+    const mayRestore = standings.some((standing) => standing.mayRestore);
+    const { predecessor, backup } = backups === undefined ? {} : yield* this.#origin(backups, incarnations, mayRestore);
+    const again = this.#agreed(yield* this.#askAll('found'));
+    if (again.some(({ incarnation }, i) => incarnation !== incarnations[i]))
+      throw waiting('a founder has lost its directory during the founding, which begins again');
+    const clusterId = sha256Hex(JSON.stringify([incarnations, predecessor, backup])).slice(0, 16);
+    if (backups !== undefined) yield* backups.record({ ...label, clusterId, predecessor, founders: incarnations });
+    const founders = this.#founders.map((node, i): Founder => ({ ...node, id: i + 1, incarnation: incarnations[i]! }));
+    const founding = { clusterId, founders, ...(backup === undefined ? {} : { backup }) };
+    return { way: 'founds', clusterId, members: founders, isLate: false, founding };
+  }
+
+  /** Returns the founders' answers if all are empty and agree, and no other node has data. */
+  #agreed(answers: Answers): EmptyStanding[] {
+    const names = this.#founders.map(({ name }) => name);
+    const silent = names.flatMap((name) => {
+      const answer = answers.get(name);
+      return typeof answer === 'string' ? [`${name} (${answer})`] : [];
+    });
+    if (silent.length > 0)
+      throw waiting(
+        `this node is empty, and gets no answer from ${silent.join(', ')}. A cluster is founded only once all of ` +
+          `${names.join(', ')} answer that they are empty: start them, or correct peers and cluster-secret`,
+      );
+    for (const [name, answer] of answers) {
+      if (typeof answer === 'string') continue;
+      if (answer.kind === 'member') throw waiting(OVERTAKEN);
+      const fault = this.#disagreement(name, answer, names);
+      if (fault !== '') throw waiting(`no cluster is founded because of ${name}: ${fault}`);
+    }
+    return names.map((name) => answers.get(name) as EmptyStanding);
+  }
+
+  #disagreement(name: string, standing: EmptyStanding, founders: readonly string[]): string {
+    const { label } = this.#options;
+    if (standing.name !== name) return `${standing.name} answers at its address; correct peers`;
+    if (!founders.includes(name)) return standing.objection;
+    if (standing.founders.join() !== founders.join())
+      return `its founders are ${standing.founders.join(', ')}, not ${founders.join(', ')}; set the same peers and cluster-size on all nodes`;
+    if (standing.label.name !== label.name || standing.label.shard !== label.shard)
+      return 'it has another cluster-name or shard; set the same on all nodes';
+    return standing.objection;
+  }
+
+  /** Returns what the new cluster begins with. An obstacle stands for a while, since reading the store costs. */
+  *#origin(backups: Backups, empty: readonly string[], mayRestore: boolean): Job<Origin> {
+    const { clock } = this.#options;
+    const { reason, untilMs } = this.#obstacle;
+    if (untilMs === Infinity || (clock.monotonicMs() < untilMs && mayRestore === this.#obstacle.mayRestore))
+      throw waiting(reason);
+    let pauseMs = STORE_PAUSE_MS;
+    try {
+      const descent = descentOf(yield* backups.list(), empty);
+      if (descent.kind === 'none') return {};
+      if (descent.kind === 'several') throw waiting(severalText(backups, descent.ids));
+      const { last, source } = descent;
+      if (!mayRestore) throw waiting(unwantedText(backups, last, source));
+      const quietAtMs = clock.monotonicMs() + backups.quietMs;
+      this.#waitFor(`the backup of cluster ${(source ?? last).id} is being restored`, 0, mayRestore);
+      pauseMs = RESTORE_PAUSE_MS;
+      const backup = source && (yield* backups.restore(source.id, undefined));
+      pauseMs = STORE_PAUSE_MS;
+      yield* this.#sleep(Math.max(0, quietAtMs - clock.monotonicMs()));
+      const now = descentOf(yield* backups.list(), empty);
+      if (now.kind === 'one' && now.last.id === last.id && now.last.lastIndex === last.lastIndex)
+        return { predecessor: last.id, ...(backup === undefined ? {} : { backup }) };
+      // An instance that runs may fall idle, so a later quiet time would prove nothing.
+      pauseMs = Infinity;
+      throw waiting(
+        `the archive of cluster ${last.id} in ${backups.location} still grows, so that cluster runs elsewhere, and is not restored. ` +
+          `Stop it and restart ${this.#options.self.name}, or give the new cluster another cluster-name`,
+      );
+    } catch (thrown) {
+      if (thrown instanceof OperationalError) this.#waitFor(thrown.message, pauseMs, mayRestore);
+      throw thrown;
+    }
+  }
+
+  #waitFor(reason: string, pauseMs: number, mayRestore: boolean): void {
+    this.#obstacle = { reason, untilMs: this.#options.clock.monotonicMs() + pauseMs, mayRestore };
+    this.#options.waits(reason);
+  }
+}
+
+const ELSEWHERE = 'give each cluster its own cluster-name, or its own prefix in object-store';
+
+const severalText = ({ location }: Backups, ids: readonly string[]): string =>
+  `all members are empty, and ${location} has backups of several clusters that may be this one (${ids.join(', ')}). ` +
+  `Choose one with holdfast restore --cluster. To begin empty, ${ELSEWHERE}`;
+
+const unwantedText = ({ location }: Backups, last: StoredCluster, source: StoredCluster | undefined): string =>
+  source === undefined
+    ? `all members are empty, but ${location} shows that cluster ${last.id} has run, and may have taken writes that were never archived. ` +
+      'Bring its directories back, or accept the loss with restore-if-empty yes'
+    : `all members are empty, and ${location} has a backup of cluster ${source.id}. Bring its directories back, or ` +
+      `restore it with restore-if-empty yes or holdfast restore. To begin empty, ${ELSEWHERE}`;

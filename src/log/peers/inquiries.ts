@@ -1,0 +1,69 @@
+// Inquiries on the peer port (src/base/inquiry.ts). The asker connects as an observer with the incarnation INQUIRER,
+// sends one message and gets one. Unlike other observers it is answered by every node: with the log only, or empty.
+//
+//  asker → node   the inquiry as JSON, in a head (peer-frame.ts)
+//  node → asker   its standing as JSON, in a head
+import { type Inquiry, isInquiry, isStanding, type NodeAddress, type Standing } from '../../base/inquiry.ts';
+import type { ObserverConnection as Inbound } from './observer-book.ts';
+import { ObserverConnection } from './observer-connection.ts';
+import type { PeerTls } from './peer-dial.ts';
+import { INQUIRER } from './peer-handshake.ts';
+
+export interface AskOptions {
+  readonly clusterSecret: string;
+  readonly tls: PeerTls | undefined;
+  readonly timeoutMs: number;
+}
+
+const encode = (value: Inquiry | Standing): Uint8Array => Buffer.from(JSON.stringify(value));
+
+/** Returns undefined for bytes that are no JSON. */
+function decode(head: Uint8Array): unknown {
+  try {
+    return JSON.parse(Buffer.from(head).toString());
+  } catch (thrown) {
+    if (thrown instanceof SyntaxError) return undefined;
+    throw thrown;
+  }
+}
+
+/** Resolves with the node's answer, or with why there is none. */
+export async function inquire(to: NodeAddress, inquiry: Inquiry, options: AskOptions): Promise<Standing | string> {
+  const { clusterSecret, tls, timeoutMs } = options;
+  const timings = { handshakeTimeoutMs: timeoutMs, idleTimeoutMs: timeoutMs };
+  const connection = new ObserverConnection(
+    { name: to.name, host: to.host, port: to.peerPort },
+    { name: inquiry.from.name, clusterSecret, clusterId: '', incarnation: INQUIRER, tls, timings },
+  );
+  try {
+    const failure = await connection.opened;
+    if (failure !== undefined) return faultText(to, failure.text);
+    const outcome = await connection.ask(encode(inquiry));
+    if ('failure' in outcome)
+      return connection.clusterId === ''
+        ? faultText(to, outcome.failure.text)
+        : `it belongs to cluster ${connection.clusterId}, but is stopping, or runs a release without holdfast start`;
+    const standing = decode(outcome.head);
+    return isStanding(standing) ? standing : 'its answer cannot be read';
+  } finally {
+    connection.end({ kind: 'lost', text: 'the inquiry is over' });
+  }
+}
+
+function faultText({ name, host, peerPort }: NodeAddress, text: string): string {
+  if (/\b(ENOTFOUND|EAI_AGAIN)\b/.test(text)) return `the name ${host} does not resolve`;
+  if (text.includes('ECONNREFUSED')) return `nothing listens on ${host}:${peerPort}`;
+  return text.replace(`${name} (${host}:${peerPort}): `, '');
+}
+
+/** `answer` returns undefined while the node can say nothing. */
+export function answerInquiry(
+  connection: Inbound,
+  head: Uint8Array,
+  answer: (inquiry: Inquiry) => Standing | undefined,
+): void {
+  const inquiry = decode(head);
+  const standing = isInquiry(inquiry) ? answer(inquiry) : undefined;
+  if (standing === undefined) connection.drop('its inquiry is malformed, or this node is stopping');
+  else connection.send(encode(standing), [], () => undefined);
+}

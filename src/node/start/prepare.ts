@@ -1,0 +1,199 @@
+// Gets a node's data directory ready for `holdfast start`, which then serves from it.
+import fs from 'node:fs';
+import path from 'node:path';
+import type { Inquiry, NodeAddress, Standing } from '../../base/inquiry.ts';
+import type { Clock } from '../../base/interfaces/clock.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import { MACHINE_VERSION } from '../../base/machine-version.ts';
+import { type DataDirInit, initDataDir, otherOwner } from '../../log/disk/data-dir.ts';
+import { EmptyDir, finishDirectory, hasNode, RESTORING, setRemovedAside } from '../../log/disk/empty-dir.ts';
+import { readIdentity } from '../../log/disk/identity-file.ts';
+import type { NewMember } from '../../log/founding/start-options.ts';
+import { saysRemoved, Starter } from '../../log/founding/starter.ts';
+import { inquire } from '../../log/peers/inquiries.ts';
+import { NO_NODE } from '../../log/peers/peer-handshake.ts';
+import { TcpPeers } from '../../log/peers/tcp-peers.ts';
+import { replaceSynced } from '../../platform/fsync.ts';
+import { PinoLogger } from '../../platform/logger.ts';
+import { NodeClock } from '../../platform/node-clock.ts';
+import { NodeEntropy } from '../../platform/node-entropy.ts';
+import { timeText } from '../../platform/terminal.ts';
+import { type ConfigValues, peerPortOf } from '../../server/config/directives.ts';
+import { encodeRestoreMeta, RestoreFile } from '../../snapshots/restore-files.ts';
+import { labelOf, membersOf, storedMembers } from '../cluster-layout.ts';
+import { loggerOptionsOf } from '../consensus-start.ts';
+import type { NodeTls } from '../node-tls.ts';
+import { StoreBackups } from './store-backups.ts';
+import { WaitingPorts } from './waiting-ports.ts';
+
+const ANSWER_MS_MAX = 3000;
+/** Longest delay of a start with data by the question whether this member was removed. */
+const REMOVAL_ANSWER_MS_MAX = 1000;
+/** Time within which a running member dials each of the others, twice over. */
+const DIAL_MS = 2000;
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+
+interface Surroundings {
+  readonly values: ConfigValues;
+  readonly dir: string;
+  readonly tls: NodeTls | undefined;
+  readonly logger: Logger;
+  readonly clock: Clock;
+}
+
+/** Resolves once the directory has a node; that may be never. */
+export async function prepareDirectory(values: ConfigValues, tls: NodeTls | undefined): Promise<void> {
+  const dir = path.resolve(values.dir);
+  const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'consensus' });
+  const around = { values, dir, tls, logger, clock: new NodeClock() };
+  // A container's first process gets only the signals that it handles.
+  const stop = (): never => process.exit(0);
+  for (const signal of STOP_SIGNALS) process.on(signal, stop);
+  if (hasNode(dir) && (await wasRemoved(around)))
+    logger.warn(
+      { files: setRemovedAside(dir) },
+      'this node was removed from its cluster: its files are set aside, and it starts empty',
+    );
+  if (!hasNode(dir) && fs.existsSync(path.join(dir, RestoreFile.folder)))
+    initDataDir(dir, (await import('../new-directory.ts')).newDirectoryOf(values));
+  if (!hasNode(dir)) await becomeMember(around);
+  finishDirectory(dir);
+  for (const signal of STOP_SIGNALS) process.off(signal, stop);
+}
+
+function ask(
+  { values, tls }: Surroundings,
+  to: NodeAddress,
+  inquiry: Inquiry,
+  timeoutMs: number,
+): Promise<Standing | string> {
+  return inquire(to, inquiry, { clusterSecret: values['cluster-secret'], tls: tls?.forPeers(), timeoutMs });
+}
+
+/** A member that hears of its removal only later stops, and the next start asks again. */
+async function wasRemoved(around: Surroundings): Promise<boolean> {
+  const { values, dir } = around;
+  const identity = readIdentity(dir);
+  const { clusterId, nodeId, nodeName, incarnation } = identity;
+  if (otherOwner(dir, identity, { nodeName: values['node-id'] }) !== undefined) return false;
+  const stored = identity.members.map(({ name, host = '', port = 0, clientPort = 0 }) => ({
+    name,
+    host,
+    peerPort: port,
+    clientPort,
+  }));
+  const nodes = new Map(
+    [...stored, ...(values.peers.length === 0 ? [] : membersOf(values))].map((node) => [node.name, node]),
+  );
+  const from = nodes.get(nodeName);
+  nodes.delete(nodeName);
+  if (from === undefined) return false;
+  const answers = [...nodes.values()].map((to) =>
+    ask(around, to, { from, incarnation, wish: 'look' }, REMOVAL_ANSWER_MS_MAX),
+  );
+  return (await Promise.all(answers)).some((answer) => saysRemoved(answer, clusterId, nodeId));
+}
+
+async function becomeMember(around: Surroundings): Promise<void> {
+  const { values, dir, tls, logger, clock } = around;
+  const peers = membersOf(values).map(({ id: _id, ...address }) => address);
+  const empty = new EmptyDir(dir, values['member-data']);
+  const ports = new WaitingPorts(values, tls, logger, clock);
+  const listensFromMs = clock.monotonicMs();
+  let calledMs = -Infinity;
+  let created = (): void => undefined;
+  const starter = new Starter({
+    self: peers.find(({ name }) => name === values['node-id'])!,
+    peers,
+    size: values['cluster-size'] || peers.length,
+    label: labelOf(values),
+    clusterId: values['cluster-id'],
+    mayRestore: values['restore-if-empty'],
+    incarnation: empty.incarnation,
+    objection: () => {
+      const { removed } = empty;
+      if (removed !== undefined)
+        return `it was removed from a cluster that may still run; delete ${removed} to found a new one`;
+      // The cluster may have grown beyond the members that this configuration names.
+      if (clock.monotonicMs() < calledMs + 2 * DIAL_MS)
+        return 'a member of a running cluster connects to it; name all members of that cluster in peers';
+      return port !== undefined && clock.monotonicMs() < listensFromMs + DIAL_MS ? 'it has only just started' : '';
+    },
+    backups: values['object-store'] === '' ? undefined : new StoreBackups(values),
+    clock,
+    ask: (to, inquiry, done) => void ask(around, to, inquiry, ANSWER_MS_MAX).then(done),
+    create: (member) => {
+      empty.create(directoryOf(around, member));
+      port?.close();
+      logMember(logger, member);
+      created();
+    },
+    waits: (reason) => ports.waits(reason),
+  });
+  const port = values.peers.length === 0 ? undefined : peerPortOfEmpty(around, empty.incarnation, starter);
+  await port?.listen();
+  await ports.open();
+  const ignore = (): void => undefined;
+  const admit = (): string => {
+    calledMs = clock.monotonicMs();
+    return `${values['node-id']} has no data directory yet`;
+  };
+  port?.start({ admit, connected: ignore, disconnected: ignore, message: ignore, refused: ignore });
+  await new Promise<void>((resolve) => {
+    created = resolve;
+    starter.start();
+  });
+  await ports.close();
+}
+
+function peerPortOfEmpty({ values, tls, logger }: Surroundings, incarnation: string, starter: Starter): TcpPeers {
+  return new TcpPeers({
+    nodeId: NO_NODE,
+    name: values['node-id'],
+    clusterId: '',
+    incarnation,
+    rejoining: false,
+    machineVersion: MACHINE_VERSION,
+    clusterSecret: values['cluster-secret'],
+    peers: new Map(),
+    listenHost: values['peer-bind'][0] ?? '127.0.0.1',
+    listenPort: peerPortOf(values),
+    tls: tls?.forPeers(),
+    entropy: new NodeEntropy(),
+    logger,
+    answer: (inquiry) => starter.answer(inquiry),
+  });
+}
+
+/** Completes the restored files, if the cluster begins with a backup. */
+function directoryOf(
+  { values, dir }: Surroundings,
+  { way, clusterId, members, isLate, founding }: NewMember,
+): DataDirInit {
+  const nodeName = values['node-id'];
+  const backup = founding?.backup;
+  if (backup !== undefined && values['member-data']) {
+    const file = path.join(dir, RESTORING, path.basename(RestoreFile.meta));
+    replaceSynced(file, `${file}.tmp`, encodeRestoreMeta({ ...backup, clusterId, predecessor: backup.clusterId }));
+  }
+  return {
+    clusterId,
+    nodeName,
+    nodeId: members.find(({ name }) => name === nodeName)!.id,
+    members: storedMembers(members),
+    joined: isLate,
+    bootstrap: founding === undefined ? {} : { founding },
+    ...(way === 'rejoins' ? { rejoinReason: 'holdfast start found its directory empty' } : {}),
+    ...(backup === undefined ? {} : { logBase: { index: backup.index, term: backup.term, timeMs: backup.timeMs } }),
+  };
+}
+
+function logMember(logger: Logger, { way, clusterId: cluster, founding }: NewMember): void {
+  const backup = founding?.backup;
+  if (backup === undefined) logger.info({ cluster, way }, 'made the data directory');
+  else
+    logger.warn(
+      { cluster, from: backup.clusterId, index: backup.index, time: timeText(backup.timeMs) },
+      'all members were empty, and the cluster begins with its backup: later writes are lost',
+    );
+}

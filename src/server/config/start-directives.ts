@@ -1,0 +1,25 @@
+// Directives by which `holdfast start` founds a cluster.
+import { bool, int, text } from './config-kinds.ts';
+
+export const startDirectives = {
+  'cluster-name': text('', {
+    group: 'cluster',
+    form: /^[A-Za-z0-9_.-]{0,128}$/,
+    expected: 'a name of up to 128 letters, digits, ., - and _',
+    docs:
+      'Name under which the backups of this cluster stand in the object store; unlike the id, it survives a restore. ' +
+      'Clusters that share a store need different names. Empty: every backup there may be of this cluster.',
+  }),
+  'cluster-size': int(0, 0, 9, {
+    group: 'cluster',
+    docs:
+      'Number of members that holdfast start founds a cluster with: the first of peers, by their names. 0: all of ' +
+      'peers. Later, holdfast resize changes the size; raise this number before the cluster grows beyond it.',
+  }),
+  'restore-if-empty': bool(false, {
+    group: 'cluster',
+    docs:
+      'yes: if all members are empty, holdfast start restores the newest backup. Writes that were not archived are ' +
+      'lost. Set it only where no earlier instance of the cluster can still run.',
+  }),
+};
