@@ -1,9 +1,9 @@
 // Writes a command that ends every node that applies it, as a fault in the product could. Restarts the nodes, as a
 // service manager does, until they agree to refuse it.
 import { setTimeout as pause } from 'node:timers/promises';
-import { RespClient } from '../../node/resp-client.ts';
+import { errorOf, RespClient } from '../../node/resp-client.ts';
 import type { Member } from './client.ts';
-import { NotDone } from './member-faults.ts';
+import { NotDone, until } from './member-faults.ts';
 import type { ChaosNodes } from './nodes.ts';
 
 const DECISION_MS_MAX = 90_000;
@@ -39,15 +39,32 @@ export async function writeFatalCommand(nodes: ChaosNodes, kind: string): Promis
     while ((await Promise.race([nodes.ended(node), isOver])) !== 'over') nodes.start(node);
   });
   try {
-    const before = (await heldAt(nodes.members[0]!))?.refused ?? 0;
-    // The node ends before it can answer. `before` makes each command different, since a refused one is not accepted
-    // again.
-    await nodes.askLeader('DEBUG', 'RECORD', kind, '', String(before)).catch(() => undefined);
+    let before = 0;
+    await until('a leader that takes the command', async () => {
+      const leader = nodes.members[(await nodes.leader()) ?? -1];
+      const held = leader && (await heldAt(leader));
+      if (leader === undefined || held === undefined) return false;
+      before = held.refused;
+      // `before` makes each command different, since a refused one is not accepted again.
+      return mayBeLogged(leader, ['DEBUG', 'RECORD', kind, '', String(before)]);
+    });
     await untilPast(nodes, before);
   } finally {
     end();
     await Promise.all(keepers);
   }
+}
+
+/** Sends a command that ends the node before it can answer. Returns false if it is certainly in no log. */
+function mayBeLogged(member: Member, words: readonly string[]): Promise<boolean> {
+  return RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) => {
+    const reply = client.send(words);
+    client.flush();
+    return reply.then(
+      (answer) => !/^(CLUSTERDOWN|LOADING|TRYAGAIN|READONLY)\b/.test(errorOf(answer) ?? ''),
+      () => true,
+    );
+  });
 }
 
 async function untilPast(nodes: ChaosNodes, before: number): Promise<void> {
