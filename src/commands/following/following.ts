@@ -219,7 +219,11 @@ export class Following {
     if (role.kind !== 'primary') return this.writeRefusal;
     if (epoch !== this.state.epoch) return `ERR this primary has epoch ${this.state.epoch}, not ${epoch}`;
     const handover = { to: successor, place: this.#log.place, askedMs };
-    return this.#advance({ role: { kind: 'yielded', primary: successor }, handover });
+    // A replaced primary that has this epoch has given way, even if its answer was lost. It would take a later fence for
+    // a rival's.
+    const isFenced = this.state.fencing?.cluster.id === successor.id && this.#log.version >= STAGING_SINCE;
+    const rest = isFenced ? { fencing: undefined } : {};
+    return this.#advance({ role: { kind: 'yielded', primary: successor }, handover, ...rest });
   }
 
   /** Gives way to a cluster that was promoted by force. */

@@ -153,6 +153,20 @@ describe('a forced promotion', () => {
     expect(a.ask('INCR k')).toBe(3);
   });
 
+  test('is over once the old primary has taken over again, even if its answer to the fence was lost', async () => {
+    const { regions, a, b } = await pair();
+    regions.breaksAt = (words, before) => words.includes('FENCE') && before === 'reply';
+    b.ask('HOLDFAST PROMOTE FORCE');
+    await regions.until('the fence', () => a.role === 'fenced');
+    await regions.follow(a, b, ' FLUSH');
+    a.ask('HOLDFAST PROMOTE');
+    await regions.until('the takeover', () => a.role === 'primary');
+    regions.breaksAt = () => false;
+    await regions.caughtUp(b, a);
+    await regions.pass(3000);
+    expect([b.info('follow_fencing'), b.info('follow_problem')]).toEqual([undefined, undefined]);
+  });
+
   test('is known to a node of the old primary before its first write after a start', async () => {
     const { regions, a, b } = await pair();
     regions.cut(a);
