@@ -99,6 +99,17 @@ Each line begins with ok, note (worth knowing) or problem. Exits with 1 if there
 
 ${FILE}`,
   },
+  health: {
+    usage: ['[alive | ready | voting] [FILE] [--directive value ...]'],
+    summary: 'ask the node on this machine whether it is well, for health checks',
+    text: `Asks the node's http-port, prints the answer or the reason, and exits with 0 or 1.
+
+  alive                 the process answers
+  ready                 the node takes clients (the default)
+  voting                the member votes, knows a leader and has caught up; also for one with the log only
+
+${FILE}`,
+  },
   rescue: {
     usage: ['[FILE] [--dir D]'],
     summary: 'create a user with all permissions, when all passwords are lost',

@@ -112,6 +112,9 @@ async function run(argv: readonly string[]): Promise<void> {
     case 'rescue':
       await (await import('./rescue.ts')).rescue(args);
       return;
+    case 'health':
+      process.exitCode = (await (await import('./health.ts')).health(args)) ? 0 : 1;
+      return;
     case 'doctor':
       // Don't wait for nodes that have not answered.
       process.exit(await (await import('./doctor.ts')).doctor(args));

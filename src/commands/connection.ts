@@ -116,7 +116,7 @@ function hello(context: CommandContext): void {
   }
   const { session, server } = context;
   if (!session.authenticated && !server.accounts.isOpen) {
-    if (!server.accounts.knowsUsers) return reply.error(Errors.loading);
+    if (!server.accounts.knowsUsers) return reply.error(server.accounts.noUsersError);
     return reply.error(
       'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time',
     );

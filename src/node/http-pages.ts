@@ -2,21 +2,51 @@
 // more than one.
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
-import { metricsSource, whyNotReady } from '../server/info/metrics-source.ts';
+import { metricsSource, whyNotInStep, whyNotReady } from '../server/info/metrics-source.ts';
 import { metricsText } from '../server/info/metrics.ts';
+import { whyNoVote } from '../server/info/waiting.ts';
 import type { Server } from '../server/server.ts';
-import { HttpPort, METRICS_TYPE, textPage, type HttpPage } from '../server/sockets/http-port.ts';
+import { HttpPort, METRICS_TYPE, type HttpPage } from '../server/sockets/http-port.ts';
+import { CatchUp } from './catch-up.ts';
 import { makeConsole } from './console.ts';
+import { probePages, STOPPING, type Probes } from './probes.ts';
 import { nodeStoreOf } from './store-options.ts';
 
 const METRICS_EVERY_MS = 1000;
+
+/** starting: the client ports are not open yet. delaying: the node serves on for shutdown-delay. */
+export type Phase = 'starting' | 'serving' | 'delaying' | 'stopping';
+
+function probesOf(server: Server, clock: Clock, phase: () => Phase): Probes {
+  const { engine, group } = server;
+  const catchUp = new CatchUp({
+    clock,
+    // The ticket has the index; a failed read leaves it at −1.
+    ask: () => (engine.leader === 0 ? undefined : engine.reads.take({ kind: 'linearizable' }, () => undefined)),
+    reached: () => engine.machine.appliedIndex,
+  });
+  const stopping = (): string | undefined => (phase() === 'delaying' || phase() === 'stopping' ? STOPPING : undefined);
+  return {
+    whyNotReady: () =>
+      stopping() ??
+      whyNotReady(server) ??
+      (phase() === 'starting' ? 'this node is catching up, and its client ports are not open yet' : undefined),
+    whyNotVoting: () =>
+      stopping() ??
+      group.waitingReason ??
+      (group.self && whyNoVote(group.self)) ??
+      whyNotInStep(server) ??
+      whyNoVote(group.self) ??
+      catchUp.whyBehind,
+  };
+}
 
 /** Returns the port; undefined if none is configured. */
 export async function openHttpPort(
   loaded: LoadedConfig,
   server: Server,
   clock: Clock,
-  isStopping: () => boolean,
+  phase: () => Phase,
 ): Promise<number | undefined> {
   const { values } = loaded;
   if (values['http-port'] === 0) return undefined;
@@ -38,14 +68,7 @@ export async function openHttpPort(
         return metrics;
       },
     ],
-    ['/health', () => textPage(200, 'ok')],
-    [
-      '/ready',
-      () => {
-        const reason = isStopping() ? 'this node is stopping' : whyNotReady(server);
-        return reason === undefined ? textPage(200, 'ready') : textPage(503, reason);
-      },
-    ],
+    ...probePages(probesOf(server, clock, phase)),
   ]);
   const failed = (thrown: unknown): void =>
     server.log.error(

@@ -33,6 +33,7 @@ import { Config } from '../server/config/config.ts';
 import { shardsUseTls } from '../server/config/directives.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
+import { drain } from '../server/sessions/drain.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
 import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
@@ -42,7 +43,7 @@ import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { die } from './die.ts';
 import { followDial } from './follow-dial.ts';
-import { openHttpPort } from './http-pages.ts';
+import { openHttpPort, type Phase } from './http-pages.ts';
 import { listenerOptionsOf, tlsWayOf } from './listening.ts';
 import { migrate } from './migration.ts';
 import type { NodeTls } from './node-tls.ts';
@@ -56,6 +57,7 @@ import { isOfLogin, ownClientAddress } from './snapshotter-members.ts';
 import { snapshotterName } from './snapshotter-process.ts';
 import { nodeStoreOf, openNodeStore } from './store-options.ts';
 import { VERSION } from './version.ts';
+import { logWaiting } from './waiting-log.ts';
 
 /** Election timeouts that reads and writes wait for a leader before they are refused. */
 const LEADER_WAIT_ELECTIONS = 4;
@@ -76,7 +78,7 @@ export class Node {
   readonly #accessClockMs = (): number => this.#clock.lastMonotonicMs;
   readonly #entropy = new NodeEntropy();
   readonly #startedMs = this.#clock.monotonicMs();
-  #stopping = false;
+  #phase: Phase = 'starting';
   #engine: Engine | undefined;
   #server: Server | undefined;
   #listener: ClientListener | undefined;
@@ -149,9 +151,11 @@ export class Node {
         thrown,
       );
     });
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => this.#stop(signal));
+    process.on('SIGINT', () => this.#stop('SIGINT'));
+    process.on('SIGTERM', () => this.#delayStop(server));
     engine.start();
-    const httpPort = await openHttpPort(this.#loaded, server, this.#clock, () => this.#stopping);
+    logWaiting(this.#clock, this.#logger, () => server.group.waitingReason);
+    const httpPort = await openHttpPort(this.#loaded, server, this.#clock, () => this.#phase);
     this.#tls?.watch(this.#logger);
     this.#access.watch(this.#logger);
     watchForRescue({
@@ -165,11 +169,12 @@ export class Node {
       await listener.check();
       const patienceMs = LEADER_WAIT_ELECTIONS * config.values['election-timeout-ms'];
       const opening = { engine, nodeId: ready.nodeId, clock: this.#clock, logger: this.#logger, patienceMs };
-      await new Promise<void>((resolve) => whenServing(opening, resolve));
+      const isWaiting = (): boolean => server.group.waitingReason !== undefined;
+      await new Promise<void>((resolve) => whenServing({ ...opening, isWaiting }, resolve));
     }
     if (this.#stopping) return;
     await listener.listen();
-    if (!this.#stopping) server.moves.opened();
+    this.#opened(server);
     this.#logger.info(
       {
         port: listener.port ?? 'none',
@@ -191,6 +196,16 @@ export class Node {
       tellReady();
       if (isAlone) tellServiceManager(this.#logger);
     });
+  }
+
+  get #stopping(): boolean {
+    return this.#phase === 'stopping';
+  }
+
+  #opened(server: Server): void {
+    if (this.#stopping) return;
+    this.#phase = 'serving';
+    server.moves.opened();
   }
 
   #limitClients(config: Config): void {
@@ -372,16 +387,32 @@ export class Node {
     );
   }
 
+  /**
+   * Serves on while load balancers notice /ready. A leader keeps its role meanwhile: a handover would refuse the writes
+   * that its own clients send at that moment.
+   */
+  #delayStop(server: Server): void {
+    const seconds = server.options.config.values['shutdown-delay'];
+    if (seconds === 0 || this.#phase !== 'serving') return this.#stop('SIGTERM');
+    this.#phase = 'delaying';
+    server.moves.closing();
+    this.#logger.info({ seconds }, 'serving on for shutdown-delay; another signal ends the delay');
+    this.#clock.after(seconds * 1000, () => this.#stop('SIGTERM'));
+  }
+
   /** Accepts no new clients, moves those that can move, hands over leadership, sends the last replies. */
   #stop(why: string): void {
-    if (this.#stopping) return;
-    this.#stopping = true;
+    const server = this.#server;
+    if (this.#stopping || server === undefined) return;
+    const wasDelayed = this.#phase === 'delaying';
+    this.#phase = 'stopping';
     this.#snapshotter?.stop();
     this.#logger.info({ why }, 'stopping');
     void this.#listener?.stopAccepting();
-    this.#server?.blocked.leave();
-    const timeoutMs = this.#loaded.values['shutdown-timeout'] * 1000;
-    this.#server?.moves.leave(timeoutMs / 2, () => this.#engine?.gracefulStop.begin());
+    server.blocked.leave();
+    const timeoutMs = server.options.config.values['shutdown-timeout'] * 1000;
+    const stopEngine = (): void => server.engine.gracefulStop.begin();
+    server.moves.leave(timeoutMs / 2, wasDelayed ? () => drain(server, timeoutMs / 4, stopEngine) : stopEngine);
     this.#clock.after(timeoutMs, () => this.#finish('the clean stop took too long'));
   }
 

@@ -18,6 +18,8 @@ export interface OpeningOptions {
   readonly logger: Logger;
   /** Time without another serving member after which the ports open anyway. */
   readonly patienceMs: number;
+  /** Returns true while the node lacks a majority, which has a line of its own in the log. */
+  readonly isWaiting?: () => boolean;
 }
 
 /** Calls `open` when the ports may open. */
@@ -26,10 +28,11 @@ export function whenServing(options: OpeningOptions, open: () => void): void {
   let isOver = false;
   const tell = (): void => {
     if (isOver) return;
-    logger.info(
-      { applied: engine.machine.appliedIndex, committed: engine.commitIndex },
-      'applying the log; the client ports open when this node can serve',
-    );
+    if (options.isWaiting?.() !== true)
+      logger.info(
+        { applied: engine.machine.appliedIndex, committed: engine.commitIndex },
+        'applying the log; the client ports open when this node can serve',
+      );
     clock.after(NEWS_MS, tell);
   };
   clock.after(NEWS_MS, tell);

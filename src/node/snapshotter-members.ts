@@ -5,6 +5,7 @@
 // The own node's address comes from its configuration, since both run on one machine.
 import type { MemberAddress } from '../base/configuration.ts';
 import type { FeedMember } from '../log/peers/observer-connection.ts';
+import { reachable } from '../platform/bind-address.ts';
 import { clientPortOf, type ConfigValues } from '../server/config/directives.ts';
 import { membersOf, type Member } from './cluster-layout.ts';
 import type { RespAddress } from './resp-client.ts';
@@ -88,11 +89,4 @@ export function ownClientAddress(values: Readonly<ConfigValues>): RespAddress {
     tls: tlsOf(values),
     ...nodeLogin(values),
   };
-}
-
-/** Returns an address at which this machine reaches a listener on one of these addresses. */
-function reachable(bound: readonly string[]): string {
-  const addresses = bound.map((address) => address.replace(/^-/, ''));
-  const isAny = (address: string): boolean => ['*', '0.0.0.0', '::*', '::', '127.0.0.1', 'localhost'].includes(address);
-  return addresses.some(isAny) ? '127.0.0.1' : (addresses[0] ?? '127.0.0.1');
 }

@@ -15,3 +15,10 @@ export function bindAddress(entry: string): BindAddress {
 /** Returns true if the address does not exist, which is allowed for an optional one. */
 export const isMissingAddress = ({ code }: NodeJS.ErrnoException): boolean =>
   code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND';
+
+/** Returns an address at which this machine reaches a listener on one of these addresses. */
+export function reachable(bound: readonly string[]): string {
+  const addresses = bound.map((address) => address.replace(/^-/, ''));
+  const isAny = (address: string): boolean => ['*', '0.0.0.0', '::*', '::', '127.0.0.1', 'localhost'].includes(address);
+  return addresses.some(isAny) ? '127.0.0.1' : (addresses[0] ?? '127.0.0.1');
+}

@@ -106,6 +106,11 @@ export class ClientMoves {
     this.#openedMs = this.#server.monotonicMs();
   }
 
+  /** Notes that this node will stop: other members must send no clients here. */
+  closing(): void {
+    this.#openedMs = undefined;
+  }
+
   /** Announces a handover of leadership. Returns the function that announces its end. */
   handingOver(): () => void {
     const change = (by: number): void => {
@@ -139,7 +144,7 @@ export class ClientMoves {
   leave(waitMs: number, done: () => void): void {
     const { group, options, sessions } = this.#server;
     const { values } = options.config;
-    this.#openedMs = undefined;
+    this.closing();
     const hasMovers = Array.from(sessions.values()).some((session) => listens(session) || resends(session));
     // Clients in cluster mode follow their own list of nodes.
     if (

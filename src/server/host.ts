@@ -107,6 +107,7 @@ export interface SessionView extends SessionApi, HasModes {
   usersLook: UsersLook | undefined;
   readonly closing: boolean;
   readonly closingWhenAnswered: boolean;
+  isDraining: boolean;
   readonly inputHasEnded: boolean;
   /** Bytes of replies not yet handed to the socket. */
   readonly unsentBytes: number;
@@ -228,6 +229,8 @@ export interface ServerHost extends ServerApi {
     readonly log: LogState & { readonly firstIndex: number };
     readonly others: readonly MemberAddress[];
     readonly hasReplicasToWrite: boolean;
+    readonly waitingReason: string | undefined;
+    explain(error: string): string;
     isLost(id: number, silentMs: number): boolean;
     renew(then: () => void): void;
     member(id: number): MemberAddress | undefined;

@@ -418,7 +418,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     // The write was applied after all, and its client is blocked: the reply comes later.
     if (this.blocked.has(session)) return;
     const found = this.sessions.get(session);
-    if (found !== undefined) this.guard(found, () => found.fail(sequence, error));
+    if (found !== undefined) this.guard(found, () => found.fail(sequence, this.group.explain(error)));
   }
 
   /** Returns the session whose EXEC is running. */

@@ -308,6 +308,7 @@ export class FakeServer implements ServerApi {
       changesUsers: () => undefined,
       isOpen: this.requirePass === '',
       knowsUsers: true,
+      noUsersError: '',
       firstRules: [],
       newestRefusals: () => [],
       forgetRefused: () => undefined,

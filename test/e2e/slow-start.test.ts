@@ -34,7 +34,12 @@ test('while a node applies its log its port is closed, and another leads', async
   await until('a write to be taken', () => other.ask('SET', 'k', 'v'));
   expect((await other.info()).get('raft_state')).toBe('leader');
   expect(slow.output).not.toMatch(/accepting clients.*accepting clients/s);
-  const client = await until('the port of the slow node to be open', () => RespClient.connect(slow.port));
+  // A balancer connects as soon as /ready says so.
+  await until(
+    'the slow node to be ready',
+    async () => (await fetch(`http://127.0.0.1:${httpPort(slow.port)}/ready`)).ok,
+  );
+  const client = await RespClient.connect(slow.port);
   expect(await client.ask('GET', 'runs')).toBe(String(LOOPS));
   client.close();
 

@@ -134,6 +134,8 @@ export interface MemberState extends MemberAddress {
    */
   readonly rejoining: boolean;
   readonly connected: boolean;
+  /** Reason why the member is not connected, if known. */
+  readonly absence?: string | undefined;
   /** True if the member could serve clients if it led. */
   readonly ready: boolean;
   /** False for a member with the log only. */

@@ -42,5 +42,7 @@ export interface Transport {
   send(to: number, head: Uint8Array, body: readonly Uint8Array[]): void;
   /** Returns the bytes queued for this peer that the kernel has not taken yet. */
   queuedBytes(to: number): number;
+  /** Returns why the last connection to this peer failed or ended, for the operator. */
+  absenceOf?(peer: number): string | undefined;
   close(): void;
 }

@@ -43,6 +43,8 @@ export interface AccountApi<S> {
    * later.
    */
   readonly knowsUsers: boolean;
+  /** Error for a client that needs a user while `knowsUsers` is false. */
+  readonly noUsersError: string;
   /** Records an event before it happens. */
   audit(session: S, event: AuditedEvent): void;
   /** Records an ACL command that changes users, in the words of the log. */

@@ -20,6 +20,9 @@ import { decodeLogStart } from './log-start.ts';
 export type ConsensusStatus = Extract<ConsensusMessage, { type: 'status' }>;
 type RaftState = Omit<Extract<ConsensusMessage, { type: 'state' }>, 'type'>;
 
+/** Unanswered questions that are kept: a leader may never answer. */
+const QUESTIONS_MAX = 32;
+
 export interface LogOnlyEngineOptions {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -32,6 +35,9 @@ export class LogOnlyEngine implements ConsensusLink {
   #toConsensus: (message: EngineMessage) => void = () => undefined;
   readonly #outbox: EngineMessage[] = [];
   readonly #statusWaiters: ((status: ConsensusStatus) => void)[] = [];
+  /** Questions for a read index without an answer, oldest first. */
+  readonly #questions = new Map<number, { index: number }>();
+  #lastQuestion = 0;
   state: RaftState = { role: 'follower', leader: 0, term: 0 };
   logFailure: LogFailure | undefined;
   /** Highest machine version among the entries that this process has seen committed. */
@@ -50,6 +56,7 @@ export class LogOnlyEngine implements ConsensusLink {
     else if (message.type === 'state') this.state = message;
     else if (message.type === 'restore') this.#skipTo(message.snapshot);
     else if (message.type === 'status') this.#statusWaiters.shift()?.(message);
+    else if (message.type === 'read-state') this.#answer(message.id, message.index);
     else if (message.type === 'log-failed') this.logFailure = message;
     else if (message.type === 'log-mended') this.logFailure = undefined;
     else if (message.type === 'stopped') this.#options.onStopped(message.reason);
@@ -58,6 +65,22 @@ export class LogOnlyEngine implements ConsensusLink {
   status(done: (status: ConsensusStatus) => void): void {
     this.#statusWaiters.push(done);
     this.#tell({ type: 'status', id: 0 });
+  }
+
+  /** Asks for the leader's commit index, which stays −1 in the result until it is known. */
+  readIndex(): { readonly index: number } {
+    const question = { index: -1 };
+    const id = ++this.#lastQuestion;
+    this.#questions.set(id, question);
+    this.#questions.delete(id - QUESTIONS_MAX);
+    this.#tell({ type: 'read-index', id });
+    return question;
+  }
+
+  #answer(id: number, index: number): void {
+    const question = this.#questions.get(id);
+    if (question !== undefined) question.index = index;
+    this.#questions.delete(id);
   }
 
   stop(): void {

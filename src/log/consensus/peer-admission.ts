@@ -180,6 +180,7 @@ export class PeerAdmission {
         match,
         rejoining: (peer?.muted ?? false) || this.#connected.get(member.id)?.rejoining === true,
         connected: this.isConnected(member.id),
+        absence: this.#options.transport.absenceOf?.(member.id),
         // Raft counts a member that it has never heard from as ready, to leave it the first election.
         ready: this.isConnected(member.id) && raft.isReady(member.id),
         hasData: this.hasData(member.id),

@@ -30,6 +30,16 @@ export const UNHEARD =
   "the peer closed the connection after the TLS handshake: it may have rejected this node's certificate; " +
   'check its log';
 
+export const unresolved = (host: string): string => `the name ${host} does not resolve`;
+
+function faultOf(error: NodeJS.ErrnoException, { host, port }: DialOptions): string {
+  if (error.syscall === 'getaddrinfo') return unresolved(host);
+  // The error for a name with several addresses has a code, but no message.
+  return error.code === 'ECONNREFUSED'
+    ? `connection refused at ${host}:${port}`
+    : error.message || (error.code ?? String(error));
+}
+
 /** Dials; calls `done` once, unless the returned function is called before. */
 export function dialPeer(options: DialOptions, done: (outcome: DialOutcome) => void): () => void {
   const { host, port, keepAliveMs, tls } = options;
@@ -44,7 +54,7 @@ export function dialPeer(options: DialOptions, done: (outcome: DialOutcome) => v
   };
   const lost = (reason: string): void => end({ fault: reason, isDistrusted: false });
   const onClose = (): void => lost('the peer closed the connection');
-  socket.on('error', (error) => lost(error.message || String(error)));
+  socket.on('error', (error) => lost(faultOf(error, options)));
   socket.once('close', onClose);
   socket.once('connect', () => {
     if (tls === undefined) {

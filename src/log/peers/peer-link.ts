@@ -12,7 +12,7 @@ import { performance } from 'node:perf_hooks';
 import { MiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { PeerAddress, PeerIdentity } from '../../base/interfaces/transport.ts';
-import { dialPeer, UNHEARD, type PeerTls } from './peer-dial.ts';
+import { dialPeer, UNHEARD, unresolved, type PeerTls } from './peer-dial.ts';
 import { BulkEncoder, PEER_FRAME_HEADER_BYTES, FrameDecoder, PING_FRAME, encodeMessage } from './peer-frame.ts';
 import { Handshake, type HandshakeOptions, type HandshakeOutcome } from './peer-handshake.ts';
 import { PeerWire } from './peer-wire.ts';
@@ -67,6 +67,7 @@ export class PeerLink {
   #peer: PeerIdentity | undefined;
   /** Number of connections in a row that failed or broke soon. */
   #failures = 0;
+  #absence: string | undefined;
   #openedMs = 0;
   #silentTicks = 0;
 
@@ -93,6 +94,11 @@ export class PeerLink {
   /** Identity of the peer; undefined unless messages can be sent. */
   get peer(): PeerIdentity | undefined {
     return this.#peer;
+  }
+
+  /** Reason why the last connection failed or ended; undefined while one is open. */
+  get absence(): string | undefined {
+    return this.#absence;
   }
 
   get queuedBytes(): number {
@@ -136,6 +142,8 @@ export class PeerLink {
       }
       if (outcome.isDistrusted)
         this.#host.reportOnce(`distrust ${this.#nodeId}`, { ...this.#fields(), reason: outcome.fault }, 'peer refused');
+      else if (outcome.fault === unresolved(host))
+        this.#host.reportOnce(`unresolved ${host}`, this.#fields(), 'the name of a peer does not resolve');
       this.drop(outcome.fault);
     });
   }
@@ -169,6 +177,7 @@ export class PeerLink {
   /** Ends the connection, if there is one, and dials again later. */
   drop(reason: string): void {
     if (this.#phase === 'waiting' || this.#phase === 'closed') return;
+    this.#absence = reason;
     const wasOpen = this.#phase === 'open';
     const level = wasOpen ? 'info' : 'debug';
     this.#host.report(level, `lost ${wasOpen} ${this.#nodeId}`, { ...this.#fields(), reason }, 'no connection to peer');
@@ -251,6 +260,7 @@ export class PeerLink {
 
   #onRefusal(fault: string, text: string, socket: Socket): void {
     this.#failures = 20;
+    this.#absence = `${fault === 'refused-by-peer' ? 'it refuses this node' : refusalMessage(fault)}: ${text}`;
     this.#host.report('warn', `${fault} ${this.#nodeId}`, { ...this.#fields(), reason: text }, refusalMessage(fault));
     // Our own refusal must reach the peer before the connection ends.
     this.#socket = undefined;
@@ -265,6 +275,7 @@ export class PeerLink {
     this.#phase = 'open';
     this.#wire = wire;
     this.#peer = peer;
+    this.#absence = undefined;
     this.#openedMs = performance.now();
     this.#silentTicks = 0;
     this.#turnBytes = 0;

@@ -191,6 +191,10 @@ export class TcpPeers implements Transport, ObserverTransport {
     return this.#links.get(to)?.queuedBytes ?? 0;
   }
 
+  absenceOf(peer: number): string | undefined {
+    return this.#links.get(peer)?.absence;
+  }
+
   observe(events: ObserverEvents): void {
     this.#observers.observe(events);
   }

@@ -8,7 +8,8 @@ import { tellServiceManager } from '../../platform/service-manager.ts';
 import type { LoadedConfig } from '../../server/config/config-file.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { createClientListener } from '../../server/sockets/client-listener.ts';
-import { HttpPort, METRICS_TYPE, textPage, type HttpPage } from '../../server/sockets/http-port.ts';
+import { HttpPort, METRICS_TYPE, type HttpPage } from '../../server/sockets/http-port.ts';
+import { CatchUp } from '../catch-up.ts';
 import { logIgnored } from '../config-files.ts';
 import { openMember, setUpConsensus } from '../consensus-setup.ts';
 import { consensusSettingsOf, loggerOptionsOf } from '../consensus-start.ts';
@@ -16,8 +17,10 @@ import { die } from '../die.ts';
 import { listenerOptionsOf, tlsWayOf } from '../listening.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { tellReady } from '../parent.ts';
+import { probePages, STOPPING, type Probes } from '../probes.ts';
+import { logWaiting } from '../waiting-log.ts';
 import { InfoPort } from './info-port.ts';
-import { infoText, metricsText, refusalText, type LogOnlyState } from './report.ts';
+import { infoText, metricsText, refusalText, waitingReasonOf, whyNoVoter, type LogOnlyState } from './report.ts';
 
 /** Age at which the state for INFO and metrics is renewed. */
 const STATUS_MS = 100;
@@ -42,9 +45,12 @@ export async function serveLogOnly(
     cell: { publish: () => undefined },
   });
   process.on('uncaughtException', (thrown) => die(logger, thrown.message, thrown));
+  let isStopping = false;
+  // No shutdown-delay here: no load balancer sends clients to this member.
   for (const why of ['SIGINT', 'SIGTERM'] as const) {
     process.on(why, () => {
       logger.info({ why }, 'stopping');
+      isStopping = true;
       engine.stop();
       clock.after(values['shutdown-timeout'] * 1000, () => process.exit(0));
     });
@@ -78,7 +84,13 @@ export async function serveLogOnly(
   });
   const listener = createClientListener(listenerOptionsOf(values), port, tlsWayOf(values, tls));
   await listener.listen();
-  await openHttpPort(values, state);
+  logWaiting(clock, logger, () => waitingReasonOf(state()));
+  if (values['http-port'] !== 0)
+    await openHttpPort(
+      values,
+      state,
+      probesOf(engine, clock, state, () => isStopping),
+    );
   logger.info(
     { port: listener.port ?? 'none', cluster: facts.clusterId, lastIndex: facts.lastIndex, pid: process.pid },
     'this member has the log only: it votes, and answers only INFO',
@@ -87,13 +99,28 @@ export async function serveLogOnly(
   tellReady();
 }
 
-async function openHttpPort(values: Readonly<ConfigValues>, state: () => LogOnlyState): Promise<void> {
-  if (values['http-port'] === 0) return;
+function probesOf(
+  engine: LogOnlyEngine,
+  clock: NodeClock,
+  state: () => LogOnlyState,
+  isStopping: () => boolean,
+): Probes {
+  const catchUp = new CatchUp({
+    clock,
+    ask: () => (engine.state.leader === 0 ? undefined : engine.readIndex()),
+    reached: () => state().status.syncedIndex,
+  });
+  return {
+    // Load balancers ask here whether to send clients.
+    whyNotReady: () => 'this member has the log only, and serves no clients',
+    whyNotVoting: () => (isStopping() ? STOPPING : (whyNoVoter(state()) ?? catchUp.whyBehind)),
+  };
+}
+
+async function openHttpPort(values: Readonly<ConfigValues>, state: () => LogOnlyState, probes: Probes): Promise<void> {
   const pages = new Map<string, () => HttpPage>([
     ['/metrics', () => ({ status: 200, type: METRICS_TYPE, body: metricsText(state()) })],
-    ['/health', () => textPage(200, 'ok')],
-    // Load balancers ask here whether to send clients.
-    ['/ready', () => textPage(503, 'this member has the log only, and serves no clients')],
+    ...probePages(probes),
   ]);
   await new HttpPort({ bind: values['http-bind'], port: values['http-port'], pages }).listen();
 }

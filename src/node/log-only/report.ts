@@ -6,6 +6,7 @@ import type { ConsensusStatus, LogOnlyEngine } from '../../log/consensus/log-onl
 import { writeBuildInfo, writeConsensusMetrics } from '../../server/info/consensus-metrics.ts';
 import { MetricsText } from '../../server/info/metrics-text.ts';
 import type { TlsFacts } from '../../server/info/process-facts.ts';
+import { NO_LEADER, whyNoMajority, whyNoVote } from '../../server/info/waiting.ts';
 import { VERSION } from '../version.ts';
 
 export interface LogOnlyState {
@@ -31,6 +32,20 @@ const countOf = ({ members }: ConsensusStatus, role: MemberState['role']): numbe
   members.filter((member) => member.role === role).length;
 
 const connectedOf = ({ members }: ConsensusStatus): number => members.filter(({ connected }) => connected).length;
+
+export const waitingReasonOf = ({ engine, status }: LogOnlyState): string | undefined =>
+  engine.state.leader === 0 ? whyNoMajority(status.members) : undefined;
+
+/** Returns why this member does not follow a leader as a voter. */
+export function whyNoVoter(state: LogOnlyState): string | undefined {
+  const { name, engine, status } = state;
+  if (engine.logFailure !== undefined) return `the log of this node cannot be written: ${engine.logFailure.reason}`;
+  return (
+    waitingReasonOf(state) ??
+    whyNoVote(status.members.find((member) => member.name === name)) ??
+    (engine.state.leader === 0 ? NO_LEADER : undefined)
+  );
+}
 
 function serverSection({ runId, uptimeMs }: LogOnlyState): Field[] {
   return [
@@ -75,6 +90,7 @@ function raftSection(state: LogOnlyState): Field[] {
     ['raft_members_changing', Number(status.changing)],
     ['raft_members_rejoining', namesOf(status.members.filter(({ rejoining }) => rejoining))],
     ['raft_members_log_only', namesOf(status.members.filter(({ hasData }) => !hasData))],
+    ['waiting_reason', waitingReasonOf(state) ?? ''],
     ['machine_version_max', MACHINE_VERSION],
     ...status.members.map(({ name: member, id, host, peerPort, clientPort }, i): Field => [
       `raft_member${i}`,

@@ -22,6 +22,7 @@ import {
   startText,
 } from '../../commands/changes.ts';
 import type { CommandContext } from '../../commands/context.ts';
+import { Errors } from '../../commands/errors.ts';
 import type { ServerHost } from '../host.ts';
 import { ChangeBuffer, type Page } from './change-buffer.ts';
 import { ChangeWriter } from './change-writer.ts';
@@ -233,7 +234,8 @@ export class ChangeFeed implements ChangesApi {
     const { engine, group } = this.#server;
     const { machine } = engine;
     const buffer = this.recorder?.buffer;
-    if (buffer === undefined) return 'LOADING this node has no data yet';
+    if (buffer === undefined)
+      return group.waitingReason === undefined ? 'LOADING this node has no data yet' : group.explain(Errors.loading);
     if (buffer.has(start)) return buffer.page(start, machine.place);
     // A replay has only whole entries, so a start in the open one waits for its end.
     if ('index' in start && start.index > machine.appliedIndex) return undefined;

@@ -2,6 +2,13 @@
 import { int, oneOf } from './config-kinds.ts';
 
 export const shutdownDirectives = {
+  'shutdown-delay': int(0, 0, 3600, {
+    group: 'operation',
+    runtime: true,
+    docs:
+      'Seconds for which a node serves on after SIGTERM while /ready answers 503, so that a load balancer stops ' +
+      'sending clients. The node then closes its connections between commands. A second signal ends the delay.',
+  }),
   'shutdown-timeout': int(10, 0, 2 ** 31 - 1, {
     group: 'operation',
     runtime: true,

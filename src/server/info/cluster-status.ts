@@ -4,8 +4,10 @@ import type { MemberAddress } from '../../base/configuration.ts';
 import type { HeldState, LogState, MemberChange, MemberState } from '../../base/interfaces/link.ts';
 import type { LogPlace } from '../../base/log-place.ts';
 import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts';
+import { Errors } from '../../commands/errors.ts';
 import { acknowledged, isOnOwnDisk } from '../../commands/server-admin.ts';
 import type { ServerHost } from '../host.ts';
+import { whyNoMajority } from './waiting.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'flush' | 'monotonicMs' | 'moves' | 'options' | 'replicas' | 'sessions'>;
 
@@ -30,6 +32,7 @@ export class ClusterStatus {
   readonly #server: Host;
   #members: readonly MemberAddress[];
   #states: readonly MemberState[] = [];
+  #whyNoMajority: string | undefined;
   #changing = false;
   #lastIndex = 0;
   #syncedIndex = 0;
@@ -56,6 +59,22 @@ export class ClusterStatus {
 
   get log(): ClusterLog {
     return this.#log;
+  }
+
+  /** This node among the members, as of the last status. */
+  get self(): MemberState | undefined {
+    return this.#states.find(({ id }) => id === this.#server.options.nodeId);
+  }
+
+  /** Reason why this node has no majority, as of the last status; undefined if it has one or knows a leader. */
+  get waitingReason(): string | undefined {
+    return this.#whyNoMajority === undefined || this.#server.engine.leader !== 0 ? undefined : this.#whyNoMajority;
+  }
+
+  /** Adds the reason to an error that comes from the lack of a majority. Returns any other error as it is. */
+  explain(error: string): string {
+    const reason = error === Errors.clusterDown || error === Errors.loading ? this.waitingReason : undefined;
+    return reason === undefined ? error : `${Errors.clusterDown}; ${reason}`;
   }
 
   membersChanged(members: readonly MemberAddress[]): void {
@@ -211,6 +230,7 @@ export class ClusterStatus {
   renew(then: () => void): void {
     this.#server.engine.requests.status((status) => {
       this.#states = status.members;
+      this.#whyNoMajority = whyNoMajority(status.members);
       this.#changing = status.changing;
       this.held = status.held;
       this.#lastIndex = status.lastIndex;

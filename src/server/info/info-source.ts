@@ -152,6 +152,8 @@ export interface InfoRaft {
   readonly held: HeldState;
   /** Command before which this node holds, with user and size; '' if none. */
   readonly heldCommand: string;
+  /** Reason why this node has no majority. */
+  readonly waitingReason?: string | undefined;
   /** Lead of this node's clock over those of a majority; negative: behind. */
   readonly clockAheadMs: number;
   /** Other members; known to the leader only. */
@@ -247,7 +249,8 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     },
     memory: memoryOf(server, facts),
     persistence: {
-      loading: engine.loading,
+      // A node without a majority waits, though it may have nothing to load.
+      loading: engine.loading && server.group.waitingReason === undefined,
       logWritable: engine.logFailure === undefined,
       snapshots: server.snapshots.info(),
       log: logOf(server),
@@ -358,6 +361,7 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
     changing: raft.changing,
     held: group.held,
     heldCommand: heldCommand(group.held, engine.machine.users),
+    waitingReason: group.waitingReason,
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,
     once: engine.machine.once.ids,

@@ -305,6 +305,7 @@ function raftSection({ raft }: InfoSource): Field[] {
     ['raft_held_command', safeName(raft.heldCommand)],
     ['raft_held_reason', raft.held.reason],
     ['raft_refused_records', raft.held.refused],
+    ['waiting_reason', raft.waitingReason ?? ''],
     ['clock_ahead_ms', raft.clockAheadMs],
     ['machine_version', raft.machineVersion],
     ['machine_version_max', MACHINE_VERSION],

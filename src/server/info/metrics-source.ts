@@ -2,6 +2,7 @@
 import type { HeldState } from '../../base/interfaces/link.ts';
 import type { ServerHost } from '../host.ts';
 import { infoSource, type InfoSource } from './info-source.ts';
+import { NO_LEADER } from './waiting.ts';
 
 export interface CommandLatency {
   /** Such as "get" or "config|get". */
@@ -53,11 +54,17 @@ export const holdsBefore = ({ at, isHolding }: HeldState): string | undefined =>
       'says what it waits for';
 
 /** Returns why clients should use another node; undefined: this one serves reads and writes. */
-export function whyNotReady({ engine, group }: ServerHost): string | undefined {
+export function whyNotReady(server: ServerHost): string | undefined {
+  const isCopying = server.engine.machine.bootstrapped && server.engine.machine.following.isCopying;
+  return whyNotInStep(server) ?? (isCopying ? 'this cluster is loading a copy of its primary' : undefined);
+}
+
+/** Returns why this node does not follow a leader and apply its log. */
+export function whyNotInStep({ engine, group }: ServerHost): string | undefined {
   if (engine.logFailure !== undefined) return `the log of this node cannot be written: ${engine.logFailure.reason}`;
   const held = holdsBefore(group.held);
   if (held !== undefined) return held;
+  if (group.waitingReason !== undefined) return group.waitingReason;
   if (engine.loading || !engine.machine.bootstrapped) return 'the data are being loaded';
-  if (engine.machine.following.isCopying) return 'this cluster is loading a copy of its primary';
-  return engine.leader === 0 ? 'no leader is known: there is no majority, or an election is in progress' : undefined;
+  return engine.leader === 0 ? NO_LEADER : undefined;
 }

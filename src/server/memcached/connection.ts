@@ -8,7 +8,6 @@
 // - With memcached-user, a client without a login never has the rights of another user, also if that one is missing.
 import { must } from '../../base/assert.ts';
 import { NOBODY, type User } from '../../commands/acl/user.ts';
-import { Errors } from '../../commands/errors.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandSource, DecodeResult } from '../../resp/decoder.ts';
 import { frameInto } from '../../resp/frame.ts';
@@ -138,7 +137,7 @@ export class MemcachedConnection implements CommandSource, ReplySocket, RequestH
     if (this.#session.account !== NOBODY) return undefined;
     return this.#server.accounts.knowsUsers
       ? 'NOPERM the user named by memcached-user is disabled or does not exist'
-      : Errors.loading;
+      : this.#server.accounts.noUsersError;
   }
 
   // --- replies (ReplySocket)

@@ -1,7 +1,6 @@
 // The node's memcached port: tells its connections from others, and owns what they share: statistics, the list of
 // nodes for auto discovery, and the timer of delayed flushes.
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
-import { Errors } from '../../commands/errors.ts';
 import { flushTimeMs, isItem, trailerOf } from '../../commands/memcached/items.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../resp/frame.ts';
@@ -57,7 +56,7 @@ export class MemcachedPort implements Port {
 
   get refusal(): string | undefined {
     const { machine } = this.#server.engine;
-    if (!machine.bootstrapped) return Errors.loading;
+    if (!machine.bootstrapped) return this.#server.accounts.noUsersError;
     const number = this.#values['memcached-database'];
     const { databases } = machine.keyspace;
     return number < databases

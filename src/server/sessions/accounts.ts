@@ -31,6 +31,7 @@ type Host = Pick<
   ServerHost,
   | 'blocked'
   | 'engine'
+  | 'group'
   | 'flush'
   | 'memcached'
   | 'monotonicMs'
@@ -120,6 +121,13 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     return !this.#server.engine.loading && !this.mustSeed;
   }
 
+  /** Error while the users are not known. It names no member, since its client may have no right to know them. */
+  get noUsersError(): string {
+    return this.#server.group.waitingReason === undefined
+      ? Errors.loading
+      : `${Errors.clusterDown}; the log of this node says why`;
+  }
+
   userOf(session: SessionApi): User {
     return this.#server.sessions.get(session.id)?.account ?? this.#users.default;
   }
@@ -155,7 +163,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const by = this.isToken(password) ? 'token' : 'password';
     const found = by === 'token' ? this.#byToken(connection, name, password) : this.#byPassword(name, password);
     if ('reason' in found) {
-      if (!this.knowsUsers) return Errors.loading;
+      if (!this.knowsUsers) return this.noUsersError;
       // On memcached-port any `set` before a login counts as one, so a name that no user has may be a piece of data.
       const mayBeData = this.#server.memcached.has(connection.socket) && this.#users.find(name) === undefined;
       const { reason, username = mayBeData ? UNKNOWN_USER : name } = found;

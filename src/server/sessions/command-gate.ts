@@ -72,7 +72,7 @@ export class CommandGate {
     const { accounts, table } = this.#server;
     const { account, transaction } = session;
     if (!session.authenticated && !accounts.isOpen) {
-      if (!accounts.knowsUsers) return Errors.loading;
+      if (!accounts.knowsUsers) return accounts.noUsersError;
       accounts.looksAgain(session);
       return Errors.noAuth;
     }
@@ -82,7 +82,7 @@ export class CommandGate {
     if (account.isFree || isJudgedLater) return undefined;
     const refused = refusalOf(account, table, spec, args, 'toplevel', accounts.scopeOf(session));
     if (refused === undefined) return undefined;
-    if (!accounts.knowsUsers) return Errors.loading;
+    if (!accounts.knowsUsers) return accounts.noUsersError;
     if (!accounts.looksAgain(session))
       accounts.refused(session.id, account, refused, transaction.active ? 'multi' : 'toplevel');
     return refused.text;
@@ -135,7 +135,7 @@ export class CommandGate {
 
   get #loadingError(): string {
     const held = holdsBefore(this.#server.group.held);
-    return held === undefined ? Errors.loading : `LOADING ${held}`;
+    return held === undefined ? this.#server.group.explain(Errors.loading) : `LOADING ${held}`;
   }
 
   #writeRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {

@@ -94,6 +94,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #inputFailed = false;
   #processing = false;
   #closeWhenAnswered = false;
+  /** The node is stopping: no further command runs, except to finish a transaction. */
+  isDraining = false;
   #inputPaused = false;
   inputHasEnded = false;
   /** The turn ended before the input did. */
@@ -162,6 +164,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     let commands = 0;
     try {
       while (!this.closing && !this.#deferred && !this.#closeWhenAnswered) {
+        if (this.isDraining && !this.isInTransaction) break;
         if (++commands % COMMANDS_PER_LOOK === 0) this.#look(this.monotonicMs());
         this.#outputHeld = this.writer.pendingBytes > outputRoom;
         if (this.#outputHeld || this.#heldOver) break;
@@ -562,6 +565,10 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     server.accounts.loggedOut(this);
     this.account = server.engine.machine.users.default;
     this.authenticated = server.accounts.isOpen;
+  }
+
+  explain(error: string): string {
+    return this.#server.group.explain(error);
   }
 
   closeAfterReply(): void {

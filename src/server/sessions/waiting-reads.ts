@@ -20,6 +20,8 @@ export interface WaitingReadsHost {
   readonly engine: Engine;
   /** Deletes the expired keys that the last read met, through the log. */
   deleteExpired(done: (error: string | undefined) => void): void;
+  /** Adds what this node knows about the cause of an error. */
+  explain(error: string): string;
   readonly protocol: 2 | 3;
   writerFor(silent: boolean, protocol: 2 | 3): Reply;
   /** Called after a read of the present state. */
@@ -67,7 +69,7 @@ export class WaitingReads {
     const state = { ticket: undefined as unknown as ReadTicket, error: undefined as string | undefined };
     state.ticket = reads.take(level, (error) => {
       if (unresolved) this.#unresolved--;
-      state.error = error;
+      state.error = error && this.#host.explain(error);
       this.#order.advance();
       this.#host.progressed();
     });

@@ -211,6 +211,7 @@ describe('fields', () => {
         'raft_held_command:bitfield of ann, 4000 bytes',
         'raft_held_reason:n2 cannot be asked',
         'raft_refused_records:1',
+        'waiting_reason:',
         'clock_ahead_ms:-12',
         'machine_version:1',
         `machine_version_max:${MACHINE_VERSION}`,

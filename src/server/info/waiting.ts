@@ -1,0 +1,49 @@
+// Says why a member has no majority, or does not count towards one, and what an operator can do. The log, the probes,
+// INFO and errors to clients all use these words.
+//
+// What must hold: a text is one line of ASCII without "=", since client libraries split INFO's values at that sign.
+import type { MemberState } from '../../base/interfaces/link.ts';
+
+export const NO_LEADER = 'no leader is known: there is no majority, or an election is in progress';
+
+const counts = ({ connected, rejoining }: MemberState): boolean => connected && !rejoining;
+
+function absenceOf({ name, connected, absence = 'not connected', rejoining }: MemberState): string {
+  return `${name} (${[...(rejoining ? ['rejoining'] : []), ...(connected ? [] : [absence])].join('; ')})`;
+}
+
+function adviceOf(voters: readonly MemberState[], needed: number): string {
+  const intact = voters.filter(({ rejoining }) => !rejoining);
+  if (intact.length >= needed)
+    return (
+      'Start the missing members, or repair the names, network or settings by which this node reaches them; if they ' +
+      'are lost for good, use holdfast restore --from-node'
+    );
+  const sources = intact.filter(({ hasData }) => hasData).map(({ name }) => name);
+  return (
+    'Too many members have lost their logs to be taken in again: the data must come from holdfast restore ' +
+    `--from-node${sources.length === 0 ? '' : ` with the directory of ${sources.join(' or ')}`}, or from a backup`
+  );
+}
+
+/** Returns undefined if a majority of the voters is connected. `members` include this node. */
+export function whyNoMajority(members: readonly MemberState[]): string | undefined {
+  const voters = members.filter(({ role }) => role === 'voter');
+  const needed = Math.floor(voters.length / 2) + 1;
+  const present = voters.filter(counts).length;
+  if (voters.length === 0 || present >= needed) return undefined;
+  const missing = voters.filter((voter) => !counts(voter)).map(absenceOf);
+  const text =
+    `no majority: ${present} of ${voters.length} voters can vote, and ${needed} must. ` +
+    `Missing: ${missing.join(', ')}. ${adviceOf(voters, needed)}`;
+  // A reason for a refusal is a peer's own text.
+  return text.replace(/[^ -<>-~]/g, ' ');
+}
+
+/** Returns undefined if the member is a voter whose vote counts. */
+export function whyNoVote(self: MemberState | undefined): string | undefined {
+  if (self === undefined) return 'this node is not among the members that it knows of';
+  if (self.rejoining) return 'this member is rejoining: it votes once a majority has taken it in again';
+  if (self.role === 'learner') return 'this member is a learner: it votes once it has caught up';
+  return self.role === 'leaving' ? 'this member is being removed' : undefined;
+}
