@@ -1,6 +1,7 @@
 // Judges the facts that `holdfast doctor` has collected. A problem keeps a node from starting or working, now or later;
 // a note is worth knowing and may be intended.
 import { DESCRIPTORS_KEPT, LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
+import { AT_REST, ceilingBytesOf, fittingBytes, neededBytes } from '../base/memory-needs.ts';
 import { DATA_VOTERS_MIN } from '../log/consensus/membership-changes.ts';
 import { otherOwner } from '../log/disk/data-dir.ts';
 import { clusterSecretWarning } from '../log/peers/tcp-peers.ts';
@@ -59,8 +60,6 @@ const FUSE = 0x6573_5546;
 /** Duration that counts as slow: a client that waits for each write makes fewer than a hundred a second. */
 const SLOW_SYNC_MS = 10;
 const CLOCK_APART_MS = 1000;
-const NODE_BYTES = 100 * MiB;
-const SNAPSHOTTER_BYTES = 65 * MiB;
 const CPUS_NEEDED = 2;
 
 const ok = (check: string, text: string): Finding => ({ check, level: 'ok', text });
@@ -126,7 +125,7 @@ function software({ release, system, running }: Facts): Finding[] {
 
 function dataDirectory({ values, directory }: Facts): Finding[] {
   const check = 'data directory';
-  const { dir, place, identity, otherUser, foreign } = directory;
+  const { dir, place, identity, user, otherUser, foreign } = directory;
   const found: Finding[] = [];
   if (!directory.isWritable) {
     const what =
@@ -139,8 +138,8 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
     found.push(
       problem(
         check,
-        `${foreign.join(', ')} in ${dir} have a different owner than the directory, so the node may be denied ` +
-          "access; run chown -R with the directory's owner",
+        `${foreign.join(', ')} in ${dir} cannot be read and written by user ${user}; if that user runs the node, ` +
+          `run chown -R ${user} ${dir}, otherwise run doctor as the one that does`,
       ),
     );
   if (typeof identity === 'string') found.push(problem(check, identity));
@@ -153,7 +152,12 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
       ),
     );
   else if (identity === undefined)
-    found.push(note(check, `${dir} holds no node yet; check that its disk is mounted, then run holdfast init`));
+    found.push(
+      note(
+        check,
+        `${dir} holds no node yet; check that its disk is mounted, then run holdfast start, which takes an empty directory, or holdfast init`,
+      ),
+    );
   else {
     const clusterId = values['cluster-id'];
     const fault = otherOwner(dir, identity, {
@@ -172,7 +176,12 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
       );
   }
   if (otherUser !== undefined)
-    found.push(note(check, `${dir} belongs to user ${otherUser}, not to the current user; run holdfast as that user`));
+    found.push(
+      note(
+        check,
+        `the node in ${dir} belongs to user ${otherUser}, not to the current user; run holdfast as that user`,
+      ),
+    );
   if (directory.setAside.length > 0)
     found.push(
       note(
@@ -356,42 +365,50 @@ function clients({ values, system, running }: Facts): Finding[] {
 function memory({ values, system, running, configuredStore }: Facts): Finding[] {
   const check = 'memory';
   const hasSnapshotter = configuredStore !== undefined && values.snapshotter;
-  const copies = hasSnapshotter ? 2 : 1;
-  const besides = NODE_BYTES + (hasSnapshotter ? SNAPSHOTTER_BYTES : 0);
-  const whose = hasSnapshotter ? 'the node and its snapshotter' : 'the node';
-  const there = `${sizeText(system.memoryBytes)} are available`;
-  const most = Math.floor((system.memoryBytes - besides) / copies / MiB);
-  if (most <= 0)
-    return [problem(check, `${there}, and ${whose} need ${sizeText(besides)} without any data; add memory`)];
-  if (!values['member-data']) return [ok(check, `${there}, enough for a member with the log only`)];
-  const used = typeof running === 'string' ? 0 : running.usedBytes;
+  const memoryBytes = Math.min(system.memoryBytes, values['memory-limit'] || Infinity);
+  const there = `${sizeText(memoryBytes)} are available`;
+  const most = fittingBytes(memoryBytes, hasSnapshotter) / MiB;
+  const advice =
+    most === 0
+      ? 'add memory'
+      : `set maxmemory to at most ${most}mb${hasSnapshotter ? ', run the snapshotter elsewhere,' : ''} or add memory`;
   // Maxmemory belongs to the cluster, so a running node knows the value in force.
-  const limit = typeof running === 'string' ? values.maxmemory : running.maxMemoryBytes;
-  const data = used === 0 ? '' : `; the data take ${sizeText(used)}`;
-  const advice = `set maxmemory to at most ${most}mb${hasSnapshotter ? ', run the snapshotter elsewhere,' : ''} or add memory`;
-  if (used > most * MiB)
-    return [
-      problem(
-        check,
-        `${there}, and ${whose} need ${sizeText(copies * used + besides)} for data of ${sizeText(used)}; ${advice}`,
-      ),
-    ];
-  if (limit === 0)
-    return [
-      note(
-        check,
-        `${there}${data}; maxmemory is not set, so the kernel kills the node when memory runs out; set it to ` +
-          `at most ${most}mb`,
-      ),
-    ];
-  if (limit > most * MiB)
-    return [
-      problem(
-        check,
-        `${there}, and with data up to maxmemory (${sizeText(limit)}) ${whose} need ${sizeText(copies * limit + besides)}; ${advice}`,
-      ),
-    ];
-  return [ok(check, `${there}, enough for maxmemory (${sizeText(limit)})${data}`)];
+  const { usedBytes, maxMemoryBytes, ceilingBytes } =
+    typeof running === 'string'
+      ? {
+          usedBytes: 0,
+          maxMemoryBytes: values.maxmemory,
+          ceilingBytes: ceilingBytesOf(values['memory-limit'] || system.groupBytes, hasSnapshotter),
+        }
+      : running;
+  const sizes: (readonly [bytes: number, text: string])[] = [[0, 'without any data']];
+  if (values['member-data'])
+    sizes.push(
+      [usedBytes, `for data of ${sizeText(usedBytes)}`],
+      [maxMemoryBytes, `with data up to maxmemory (${sizeText(maxMemoryBytes)})`],
+    );
+  const whose = hasSnapshotter ? 'the node and its snapshotter need' : 'the node needs';
+  for (const [bytes, text] of sizes) {
+    const needed = neededBytes(bytes, hasSnapshotter, AT_REST);
+    if (needed > memoryBytes) return [problem(check, `${there}, and ${text} ${whose} ${sizeText(needed)}; ${advice}`)];
+  }
+  if (!values['member-data']) return [ok(check, `${there}, enough for a member with the log only`)];
+  for (const [bytes, text] of sizes) {
+    const needed = neededBytes(bytes, hasSnapshotter);
+    if (needed > memoryBytes)
+      return [note(check, `${there}, and ${text} ${whose} ${sizeText(needed)} under load; ${advice}`)];
+  }
+  const data = usedBytes === 0 ? '' : `; the data take ${sizeText(usedBytes)}`;
+  if (maxMemoryBytes > 0) return [ok(check, `${there}, enough for maxmemory (${sizeText(maxMemoryBytes)})${data}`)];
+  if (ceilingBytes > 0 && neededBytes(ceilingBytes, hasSnapshotter, AT_REST) <= memoryBytes)
+    return [ok(check, `${there}${data}; writes get OOM above the memory ceiling of ${sizeText(ceilingBytes)}`)];
+  return [
+    note(
+      check,
+      `${there}${data}; maxmemory is not set, so the kernel kills the node when memory runs out; set it to ` +
+        `at most ${most}mb`,
+    ),
+  ];
 }
 
 function kernel({ system }: Facts): Finding[] {

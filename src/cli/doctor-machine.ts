@@ -10,6 +10,7 @@ import { DATA_FILE_HEADER_BYTES, dataFileKeyId } from '../log/disk/data-files.ts
 import { type DataDirIdentity, identityPath, readIdentity } from '../log/disk/identity-file.ts';
 import { isKeyFault, type LogKeys } from '../log/disk/log-keys.ts';
 import { openSegment, segmentPlaces } from '../log/disk/wal-segment.ts';
+import { groupLimits } from '../platform/control-group.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
 import { openFilesMax } from '../platform/open-files.ts';
 import { ENCRYPTED_HEADER_BYTES, objectKeyId } from '../snapshots/stores/encrypted-store.ts';
@@ -22,9 +23,11 @@ export interface DirectoryFacts {
   /** Identity, or what is wrong with it; undefined: none. */
   readonly identity: DataDirIdentity | string | undefined;
   readonly hasLog: boolean;
-  /** Files that don't belong to the directory's owner. */
+  /** User that runs the node, as far as the owners of the directory and its files tell. */
+  readonly user: number;
+  /** Files of the node that this user may not read and write. */
   readonly foreign: readonly string[];
-  /** Owner, if that is not the user who runs this. */
+  /** The node's user, if that is not the user who runs this. */
   readonly otherUser: number | undefined;
   /** Logs set aside as damaged. */
   readonly setAside: readonly string[];
@@ -43,6 +46,8 @@ export interface SystemFacts {
   readonly nodeVersion: string;
   readonly openFiles: number;
   readonly memoryBytes: number;
+  /** Limit of the control group; 0: none below the machine's memory. */
+  readonly groupBytes: number;
   readonly cpus: number;
   /** `always`, `madvise` or `never`. */
   readonly hugePages: string | undefined;
@@ -55,6 +60,8 @@ export interface SystemFacts {
 
 /** Files of a node. A mounted disk has others, such as lost+found. */
 const NODE_FILES: ReadonlySet<string> = new Set(['identity.json', 'identity.copy.json', 'log', 'objects', 'restore']);
+const ROOT = 0;
+const GROUP_READS_AND_WRITES = 0o060;
 const SYNCS = 15;
 const SYNC_BUDGET_MS = 1500;
 const SYNC_BYTES = 4 * KiB;
@@ -76,17 +83,16 @@ export function directoryFacts(given: string): DirectoryFacts {
   let place = dir;
   while (!fs.existsSync(place)) place = path.dirname(place);
   const { bsize, blocks, bavail, type } = fs.statfsSync(place);
-  const { uid } = fs.statSync(place);
   const names = place === dir ? namesIn(dir) : [];
-  const own = process.getuid?.();
+  const own = process.getuid?.() ?? ROOT;
+  const files = names.filter((name) => NODE_FILES.has(name)).flatMap((name) => nodeFileOf(dir, name) ?? []);
   return {
     dir,
     place,
     isWritable: isWritable(place),
     identity: identityIn(dir),
     hasLog: names.includes('log'),
-    foreign: names.filter((name) => NODE_FILES.has(name) && ownerOf(path.join(dir, name)) !== uid),
-    otherUser: place !== dir || own === undefined || own === uid ? undefined : uid,
+    ...ownershipOf(own, place === dir ? fs.statSync(dir).uid : own, files),
     setAside: names.filter((name) => name.startsWith('damaged-')),
     logBytes: namesIn(path.join(dir, 'log')).reduce(
       (sum, name) => sum + (fs.statSync(path.join(dir, 'log', name), { throwIfNoEntry: false })?.size ?? 0),
@@ -97,6 +103,42 @@ export function directoryFacts(given: string): DirectoryFacts {
     totalBytes: blocks * bsize,
     holder: holderOf(dir),
   };
+}
+
+export interface NodeFile {
+  readonly name: string;
+  readonly uid: number;
+  readonly mode: number;
+  /** The user who runs this may read and write it. */
+  readonly isUsable: boolean;
+}
+
+/**
+ * Finds the node's user, and the files that it cannot use. A directory of root says nothing about that user: a volume
+ * often belongs to root, and lets the node in by its group.
+ */
+export function ownershipOf(
+  own: number,
+  directoryOwner: number,
+  files: readonly NodeFile[],
+): Pick<DirectoryFacts, 'user' | 'foreign' | 'otherUser'> {
+  const owners = files.map(({ uid }) => uid);
+  const likeliestFirst =
+    own === ROOT ? [directoryOwner, ...owners] : owners.includes(own) ? [own] : [directoryOwner, own];
+  const user = likeliestFirst.find((uid) => uid !== ROOT) ?? ROOT;
+  const mayUse = ({ uid, mode, isUsable }: NodeFile): boolean =>
+    user === own ? isUsable : uid === user || (mode & GROUP_READS_AND_WRITES) === GROUP_READS_AND_WRITES;
+  const foreign = files.filter((file) => !mayUse(file)).map(({ name }) => name);
+  return { user, foreign, otherUser: user === own ? undefined : user };
+}
+
+/** Returns undefined for a file that has just gone. */
+function nodeFileOf(dir: string, name: string): NodeFile | undefined {
+  const file = path.join(dir, name);
+  const stat = fs.lstatSync(file, { throwIfNoEntry: false });
+  return (
+    stat && { name, uid: stat.uid, mode: stat.mode, isUsable: mayAccess(file, fs.constants.R_OK | fs.constants.W_OK) }
+  );
 }
 
 export interface KeyFacts {
@@ -176,17 +218,17 @@ function namesIn(dir: string): string[] {
   }
 }
 
-/** Returns undefined for a file that has just gone, as LOCK may. */
-const ownerOf = (file: string): number | undefined => fs.lstatSync(file, { throwIfNoEntry: false })?.uid;
-
-export function isWritable(place: string): boolean {
+function mayAccess(file: string, mode: number): boolean {
   try {
-    fs.accessSync(place, fs.constants.R_OK | fs.constants.W_OK | fs.constants.X_OK);
-    return fs.statSync(place).isDirectory();
+    fs.accessSync(file, mode);
+    return true;
   } catch {
     return false;
   }
 }
+
+export const isWritable = (place: string): boolean =>
+  mayAccess(place, fs.constants.R_OK | fs.constants.W_OK | fs.constants.X_OK) && fs.statSync(place).isDirectory();
 
 function identityIn(dir: string): DirectoryFacts['identity'] {
   try {
@@ -245,26 +287,13 @@ export function systemFacts(pid: number | undefined): SystemFacts {
     nodeVersion: process.versions.node,
     openFiles: openFilesMax(),
     memoryBytes: Math.min(memoryBytes, pid === undefined ? machineBytes() : os.totalmem()),
+    groupBytes: memoryBytes < os.totalmem() ? memoryBytes : 0,
     cpus: Math.min(cpus, os.availableParallelism()),
     hugePages: /\[(\w+)\]/.exec(textOf('/sys/kernel/mm/transparent_hugepage/enabled') ?? '')?.[1],
     overcommit: overcommit === undefined ? undefined : Number(overcommit),
     swappedBytes: swapped === undefined ? undefined : Number(swapped) * KiB,
     isClockSynchronised: isClockSynchronised(),
   };
-}
-
-/** Counts the process's control group (version 2) and all above it. */
-function groupLimits(pid: number | 'self'): { memoryBytes: number; cpus: number } {
-  const limits = { memoryBytes: Infinity, cpus: Infinity };
-  const group = /^0::(\/.*)$/m.exec(textOf(`/proc/${pid}/cgroup`) ?? '')?.[1];
-  if (group === undefined) return limits;
-  for (let at = group; ; at = path.dirname(at)) {
-    const memory = textOf(path.join('/sys/fs/cgroup', at, 'memory.max')) ?? '';
-    const [, quota, period] = /^(\d+) (\d+)$/.exec(textOf(path.join('/sys/fs/cgroup', at, 'cpu.max')) ?? '') ?? [];
-    if (/^\d+$/.test(memory)) limits.memoryBytes = Math.min(limits.memoryBytes, Number(memory));
-    if (quota !== undefined) limits.cpus = Math.min(limits.cpus, Number(quota) / Number(period));
-    if (at === '/') return limits;
-  }
 }
 
 /**

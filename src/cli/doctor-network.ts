@@ -40,6 +40,8 @@ export interface NodeAnswer {
   readonly clientsMax: number;
   readonly usedBytes: number;
   readonly maxMemoryBytes: number;
+  /** Lowest memory ceiling of the members; 0: none. */
+  readonly ceilingBytes: number;
   /** Lead of the node's clock over ours, and its largest error. */
   readonly aheadMs: number;
   readonly aheadErrorMs: number;
@@ -104,6 +106,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     clientsMax: number('maxclients'),
     usedBytes: number('used_memory'),
     maxMemoryBytes: number('maxmemory'),
+    ceilingBytes: number('memory_ceiling_lowest'),
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,
     aheadErrorMs: (afterMs - beforeMs) / 2 + 1,
     shards: shardFactsOf(info),

@@ -227,7 +227,7 @@ export interface RaftStatus {
 /** leaving: votes until the change that is under way ends. */
 export type MemberRole = 'voter' | 'learner' | 'leaving';
 
-export interface GroupMember extends RaftMemberStatus {
+export interface GroupMember extends Omit<RaftMemberStatus, 'shown'> {
   /** Raft id. */
   readonly id: number;
   readonly peerPort: number;
@@ -239,6 +239,8 @@ export interface RaftMemberStatus {
   readonly name: string;
   readonly host: string;
   readonly clientPort: number;
+  /** Address in ROLE and INFO replication, which the member may have announced. */
+  readonly shown: { readonly host: string; readonly port: number };
   readonly role: MemberRole;
   /** Highest log index known to be on this member's disk; -1 if unknown: only the leader knows it. */
   readonly matchIndex: number;

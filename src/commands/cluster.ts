@@ -72,14 +72,20 @@ function slots(reply: Reply, all: readonly Shard[]): void {
     reply.array(2 + serving.length);
     reply.integer(first);
     reply.integer(last);
-    for (const { host, port, id } of serving) {
-      reply.array(4);
-      reply.bulkText(host);
-      reply.integer(port);
-      reply.bulkText(id);
-      reply.array(0);
-    }
+    for (const node of serving) replySlotsNode(reply, node);
   }
+}
+
+/** The last element has the names of the node that its endpoint does not give. */
+function replySlotsNode(reply: Reply, { host, ip, hostname, port, id }: ShardNode): void {
+  reply.array(4);
+  if (host === '') reply.null();
+  else reply.bulkText(host);
+  reply.integer(port);
+  reply.bulkText(id);
+  const names = Object.entries({ ip, hostname }).filter(([, name]) => name !== '' && name !== host);
+  if (names.length === 0) reply.array(0);
+  else replyFields(reply, names);
 }
 
 function shards(reply: Reply, all: readonly Shard[]): void {
@@ -92,12 +98,13 @@ function shards(reply: Reply, all: readonly Shard[]): void {
     reply.bulkText('nodes');
     const nodes = nodesOf(shard);
     reply.array(nodes.length);
-    for (const { id, host, plainPort, tlsPort, isMaster, matchIndex, health } of nodes) {
+    for (const { id, host, ip, hostname, plainPort, tlsPort, isMaster, matchIndex, health } of nodes) {
       replyFields(reply, [
         ['id', id],
         ...portsOf(plainPort, tlsPort),
-        ['ip', host],
+        ['ip', ip],
         ['endpoint', host],
+        ...(hostname === '' ? [] : [['hostname', hostname] as const]),
         ['role', isMaster ? 'master' : 'replica'],
         ['replication-offset', Math.max(0, matchIndex)],
         ['health', health],
@@ -112,7 +119,7 @@ const portsOf = (plain: number, tls: number): (readonly [string, number])[] => [
 ];
 
 /** Returns a line of CLUSTER NODES. */
-function nodeLine(shard: Shard, { id, host, port, peerPort, isSelf, isMaster, health }: ShardNode): string {
+function nodeLine(shard: Shard, { id, ip, hostname, port, peerPort, isSelf, isMaster, health }: ShardNode): string {
   const { epoch, master } = shard;
   const flags = [
     ...(isSelf ? ['myself'] : []),
@@ -121,7 +128,8 @@ function nodeLine(shard: Shard, { id, host, port, peerPort, isSelf, isMaster, he
   ].join(',');
   const link = health === 'fail' ? 'disconnected' : 'connected';
   const owned = isMaster && shard.slots.length > 0 ? ` ${slotRangesText(shard.slots)}` : '';
-  return `${id} ${host}:${port}@${peerPort} ${flags} ${isMaster ? '-' : master.id} 0 0 ${epoch} ${link}${owned}`;
+  const address = `${ip}:${port}@${peerPort}${hostname === '' ? '' : `,${hostname}`}`;
+  return `${id} ${address} ${flags} ${isMaster ? '-' : master.id} 0 0 ${epoch} ${link}${owned}`;
 }
 
 function nodes(reply: Reply, all: readonly Shard[]): void {

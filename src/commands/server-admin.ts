@@ -16,11 +16,9 @@ function info({ args, reply, server, session }: CommandContext): void {
   reply.verbatim(server.info(session, sections.length === 0 ? ['default'] : sections), 'txt');
 }
 
-function splitAddress(address: string): { host: string; port: number } {
-  const colon = address.lastIndexOf(':');
-  if (colon < 0) return { host: '', port: 0 };
-  return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(address.slice(colon + 1)) };
-}
+/** Returns the leader's address for ROLE and INFO replication; '' and 0 if there is no leader. */
+export const masterOf = ({ leaderName, members }: RaftStatus): { host: string; port: number } =>
+  members.find(({ name }) => name === leaderName)?.shown ?? { host: '', port: 0 };
 
 /** Converts a member's log index to a replication offset. */
 export const offsetOf = ({ lastIndex, offset }: Pick<RaftStatus, 'lastIndex' | 'offset'>, matchIndex: number): number =>
@@ -29,7 +27,7 @@ export const offsetOf = ({ lastIndex, offset }: Pick<RaftStatus, 'lastIndex' | '
 function role({ reply, server, session }: CommandContext): void {
   const raft = server.group.status();
   if (!server.roles.tell(session)) {
-    const leader = splitAddress(raft.leaderAddr);
+    const leader = masterOf(raft);
     reply.array(5);
     reply.bulkText('slave');
     reply.bulkText(leader.host);
@@ -48,8 +46,8 @@ function role({ reply, server, session }: CommandContext): void {
   reply.array(replicas.length);
   for (const replica of replicas) {
     reply.array(3);
-    reply.bulkText(replica.host);
-    reply.bulkInteger(replica.clientPort);
+    reply.bulkText(replica.shown.host);
+    reply.bulkInteger(replica.shown.port);
     reply.bulkInteger(offsetOf(raft, replica.matchIndex));
   }
 }

@@ -5,7 +5,13 @@ export interface ShardNode {
   /** 40 hex digits: unique, and the same on every node. */
   readonly id: string;
   readonly name: string;
+  /** Host that clients should dial; '': the one that they have dialled. */
   readonly host: string;
+  readonly ip: string;
+  /** '': none is announced. */
+  readonly hostname: string;
+  /** True if the member has announced any part of its address. */
+  readonly isAnnounced: boolean;
   /** Port for the asking client: TLS or plain. */
   readonly port: number;
   /** 0: none. */
@@ -51,7 +57,8 @@ export interface ShardApi {
   readonly shardId: string;
   /**
    * next: calls back once there is a leader. After a long wait it names this node as the master, which makes commands
-   * wait for a leader. last: calls back at once, if need be with the last leader.
+   * wait for a leader. last: calls back at once, if need be with the last leader. Addresses are those for Sentinel's
+   * clients, while `lookAtAll` gives those for cluster mode.
    */
   look(session: { readonly id: number }, leader: 'next' | 'last', done: (shard: Shard) => void): void;
   /** Calls back with all shards, this one first, once those that are electing a leader have one, or after a long wait. */

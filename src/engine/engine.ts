@@ -90,6 +90,8 @@ export class Engine implements ApplyHost {
   readonly unappliedBytes = (): number => this.#proposals.bytes + this.#forwards.bytes + this.#batch.recordBytes;
   /** Returns true when the leader has no memory for growing writes, and nothing to evict. Set by the server. */
   isOutOfMemory = (): boolean => false;
+  /** Returns the error for a forwarded write that is refused for that reason. Set by the server. */
+  outOfMemoryError = (): string => Errors.oom;
   /** Returns true when fewer members are connected than min-replicas-to-write asks for. Set by the server. */
   isShortOfReplicas = (): boolean => false;
   readonly #snapshotInstall: SnapshotInstall;
@@ -501,7 +503,10 @@ export class Engine implements ApplyHost {
     const isOutOfMemory = this.isOutOfMemory();
     if (this.#batch.count + count > BATCH_RECORDS_MAX) this.flushNow();
     if (this.#batch.count === 0) this.#batchOpenedMs = this.#options.clock.monotonicMs();
-    this.#batch.append(isOutOfMemory ? withoutGrowth(records, count, this.machine) : records, count);
+    this.#batch.append(
+      isOutOfMemory ? withoutGrowth(records, count, this.machine, this.outOfMemoryError()) : records,
+      count,
+    );
     if (this.#batch.recordBytes >= BATCH_TARGET_BYTES) this.flush();
     else this.#scheduleFlush();
   }

@@ -2,7 +2,6 @@
 // whose apply tells the client; so replies keep their order. All others are taken, marked as short of memory for the
 // scripts in them.
 import { RECORD_BYTES_MAX } from '../base/limits.ts';
-import { Errors } from '../commands/errors.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { Args } from '../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../resp/multibulk.ts';
@@ -17,8 +16,6 @@ const SCRIPTS_MACHINE_VERSION = 3;
 const view = new RecordView();
 const args = new Args();
 const encoder = new TextEncoder();
-const OOM = encoder.encode(Errors.oom);
-const EXEC_OOM = encoder.encode(`EXECABORT Transaction discarded because of: ${Errors.oom}`);
 
 function mayGrow(table: CommandTable): boolean {
   return table.lookup(args)?.flags.includes('denyoom') === true;
@@ -43,7 +40,7 @@ function execMayGrow({ bytes, payload, end }: RecordView, table: CommandTable): 
 }
 
 /** Returns as many records as it is given. */
-export function withoutGrowth(records: Uint8Array, count: number, machine: Machine): Uint8Array {
+export function withoutGrowth(records: Uint8Array, count: number, machine: Machine, error: string): Uint8Array {
   const { table, version } = machine;
   if (version < REFUSED_MACHINE_VERSION) return records;
   const kept = new RecordBuilder(0, records.length);
@@ -54,7 +51,7 @@ export function withoutGrowth(records: Uint8Array, count: number, machine: Machi
     const isCommand = view.kind === RecordKind.command && parseRequestInto(args, records, view.payload, view.end);
     const isRepeated = view.hasId && machine.once.has(view.user, records, view.idStart, view.payload);
     if (!isRepeated && (isExec ? execMayGrow(view, table) : isCommand && mayGrow(table))) {
-      const text = isExec ? EXEC_OOM : OOM;
+      const text = encoder.encode(isExec ? `EXECABORT Transaction discarded because of: ${error}` : error);
       kept.begin(RecordKind.refused, view.protocol, view.db, view, view.session, view.sequence);
       kept.put(text, 0, text.length);
       kept.end();

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { errorText } from '../base/errors.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import { identityPath } from '../log/disk/identity-file.ts';
 import { replaceSynced } from '../platform/fsync.ts';
 
 export const RESCUE_USER = 'rescue';
@@ -30,8 +31,9 @@ export function requestRescue(dir: string): RescueRequest {
   const password = randomBytes(24).toString('base64url');
   const temporary = `${path}.tmp`;
   replaceSynced(path, temporary, `${createHash('sha256').update(password).digest('hex')}\n`);
-  // The node must be able to read and remove the file even if root has made it.
-  const { uid, gid } = fs.statSync(dir);
+  // The node must be able to read and remove the file even if root has made it. The directory does not tell the node's
+  // user, since a volume may belong to root.
+  const { uid, gid } = fs.statSync(identityPath(dir));
   if (process.getuid?.() === 0) fs.chownSync(path, uid, gid);
   return { password, isDone: () => !fs.existsSync(path), withdraw: () => fs.rmSync(path, { force: true }) };
 }

@@ -18,6 +18,7 @@ import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
+import { dieFirstWithoutMemory } from '../platform/spare-memory.ts';
 import { bar, ProgressLine, sizeText } from '../platform/terminal.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { loadConfig } from '../server/config/load-config.ts';
@@ -72,6 +73,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
     );
   }
   lowerPriority();
+  dieFirstWithoutMemory();
   const logger = new PinoLogger({
     level: values.loglevel,
     format: values['log-format'],

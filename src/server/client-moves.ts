@@ -35,6 +35,7 @@ type Host = Pick<
   | 'markDirty'
   | 'monotonicMs'
   | 'options'
+  | 'profiles'
   | 'questions'
   | 'sessions'
   | 'shards'
@@ -59,6 +60,8 @@ interface Move {
   readonly done: () => void;
   /** Members that can take the clients of each local address, the best first. */
   readonly targets: Map<string, readonly ShardNode[]>;
+  /** Port that this node announces to the clients of each local address, if it announces any address. */
+  readonly ownPorts: Map<string, number>;
   readonly told: Set<SessionView>;
   /** Id for the clients that are told now. */
   id: number;
@@ -155,15 +158,16 @@ export class ClientMoves {
     )
       return done();
     const deadlineMs = this.#server.monotonicMs() + waitMs;
-    void this.#begin({ deadlineMs, done, targets: new Map(), told: new Set(), id: 0 });
+    void this.#begin({ deadlineMs, done, targets: new Map(), ownPorts: new Map(), told: new Set(), id: 0 });
   }
 
   #offer(): Offer {
-    const { engine, group, options } = this.#server;
+    const { engine, group, options, profiles } = this.#server;
     const { values } = options.config;
-    const { name = '', host = '' } = group.member(options.nodeId) ?? {};
+    const self = group.member(options.nodeId);
+    const host = self === undefined ? '' : profiles.endpoint(self, 'replication', true).host;
     return {
-      name,
+      name: self?.name ?? '',
       upMs: this.#openedMs === undefined || engine.loading ? -1 : this.#server.monotonicMs() - this.#openedMs,
       hasPlainPort: values.port !== 0,
       takesWrites: this.#takesWrites,
@@ -189,6 +193,8 @@ export class ClientMoves {
       Array.from(samples, async ([address, session]) => {
         const shard = await new Promise<Shard>((resolve) => shards.look(session, 'last', resolve));
         move.targets.set(address, targetsOf(shard, offers, session.socket));
+        const self = [shard.master, ...shard.replicas].find(({ isSelf }) => isSelf);
+        if (self?.isAnnounced === true) move.ownPorts.set(address, self.port);
       }),
     );
     this.#move = move;
@@ -245,7 +251,7 @@ export class ClientMoves {
   #movingFrame(session: SessionView, move: Move): Uint8Array | undefined {
     const members = membersFor(session, move);
     const movesAll = this.#server.options.config.values['shutdown-moves-clients'] === 'all';
-    return listens(session) && members.length > 0 ? movingFrame(session, members, move.id, movesAll) : undefined;
+    return listens(session) && members.length > 0 ? movingFrame(session, members, move, movesAll) : undefined;
   }
 
   #tellMoving(session: SessionView, move: Move): void {
@@ -297,7 +303,7 @@ function targetsOf({ master, replicas }: Shard, offers: readonly Offer[], socket
 function movingFrame(
   session: SessionView,
   members: readonly ShardNode[],
-  id: number,
+  { id, ownPorts }: Move,
   movesAll: boolean,
 ): Uint8Array | undefined {
   const { endpointType, db } = session.maintenance!;
@@ -309,11 +315,14 @@ function movingFrame(
   if (endpointType === 'none' || (name.startsWith('ioredis') && !movesAll))
     return pushFrame('MOVING', [id, MOVING_BLIND_SECONDS, null]);
   const reached = addressOf(session.socket.localAddr);
-  // The client dialled a public address and arrived at a private one: the members' addresses are hidden from it.
-  if (endpointType.startsWith('external') && PRIVATE_ADDRESS.test(reached.host)) return undefined;
+  // The client dialled a public address and arrived at a private one: the members' addresses are hidden from it,
+  // unless they announce others.
+  const isOutside = endpointType.startsWith('external') && PRIVATE_ADDRESS.test(reached.host);
+  const ownPort = ownPorts.get(session.socket.localAddr) ?? reached.port;
   // Libraries split the address at each colon, which rules out IPv6. redis-py ignores the port, and keeps its own.
   const target = members.find(
-    ({ host, port }) => !host.includes(':') && port > 0 && (port === reached.port || !isRedisPy(session)),
+    ({ host, port, isAnnounced }) =>
+      (isAnnounced || !isOutside) && !host.includes(':') && port > 0 && (port === ownPort || !isRedisPy(session)),
   );
   return target && pushFrame('MOVING', [id, MOVING_SECONDS, `${target.host}:${target.port}`]);
 }

@@ -1,6 +1,7 @@
 // Keeps memory near `maxmemory`: judges writes that may need more, and has keys evicted. The leader chooses them by
 // reading the keyspace; a log record deletes them on every node. A second instance does the same for
-// `memcached-maxmemory`: it counts and evicts only the keys of one database.
+// `memcached-maxmemory`: it counts and evicts only the keys of one database. A third refuses writes above the memory
+// ceiling, and never evicts.
 //
 // Invariants:
 // - Eviction keeps pace with the writes. A write waits while those under way, and those whose room is still being made,

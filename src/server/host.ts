@@ -29,8 +29,10 @@ import type { ReplyPool } from '../resp/reply-pool.ts';
 import type { ReplySocket } from '../resp/reply-writer.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
+import type { Announced, Audience } from './announced.ts';
 import type { OlderSource } from './changes/older-changes.ts';
 import type { Config } from './config/config.ts';
+import type { Endpoint } from './config/shard-directives.ts';
 import type { EffectStream } from './effects/effect-stream.ts';
 import type { Expiry } from './expiry.ts';
 import type { Dial } from './follow/dial.ts';
@@ -65,6 +67,10 @@ export interface ServerOptions {
   readonly process: () => ProcessFacts;
   /** Memory for this process; connections get a share of it. */
   readonly machineBytes?: number;
+  /** Returns the memory limit of the process's control group; 0: none. */
+  readonly groupMemoryBytes?: () => number;
+  /** A snapshotter runs beside this node, or may do so later. */
+  readonly hasSnapshotter?: boolean;
   readonly tls?: (() => TlsFacts) | undefined;
   /** Returns whether this node's certificate is valid for the name or address. */
   readonly certifies?: (host: string) => boolean;
@@ -280,6 +286,21 @@ export interface ServerHost extends ServerApi {
   readonly memory: {
     refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined;
     holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
+  };
+  readonly ceiling: {
+    /** 0: none. */
+    readonly ownBytes: number;
+    readonly lowest: { readonly bytes: number; readonly member: string };
+    readonly isReached: boolean;
+    standbyFault(dataBytes?: number): string | undefined;
+    findLowest(): void;
+  };
+  readonly profiles: {
+    of(
+      id: number,
+    ): { readonly ceilingBytes?: number | undefined; readonly announced?: Announced | undefined } | undefined;
+    endpoint(member: Pick<MemberAddress, 'id' | 'host' | 'clientPort'>, audience: Audience, isTls: boolean): Endpoint;
+    renewOwn(): void;
   };
   readonly memcached: {
     /** Returns whether the client came in by memcached-port. */

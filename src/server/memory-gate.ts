@@ -28,16 +28,28 @@ function growingBytes({ mayGrow, bytes }: Transaction, spec: CommandSpec, args: 
   return spec.flags.includes('denyoom') ? sizeOf(args) : 0;
 }
 
+export interface MemoryJudges {
+  /** Judges by maxmemory. */
+  readonly eviction: Eviction;
+  /** Judges the writes to memcached-database once more, by its own limit. */
+  readonly cache: Eviction;
+  /** Judges by the lowest memory ceiling, and never evicts. */
+  readonly ceiling: Eviction;
+}
+
 export class MemoryGate<W extends WritingSession> {
   readonly #eviction: Eviction;
-  /** Judges the writes to memcached-database once more, by its own limit. */
   readonly #cache: Eviction;
+  readonly #ceiling: Eviction;
+  readonly #ceilingError: () => string;
   readonly #resume: (writer: W) => void;
   #waiting: Waiter<W>[] = [];
 
-  constructor(eviction: Eviction, cache: Eviction, resume: (writer: W) => void) {
+  constructor({ eviction, cache, ceiling }: MemoryJudges, ceilingError: () => string, resume: (writer: W) => void) {
     this.#eviction = eviction;
     this.#cache = cache;
+    this.#ceiling = ceiling;
+    this.#ceilingError = ceilingError;
     this.#resume = resume;
   }
 
@@ -46,6 +58,7 @@ export class MemoryGate<W extends WritingSession> {
     const bytes = growingBytes(transaction, spec, args);
     if (bytes === 0) return undefined;
     if (this.#eviction.segmentsAreFull) return Errors.segmentsFull;
+    if (this.#ceiling.isFull(bytes)) return this.#ceilingError();
     return this.#eviction.isFull(bytes) || (this.#cache.covers(db) && this.#cache.isFull(bytes))
       ? Errors.oom
       : undefined;
@@ -65,7 +78,11 @@ export class MemoryGate<W extends WritingSession> {
   }
 
   #mustWait({ db }: W, bytes: number): boolean {
-    return this.#eviction.mustWait(bytes) || (this.#cache.covers(db) && this.#cache.mustWait(bytes));
+    return (
+      this.#eviction.mustWait(bytes) ||
+      this.#ceiling.mustWait(bytes) ||
+      (this.#cache.covers(db) && this.#cache.mustWait(bytes))
+    );
   }
 
   open(): void {

@@ -13,9 +13,8 @@ const encoded = (...message: readonly (string | number)[]): Uint8Array => Buffer
 
 interface Question {
   readonly missing: Set<number>;
-  /** Answers by node id. */
-  readonly answers: Map<number, string>;
-  readonly done: (answers: ReadonlyMap<number, string>) => void;
+  readonly answered: (from: number, answer: string) => void;
+  readonly done: () => void;
 }
 
 export class PeerQuestions {
@@ -38,13 +37,18 @@ export class PeerQuestions {
 
   /** Resolves with the answers of the connected nodes that have one. */
   ask(topic: string, question: string): Promise<ReadonlyMap<number, string>> {
-    return new Promise((resolve) => {
-      const id = this.#next++;
-      this.#open.set(id, { missing: new Set(this.#connected), answers: new Map(), done: resolve });
-      for (const node of this.#connected) this.#send(node, encoded('ask', id, topic, question));
-      this.#clock.after(ANSWER_MS_MAX, () => this.#conclude(id));
-      this.#concludeWhole(id);
-    });
+    const answers = new Map<number, string>();
+    const answered = (from: number, answer: string): void => void (answer !== '' && answers.set(from, answer));
+    return new Promise((resolve) => this.askEach(topic, question, answered, () => resolve(answers)));
+  }
+
+  /** Passes on each answer as it arrives, an empty one too. */
+  askEach(topic: string, question: string, answered: Question['answered'], done = (): void => undefined): void {
+    const id = this.#next++;
+    this.#open.set(id, { missing: new Set(this.#connected), answered, done });
+    for (const node of this.#connected) this.#send(node, encoded('ask', id, topic, question));
+    this.#clock.after(ANSWER_MS_MAX, () => this.#conclude(id));
+    this.#concludeWhole(id);
   }
 
   connected(nodes: readonly number[]): void {
@@ -62,7 +66,7 @@ export class PeerQuestions {
     if (typeof id !== 'number' || typeof text !== 'string') return true;
     if (kind === 'answer') {
       const asked = this.#open.get(id);
-      if (asked?.missing.delete(from) === true && text !== '') asked.answers.set(from, text);
+      if (asked?.missing.delete(from) === true) asked.answered(from, text);
       this.#concludeWhole(id);
     } else if (kind === 'ask' && typeof question === 'string') {
       this.#send(from, encoded('answer', id, this.#topics.get(text)?.(question) ?? ''));
@@ -77,7 +81,7 @@ export class PeerQuestions {
   #conclude(id: number): void {
     const question = this.#open.get(id);
     this.#open.delete(id);
-    question?.done(question.answers);
+    question?.done();
   }
 }
 

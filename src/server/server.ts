@@ -13,6 +13,7 @@ import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_COUNT_MAX } from '../base/limits.ts';
 import type { DebugApi, ServerApi, SessionApi } from '../commands/api.ts';
 import { valuesFault } from '../commands/dump/check.ts';
+import { Errors } from '../commands/errors.ts';
 import type { MemoryFigures } from '../commands/memory.ts';
 import type { Migration } from '../commands/migrate.ts';
 import type { CommandTable } from '../commands/table.ts';
@@ -39,6 +40,8 @@ import { buildInfo } from './info/info.ts';
 import { Stats } from './info/stats.ts';
 import { Maintenance } from './maintenance.ts';
 import { MemcachedPort } from './memcached/port.ts';
+import { MemberProfiles } from './member-profiles.ts';
+import { MemoryCeiling } from './memory-ceiling.ts';
 import { MemoryGate } from './memory-gate.ts';
 import { SlotGate } from './ownership/slot-gate.ts';
 import { SlotKeeper } from './ownership/slot-keeper.ts';
@@ -104,6 +107,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly memcached: MemcachedPort = new MemcachedPort(this);
   readonly shutdown: Shutdown;
   readonly group: ClusterStatus;
+  readonly profiles: MemberProfiles;
+  readonly ceiling: MemoryCeiling = new MemoryCeiling(this);
   readonly shards: ShardView;
   readonly otherShards: OtherShards | undefined;
   readonly slots: SlotGate;
@@ -151,6 +156,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.startedAtMs = this.wallMs();
     this.shutdown = new Shutdown(options);
     this.group = new ClusterStatus(this, options.members);
+    this.profiles = new MemberProfiles(this);
     this.shards = new ShardView(this);
     this.otherShards = makeOtherShards(this);
     const others = this.otherShards;
@@ -194,17 +200,25 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.accounts.attached();
     const eviction = new Eviction(engine, entropy, clock, config, () => this.flush());
     const cache = new Eviction(engine, entropy, clock, cacheLimit(config), () => this.flush());
+    const ceiling = new Eviction(engine, entropy, clock, this.ceiling.limit, () => this.flush());
+    this.ceiling.renew();
+    config.onChange(() => this.ceiling.renew());
     // The forwarding node has judged the write too, but perhaps by old figures, and only the leader evicts.
     engine.isOutOfMemory = () => {
       if (engine.isLeader) cache.look();
-      return eviction.isFull(0);
+      return eviction.isFull(0) || ceiling.isFull(0);
     };
+    engine.outOfMemoryError = () => (ceiling.isFull(0) ? this.ceiling.error : Errors.oom);
     this.expiry = new Expiry(engine, entropy, clock, () => config.values['active-expire-effort']);
-    this.memory = new MemoryGate(eviction, cache, (session) => this.resumeSoon(session));
+    this.memory = new MemoryGate(
+      { eviction, cache, ceiling },
+      () => this.ceiling.error,
+      (session) => this.resumeSoon(session),
+    );
     this.#maintenance = new Maintenance(
       engine,
       this.expiry,
-      [eviction, cache],
+      [eviction, cache, ceiling],
       clock,
       () => this.stats.commands,
       () => this.snapshots.wantsCheckpoint,
@@ -434,6 +448,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   membersChanged(members: readonly MemberAddress[]): void {
     this.group.membersChanged(members);
+    this.ceiling.findLowest();
   }
 
   peersMet(others: readonly MemberVersion[]): void {
@@ -442,6 +457,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       .map(({ id }) => id);
     this.pubsub.connected(engines);
     this.questions.connected(engines);
+    this.profiles.connected(engines);
     this.changes.peersMet();
   }
 
@@ -542,6 +558,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     if (this.engine.machine.bootstrapped) this.memoryPeak = Math.max(this.memoryPeak, this.keyspace.usedBytes);
     if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();
     this.group.cron(now);
+    this.ceiling.cron(now);
+    this.profiles.cron(now);
     this.shards.cron(now);
     this.otherShards?.cron(now);
     this.sharing?.items.cron(now);

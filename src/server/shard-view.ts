@@ -6,20 +6,22 @@
 // - Members with the log only are left out.
 // - The state of the others is current: a client that is sent to a dead node would wait for it.
 // - Members with loopback addresses run on this machine, so others reach them where they reached this node.
+//   An announced address is given as it is.
 import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import { sha1Hex } from '../base/sha.ts';
 import type { SessionApi } from '../commands/api.ts';
 import type { Shard, ShardNode, ShardApi } from '../commands/shard.ts';
+import { type Audience, endpointOf, shownAddress } from './announced.ts';
 import type { ServerHost } from './host.ts';
 import { addressOf } from './shards/connection.ts';
 import { ownReport } from './shards/own-report.ts';
-import { endpointOf, seenAt, type ShardReport } from './shards/report.ts';
+import { seenAt, type ShardReport } from './shards/report.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'group' | 'monotonicMs' | 'options' | 'otherShards' | 'pubsub' | 'sessions' | 'sharing'
+  'engine' | 'group' | 'monotonicMs' | 'options' | 'otherShards' | 'profiles' | 'pubsub' | 'sessions' | 'sharing'
 >;
 
 interface Waiter {
@@ -71,6 +73,10 @@ export class ShardView implements ShardApi {
   }
 
   look(session: SessionApi, leader: 'next' | 'last', done: (shard: Shard) => void): void {
+    this.#look(session, leader, 'replication', done);
+  }
+
+  #look(session: SessionApi, leader: 'next' | 'last', audience: Audience, done: (shard: Shard) => void): void {
     const { engine, group, sessions } = this.#server;
     const socket = sessions.get(session.id)?.socket;
     this.#when(
@@ -78,17 +84,17 @@ export class ShardView implements ShardApi {
       () =>
         group.members((members) => {
           const report = ownReport(this.#server, members, addressOf(socket?.localAddr ?? '').port);
-          done(this.#shardOf(report, socket, leader === 'last' ? this.#leader?.id : undefined));
+          done(this.#shardOf(report, socket, audience, leader === 'last' ? this.#leader?.id : undefined));
         }),
     );
   }
 
   lookAtAll(session: SessionApi, done: (shards: readonly Shard[]) => void): void {
     const { otherShards: others, sessions } = this.#server;
-    if (others === undefined) return this.look(session, 'next', (own) => done([own]));
+    if (others === undefined) return this.#look(session, 'next', 'cluster', (own) => done([own]));
     const socket = sessions.get(session.id)?.socket;
     const shardOf = (report: ShardReport): Shard => {
-      const shard = { ...this.#shardOf(report, socket, undefined), slots: others.slotsOf(report.name) };
+      const shard = { ...this.#shardOf(report, socket, 'cluster', undefined), slots: others.slotsOf(report.name) };
       return others.isLed(report.name)
         ? shard
         : { ...shard, isLed: false, master: { ...shard.master, health: 'fail' } };
@@ -98,7 +104,7 @@ export class ShardView implements ShardApi {
     void others.refreshBriefly().then(() =>
       this.#when(
         () => !others.isSeeking,
-        () => this.look(session, 'next', tell),
+        () => this.#look(session, 'next', 'cluster', tell),
       ),
     );
   }
@@ -122,14 +128,16 @@ export class ShardView implements ShardApi {
   }
 
   /** Tells subscribers about a new leader, as a Sentinel does. Each library listens for one of the two messages. */
-  #tellSwitch(before: MemberAddress, now: MemberAddress): void {
-    const { pubsub } = this.#server;
+  #tellSwitch(former: MemberAddress, leader: MemberAddress): void {
+    const { profiles, pubsub } = this.#server;
+    const before = profiles.endpoint(former, 'replication', false);
+    const now = profiles.endpoint(leader, 'replication', false);
     const tell = (channel: string, message: string): void =>
       void pubsub.tellOwn('channel', Buffer.from(channel), Buffer.from(message));
-    tell('+switch-master', `${this.masterName} ${before.host} ${before.clientPort} ${now.host} ${now.clientPort}`);
+    tell('+switch-master', `${this.masterName} ${before.host} ${before.port} ${now.host} ${now.port}`);
     tell(
       '+slave',
-      `slave ${before.host}:${before.clientPort} ${before.host} ${before.clientPort} @ ${this.masterName} ${now.host} ${now.clientPort}`,
+      `slave ${before.host}:${before.port} ${before.host} ${before.port} @ ${this.masterName} ${now.host} ${now.port}`,
     );
   }
 
@@ -147,17 +155,27 @@ export class ShardView implements ShardApi {
    * Without a leader, `standIn` is the master, else the reporter, else any member: the reporter may have been removed
    * and not have stopped yet.
    */
-  #shardOf(report: ShardReport, socket: ClientSocket | undefined, standIn: number | undefined): Shard {
+  #shardOf(
+    report: ShardReport,
+    socket: ClientSocket | undefined,
+    audience: Audience,
+    standIn: number | undefined,
+  ): Shard {
     const { leader, members, reporter, term, slots } = seenAt(report, addressOf(socket?.localAddr ?? '').host);
     const { options } = this.#server;
     const master = [leader, standIn, reporter, members[0]?.id].find((id) => members.some((member) => member.id === id));
-    const nodes = members.map((member): ShardNode => ({
-      ...member,
-      id: nodeIdOf(report, member.id),
-      port: endpointOf(member, socket?.isTls === true).port,
-      isSelf: member.id === options.nodeId && report.name === options.config.values.shard,
-      isMaster: member.id === master,
-    }));
+    const nodes = members.map((member): ShardNode => {
+      const shown = shownAddress(member, audience, options.config.values);
+      return {
+        ...member,
+        ...shown,
+        id: nodeIdOf(report, member.id),
+        port: endpointOf(shown, socket?.isTls === true).port,
+        isAnnounced: member.announced !== undefined,
+        isSelf: member.id === options.nodeId && report.name === options.config.values.shard,
+        isMaster: member.id === master,
+      };
+    });
     return {
       epoch: term,
       isLed: master === leader,

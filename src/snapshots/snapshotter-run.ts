@@ -455,6 +455,8 @@ export class SnapshotterRun {
   async #verify({ manifest, folder, keys }: WrittenSnapshot, attempt: string): Promise<void> {
     const { store, table, clusterId } = this.#options;
     const making = { table, report: this.#report };
+    // The garbage collector would keep the old copy until the new one is loaded, and the machine has room for only one.
+    must(this.#machine).keyspace.abandon();
     this.#machine = undefined;
     this.#state = 'verifying';
     let machine: Machine;

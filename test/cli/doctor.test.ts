@@ -6,11 +6,13 @@ import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { GiB, KiB, MiB } from '../../src/base/limits.ts';
 import { findingsOf, type Facts, type Finding } from '../../src/cli/doctor-checks.ts';
+import { directoryFacts, type NodeFile, ownershipOf } from '../../src/cli/doctor-machine.ts';
 import type { MemberFacts, NodeAnswer } from '../../src/cli/doctor-network.ts';
 import { doctor } from '../../src/cli/doctor.ts';
 import { freePorts } from '../../src/cli/embedded/free-ports.ts';
 import { init } from '../../src/cli/init.ts';
 import type { DataDirIdentity } from '../../src/log/disk/identity-file.ts';
+import { requestRescue } from '../../src/node/rescue.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { defaultValues } from '../../src/server/config/directives.ts';
 
@@ -34,6 +36,7 @@ const answer: NodeAnswer = {
   clientsMax: 10_000,
   usedBytes: GiB,
   maxMemoryBytes: 2 * GiB,
+  ceilingBytes: 0,
   aheadMs: 3,
   aheadErrorMs: 1,
   members: [],
@@ -66,6 +69,7 @@ const well: Facts = {
     isWritable: true,
     identity,
     hasLog: true,
+    user: 1000,
     foreign: [],
     otherUser: undefined,
     setAside: [],
@@ -81,6 +85,7 @@ const well: Facts = {
     nodeVersion: '24.1.0',
     openFiles: 65_536,
     memoryBytes: 8 * GiB,
+    groupBytes: 0,
     cpus: 4,
     hugePages: 'madvise',
     overcommit: 0,
@@ -130,7 +135,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...stopped, directory: { ...stopped.directory, identity: undefined, hasLog: false } },
     'note',
     'data directory',
-    /holdfast init/,
+    /holdfast start, which takes an empty directory, or holdfast init/,
   ],
   [
     'a log without its identity',
@@ -172,7 +177,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...well, directory: { ...directory, foreign: ['log'] } },
     'problem',
     'data directory',
-    /^log in \/data.*chown -R/,
+    /^log in \/data.*chown -R 1000 \/data/,
   ],
   [
     'a log that was set aside',
@@ -274,7 +279,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...stopped, values: { ...values, maxmemory: 5 * GiB } },
     'problem',
     'memory',
-    /its snapshotter need 10\.16 GiB; set maxmemory to at most 4013mb/,
+    /its snapshotter need 10\.16 GiB; set maxmemory to at most 3569mb/,
   ],
   [
     "the cluster's maxmemory, not the file's",
@@ -284,6 +289,20 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     /up to maxmemory \(5\.00 GiB\)/,
   ],
   ['no maxmemory', { ...well, running: { ...answer, maxMemoryBytes: 0 } }, 'note', 'memory', /maxmemory is not set/],
+  [
+    'a maxmemory that fits only at rest',
+    { ...stopped, values: { ...values, maxmemory: 4000 * MiB } },
+    'note',
+    'memory',
+    /need 8\.93 GiB under load; set maxmemory to at most 3569mb/,
+  ],
+  [
+    'a memory-limit below maxmemory',
+    { ...stopped, values: { ...values, 'memory-limit': GiB } },
+    'problem',
+    'memory',
+    /^1\.00 GiB are available/,
+  ],
   [
     'hardly any memory',
     { ...well, system: { ...system, memoryBytes: 100 * MiB } },
@@ -395,6 +414,50 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
 test.each(CASES)('%s', (_, facts, level, check, text) => {
   expect(remarks(facts)).toEqual([{ check, level, text: expect.stringMatching(text) as string }]);
 });
+
+test('a memory ceiling stands in for maxmemory', () => {
+  const limited = { ...stopped, values: { ...values, maxmemory: 0 }, system: { ...system, groupBytes: 8 * GiB } };
+  const running = { ...well, running: { ...answer, maxMemoryBytes: 0, ceilingBytes: 3569 * MiB } };
+  for (const facts of [limited, running])
+    expect(findingsOf(facts).find(({ check }) => check === 'memory')).toMatchObject({
+      level: 'ok',
+      text: expect.stringContaining('memory ceiling of 3.49 GiB') as string,
+    });
+});
+
+const file = (uid: number, mode: number, isUsable: boolean): NodeFile => ({ name: 'log', uid, mode, isUsable });
+
+test.each([
+  ['a volume with an fsGroup', 1000, 0, [file(1000, 0o700, true)], { user: 1000, foreign: [], otherUser: undefined }],
+  ['such a volume, still empty', 1000, 0, [], { user: 1000, foreign: [], otherUser: undefined }],
+  ['such a volume, seen by root', 0, 0, [file(1000, 0o700, true)], { user: 1000, foreign: [], otherUser: 1000 }],
+  ['files of an earlier user', 1000, 0, [file(999, 0o770, true)], { user: 1000, foreign: [], otherUser: undefined }],
+  ['files that root has made', 1000, 1000, [file(0, 0o700, false)], { user: 1000, foreign: ['log'] }],
+  ['such files, seen by root', 0, 1000, [file(0, 0o700, true)], { user: 1000, foreign: ['log'] }],
+  ['such files on a volume', 1000, 0, [file(0, 0o700, false)], { user: 1000, foreign: ['log'] }],
+  ["another user's node", 7, 1000, [file(1000, 0o700, false)], { user: 1000, foreign: [], otherUser: 1000 }],
+  ['a node that root runs', 0, 0, [file(0, 0o700, true)], { user: 0, foreign: [], otherUser: undefined }],
+])("the node's user, and the files that it cannot use: %s", (_what, own, directoryOwner, files, expected) => {
+  expect(ownershipOf(own, directoryOwner, files)).toMatchObject(expected);
+});
+
+test.runIf(process.getuid?.() === 0)(
+  'on a real volume with an fsGroup, doctor and rescue go by the files (as root only)',
+  () => {
+    const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-doctor-'));
+    onTestFinished(() => removeWhole(dir));
+    init(undefined, ['--dir', dir], false);
+    for (const name of fs.readdirSync(dir)) fs.chownSync(path.join(dir, name), 1000, 2000);
+    fs.mkdirSync(path.join(dir, 'lost+found'), 0o700);
+    fs.chownSync(dir, 0, 2000);
+    fs.chmodSync(dir, 0o2775);
+    expect(directoryFacts(dir)).toMatchObject({ user: 1000, foreign: [] });
+    const before = fs.readdirSync(dir);
+    requestRescue(dir);
+    const made = fs.readdirSync(dir).filter((name) => !before.includes(name));
+    expect(made.map((name) => fs.statSync(path.join(dir, name)).uid)).toEqual([1000]);
+  },
+);
 
 test('a snapshot beside the data leaves room for the log', () => {
   const [space] = remarks({ ...well, ...ownStore, directory: { ...directory, freeBytes: 5 * GiB } });

@@ -16,7 +16,8 @@ describe('server commands', () => {
 
   test('ROLE: anyone else is a replica of the leader, if one is known', () => {
     const node = new SessionHarness();
-    node.server.status = { ...node.server.status, role: 'follower', leaderName: 'n2', leaderAddr: '[::1]:6380' };
+    const members = node.server.status.members.map((member) => ({ ...member, shown: { host: '::1', port: 6380 } }));
+    node.server.status = { ...node.server.status, role: 'follower', leaderName: 'n2', members };
     expect(node.run('role')).toEqual(['slave', '::1', 6380, 'connected', 40]);
     node.server.status = { ...node.server.status, role: 'candidate', leaderName: '', leaderAddr: '' };
     expect(node.run('role')).toEqual(['slave', '', 0, 'connect', 40]);

@@ -1,5 +1,7 @@
 // CLIENT MAINT_NOTIFICATIONS, and the pushes before a stop or a handover, byte by byte.
 import { describe, expect, test } from 'vitest';
+import { announcedOf } from '../../src/server/announced.ts';
+import { defaultValues } from '../../src/server/config/directives.ts';
 import { ManualNode, type ManualSocket } from './manual-node.ts';
 
 const WAIT_MS = 5000;
@@ -216,6 +218,22 @@ describe('a stop', () => {
     const node = ManualNode.leader(...directives);
     const client = greeted(node, greeting, socket);
     expect([(await stopWith(node, offers)).isOver, pushesBeforeReply(client)]).toEqual([true, '']);
+  });
+
+  test('names the announced address, also to a client from outside', async () => {
+    const node = ManualNode.leader('--replica-announce-port', '7000');
+    const announced = announcedOf({
+      ...defaultValues(),
+      'replica-announce-ip': 'n3.example',
+      'replica-announce-port': 7000,
+    });
+    const profiles = JSON.stringify({ cluster: 'c', from: 3, profiles: [{ id: 3, sinceMs: 1, announced }] });
+    node.server.fromEngine(3, Buffer.from(JSON.stringify(['ask', 1, 'profiles', profiles])));
+    const clients = [[], redisPy('8.1.0')].map((library) =>
+      greeted(node, ['hello 3', ...library, `${ON} external-ip`], { localAddr: '10.0.0.1:6379' }),
+    );
+    await stopWith(node);
+    for (const client of clients) expect(withoutIds(pushesBeforeReply(client))).toBe(moving('n3.example:7000'));
   });
 
   test('neither tells nor waits if the others would have no majority', async () => {

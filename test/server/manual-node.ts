@@ -263,7 +263,7 @@ export class ManualNode {
       () => this.clock.monotonicMs(),
       ManualNode.memory,
     );
-    const config = new Config(loaded, new MemoryFiles(), this.machine);
+    const config = new Config(loaded, ManualNode.files ?? new MemoryFiles(), this.machine);
     this.server = new Server({
       config,
       table: this.machine.table,
@@ -355,6 +355,8 @@ export class ManualNode {
   static tokens: TokenVerifier | undefined;
   /** Shard of the nodes that are made next. */
   static shard: ShardOptions | undefined;
+  /** Files of the nodes that are made next; undefined: each begins without any. */
+  static files: MemoryFiles | undefined;
   /** Options that replace the usual ones, in nodes that are made next. */
   static serverOptions: Partial<ServerOptions> = {};
   /** Theirs. */

@@ -3,7 +3,8 @@ import { slotCount, slotRangesText, slotRangesWhere, type SlotRange, SLOTS } fro
 import { takeFlag } from '../../platform/options.ts';
 import { print, sizeText, tableText } from '../../platform/terminal.ts';
 import { endpointText } from '../../server/config/shard-directives.ts';
-import { endpointOf, type ReportedMember, type ShardReport } from '../../server/shards/report.ts';
+import { endpointOf } from '../../server/announced.ts';
+import { type ReportedMember, type ShardReport } from '../../server/shards/report.ts';
 import { askShards, takeOnlyTarget } from './reach.ts';
 
 const RANGES_SHOWN = 4;

@@ -1,14 +1,8 @@
 // Finds the shards from any one node, and connects to them with the operator's login and TLS settings.
 import { OperationalError } from '../../base/errors.ts';
 import { RespClient, type RespAddress } from '../../node/resp-client.ts';
-import {
-  endpointOf,
-  leaderOf,
-  parseReports,
-  type ReportedMember,
-  seenAt,
-  type ShardReport,
-} from '../../server/shards/report.ts';
+import { endpointOf } from '../../server/announced.ts';
+import { leaderOf, parseReports, type ReportedMember, seenAt, type ShardReport } from '../../server/shards/report.ts';
 import { takeTarget } from '../target.ts';
 
 const ANSWER_MS_MAX = 10_000;

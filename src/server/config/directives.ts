@@ -15,6 +15,7 @@ import {
   type ReplicatedSettingName,
 } from '../../base/replicated-settings.ts';
 import { accessDirectives, auditDirectives } from './access-directives.ts';
+import { announceDirectives } from './announce-directives.ts';
 import { changesDirectives } from './changes-directives.ts';
 import { followDirectives } from './follow-directives.ts';
 import * as kinds from './config-kinds.ts';
@@ -77,6 +78,7 @@ const network = {
     docs: 'TCP port for clients. 0: no port if tls-port or unixsocket is set, otherwise a free port, which is logged.',
   }),
   ...tlsDirectives,
+  ...announceDirectives,
   unixsocket: text('', { group: 'network', docs: 'Path of a Unix socket for clients; empty: none.' }),
   unixsocketperm: octal(0, 0o777, {
     group: 'network',
@@ -284,6 +286,13 @@ const snapshots = {
 const replicatedMemory = { group: 'memory', runtime: true, replicated: true } as const;
 
 const memoryUse = {
+  'memory-limit': memory(0, 0, SAFE_MAX, {
+    group: 'memory',
+    runtime: true,
+    docs:
+      'Memory for this node and its snapshotter together. The node derives its ceiling for data from it, and writes ' +
+      "get OOM above the lowest ceiling of all members. 0: the limit of the process's control group, if it has one.",
+  }),
   maxmemory: memory(0, 0, SAFE_MAX, {
     ...replicatedMemory,
     docs:

@@ -13,10 +13,10 @@ const MEANINGLESS = new Set(
   array-slice-size array-sparse-kmax array-sparse-kmin auto-aof-rewrite-min-size auto-aof-rewrite-percentage availability-zone bgsave-cpulist
   bgsave_cpulist bind-source-addr bio-cpulist bio_cpulist cluster-allow-pubsubshard-when-down cluster-allow-reads-when-down
   cluster-allow-replica-migration cluster-announce-bus-port cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port
-  cluster-announce-client-tls-port cluster-announce-hostname cluster-announce-human-nodename cluster-announce-ip cluster-announce-port
-  cluster-announce-tls-port cluster-blacklist-ttl cluster-compatibility-sample-ratio cluster-config-file cluster-config-save-behavior
+  cluster-announce-client-tls-port cluster-announce-human-nodename
+  cluster-blacklist-ttl cluster-compatibility-sample-ratio cluster-config-file cluster-config-save-behavior
   cluster-databases cluster-link-sendbuf-limit cluster-manual-failover-timeout cluster-message-gossip-perc cluster-migration-barrier
-  cluster-node-timeout cluster-ping-interval cluster-port cluster-preferred-endpoint-type cluster-replica-no-failover cluster-replica-validity-factor
+  cluster-node-timeout cluster-ping-interval cluster-port cluster-replica-no-failover cluster-replica-validity-factor
   cluster-slave-no-failover cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes cluster-slot-migration-log-max-len
   cluster-slot-migration-write-pause-timeout crash-log-enabled
   crash-memcheck-enabled dbfilename disable-thp dual-channel-replication-enabled dynamic-hz enable-module-command enable-protected-configs
@@ -26,9 +26,9 @@ const MEANINGLESS = new Set(
   prefetch-batch-max-size primaryauth primaryuser proc-title-template propagation-error-behavior rdb-del-sync-files rdb-save-incremental-fsync
   rdb-version-check rdbchecksum rdbcompression rdma-bind rdma-completion-vector rdma-rx-size repl-backlog-size repl-backlog-ttl
   repl-disable-tcp-nodelay repl-diskless-load repl-diskless-sync repl-diskless-sync-delay repl-diskless-sync-max-replicas repl-mptcp
-  replica-announce-ip replica-announce-port replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors
+  replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors
   replica-ignore-maxmemory replica-lazy-flush replica-priority replica-serve-stale-data sanitize-dump-payload server-cpulist server_cpulist
-  set-max-listpack-entries set-max-listpack-value set-proc-title shutdown-on-sigint shutdown-on-sigterm slave-announce-ip slave-announce-port
+  set-max-listpack-entries set-max-listpack-value set-proc-title shutdown-on-sigint shutdown-on-sigterm
   slave-ignore-maxmemory slave-lazy-flush slave-priority slave-serve-stale-data slot-migration-max-failover-repl-bytes slowlog-entry-max-argc
   slowlog-entry-max-string-len socket-mark-id stop-writes-on-bgsave-error stream-idmp-duration stream-idmp-maxsize syslog-enabled syslog-facility
   syslog-ident tcp-keepalive-probes tls-auto-reload-interval tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-dh-params-file
@@ -77,6 +77,11 @@ const ALSO_TAKEN: Readonly<Partial<Record<DirectiveName, RegExp>>> = {
 
 /** Names that earlier releases ignored whatever their value. A value that does not parse is still ignored. */
 const ONCE_IGNORED: ReadonlySet<string> = new Set([
+  'cluster-announce-hostname',
+  'cluster-announce-ip',
+  'cluster-announce-port',
+  'cluster-announce-tls-port',
+  'cluster-preferred-endpoint-type',
   'cluster-slot-stats-enabled',
   'commandlog-execution-slower-than',
   'commandlog-large-reply-max-len',
@@ -84,6 +89,10 @@ const ONCE_IGNORED: ReadonlySet<string> = new Set([
   'commandlog-reply-larger-than',
   'commandlog-request-larger-than',
   'commandlog-slow-execution-max-len',
+  'replica-announce-ip',
+  'replica-announce-port',
+  'slave-announce-ip',
+  'slave-announce-port',
 ]);
 
 export const wasOnceIgnored = (given: string): boolean => ONCE_IGNORED.has(given.toLowerCase());

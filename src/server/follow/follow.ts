@@ -28,6 +28,7 @@ import { FollowSource } from './source.ts';
 
 type Host = Pick<
   ServerHost,
+  | 'ceiling'
   | 'effects'
   | 'engine'
   | 'flush'

@@ -15,10 +15,13 @@ import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
 import { SEGMENTS_FILL_MAX } from '../eviction.ts';
+import type { ServerHost } from '../host.ts';
 import { type JobHost, sleep } from '../links/jobs.ts';
 import { cutMs } from '../replicas/whole-keys.ts';
 import type { Remote } from './dial.ts';
 import { pagesOf } from './remote.ts';
+
+type Host = JobHost & Pick<ServerHost, 'ceiling'>;
 
 /** Pages that are asked for at once, so that a long round trip does not limit the speed. */
 const PAGES_AHEAD = 8;
@@ -42,10 +45,13 @@ export interface CopyLink {
   reportIfDue(): Job;
 }
 
-export function* loadFullCopy(server: JobHost, link: CopyLink): Job {
+export function* loadFullCopy(server: Host, link: CopyLink): Job {
   const { engine, log } = server;
   const primary = nameOf(link.primary);
   const [first] = yield* pagesOf(link.remote, ['COPY']);
+  // The old state is not given up for a copy that cannot become whole.
+  const fault = server.ceiling.standbyFault(first!.head.dataBytes ?? 0);
+  if (fault !== undefined) throw new OperationalError('CONFIG', fault);
   link.remote.allowSilence?.(cutMs(first!.head.dataBytes ?? 0));
   const pages = new CopyPages(link);
   if (link.position !== undefined && engine.machine.version >= STAGING_SINCE && hasRoom(server)) {
@@ -81,10 +87,11 @@ class CopyPages {
 }
 
 /** Returns whether this node can take another page beside the old state. */
-function hasRoom({ engine, options }: JobHost): boolean {
+function hasRoom({ ceiling, engine, options }: Host): boolean {
   const { keyspace, settings } = engine.machine;
   const { usedBytes, pendingFreeBytes, segmentUsedBytes, segmentBytesMax } = keyspace;
   return (
+    !ceiling.isReached &&
     (settings.maxmemory === 0 || usedBytes - pendingFreeBytes < settings.maxmemory) &&
     segmentUsedBytes - pendingFreeBytes < SEGMENTS_FILL_MAX * segmentBytesMax &&
     (options.spareBytes?.() ?? Infinity) + pendingFreeBytes > SPARE_BYTES_MIN + SPARE_SHARE * usedBytes
@@ -92,7 +99,7 @@ function hasRoom({ engine, options }: JobHost): boolean {
 }
 
 /** Stages pages until the copy is whole or memory is short, and installs them. Returns whether the copy is whole. */
-function* stage(server: JobHost, link: CopyLink, first: PulledPage, pages: CopyPages): Job<boolean> {
+function* stage(server: Host, link: CopyLink, first: PulledPage, pages: CopyPages): Job<boolean> {
   const sorter = new Sorter();
   yield* link.step({ kind: 'stage' });
   for (let { head, commands } = first; ; { head, commands } = yield* pages.next()) {

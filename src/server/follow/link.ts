@@ -29,7 +29,7 @@ import { type CopyLink, loadFullCopy } from './full-copy.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
 import { pagesOf, Refusal, reportOf, tell, withAnyNode, withNode } from './remote.ts';
 
-type Host = JobHost & Pick<ServerHost, 'group'>;
+type Host = JobHost & Pick<ServerHost, 'ceiling' | 'group'>;
 
 /** Pause after a page without changes. */
 const IDLE_MS = 20;
@@ -256,6 +256,9 @@ class Visit implements CopyLink {
     const { engine } = this.#server;
     if (engine.logQuota.isFull)
       throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
+    // A follower cannot refuse its primary's writes, so it falls behind instead.
+    const fault = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.standbyFault() : undefined;
+    if (fault !== undefined) throw new OperationalError('CONFIG', fault);
     const { steps } = this.#state;
     yield* submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
     this.#state = engine.machine.following.state;

@@ -9,7 +9,10 @@ import { acknowledged, isOnOwnDisk } from '../../commands/server-admin.ts';
 import type { ServerHost } from '../host.ts';
 import { whyNoMajority } from './waiting.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'flush' | 'monotonicMs' | 'moves' | 'options' | 'replicas' | 'sessions'>;
+type Host = Pick<
+  ServerHost,
+  'engine' | 'flush' | 'monotonicMs' | 'moves' | 'options' | 'profiles' | 'replicas' | 'sessions'
+>;
 
 interface Waiter {
   readonly session: number;
@@ -116,6 +119,7 @@ export class ClusterStatus {
           name: member.name,
           host: member.host,
           clientPort: member.clientPort,
+          shown: this.#server.profiles.endpoint(member, 'replication', false),
           role: state?.role ?? 'voter',
           matchIndex: state?.match ?? -1,
           rejoining: state?.rejoining ?? false,

@@ -31,8 +31,14 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
   text.one(
     'holdfast_memory_limit_bytes',
     'gauge',
-    "maxmemory, or the node's capacity if that is lower",
-    memory.maxMemoryBytes === 0 ? MEMORY_BYTES_MAX : Math.min(memory.maxMemoryBytes, MEMORY_BYTES_MAX),
+    "Lowest of maxmemory, the members' memory ceilings and the node's capacity",
+    Math.min(memory.maxMemoryBytes || Infinity, memory.lowestCeiling.bytes || Infinity, MEMORY_BYTES_MAX),
+  );
+  text.one(
+    'holdfast_memory_ceiling_bytes',
+    'gauge',
+    "Data that fit into this node's memory limit; 0: no limit",
+    memory.ceilingBytes,
   );
   text.family('holdfast_stall_seconds_max', 'gauge', 'Longest stall of a thread since the start or CONFIG RESETSTAT', [
     { labels: { thread: 'engine' }, value: stats.engineStallMsMax / 1000 },

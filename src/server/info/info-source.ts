@@ -4,6 +4,7 @@ import type { Users } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
 import type { MemoryFigures } from '../../commands/memory.ts';
 import type { StockReplica } from '../../commands/replication.ts';
+import { masterOf } from '../../commands/server-admin.ts';
 import type { ServerMode } from '../../commands/shard.ts';
 import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
@@ -50,6 +51,9 @@ export interface InfoMemory extends MemoryFigures {
   readonly systemBytes: number;
   readonly maxMemoryBytes: number;
   readonly policy: string;
+  /** Memory ceiling of this node, and the lowest of all members; 0: none. */
+  readonly ceilingBytes: number;
+  readonly lowestCeiling: { readonly bytes: number; readonly member: string };
   readonly cachedScripts: number;
   readonly functions: number;
   readonly libraries: number;
@@ -133,6 +137,8 @@ export interface InfoRaft {
   readonly leaderId: string;
   /** Address for clients; '' if unknown. */
   readonly leaderAddr: string;
+  /** Address that the leader announces; '' and 0 if unknown. */
+  readonly master: { readonly host: string; readonly port: number };
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
@@ -299,6 +305,8 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
     systemBytes: facts.systemBytes,
     maxMemoryBytes: options.config.maxmemory,
     policy: options.config.maxmemoryPolicy,
+    ceilingBytes: server.ceiling.ownBytes,
+    lowestCeiling: server.ceiling.lowest,
     clientBytes,
     logBufferBytes: engine.unappliedBytes(),
     scriptBytes: scripts.bytes,
@@ -350,6 +358,7 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
     state: raft.role,
     leaderId: raft.leaderName,
     leaderAddr: raft.leaderAddr,
+    master: masterOf(raft),
     term: raft.term,
     commitIndex: raft.commitIndex,
     appliedIndex: raft.appliedIndex,
@@ -369,8 +378,7 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
     replicas: raft.members
       .filter((member) => member.name !== raft.nodeName && member.hasData)
       .map((m) => ({
-        host: m.host,
-        port: m.clientPort,
+        ...m.shown,
         connected: m.connected,
         rejoining: m.rejoining,
         matchIndex: m.matchIndex,

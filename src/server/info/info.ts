@@ -119,6 +119,9 @@ function memorySection({ memory }: InfoSource): Field[] {
     ['maxmemory', memory.maxMemoryBytes],
     ['maxmemory_human', humanBytes(memory.maxMemoryBytes)],
     ['maxmemory_policy', memory.policy],
+    ['memory_ceiling', memory.ceilingBytes],
+    ['memory_ceiling_lowest', memory.lowestCeiling.bytes],
+    ['memory_ceiling_lowest_member', memory.lowestCeiling.member],
     ['allocator_frag_ratio', ratio(memory.reservedBytes, memory.usedBytes)],
     ['allocator_frag_bytes', memory.reservedBytes - memory.usedBytes],
     ['allocator_rss_ratio', ratio(memory.reservedBytes, memory.reservedBytes)],
@@ -241,10 +244,9 @@ function statsSection({ stats }: InfoSource): Field[] {
 function replicationSection({ followers, raft, server }: InfoSource): Field[] {
   const fields: Field[] = [['role', server.isMaster ? 'master' : 'slave']];
   if (!server.isMaster) {
-    const colon = raft.leaderAddr.lastIndexOf(':');
     fields.push(
-      ['master_host', colon < 0 ? '' : raft.leaderAddr.slice(0, colon).replace(/^\[(.*)\]$/, '$1')],
-      ['master_port', colon < 0 ? 0 : raft.leaderAddr.slice(colon + 1)],
+      ['master_host', raft.master.host],
+      ['master_port', raft.master.port],
       ['master_link_status', raft.leaderId === '' ? 'down' : 'up'],
       ['master_sync_in_progress', 0],
       ['slave_read_repl_offset', raft.lastIndex],

@@ -5,7 +5,7 @@ import { idTimeMs, INVALID_ID, ONCE_IN_MULTI, onceFault } from '../../commands/o
 import { otherDatabaseFault, slotOf } from '../../commands/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
-import { tlsPortOf } from '../config/directives.ts';
+import { clientAddressOf, endpointOf } from '../announced.ts';
 import type { ServerHost, SessionView } from '../host.ts';
 import { holdsBefore } from '../info/metrics-source.ts';
 import { subscribedFault } from '../pubsub/client-feeds.ts';
@@ -13,7 +13,10 @@ import { channelRefusal } from '../shards/shard-channels.ts';
 import type { Admission } from './admission.ts';
 import { SessionMode } from './session-modes.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'engine' | 'group' | 'memory' | 'options' | 'shards' | 'slots' | 'table'>;
+type Host = Pick<
+  ServerHost,
+  'accounts' | 'engine' | 'group' | 'memory' | 'options' | 'profiles' | 'shards' | 'slots' | 'table'
+>;
 
 export class CommandGate {
   readonly #server: Host;
@@ -63,7 +66,8 @@ export class CommandGate {
     const refusal = fault ?? this.refusal(session, spec, args);
     // A repeated command needs no memory, and may be the very one that used it up.
     const isRepeated =
-      refusal === Errors.oom && engine.machine.once.has(session.account.number, args.bytes, idStart, idEnd);
+      refusal?.startsWith('OOM ') === true &&
+      engine.machine.once.has(session.account.number, args.bytes, idStart, idEnd);
     return isRepeated ? undefined : refusal;
   }
 
@@ -157,7 +161,13 @@ export class CommandGate {
       const leader = this.#server.group.member(engine.leader);
       if (values['follower-writes'] === 'error' || leader === undefined)
         return "READONLY You can't write against a read only replica.";
-      return `MOVED ${slotOf(spec, args)} ${leader.host}:${session.socket.isTls ? tlsPortOf(values, leader.clientPort) : leader.clientPort}`;
+      const { isTls } = session.socket;
+      // Only snapshotters publish, and they reach the members as nodes do.
+      const { host, port } =
+        this.#server.table.fullName(spec) === 'holdfast|publish'
+          ? endpointOf(clientAddressOf(leader, values), isTls)
+          : this.#server.profiles.endpoint(leader, 'cluster', isTls);
+      return `MOVED ${slotOf(spec, args)} ${host}:${port}`;
     }
     if (engine.gracefulStop.refusesWrites) return Errors.stopping;
     if (spec.essential !== true) {

@@ -11,12 +11,13 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { SlotRange } from '../../base/slot-ranges.ts';
 import type { OtherShardsApi, TextOrError } from '../../commands/shard.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
+import { endpointOf, shownAddress } from '../announced.ts';
 import type { Config } from '../config/config.ts';
 import { shardsUseTls } from '../config/directives.ts';
 import { type Endpoint, endpointText } from '../config/shard-directives.ts';
 import { addressOf, askNow, bulkTextOf, type DialShard, type ShardConnection, type Word } from './connection.ts';
 import { ShardLogins } from './login.ts';
-import { endpointOf, parseReports, seenAt, type ShardReport } from './report.ts';
+import { parseReports, seenAt, type ShardReport } from './report.ts';
 import { type Opened, ShardLink } from './shard-link.ts';
 import { ShardsFile } from './shards-file.ts';
 import { SlotMap } from './slot-map.ts';
@@ -145,7 +146,10 @@ export class OtherShards implements OtherShardsApi {
     if (report === undefined) return 'CLUSTERDOWN Hash slot not served';
     const { leader, members, reporter } = seenAt(report, addressOf(socket?.localAddr ?? '').host);
     const member = members.find(({ id }) => id === (leader || reporter)) ?? members[0]!;
-    const { host, port } = endpointOf(member, socket?.isTls === true);
+    const { host, port } = endpointOf(
+      shownAddress(member, 'cluster', this.#options.config.values),
+      socket?.isTls === true,
+    );
     return `MOVED ${slot} ${host}:${port}`;
   }
 

@@ -1,11 +1,11 @@
 // Makes this node's report of its own shard.
 import { ALL_SLOTS, type SlotRange } from '../../base/slot-ranges.ts';
 import type { GroupMember } from '../../commands/api.ts';
-import { tlsPortOf } from '../config/directives.ts';
+import { clientAddressOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
 import type { ShardReport } from './report.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'options' | 'sharing'>;
+type Host = Pick<ServerHost, 'engine' | 'options' | 'profiles' | 'sharing'>;
 
 /** Returns the slots whose clients belong here. */
 export function ownSlots({ engine, options }: Host): readonly SlotRange[] {
@@ -32,10 +32,22 @@ export function ownReport(server: Host, members: readonly GroupMember[], ownPort
       .map((member) => {
         const { id, name, host, role, clientPort, peerPort, matchIndex, connected, rejoining } = member;
         const port = clientPort === 0 && id === options.nodeId ? ownPort : clientPort;
-        const tlsPort = tlsPortOf(values, port);
-        const plainPort = values.port === 0 && tlsPort > 0 ? 0 : port;
+        const { plainPort, tlsPort } = clientAddressOf({ host, clientPort: port }, values);
+        const announced = server.profiles.of(id)?.announced;
         const health = !connected ? 'fail' : role === 'voter' && !rejoining ? 'online' : 'loading';
-        return { id, name, host, role, plainPort, tlsPort, peerPort, matchIndex, health, silentMs: member.lagMs };
+        return {
+          id,
+          name,
+          host,
+          role,
+          plainPort,
+          tlsPort,
+          peerPort,
+          matchIndex,
+          health,
+          silentMs: member.lagMs,
+          ...(announced && { announced }),
+        };
       }),
     slots: ownSlots(server),
     items: server.sharing?.items.digest ?? '',

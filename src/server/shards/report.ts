@@ -5,7 +5,7 @@ import { SLOTS, type SlotRange } from '../../base/slot-ranges.ts';
 import type { MemberRole } from '../../commands/api.ts';
 import { SHARD_NAME } from '../../commands/ownership/record.ts';
 import type { ShardNode } from '../../commands/shard.ts';
-import type { Endpoint } from '../config/shard-directives.ts';
+import { type Announced, isAnnounced } from '../announced.ts';
 
 export interface ReportedMember extends Pick<
   ShardNode,
@@ -17,6 +17,8 @@ export interface ReportedMember extends Pick<
   /** Client ports; 0: none. */
   readonly plainPort: number;
   readonly tlsPort: number;
+  /** Addresses for clients. Nodes use `host` and the ports above. */
+  readonly announced?: Announced;
 }
 
 export interface ShardReport {
@@ -44,11 +46,13 @@ const isText = (value: unknown): value is string => typeof value === 'string';
 const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => Object(value) as Record<string, unknown>;
 
 function isMember(value: unknown): boolean {
-  const { id, name, host, role, health, plainPort, tlsPort, peerPort, matchIndex, silentMs } = fieldsOf(value);
+  const { id, name, host, role, health, plainPort, tlsPort, peerPort, matchIndex, silentMs, announced } =
+    fieldsOf(value);
   return (
     [id, plainPort, tlsPort, peerPort].every(isCount) &&
     [name, host, role, health].every(isText) &&
-    [matchIndex, silentMs].every(Number.isFinite)
+    [matchIndex, silentMs].every(Number.isFinite) &&
+    (announced === undefined || isAnnounced(announced))
   );
 }
 
@@ -95,8 +99,3 @@ export function seenAt(report: ShardReport, host: string): ShardReport {
 
 export const leaderOf = ({ leader, members }: ShardReport): ReportedMember | undefined =>
   members.find(({ id }) => id === leader);
-
-export const endpointOf = ({ host, plainPort, tlsPort }: ReportedMember, isTls: boolean): Endpoint => ({
-  host,
-  port: isTls ? tlsPort : plainPort || tlsPort,
-});

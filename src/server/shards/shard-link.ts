@@ -6,7 +6,8 @@ import { errorText, OperationalError } from '../../base/errors.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { type Endpoint, endpointText } from '../config/shard-directives.ts';
 import { askNow, type ShardConnection, type Word } from './connection.ts';
-import { endpointOf, leaderOf, type ShardReport } from './report.ts';
+import { endpointOf } from '../announced.ts';
+import { leaderOf, type ShardReport } from './report.ts';
 
 export interface Opened {
   readonly connection: ShardConnection;

@@ -17,7 +17,7 @@ const addressesOf = (reports: readonly ShardReport[]): string =>
   reports
     .map(({ name, clusterId, members, slots }) => [
       [name, clusterId, slots.length > 0],
-      members.map(({ host, plainPort, tlsPort }) => [host, plainPort, tlsPort]),
+      members.map(({ host, plainPort, tlsPort, announced }) => [host, plainPort, tlsPort, JSON.stringify(announced)]),
     ])
     .join(';');
 

@@ -4,7 +4,7 @@ import { MiB } from '../../base/limits.ts';
 import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
-import { tlsPortOf } from '../config/directives.ts';
+import { endpointOf, shownAddress } from '../announced.ts';
 import type { ServerHost, SessionView } from '../host.ts';
 import type { ShardOptions } from '../ownership/shard-options.ts';
 import { addressOf, askNow, type Word } from './connection.ts';
@@ -53,7 +53,7 @@ function textOf(reply: RespValue): string {
  * and waits at its gate: not every client library repeats a command after TRYAGAIN.
  */
 export function redirectOf(
-  { engine, group, options }: ServerHost,
+  { engine, group, options, profiles }: ServerHost,
   others: OtherShards,
   slot: number,
   session: SessionView | undefined,
@@ -63,9 +63,12 @@ export function redirectOf(
   if (session === undefined) return NOT_SERVED;
   const { isTls, localAddr } = session.socket;
   const leader = engine.isLeader ? undefined : group.member(engine.leader);
+  const reached = addressOf(localAddr);
+  const { announced } = profiles.of(options.nodeId) ?? {};
+  const own = { host: reached.host, plainPort: reached.port, tlsPort: reached.port, announced };
   const { host, port } =
     leader === undefined
-      ? addressOf(localAddr)
-      : { host: leader.host, port: isTls ? tlsPortOf(options.config.values, leader.clientPort) : leader.clientPort };
+      ? endpointOf(shownAddress(own, 'cluster', options.config.values), isTls)
+      : profiles.endpoint(leader, 'cluster', isTls);
   return port === 0 ? NOT_SERVED : `MOVED ${slot} ${host}:${port}`;
 }

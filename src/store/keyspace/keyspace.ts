@@ -119,6 +119,11 @@ export class Keyspace {
     this.#internals.freedLater = this.#internals.pendingFreeKeys;
   }
 
+  /** Gives the memory of all keys and values back now. The keyspace must not be used afterwards. */
+  abandon(): void {
+    this.#internals.memory.abandon();
+  }
+
   get reservedBytes(): number {
     return this.#internals.memory.reservedBytes;
   }

@@ -23,6 +23,7 @@ import {
   SEGMENT_BYTES,
   SEGMENT_PAGES,
   SEGMENT_SHIFT,
+  releaseMemory,
   Segments,
   UNIT_BYTES,
   UNIT_MASK,
@@ -300,6 +301,12 @@ export class Memory {
     this.#bigTouched.length = 1;
     this.#bigFree.length = 0;
     this.#live.fill(0);
+  }
+
+  /** Like `reset`, but the large values do not wait for a major collection either. */
+  abandon(): void {
+    for (const bytes of this.bigBytes) if (bytes.length > 0) releaseMemory(bytes);
+    this.reset();
   }
 
   /**

@@ -64,8 +64,8 @@ const NO_PAGES = new PageTable(0);
 
 const newSegment = () => ({ buffer: new ArrayBuffer(SEGMENT_BYTES), pages: new PageTable(SEGMENT_PAGES) });
 
-/** Gives the memory of a released segment back. Views of it become empty. */
-function releaseMemory(bytes: Uint8Array): void {
+/** Gives the memory of a released segment or large value back. Views of it become empty. */
+export function releaseMemory(bytes: Uint8Array): void {
   const { buffer } = bytes;
   // Only the garbage collector gives memory back, and old objects wait for a major collection, which may be far off.
   // The transfer makes a young object the owner, so the next minor collection frees the memory.

@@ -51,6 +51,8 @@ const source: InfoSource = {
     systemBytes: 2 ** 34,
     maxMemoryBytes: 0,
     policy: 'noeviction',
+    ceilingBytes: 0,
+    lowestCeiling: { bytes: 0, member: '' },
     clientBytes: 9,
     lazyFreeing: { pending: 1, done: 2 },
     logBufferBytes: 10,
@@ -92,6 +94,7 @@ const source: InfoSource = {
     state: 'leader',
     leaderId: 'n1',
     leaderAddr: '127.0.0.1:6379',
+    master: { host: '127.0.0.1', port: 6379 },
     term: 3,
     commitIndex: 41,
     appliedIndex: 40,
@@ -240,7 +243,7 @@ describe('fields', () => {
     expect(field(buildInfo(forgetful, ['raft']), 'raft_members_rejoining')).toBe('n2');
     const server = { ...source.server, isMaster: false };
     const follower = buildInfo(
-      { ...source, server, raft: { ...source.raft, state: 'follower', leaderAddr: '[::1]:6380' } },
+      { ...source, server, raft: { ...source.raft, state: 'follower', master: { host: '::1', port: 6380 } } },
       ['replication'],
     );
     expect([field(follower, 'role'), field(follower, 'master_host'), field(follower, 'master_port')]).toEqual([
@@ -250,7 +253,7 @@ describe('fields', () => {
     ]);
     expect(field(follower, 'connected_slaves')).toBe('0');
     const lost = buildInfo(
-      { ...source, server, raft: { ...source.raft, state: 'candidate', leaderId: '', leaderAddr: '' } },
+      { ...source, server, raft: { ...source.raft, state: 'candidate', leaderId: '', master: { host: '', port: 0 } } },
       ['replication'],
     );
     expect([field(lost, 'master_link_status'), field(lost, 'master_host')]).toEqual(['down', '']);

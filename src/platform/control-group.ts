@@ -1,0 +1,67 @@
+// Reads the limits that Linux control groups, of version 2 or 1, set for a process. The limits of parent groups count.
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+
+/** Infinity: no limit. */
+export interface GroupLimits {
+  readonly memoryBytes: number;
+  readonly cpus: number;
+}
+
+/** `root`: the folder that has `proc` and `sys`. */
+export function groupLimits(pid: number | 'self' = 'self', root = '/'): GroupLimits {
+  let memoryBytes = Infinity;
+  let cpus = Infinity;
+  for (const line of textOf(root, `proc/${pid}/cgroup`).split('\n')) {
+    const [, names, group] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? [];
+    // A group outside this process's namespace is not below the mounted one.
+    if (names === undefined || group === undefined || group.split('/').includes('..')) continue;
+    const controllers = names.split(',');
+    for (const folder of foldersOf(path.join(root, 'sys/fs/cgroup', names), group)) {
+      if (names === '') {
+        const [quota, period] = textOf(folder, 'cpu.max').split(' ');
+        memoryBytes = Math.min(memoryBytes, limitOf(textOf(folder, 'memory.max')));
+        cpus = Math.min(cpus, shareOf(quota, period));
+      }
+      if (controllers.includes('memory')) {
+        // A container does not see its parent groups, but version 1 tells their lowest limit.
+        const inherited = /^hierarchical_memory_limit (\d+)$/m.exec(textOf(folder, 'memory.stat'))?.[1];
+        memoryBytes = Math.min(memoryBytes, limitOf(textOf(folder, 'memory.limit_in_bytes')), limitOf(inherited));
+      }
+      if (controllers.includes('cpu'))
+        cpus = Math.min(cpus, shareOf(textOf(folder, 'cpu.cfs_quota_us'), textOf(folder, 'cpu.cfs_period_us')));
+    }
+  }
+  return { memoryBytes, cpus };
+}
+
+/** Returns the memory limit of this process; 0 if it has none below the machine's memory. */
+export function groupMemoryBytes(): number {
+  const { memoryBytes } = groupLimits();
+  return memoryBytes < os.totalmem() ? memoryBytes : 0;
+}
+
+/** Lists the folders of a group and its parents. A container may have only the last: its own group is mounted there. */
+function foldersOf(mount: string, group: string): string[] {
+  const folder = path.join(mount, group);
+  return group === '/' ? [folder] : [folder, ...foldersOf(mount, path.dirname(group))];
+}
+
+/** No limit is written as "max", as -1, or as a number near 2^63. */
+function limitOf(text = ''): number {
+  return /^\d+$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : Infinity;
+}
+
+function shareOf(quota: string | undefined, period: string | undefined): number {
+  return limitOf(period) === Infinity ? Infinity : limitOf(quota) / limitOf(period);
+}
+
+function textOf(folder: string, name: string): string {
+  try {
+    return fs.readFileSync(path.join(folder, name), 'utf8').trim();
+  } catch {
+    // Other systems have no such files, the root group lacks some, and a sandbox may hide them.
+    return '';
+  }
+}

@@ -1,0 +1,186 @@
+// Keeps each member's profile: its memory ceiling and the addresses that it announces. Members exchange all profiles
+// that they know each second, and keep them in their data directories. Message and file are JSON:
+//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, announced?}]}
+//
+// What must hold:
+// - The profile of a member that is down stays in force, also on nodes that start meanwhile.
+// - A connected member's own word counts. Of two reports about any other member, the later one counts.
+// - While no profile has any content, nothing is sent. A member of an older release has an empty profile.
+// - Apply never depends on a profile.
+import { isCount } from '../base/checks.ts';
+import type { MemberAddress } from '../base/configuration.ts';
+import { errorText, OperationalError } from '../base/errors.ts';
+import {
+  type Announced,
+  announcedOf,
+  type Audience,
+  clientAddressOf,
+  endpointOf,
+  isAnnounced,
+  shownAddress,
+} from './announced.ts';
+import type { Endpoint } from './config/shard-directives.ts';
+import type { ServerHost } from './host.ts';
+
+type Host = Pick<ServerHost, 'ceiling' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'wallMs'>;
+
+export interface Profile {
+  /** Raft id. */
+  readonly id: number;
+  /** Member's wall time when it started, or changed the profile. */
+  readonly sinceMs: number;
+  readonly ceilingBytes?: number | undefined;
+  readonly announced?: Announced | undefined;
+}
+
+interface Profiles {
+  readonly cluster: string;
+  readonly from: number;
+  readonly profiles: readonly Profile[];
+}
+
+const TOPIC = 'profiles';
+const FILE = 'profiles.json';
+const EXCHANGE_MS = 1000;
+
+const hasContent = (profile: Profile | undefined): boolean =>
+  profile?.ceilingBytes !== undefined || profile?.announced !== undefined;
+
+export class MemberProfiles {
+  readonly #server: Host;
+  readonly #profiles = new Map<number, Profile>();
+  #connected: readonly number[] = [];
+  #exchangedMs = -Infinity;
+  /** Profiles of the other members, as the file has them. */
+  #saved = '[]';
+
+  constructor(server: Host) {
+    this.#server = server;
+    this.#load();
+    server.questions.answerWith(TOPIC, (question) => {
+      this.#hear(question);
+      return this.#text([...this.#profiles.values()]);
+    });
+  }
+
+  of(id: number): Profile | undefined {
+    return this.#profiles.get(id);
+  }
+
+  /** Returns the address at which a client is told to reach a member of this cluster. */
+  endpoint(member: Pick<MemberAddress, 'id' | 'host' | 'clientPort'>, audience: Audience, isTls: boolean): Endpoint {
+    const { values } = this.#server.options.config;
+    const real = { ...clientAddressOf(member, values), announced: this.of(member.id)?.announced };
+    return endpointOf(shownAddress(real, audience, values), isTls);
+  }
+
+  /** Makes this node's profile anew, and tells the others if it has changed. */
+  renewOwn(): void {
+    const { ceiling, options } = this.#server;
+    const { nodeId: id, config } = options;
+    const before = this.of(id);
+    const content = { ceilingBytes: ceiling.ownBytes || undefined, announced: announcedOf(config.values) };
+    if (before !== undefined && JSON.stringify({ ...before, ...content }) === JSON.stringify(before)) return;
+    this.#profiles.set(id, { id, sinceMs: this.#server.wallMs(), ...content });
+    this.#exchange();
+  }
+
+  connected(nodes: readonly number[]): void {
+    this.#connected = nodes;
+    this.#exchange();
+  }
+
+  cron(nowMs: number): void {
+    if (nowMs - this.#exchangedMs >= EXCHANGE_MS) this.#exchange();
+  }
+
+  #exchange(): void {
+    this.#exchangedMs = this.#server.monotonicMs();
+    const known = [...this.#profiles.values()];
+    if (this.#connected.length === 0 || !known.some(hasContent)) return;
+    this.#server.questions.askEach(TOPIC, this.#text(known), (id, answer) => {
+      if (answer !== '') this.#hear(answer);
+      else if (hasContent(this.of(id))) this.#take([{ id, sinceMs: this.#server.wallMs() }]);
+    });
+  }
+
+  #hear(text: string): void {
+    let heard: Profiles;
+    try {
+      heard = parseProfiles(text);
+    } catch (thrown) {
+      this.#server.log.debug({ error: errorText(thrown) }, "a member's profiles were ignored");
+      return;
+    }
+    const isNews = ({ id, sinceMs }: Profile): boolean => {
+      const known = this.of(id);
+      if (id === this.#server.options.nodeId) return false;
+      if (known === undefined || id === heard.from) return true;
+      return sinceMs > known.sinceMs && !this.#connected.includes(id);
+    };
+    this.#take(heard.profiles.filter(isNews));
+  }
+
+  #take(news: readonly Profile[]): void {
+    const { ceiling, group, options } = this.#server;
+    for (const profile of news) this.#profiles.set(profile.id, profile);
+    for (const id of this.#profiles.keys())
+      if (id !== options.nodeId && group.member(id) === undefined) this.#profiles.delete(id);
+    ceiling.findLowest();
+    this.#save();
+  }
+
+  #text(profiles: readonly Profile[]): string {
+    const { clusterId: cluster, nodeId: from } = this.#server.options;
+    return JSON.stringify({ cluster, from, profiles } satisfies Profiles);
+  }
+
+  get #file(): string {
+    return `${this.#server.options.config.values.dir}/${FILE}`;
+  }
+
+  /** A node starts without the file too, and then learns the profiles from the other members. */
+  #load(): void {
+    const { clusterId, config, nodeId } = this.#server.options;
+    try {
+      if (!config.files.names(config.values.dir).includes(FILE)) return;
+      const { cluster, profiles } = parseProfiles(Buffer.from(config.files.read(this.#file)).toString('utf8'));
+      if (cluster !== clusterId) return;
+      for (const profile of profiles) if (profile.id !== nodeId) this.#profiles.set(profile.id, profile);
+      this.#saved = JSON.stringify(profiles);
+    } catch (thrown) {
+      this.#server.log.warn({ file: this.#file, error: errorText(thrown) }, "the members' profiles cannot be read");
+    }
+  }
+
+  #save(): void {
+    const { config, nodeId } = this.#server.options;
+    const others = [...this.#profiles.values()].filter(({ id }) => id !== nodeId);
+    const text = JSON.stringify(others);
+    if (text === this.#saved) return;
+    this.#saved = text;
+    try {
+      config.files.replace(this.#file, Buffer.from(`${this.#text(others)}\n`));
+    } catch (thrown) {
+      this.#server.log.warn({ file: this.#file, error: errorText(thrown) }, "the members' profiles cannot be saved");
+    }
+  }
+}
+
+/** Throws if the text is malformed. Fields of later releases are kept, and passed on. */
+function parseProfiles(text: string): Profiles {
+  const { cluster, from, profiles } = Object(JSON.parse(text.trim())) as Record<string, unknown>;
+  if (typeof cluster === 'string' && isCount(from) && Array.isArray(profiles) && profiles.every(isProfile))
+    return { cluster, from, profiles };
+  throw new OperationalError('PEER', 'this is no valid list of profiles');
+}
+
+function isProfile(value: unknown): value is Profile {
+  const { id, sinceMs, ceilingBytes, announced } = Object(value) as Record<string, unknown>;
+  return (
+    isCount(id) &&
+    Number.isFinite(sinceMs) &&
+    (ceilingBytes === undefined || (isCount(ceilingBytes) && ceilingBytes > 0)) &&
+    (announced === undefined || isAnnounced(announced))
+  );
+}

@@ -1,0 +1,125 @@
+// Works out this node's memory ceiling, the most data that fit into its memory limit, and finds the lowest ceiling of
+// all members with data. Every member holds all data, so that one limits the cluster.
+//
+// What must hold:
+// - A ceiling only refuses writes before they enter the log. It never evicts, and apply does not know it.
+// - A `maxmemory` at or below the ceiling rules alone: writes that wait for evictions must not be refused.
+import { MiB } from '../base/limits.ts';
+import { ceilingBytesOf, neededBytes } from '../base/memory-needs.ts';
+import type { MemoryLimit } from './eviction.ts';
+import type { ServerHost } from './host.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'options' | 'profiles'>;
+
+/** Interval at which the control group is read again, since a container may be resized while it runs. */
+const READ_MS = 10_000;
+/** Least time between two log lines about a full cluster. */
+const WARN_MS = 600_000;
+/**
+ * Excess at which a standby stops. Writes under way take a primary a little above its ceiling, and a standby with the
+ * same ceiling must get past them to the deletions that follow.
+ */
+const standbySlackBytes = (ceilingBytes: number): number => Math.max(4 * MiB, ceilingBytes / 20);
+
+export class MemoryCeiling {
+  readonly #server: Host;
+  /** 0: none. */
+  ownBytes = 0;
+  /** Lowest ceiling, and the name of its member; 0 and '': none. */
+  lowest = { bytes: 0, member: '' };
+  #readMs = -Infinity;
+  #warnedMs = -Infinity;
+
+  constructor(server: Host) {
+    this.#server = server;
+  }
+
+  /** Limit for the keyspace, by which writes are judged. */
+  readonly limit: MemoryLimit = limitOf(() =>
+    this.#isInForce ? Math.max(1, this.lowest.bytes - this.#server.engine.machine.once.ids.bytes) : 0,
+  );
+
+  get #isInForce(): boolean {
+    if (this.lowest.bytes === 0) return false;
+    const { maxmemory } = this.#server.options.config;
+    return maxmemory === 0 || maxmemory > this.lowest.bytes;
+  }
+
+  get #heldBytes(): number {
+    const { keyspace, once } = this.#server.engine.machine;
+    return keyspace.usedBytes - keyspace.pendingFreeBytes + once.ids.bytes;
+  }
+
+  get isReached(): boolean {
+    return this.lowest.bytes > 0 && this.#heldBytes >= this.lowest.bytes;
+  }
+
+  get error(): string {
+    return `OOM command not allowed when used memory > ${this.#name}: delete data, or give that node more memory`;
+  }
+
+  get #name(): string {
+    return `the memory ceiling of node ${this.lowest.member} (${Math.floor(this.lowest.bytes / MiB)} MiB)`;
+  }
+
+  /** Returns why a standby cannot hold this much of its primary's data; by default, more than it has. */
+  standbyFault(dataBytes = this.#heldBytes): string | undefined {
+    const { bytes } = this.lowest;
+    if (bytes === 0 || dataBytes <= bytes + standbySlackBytes(bytes)) return undefined;
+    return `the primary's data exceed ${this.#name}: give that node more memory`;
+  }
+
+  /** Works out the own ceiling from the present memory limit. */
+  renew(): void {
+    const { log, options, profiles } = this.#server;
+    const { config, groupMemoryBytes, hasSnapshotter = false } = options;
+    const limitBytes = config.values['memory-limit'] || (groupMemoryBytes?.() ?? 0);
+    const ceilingBytes = ceilingBytesOf(limitBytes, hasSnapshotter);
+    if (ceilingBytes !== this.ownBytes) {
+      log.info({ ceilingBytes, limitBytes, snapshotter: hasSnapshotter }, 'memory ceiling of this node');
+      if (limitBytes > 0 && limitBytes < neededBytes(ceilingBytes, hasSnapshotter))
+        log.warn(
+          { limitBytes, neededBytes: neededBytes(ceilingBytes, hasSnapshotter) },
+          'the memory limit is too low, and the kernel may kill this node under load',
+        );
+    }
+    this.ownBytes = ceilingBytes;
+    profiles.renewOwn();
+    this.findLowest();
+  }
+
+  /** Looks at the profiles of the present members, whether they are up or not. */
+  findLowest(): void {
+    const { group, options, profiles } = this.#server;
+    const own = { id: options.nodeId, name: group.member(options.nodeId)?.name ?? options.config.values['node-id'] };
+    let lowest = { bytes: 0, member: '' };
+    // Of equal ceilings, all nodes name the same.
+    for (const { id, name } of [own, ...group.others].sort((a, b) => a.id - b.id)) {
+      const bytes = profiles.of(id)?.ceilingBytes;
+      if (bytes !== undefined && (lowest.bytes === 0 || bytes < lowest.bytes)) lowest = { bytes, member: name };
+    }
+    this.lowest = lowest;
+  }
+
+  cron(nowMs: number): void {
+    if (nowMs - this.#readMs >= READ_MS) {
+      this.#readMs = nowMs;
+      this.renew();
+    }
+    const { engine, log } = this.#server;
+    if (engine.loading || nowMs - this.#warnedMs < WARN_MS || !this.#isInForce || !this.isReached) return;
+    this.#warnedMs = nowMs;
+    log.warn(
+      { ceilingBytes: this.lowest.bytes, member: this.lowest.member },
+      'the data have reached the memory ceiling: writes that need memory are refused',
+    );
+  }
+}
+
+const limitOf = (bytes: () => number): MemoryLimit => ({
+  get maxmemory() {
+    return bytes();
+  },
+  maxmemoryPolicy: 'noeviction',
+  maxmemorySamples: 0,
+});

@@ -1,0 +1,68 @@
+// Limits of control groups, read from a folder that stands for the root of a machine or a container.
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { groupLimits } from '../../src/platform/control-group.ts';
+import { removeWhole } from '../../src/platform/remove-whole.ts';
+
+const V1_NONE = '9223372036854771712';
+
+test.each<[string, string | undefined, Record<string, string>, number, number]>([
+  ['no control groups', undefined, {}, Infinity, Infinity],
+  ['version 2 without limits', '0::/a', { 'a/memory.max': 'max', 'a/cpu.max': 'max 100000' }, Infinity, Infinity],
+  ['version 2 in a container', '0::/', { 'memory.max': '400', 'cpu.max': '50000 100000' }, 400, 0.5],
+  [
+    'version 2 with a lower limit on a parent',
+    '0::/a/b:c/d',
+    { 'a/b:c/d/memory.max': '900', 'a/b:c/memory.max': 'max', 'a/memory.max': '300', 'other/memory.max': '1' },
+    300,
+    Infinity,
+  ],
+  ['a group outside the namespace', '0::/../a', { 'memory.max': '400' }, Infinity, Infinity],
+  [
+    'version 1 without limits',
+    '4:memory:/a\n3:cpu:/',
+    { 'memory/a/memory.limit_in_bytes': V1_NONE, 'cpu/cpu.cfs_quota_us': '-1', 'cpu/cpu.cfs_period_us': '100000' },
+    Infinity,
+    Infinity,
+  ],
+  [
+    'version 1 with a limit on a parent, beside an empty version 2',
+    '9:name=systemd:/\n4:memory:/a/b\n0::/',
+    { 'memory/a/b/memory.limit_in_bytes': V1_NONE, 'memory/a/memory.limit_in_bytes': '500' },
+    500,
+    Infinity,
+  ],
+  [
+    'version 1 in a container, which has its group at the top',
+    '4:memory:/docker/1f\n3:cpu,cpuacct:/docker/1f',
+    {
+      'memory/memory.limit_in_bytes': '400',
+      'cpu,cpuacct/cpu.cfs_quota_us': '150000',
+      'cpu,cpuacct/cpu.cfs_period_us': '100000',
+    },
+    400,
+    1.5,
+  ],
+  [
+    'version 1 in a container whose parent has the limit',
+    '4:memory:/pod/1f',
+    {
+      'memory/memory.limit_in_bytes': V1_NONE,
+      'memory/memory.stat': 'rss 7\nhierarchical_memory_limit 600\ntotal_rss 7',
+    },
+    600,
+    Infinity,
+  ],
+])('%s', (_what, groups, files, memoryBytes, cpus) => {
+  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-cgroup-'));
+  onTestFinished(() => removeWhole(root));
+  const write = (name: string, text: string): void => {
+    fs.mkdirSync(path.dirname(path.join(root, name)), { recursive: true });
+    fs.writeFileSync(path.join(root, name), `${text}\n`);
+  };
+  if (groups !== undefined) write('proc/self/cgroup', groups);
+  for (const [name, text] of Object.entries(files)) write(`sys/fs/cgroup/${name}`, text);
+  expect(groupLimits('self', root)).toEqual({ memoryBytes, cpus });
+});
