@@ -154,7 +154,11 @@ describe('the pages for operators', () => {
       .join('\n')
       .replace(/['"`] \+\s*['"`]/g, '');
     // Returned by clusterSecretWarning and logged by its caller; its level chosen by a variable.
-    const levelElsewhere = new Set(['no cluster-secret is set', 'connection refused on the peer port']);
+    const levelElsewhere = new Set([
+      'no cluster-secret is set',
+      'connection refused on the peer port',
+      'the name of a peer does not resolve',
+    ]);
     const wrong: string[] = [];
     const lines = table(logLines, 'Message', 'Level', 'Meaning').flatMap(([cell = '', level]) =>
       codeSpans(cell).map((message) => ({ message, level })),
