@@ -9,5 +9,6 @@ export interface NewerServer {
 export const REDIS_8: NewerServer;
 export const VALKEY_9: NewerServer;
 export const REDIS_PY_7: Omit<NewerServer, 'cli'>;
+export const HELM: Omit<NewerServer, 'cli'>;
 export function whyMissing(server: Omit<NewerServer, 'cli'>): string | undefined;
 export function ensureNewerServers(): void;

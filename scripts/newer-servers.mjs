@@ -1,5 +1,5 @@
-// Redis 8, Valkey 9 and redis-py 7, which tests and benches run beside Holdfast. Debian has none of them, so they come
-// from conda-forge where micromamba is installed. A test that misses one says that it was skipped.
+// Redis 8, Valkey 9, redis-py 7 and helm, which tests and benches run beside Holdfast. Debian has none of them, so they
+// come from conda-forge where micromamba is installed. A test that misses one says that it was skipped.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -15,6 +15,8 @@ export const VALKEY_9 = newerServer('valkey-server', '9.1.0');
 const redisPy = newerServer('redis-py', '7.4.0');
 /** Pure Python, installed without an interpreter: put `prefix` into PYTHONPATH. */
 export const REDIS_PY_7 = { ...redisPy, program: path.join(redisPy.prefix, 'redis', '__init__.py') };
+const helm = newerServer('kubernetes-helm', '4.2.0');
+export const HELM = { ...helm, program: path.join(helm.prefix, 'bin', 'helm') };
 
 /** Returns why a test must skip this server, or undefined if it is installed. */
 export function whyMissing({ name, version, program }) {
@@ -22,7 +24,7 @@ export function whyMissing({ name, version, program }) {
 }
 
 export function ensureNewerServers() {
-  for (const server of [REDIS_8, VALKEY_9, REDIS_PY_7]) {
+  for (const server of [REDIS_8, VALKEY_9, REDIS_PY_7, HELM]) {
     if (whyMissing(server) === undefined) continue;
     const { name, version, prefix } = server;
     console.error(`holdfast: installing ${name} ${version} from conda-forge into ${prefix}`);

@@ -155,7 +155,7 @@ describe('what the documentation names is there', () => {
       'project',
     ]);
     const scripts = files('scripts', '.mjs').map(read).join('\n');
-    const isOfOthers = (line: string): boolean => /^(npm install|useradd|redis-cli|systemctl) /.test(line);
+    const isOfOthers = (line: string): boolean => /^(npm install|useradd|redis-cli|systemctl|docker|helm) /.test(line);
     const flags = all((text) =>
       matches(/(?:^|[\s`"])--([a-z][\w-]*)/g)(
         text
@@ -185,7 +185,9 @@ describe('what the documentation names is there', () => {
         ? []
         : codeSpans(text)
             .filter((span) => /^[a-z]+(-[a-z0-9]+)+( |$)/.test(span))
-            .map((span) => span.split(' ')[0] ?? ''),
+            .map((span) => span.split(' ')[0] ?? '')
+            // The page on containers names the objects of the Helm release `db`.
+            .filter((name) => !name.startsWith('db-holdfast')),
     );
     expect(spans.length).toBeGreaterThan(20);
     expect(

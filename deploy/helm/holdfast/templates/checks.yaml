@@ -1,0 +1,25 @@
+{{- /* Refuses values that contradict each other, which the schema could not explain. Renders nothing. */ -}}
+{{- if and .Values.witness.enabled (not (has (int .Values.replicas) (list 2 3 4 5 6))) }}
+{{- fail "witness.enabled needs 2 to 6 replicas: two members must keep the data, and at most seven can vote" }}
+{{- end }}
+{{- if and .Values.backup.restoreIfEmpty (not .Values.backup.url) }}
+{{- fail "backup.restoreIfEmpty needs backup.url" }}
+{{- end }}
+{{- if and .Values.tls.existingSecret (not .Values.tls.enabled) }}
+{{- fail "tls.existingSecret needs tls.enabled" }}
+{{- end }}
+{{- if and .Values.metrics.alerts.enabled (not .Values.metrics.serviceMonitor.enabled) }}
+{{- fail "metrics.alerts.enabled needs metrics.serviceMonitor.enabled" }}
+{{- end }}
+{{- $instead := dict
+  "peers" "replicas" "cluster-size" "replicas" "member-data" "witness.enabled"
+  "shard" "shards" "shard-slots" "shards" "shard-seeds" "shards"
+  "requirepass" "auth.existingSecret" "cluster-secret" "auth.existingSecret"
+  "port" "service.port" "tls-port" "tls.enabled" "shutdown-delay" "shutdownDelaySeconds"
+  "node-id" "" "dir" "" "peer-port" "" "http-port" "" "http-bind" "" }}
+{{- range $name, $_ := .Values.config }}
+{{- if hasKey $instead (lower $name) }}
+{{- $value := get $instead (lower $name) }}
+{{- fail (printf "config.%s is set by the chart%s" $name (empty $value | ternary "" (printf ": use %s" $value))) }}
+{{- end }}
+{{- end }}

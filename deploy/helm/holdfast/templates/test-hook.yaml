@@ -1,0 +1,27 @@
+{{- $members := list }}
+{{- range $group := include "holdfast.groups" . | splitList " " }}
+{{- range until (int $.Values.replicas) }}
+{{- $members = append $members (printf "%s-%d.%s:9121" $group . (include "holdfast.domain" $)) }}
+{{- end }}
+{{- if $.Values.witness.enabled }}
+{{- $members = append $members (printf "%s-witness-0.%s:9121" $group (include "holdfast.domain" $)) }}
+{{- end }}
+{{- end }}
+{{- $env := list
+  (dict "name" "MEMBERS" "value" (join " " $members))
+  (dict "name" "SERVICE" "value" (printf "%s:%d" (include "holdfast.serviceHost" .) (int .Values.service.port))) }}
+{{- if .Values.tls.enabled }}
+{{- $env = append $env (dict "name" "TLS_DIR" "value" "/etc/holdfast-tls") }}
+{{- end }}
+{{- /* Kubernetes reads $$ in a command as $. */}}
+{{- $command := list "node" "--input-type=module" "--eval" (.Files.Get "files/test.mjs" | replace "$" "$$") }}
+{{- $pod := include "holdfast.clientPod" (dict "root" . "command" $command "env" $env) | fromYaml -}}
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ include "holdfast.name" . }}-test
+  labels: {{- toYaml $pod.metadata.labels | nindent 4 }}
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+spec: {{- toYaml $pod.spec | nindent 2 }}

@@ -1,0 +1,209 @@
+// The chart's manifests: the product accepts what each pod is given, and names, ports and selectors fit together.
+import { X509Certificate } from 'node:crypto';
+import { beforeEach, expect, test } from 'vitest';
+import { HELM, whyMissing } from '../../scripts/newer-servers.mjs';
+import { read } from '../docs/markdown.ts';
+import { CHART, helm, Release, valuesFile } from './helm.ts';
+
+beforeEach((context) => context.skip(whyMissing(HELM) !== undefined, whyMissing(HELM)));
+
+const EVERYTHING = {
+  replicas: 2,
+  witness: { enabled: true },
+  shards: 3,
+  tls: { enabled: true, authClients: true },
+  backup: {
+    url: 's3://bucket/prefix?endpoint=http://store:9000&region=eu-central-1',
+    credentialsSecret: 'bucket',
+    encryptionSecret: 'keys',
+    restoreIfEmpty: true,
+  },
+  metrics: { serviceMonitor: { enabled: true, labels: { release: 'prometheus' } }, alerts: { enabled: true } },
+  spread: { nodes: 'required', zones: 'required' },
+  shutdownDelaySeconds: 40,
+  config: { 'shutdown-timeout': 60 },
+  image: { pullSecrets: ['pull'] },
+  podLabels: { team: 'shop' },
+  podAnnotations: { note: 'a' },
+  nodeSelector: { disk: 'ssd' },
+  tolerations: [{ operator: 'Exists' }],
+  extraEnv: [{ name: 'HOLDFAST_LOGLEVEL', value: 'verbose' }],
+  extraVolumes: [{ name: 'extra', emptyDir: {} }],
+  extraVolumeMounts: [{ name: 'extra', mountPath: '/extra' }],
+};
+const CASES = Object.entries({ defaults: {}, 'one node': { replicas: 1, shards: 1 }, everything: EVERYTHING });
+
+test.for(CASES)('helm lint accepts %s', ([, values]) => {
+  expect(helm(['lint', '--strict', CHART, '--values', valuesFile(values)])).toContain('0 chart(s) failed');
+});
+
+test.for(CASES)('each member of %s has a valid configuration that names exactly its shard', ([, values]) => {
+  const release = new Release(values);
+  const members = release.members.map((pod) => ({ pod, config: release.configOf(pod) }));
+  expect(members.length).toBeGreaterThan(0);
+  for (const { pod, config } of members) {
+    const shard = members.filter((other) => other.config.shard === config.shard);
+    expect(config.peers).toEqual(
+      shard.map((each) => ({ id: each.config['node-id'], host: each.pod.host, peerPort: 16379, clientPort: 6379 })),
+    );
+    expect(pod.spec.containers[0].ports).toEqual([
+      { name: 'redis', containerPort: config.port || config['tls-port'] },
+      { name: 'peer', containerPort: 16379 },
+      { name: 'http', containerPort: config['http-port'] },
+    ]);
+    expect(pod.spec.containers[0].volumeMounts).toContainEqual({ name: 'data', mountPath: config.dir });
+    expect(config.requirepass).toHaveLength(32);
+    expect(config['cluster-secret']).toHaveLength(64);
+    expect(config['cluster-name']).toBe('shop-db-holdfast');
+    expect(pod.spec.terminationGracePeriodSeconds).toBeGreaterThan(
+      config['shutdown-delay'] + config['shutdown-timeout'],
+    );
+  }
+});
+
+test('pods start together, and find each other before they are ready', () => {
+  const release = new Release();
+  expect(release.one('StatefulSet', 'db-holdfast').spec).toMatchObject({ podManagementPolicy: 'Parallel' });
+  expect(release.one('Service', 'db-holdfast-nodes').spec).toMatchObject({
+    clusterIP: 'None',
+    publishNotReadyAddresses: true,
+  });
+});
+
+test('clients reach only members with data; a disruption budget counts the witness, and no hook', () => {
+  const release = new Release({ replicas: 2, shards: 2, witness: { enabled: true } });
+  const [s1, s2] = ['s1', 's2'].map((shard) => ['0', '1', 'witness-0'].map((end) => `db-holdfast-${shard}-${end}`));
+  const selected = (kind: string, name: string): string[] => {
+    const { selector } = release.one(kind, name).spec;
+    return release.selected(selector.matchLabels ?? selector);
+  };
+  expect(selected('Service', 'db-holdfast')).toEqual([...s1!.slice(0, 2), ...s2!.slice(0, 2)]);
+  expect(selected('Service', 'db-holdfast-nodes')).toEqual([...s1!, ...s2!]);
+  expect(selected('PodDisruptionBudget', 'db-holdfast-s2')).toEqual(s2);
+  expect(selected('StatefulSet', 'db-holdfast-s1')).toEqual(s1!.slice(0, 2));
+  expect(selected('StatefulSet', 'db-holdfast-s1-witness')).toEqual(s1!.slice(2));
+});
+
+test('a witness has the log only, is ready when it votes, and has the files for its preStop hook', () => {
+  const release = new Release({ replicas: 2, witness: { enabled: true } });
+  expect(
+    release.members.map((pod) => {
+      const { startupProbe, readinessProbe } = pod.spec.containers[0];
+      return [release.configOf(pod)['member-data'], startupProbe.httpGet.path, readinessProbe.httpGet.path];
+    }),
+  ).toEqual([
+    [true, '/voting', '/ready'],
+    [true, '/voting', '/ready'],
+    [false, '/voting', '/voting'],
+  ]);
+  const witness = release.members[2]!;
+  const [, script, peers] = witness.spec.containers[0].lifecycle!.preStop.exec.command;
+  expect(release.filesOf(witness)[script!]).toBe(read('deploy/helm/holdfast/files/witness-stop.mjs'));
+  expect(release.filesOf(witness)[peers!]).toBe(release.variablesOf(witness)['HOLDFAST_PEERS']);
+});
+
+test('shards divide all slots, and each has the others as seeds', () => {
+  const release = new Release({ shards: 3, replicas: 1 });
+  const variables = release.members.map((pod) => release.variablesOf(pod));
+  expect(variables.map((each) => each['HOLDFAST_SHARD_SLOTS'])).toEqual(['0-5460', '5461-10921', '10922-16383']);
+  const hosts = release.members.map(({ host }) => host);
+  for (const pod of release.members)
+    expect(release.configOf(pod)['shard-seeds']).toEqual(
+      hosts.filter((host) => host !== pod.host).map((host) => ({ host, port: 6379 })),
+    );
+});
+
+test('a change of directives restarts the pods, and a change of members or shards does not', () => {
+  const template = (values: object): object => new Release(values).one('StatefulSet', 'db-holdfast-s1').spec.template;
+  const before = template({ shards: 2 });
+  expect(template({ shards: 3, replicas: 5 })).toEqual(before);
+  expect(template({ shards: 2, config: { hz: 20 } })).not.toEqual(before);
+});
+
+test('directives of every type arrive as they were meant', () => {
+  const config = {
+    maxmemory: 4_000_000_000,
+    'protected-mode': false,
+    'object-store': '',
+    'snapshot-log-bytes': '2gb',
+    'client-output-buffer-limit': ['normal 1mb 0 0', 'pubsub 2mb 0 0'],
+  };
+  const release = new Release({ config, image: { tag: 20_260_131 } });
+  expect(release.configOf(release.members[0]!)).toMatchObject({
+    maxmemory: 4_000_000_000,
+    'protected-mode': false,
+    'object-store': '',
+    'snapshot-log-bytes': 2 ** 31,
+    'client-output-buffer-limit': { normal: { hardBytes: 2 ** 20 }, pubsub: { hardBytes: 2 ** 21 } },
+  });
+  expect(release.members[0]!.spec.containers[0].image).toBe('holdfast:20260131');
+});
+
+test('the certificate names the Service and every pod, and TLS is the only way in', () => {
+  const release = new Release(EVERYTHING);
+  for (const pod of release.members) {
+    const [config, files] = [release.configOf(pod), release.filesOf(pod)];
+    expect(config).toMatchObject({ port: 0, 'tls-cluster': 'yes', 'object-store': EVERYTHING.backup.url });
+    const certificate = new X509Certificate(files[config['tls-cert-file']]!);
+    expect(certificate.verify(new X509Certificate(files[config['tls-ca-cert-file']]!).publicKey)).toBe(true);
+    expect(files[config['tls-key-file']]).toContain('PRIVATE KEY');
+    for (const host of [pod.host, 'db-holdfast', 'db-holdfast.shop.svc.cluster.local'])
+      expect(certificate.checkHost(host), host).toBeDefined();
+  }
+});
+
+test("the chart's secrets outlive the release, and none is made beside the user's own", () => {
+  const kept = new Release({ tls: { enabled: true } }).all('Secret').map(({ metadata }) => metadata.annotations);
+  expect(kept).toEqual([{ 'helm.sh/resource-policy': 'keep' }, { 'helm.sh/resource-policy': 'keep' }]);
+  const own = new Release({ auth: { existingSecret: 'a' }, tls: { enabled: true, existingSecret: 't' } });
+  expect(own.all('Secret')).toEqual([]);
+  expect(own.members[0]!.spec.volumes!.flatMap(({ secret }) => secret?.secretName ?? [])).toEqual(['a', 't']);
+});
+
+test('every pod meets the restricted Pod Security Standard, and has a read-only root', () => {
+  const release = new Release(EVERYTHING);
+  for (const { spec } of [...release.members, release.resizeHook, release.testHook]) {
+    expect(spec.securityContext).toMatchObject({ runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } });
+    expect(spec.containers[0].securityContext).toEqual({
+      allowPrivilegeEscalation: false,
+      readOnlyRootFilesystem: true,
+      capabilities: { drop: ['ALL'] },
+    });
+  }
+});
+
+test('the ServiceMonitor selects the headless Service, and all alerts concern this release only', () => {
+  const release = new Release({ ...EVERYTHING, shards: 2 });
+  const selector = Object.entries(release.one('ServiceMonitor', 'db-holdfast').spec.selector.matchLabels!);
+  const services = release
+    .all('Service')
+    .filter(({ metadata }) => selector.every(([k, v]) => metadata.labels[k] === v));
+  expect(services.map(({ metadata }) => metadata.name)).toEqual(['db-holdfast-nodes']);
+  const { rules } = release.one('PrometheusRule', 'db-holdfast').spec.groups[0]!;
+  expect(rules.map(({ expr }) => expr)).toEqual(
+    [...read('deploy/helm/holdfast/files/prometheus-alerts.yml').matchAll(/expr: (.*)/g)].map(
+      ([, expr]) => `(${expr}) and on (job) up{job=~"shop/(db-holdfast-s1|db-holdfast-s2)"}`,
+    ),
+  );
+});
+
+test.for([
+  [{ replica: 3 }, /'replica' not allowed/],
+  [{ replicas: 0 }, /\/replicas/],
+  [{ spread: { nodes: 'hard' } }, /\/spread\/nodes/],
+  [{ backup: { url: 'bucket' } }, /\/backup\/url/],
+  [{ replicas: 1, witness: { enabled: true } }, /witness.enabled needs 2 to 6 replicas/],
+  [{ backup: { restoreIfEmpty: true } }, /needs backup.url/],
+  [{ tls: { existingSecret: 't' } }, /needs tls.enabled/],
+  [{ metrics: { alerts: { enabled: true } } }, /needs metrics.serviceMonitor.enabled/],
+  [{ config: { RequirePass: 'a' } }, /config.RequirePass is set by the chart: use auth.existingSecret/],
+] as const)('%j is refused', ([values, error]) => {
+  expect(() => new Release(values)).toThrow(error);
+});
+
+test('the longest name fits a StatefulSet, and a longer one is refused', () => {
+  const values = { fullnameOverride: 'a'.repeat(40), shards: 10, replicas: 2, witness: { enabled: true } };
+  const names = new Release(values).all('StatefulSet').map(({ metadata }) => metadata.name);
+  expect(names.at(-1)).toHaveLength(52);
+  expect(() => helm(['template', 'a'.repeat(32), CHART])).toThrow(/set fullnameOverride/);
+});

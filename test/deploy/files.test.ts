@@ -1,0 +1,46 @@
+// The compose file and the image agree with the product, and the chart's copies with their originals.
+import fs from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { HELM, whyMissing } from '../../scripts/newer-servers.mjs';
+import { loadConfig } from '../../src/server/config/load-config.ts';
+import { read, root } from '../docs/markdown.ts';
+import { MemoryFiles } from '../server/memory-files.ts';
+import { imageVariables, parseYaml, type Labels } from './helm.ts';
+
+const manifest = JSON.parse(read('package.json')) as { version: string; files: string[] };
+
+test('each node of the compose file has a valid configuration, and a volume of its own', (context) => {
+  if (whyMissing(HELM) !== undefined) return context.skip(whyMissing(HELM));
+  type Service = { hostname: string; environment: Labels; volumes: string[] };
+  const withDefaults = read('deploy/compose.yaml').replace(/\$\{\w+:-([^}]*)\}/g, '$1');
+  const { services } = parseYaml<{ services: Record<string, Service> }>(withDefaults)[0]!;
+  expect(Object.keys(services)).toEqual(['n1', 'n2', 'n3']);
+  for (const [name, { hostname, environment, volumes }] of Object.entries(services)) {
+    const files = Object.assign(new MemoryFiles(), {
+      hostName: hostname,
+      variables: { ...imageVariables(), ...environment },
+    });
+    const { values } = loadConfig(files, undefined, []);
+    expect(values).toMatchObject({ 'node-id': name, 'peer-bind': ['0.0.0.0'], 'shutdown-moves-clients': 'no' });
+    expect(values.requirepass).not.toBe('');
+    expect(values.peers.map(({ host }) => host)).toEqual(Object.keys(services));
+    expect(volumes).toEqual([`${name}:${values.dir}`]);
+  }
+});
+
+test("the image's build gets all that the package is made from", () => {
+  const given = [...read('deploy/Containerfile.dockerignore').matchAll(/^!(.*)/gm)].map(([, name]) => name!);
+  expect(given.filter((name) => !fs.existsSync(path.join(root, name)))).toEqual([]);
+  const needed = manifest.files.map((file) => file.split('/')[0]!.replace('dist', 'src'));
+  expect(needed.filter((name) => !given.includes(name))).toEqual([]);
+});
+
+test('the chart names this release', () => {
+  expect(read('deploy/helm/holdfast/Chart.yaml')).toContain(`\nappVersion: ${manifest.version}\n`);
+});
+
+test('the chart has the current alerts', () => {
+  const copy = 'deploy/helm/holdfast/files/prometheus-alerts.yml';
+  expect(read(copy), `cp config/prometheus-alerts.yml ${copy}`).toBe(read('config/prometheus-alerts.yml'));
+});

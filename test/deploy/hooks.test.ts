@@ -1,0 +1,122 @@
+// The chart's hooks, run as their pods would run them, against stand-ins for the cluster.
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import http from 'node:http';
+import type { AddressInfo } from 'node:net';
+import path from 'node:path';
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { HELM, whyMissing } from '../../scripts/newer-servers.mjs';
+import { tempDir } from '../lib/temp-dir.ts';
+import { CHART, expand, Release } from './helm.ts';
+
+const DOMAIN = '.db-holdfast-nodes.shop.svc.cluster.local:6379';
+
+/** Runs the hook of `after` while `before` is installed. `holdfast` fails for addresses that match the glob `down`. */
+function upgrade(before: object | undefined, after: object, down = 'none') {
+  const dir = tempDir();
+  const calls = path.join(dir, 'calls');
+  fs.writeFileSync(calls, '');
+  fs.writeFileSync(path.join(dir, 'holdfast'), `echo "$*" >> ${calls}; case $4 in ${down}) exit 1;; esac`);
+  const hook = new Release(after).resizeHook;
+  const variables = new Release(before).variablesOf(hook);
+  if (before === undefined) for (const name of ['REPLICAS', 'WITNESSES', 'SHARDS']) delete variables[`OLD_${name}`];
+  const [shell, option, script, ...args] = hook.spec.containers[0].command!.map((word) => expand(word, variables));
+  // A function stands in for the program, because /dev/shm may forbid executables.
+  const standIn = `holdfast() { sh ${dir}/holdfast "$@"; }\n`;
+  const env = { ...variables, PATH: process.env['PATH'] };
+  const { status, stderr } = spawnSync(shell!, [option!, standIn + script!, ...args], { env, encoding: 'utf8' });
+  return { status, stderr, calls: fs.readFileSync(calls, 'utf8').replaceAll(DOMAIN, '').split('\n').slice(0, -1) };
+}
+
+describe('the hook before an upgrade', () => {
+  beforeEach((context) => context.skip(whyMissing(HELM) !== undefined, whyMissing(HELM)));
+  const witness = { enabled: true };
+
+  test('counts the witness, and resizes the shards that exist', () => {
+    expect(upgrade({ replicas: 2, witness, shards: 2 }, { replicas: 4, witness, shards: 3 })).toMatchObject({
+      status: 0,
+      calls: ['resize 5 --to db-holdfast-s1-0 --wait-seconds 60', 'resize 5 --to db-holdfast-s2-0 --wait-seconds 60'],
+    });
+  });
+
+  test('asks the next pod if one is down, also by TLS', () => {
+    const tls = { enabled: true };
+    const { status, calls } = upgrade({ replicas: 5, tls }, { replicas: 3, tls }, 'db-holdfast-0.*');
+    expect([status, calls.length]).toEqual([0, 2]);
+    expect(calls[1]).toMatch(/^resize 3 --to db-holdfast-1 --wait-seconds 60 --tls --cacert /);
+  });
+
+  test('stops an upgrade that would delete members', () => {
+    const { status, stderr, calls } = upgrade({ replicas: 5 }, { replicas: 3 }, '*');
+    expect([status, calls.length]).toEqual([1, 3]);
+    expect(stderr).toContain('db-holdfast could not be resized to 3 members');
+  });
+
+  test('lets an upgrade of the same size through to a cluster that is down', () => {
+    const { status, calls } = upgrade({}, { config: { hz: 20 } }, '*');
+    expect([status, calls[0]]).toEqual([0, 'resize 3 --to db-holdfast-0 --wait-seconds 5']);
+  });
+
+  test('does nothing before the first installation', () => {
+    expect(upgrade(undefined, {})).toMatchObject({ status: 0, calls: [] });
+  });
+
+  test.for([
+    [{}, { replicas: 2, witness }, 'witness.enabled cannot be changed'],
+    [{ replicas: 2, witness }, {}, 'witness.enabled cannot be changed'],
+    [{}, { shards: 2 }, 'shards cannot be raised from 0'],
+    [{ shards: 3 }, { shards: 2 }, 'shards would go from 3 to 2'],
+  ] as const)('refuses to go from %j to %j', ([before, after, error]) => {
+    const { status, stderr, calls } = upgrade(before, after);
+    expect([status, calls]).toEqual([1, []]);
+    expect(stderr).toContain(error);
+  });
+});
+
+describe("the witness's preStop hook", () => {
+  const QUIET_SECONDS = 0.1;
+
+  /** Starts the hook beside two members with data. `answer` gives a probe's status; undefined: the pod is down. */
+  async function start(answer: (host: string, probe: string) => number | undefined) {
+    const server = http.createServer((request, response) => {
+      const status = answer(request.headers.host!.split(':')[0]!, request.url!);
+      if (status === undefined) request.socket.destroy();
+      else response.writeHead(status).end();
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const peers = path.join(tempDir(), 'peers');
+    fs.writeFileSync(peers, 'n0=127.0.0.1:16379/6379,n1=localhost:16379/6379,witness=127.0.0.1:16379/6379');
+    const { port } = server.address() as AddressInfo;
+    const args = [path.join(CHART, 'files/witness-stop.mjs'), peers, String(port), String(QUIET_SECONDS)];
+    const hook = spawn(process.execPath, args, { stdio: 'inherit' });
+    onTestFinished(() => {
+      hook.kill();
+      server.close();
+    });
+    return hook;
+  }
+
+  test.for([
+    ['is down', (): undefined => undefined],
+    ['is stopping', (probe: string): number => (probe === '/ready' ? 503 : 200)],
+    ['does not vote yet', (probe: string): number => (probe === '/voting' ? 503 : 200)],
+  ] as const)('waits while a member %s, and ends once it is back', async ([, away]) => {
+    let rounds = 0;
+    let isBack = false;
+    const hook = await start((host, probe) => {
+      if (host === 'localhost') return isBack ? 200 : away(probe);
+      if (probe === '/ready') rounds++;
+      return 200;
+    });
+    // Twenty rounds last QUIET_SECONDS or longer.
+    await expect.poll(() => rounds).toBeGreaterThan(40);
+    isBack = true;
+    await expect.poll(() => hook.exitCode).toBe(0);
+  });
+
+  test('ends if all members with data are gone', async () => {
+    const hook = await start(() => undefined);
+    await expect.poll(() => hook.exitCode).toBe(0);
+  });
+});
