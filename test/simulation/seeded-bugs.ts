@@ -7,6 +7,7 @@ import type { ConsensusLink } from '../../src/base/interfaces/link.ts';
 import { writeUint32 } from '../../src/base/uint.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';
+import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
 import type { RunOptions, SeededBugs } from './simulator.ts';
 import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
@@ -539,6 +540,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     options: FATAL_RECORDS,
     rules: ['state machine safety', 'log matching'],
   },
+  ...FOUNDING_BUGS,
   ...SHARD_BUGS,
   ...STANDBY_BUGS,
   // --- members

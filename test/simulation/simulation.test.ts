@@ -12,6 +12,7 @@ const FIRST_SEED = 837_328_201_520;
 const SEEDS = 10;
 const SHARD_SEEDS = 6;
 const STANDBY_SEEDS = 6;
+const FOUNDING_SEEDS = 30;
 const OLD_COPY_SEEDS = 3;
 /** Fixed, so that no run fails because its seeds happen to miss a seeded bug. */
 const HUNT_SEED = 1;
@@ -64,6 +65,14 @@ describe('the cluster in simulation', () => {
       addTo(totals, mustHold({ seed, standby: true, forces: seed % 2 === 0 }));
     console.log(`simulation of a standby: ${describeTotals(totals)}`);
     for (const name of ['switchovers', 'fences', 'standby reads', 'ids retried across a promotion', 'linearizable'])
+      expect(totals.counts[name], name).toBeGreaterThan(0);
+  });
+
+  test('empty nodes found, enter and restore clusters while volumes are lost', () => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= FOUNDING_SEEDS; seed++) addTo(totals, mustHold({ seed, founding: true }));
+    console.log(`simulation of foundings: ${describeTotals(totals)}`);
+    for (const name of ['acknowledged', 'restores', 'joins', 'rejoins', 'resizes', 'set aside', 'operator steps'])
       expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 

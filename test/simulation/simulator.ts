@@ -63,6 +63,8 @@ export interface RunOptions {
   readonly shards?: boolean;
   /** If true, a primary and its standby change places. */
   readonly standby?: boolean;
+  /** If true, nodes start by `holdfast start`, lose their volumes, and the cluster is resized. */
+  readonly founding?: boolean;
   /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
   readonly forces?: boolean;
   readonly part?: ClusterPart;

@@ -1,0 +1,356 @@
+// Runs one seed of nodes that all start by `holdfast start`, as the pods of a StatefulSet: they found a cluster, lose
+// their volumes at any moment, and the cluster grows and shrinks. ledger.ts checks safety. Once the faults stop, the
+// cluster must become whole without an operator, unless a majority of its directories is lost.
+import { type Configuration, isMemberOf } from '../../../src/base/configuration.ts';
+import type { Inquiry, NodeAddress, Standing } from '../../../src/base/inquiry.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import type { NewMember } from '../../../src/log/founding/start-options.ts';
+import { quorumOf } from '../../../src/log/raft/membership.ts';
+import { quorumHas } from '../../../src/log/raft/quorum.ts';
+import { SimNetwork } from '../network.ts';
+import { Scheduler } from '../scheduler.ts';
+import type { RunOptions, RunResult } from '../simulator.ts';
+import { Trace, Violation } from '../trace.ts';
+import { Ledger } from './ledger.ts';
+import { Pod } from './pod.ts';
+import { ARCHIVE_MS, SimStore } from './store.ts';
+
+const PODS = 5;
+const ANSWER_MS_MAX = 3000;
+/** Longer than the pause after a restore that has failed. */
+const HEAL_LIMIT_MS = 90_000;
+
+export class FoundingSimulator {
+  readonly scheduler = new Scheduler();
+  readonly store: SimStore | undefined;
+  readonly ledger: Ledger;
+  readonly counts = { founds: 0, joins: 0, rejoins: 0, wipes: 0, resizes: 0, 'set aside': 0, 'operator steps': 0 };
+  /** Setting restore-if-empty, and the number of pods, for processes that start from now on. */
+  mayRestore: boolean;
+  #replicas: number;
+  /** Size that the operator is giving the cluster. */
+  #wanted: number;
+  readonly #options: RunOptions;
+  readonly #prng: Prng;
+  readonly #events = new Trace();
+  readonly #pods: readonly Pod[];
+  readonly #networks = new Map<string, { readonly network: SimNetwork; readonly ids: number[] }>();
+  readonly #isolated = new Set<Pod>();
+  /** Chances that a fault strikes at a step of a founding, and that an inquiry is slow. */
+  readonly #aimChance: number;
+  readonly #slowChance: number;
+  #isFaulty = true;
+  #faults = 0;
+  #writes = 0;
+
+  constructor(options: RunOptions) {
+    const { seed } = options;
+    const prng = (this.#prng = new Prng(seed, 1));
+    this.#options = options;
+    this.store = prng.chance(0.7) ? new SimStore(this.scheduler, new Prng(seed, 2)) : undefined;
+    this.ledger = new Ledger(this.store);
+    this.mayRestore = prng.chance(0.6);
+    const drawn = prng.chance(0.7) ? 3 : 5;
+    this.#replicas = this.#wanted = options.nodes ?? drawn;
+    const witness = prng.chance(0.3) ? prng.below(3) : -1;
+    this.#pods = Array.from({ length: PODS }, (_, i) => new Pod(this, `n${i}`, i !== witness, new Prng(seed, 100 + i)));
+    this.#aimChance = prng.pick([0, 0.1, 0.4]);
+    this.#slowChance = prng.pick([0, 0.05, 0.3]);
+  }
+
+  get present(): readonly Pod[] {
+    return this.#pods.slice(0, this.#replicas);
+  }
+
+  trace(text: string): void {
+    this.#events.add(this.scheduler.nowMs, text);
+    this.#options.onTrace?.(`${this.scheduler.nowMs.toFixed(3).padStart(11)} ${text}`);
+  }
+
+  run(): RunResult {
+    let failure: Error | undefined;
+    try {
+      this.#begin();
+      this.#runFor(this.#options.chaosMs ?? 5000 + this.#prng.unit() * 25_000);
+      this.#heal();
+    } catch (thrown) {
+      failure = thrown instanceof Error ? thrown : new Error(String(thrown));
+    }
+    return {
+      seed: this.#options.seed,
+      nodes: this.#replicas,
+      steps: this.scheduler.steps,
+      simulatedMs: this.scheduler.nowMs,
+      entries: [...this.ledger.clusters.values()].reduce((sum, { log }) => sum + log.length, 0),
+      traceHash: this.#events.hash,
+      counts: { ...this.ledger.counts, ...this.counts },
+      faults: this.#faults,
+      failure,
+      tail: this.#events.tail(),
+    };
+  }
+
+  // --- For the pods
+
+  /** Returns the network of a cluster: nodes of different ones refuse each other. */
+  networkFor(clusterId: string, id: number): SimNetwork {
+    const profile = {
+      meanMs: 2,
+      lossChance: 0.01,
+      duplicateChance: 0.01,
+      slowChance: 0.005,
+      slowMs: 200,
+      reorder: false,
+    };
+    const own = this.#networks.get(clusterId) ?? {
+      network: new SimNetwork(this.scheduler, this.#prng, profile, () => undefined),
+      ids: [],
+    };
+    this.#networks.set(clusterId, own);
+    if (!own.ids.includes(id)) {
+      own.network.add(id, own.ids);
+      own.ids.push(id);
+    }
+    this.#partition();
+    return own.network;
+  }
+
+  ask(from: Pod, to: NodeAddress, inquiry: Inquiry, done: (answer: Standing | string) => void): void {
+    const { thread } = from.process!;
+    const target = this.#pods.find(({ address }) => address.name === to.name)!;
+    const delayMs = (): number =>
+      this.#prng.unit() * (this.#isFaulty && this.#prng.chance(this.#slowChance) ? 2000 : 5);
+    let isOver = false;
+    const end = (answer: Standing | string): void => {
+      if (!isOver) done(answer);
+      isOver = true;
+    };
+    thread.post(ANSWER_MS_MAX, () => end('no answer'));
+    this.scheduler.after(delayMs(), () => {
+      if (this.#isolated.has(from) || this.#isolated.has(target)) return;
+      const answer = target.process?.answer?.(inquiry) ?? 'nothing listens';
+      thread.post(delayMs(), () => end(answer));
+      if (inquiry.wish !== 'look') this.#aimAt(this.#prng.pick([from, target]), 20);
+    });
+  }
+
+  created(pod: Pod, { way, clusterId, founding }: NewMember): void {
+    this.counts[way]++;
+    if (founding !== undefined) this.ledger.founded(founding, this.mayRestore);
+    for (const { address, directory } of this.#pods) {
+      if (directory === undefined || directory.clusterId === clusterId) continue;
+      // A removed member may keep its directory for ever, also beside a later cluster.
+      const other = this.ledger.clusters.get(directory.clusterId)!;
+      if (isMemberOf(other.configuration, directory.id))
+        throw new Violation(
+          'two clusters',
+          `${pod.address.name} ${way} ${clusterId} while ${address.name} is a member of ${directory.clusterId}`,
+        );
+    }
+    this.#aimAt(pod, 400);
+  }
+
+  // --- Faults, clients and the operator
+
+  #every(meanMs: number, act: () => void): void {
+    this.scheduler.after(2 * meanMs * this.#prng.unit(), () => {
+      act();
+      this.#every(meanMs, act);
+    });
+  }
+
+  #begin(): void {
+    const prng = this.#prng;
+    this.trace(`${this.#replicas} pods, store ${this.store !== undefined}, restore-if-empty ${this.mayRestore}`);
+    for (const pod of this.#pods) this.#every(prng.pick([50, 400]), () => this.present.includes(pod) && pod.start());
+    this.#every(60, () => prng.pick([...this.#pods]).process?.writer?.write(++this.#writes));
+    this.#every(ARCHIVE_MS / 2, () => this.#archive());
+    this.#every(200, () => this.#resize());
+    this.#every(this.#options.faultGapMs ?? 200 + prng.unit() * 2000, () => this.#fault());
+  }
+
+  #archive(): void {
+    for (const [id, { log, founding }] of this.ledger.clusters)
+      if (this.#pods.some(({ directory, process }) => directory?.clusterId === id && process?.writer !== undefined))
+        this.store?.archive(id, log.length, founding.backup !== undefined);
+  }
+
+  /** Counts a fault, and returns whether it happens. */
+  #strikes(): boolean {
+    if (!this.#isFaulty) return false;
+    const number = this.#faults++;
+    return this.#options.without?.includes(number) !== true;
+  }
+
+  #wipe(pod: Pod): void {
+    this.counts.wipes++;
+    pod.wipe();
+  }
+
+  #aimAt(pod: Pod, withinMs: number): void {
+    if (!this.#prng.chance(this.#aimChance)) return;
+    const wipes = this.#prng.chance(0.6);
+    this.scheduler.after(this.#prng.unit() * withinMs, () => {
+      if (!this.#strikes()) return;
+      if (wipes) this.#wipe(pod);
+      else pod.kill();
+    });
+  }
+
+  #fault(): void {
+    const prng = this.#prng;
+    const pod = prng.pick([...this.present]);
+    const kind = prng.pick([
+      'kill',
+      'kill',
+      'wipe',
+      'wipe',
+      'wipe all',
+      'wipe others',
+      'isolate',
+      'outage',
+      'resize',
+      'resize',
+    ]);
+    const lastsMs = prng.unit() * 4000;
+    if (!this.#strikes()) return;
+    this.trace(`--- ${kind} ${pod.address.name}`);
+    if (kind === 'kill') pod.kill();
+    else if (kind === 'wipe') this.#wipe(pod);
+    else if (kind === 'wipe all') for (const each of this.#pods) this.#wipe(each);
+    else if (kind === 'outage' && this.store !== undefined) this.store.outageUntilMs = this.scheduler.nowMs + lastsMs;
+    else if (kind === 'resize' && this.#wanted === this.#replicas) this.#wanted = 3 + prng.below(PODS - 2);
+    if (kind === 'wipe others') for (const each of this.#pods) if (each !== pod) this.#wipe(each);
+    if (kind !== 'isolate' && kind !== 'wipe others') return;
+    this.#isolated.add(pod);
+    this.#partition();
+    this.scheduler.after(lastsMs, () => {
+      this.#isolated.delete(pod);
+      this.#partition();
+    });
+  }
+
+  #partition(): void {
+    for (const { network } of this.#networks.values()) {
+      network.healAll();
+      network.faulty = this.#isFaulty;
+    }
+    for (const { directory } of this.#isolated) {
+      const own = directory && this.#networks.get(directory.clusterId);
+      for (const other of own?.ids ?? []) {
+        own!.network.block(directory!.id, other);
+        own!.network.block(other, directory!.id);
+      }
+    }
+  }
+
+  /** Does what the chart does: pods are added before the cluster grows, and deleted only once it has shrunk. */
+  #resize(): void {
+    this.#replicas = Math.max(this.#replicas, this.#wanted);
+    for (const { process } of this.#pods) {
+      if (process?.writer?.leads !== true) continue;
+      const { raft } = process.consensus!;
+      const { members, size = members.length } = raft.configuration;
+      if (size !== this.#wanted)
+        process.writer.tell({ type: 'change-members', id: 0, change: { kind: 'resize', size: this.#wanted } });
+      else if (this.#wanted < this.#replicas && this.#hasShrunk()) {
+        this.trace(`--- the pods beyond ${this.#wanted} are deleted`);
+        this.counts.resizes++;
+        for (const pod of this.#pods.slice(this.#wanted)) pod.kill();
+        this.#replicas = this.#wanted;
+      }
+    }
+    // A rolling update gives the pods their new configuration.
+    const isOld = ({ process }: Pod): boolean =>
+      process !== undefined && (process.peers.length !== this.#replicas || process.mayRestore !== this.mayRestore);
+    if (this.#prng.chance(0.2)) this.present.findLast(isOld)?.kill();
+  }
+
+  /** Returns true if the newest cluster has committed the wanted size, with members that all stay. */
+  #hasShrunk(): boolean {
+    const { members, size = members.length } = [...this.ledger.clusters.values()].at(-1)!.configuration;
+    const stay = this.#pods.slice(0, this.#wanted).map(({ address }) => address.name);
+    return size === this.#wanted && members.every(({ name }) => stay.includes(name));
+  }
+
+  // --- The end
+
+  #runFor(durationMs: number): void {
+    const untilMs = this.scheduler.nowMs + durationMs;
+    while (this.scheduler.step(untilMs));
+  }
+
+  #heal(): void {
+    this.trace('--- healing');
+    this.#isFaulty = false;
+    this.#isolated.clear();
+    this.#partition();
+    if (this.store !== undefined) this.store.outageUntilMs = 0;
+    for (let waitedMs = 0, steps = 0; !this.#isWhole(); waitedMs += 100) {
+      this.#runFor(100);
+      if (waitedMs % 10_000 === 9900 && steps === 0 && this.#needsOperator()) {
+        this.trace('--- an operator wipes all volumes, and accepts the loss');
+        this.counts['operator steps'] = ++steps;
+        this.mayRestore = true;
+        for (const pod of this.#pods) pod.wipe();
+      }
+      if (waitedMs > HEAL_LIMIT_MS)
+        throw new Violation('liveness', `the cluster does not become whole: ${this.#state()}`);
+    }
+    const { acknowledged } = this.ledger.counts;
+    this.#runFor(5000);
+    if (this.ledger.counts.acknowledged === acknowledged)
+      throw new Violation('liveness', `no write is taken: ${this.#state()}`);
+  }
+
+  #isWhole(): boolean {
+    return this.present.every(({ directory, process }) => {
+      const raft = process?.consensus?.raft;
+      if (raft === undefined || raft.leader === 0 || directory!.rejoining || !raft.configurationSettled) return false;
+      const { voters, members } = raft.configuration;
+      return (
+        voters.includes(directory!.id) &&
+        [voters.length, members.length, this.#replicas].every((n) => n === this.#wanted)
+      );
+    });
+  }
+
+  /** Returns true if directories are lost beyond what a cluster can heal. */
+  #needsOperator(): boolean {
+    const members = this.present.filter(({ process }) => process?.consensus !== undefined);
+    if (members.length > 0)
+      return members.some(({ directory, process }) =>
+        process!
+          .consensus!.raft.configurations.slice(-2)
+          .some(({ configuration }) => !this.#hasMajority(directory!.clusterId, configuration)),
+      );
+    const incarnations = this.present.map(({ incarnation }) => incarnation);
+    const lostMajority = [...(this.store?.clusters.values() ?? [])].some(({ record }) => {
+      const founders = record?.founders ?? [];
+      return 2 * founders.filter((one) => !incarnations.includes(one)).length > founders.length;
+    });
+    return this.present.some(({ wasRemoved }) => wasRemoved) || (lostMajority && !this.mayRestore);
+  }
+
+  #hasMajority(clusterId: string, configuration: Configuration): boolean {
+    const votes = (id: number): boolean =>
+      this.present.some(
+        ({ directory }) => directory?.clusterId === clusterId && directory.id === id && !directory.rejoining,
+      );
+    const { founders } = this.ledger.clusters.get(clusterId)!.founding;
+    const mayFinish = (id: number): boolean =>
+      this.present.some(
+        ({ directory, incarnation }) => directory === undefined && founders[id - 1]?.incarnation === incarnation,
+      );
+    return configuration.voters.length > 0 && quorumHas(quorumOf(configuration), (id) => votes(id) || mayFinish(id));
+  }
+
+  #state(): string {
+    const stateOf = ({ directory, process, reason }: Pod): string => {
+      if (directory === undefined) return `waits: ${reason}`;
+      const raft = process?.consensus?.raft;
+      return `${directory.clusterId}/${directory.id}${directory.rejoining ? ' rejoining' : ''} ${raft?.role} ${JSON.stringify({ ...raft?.configuration, members: undefined })}`;
+    };
+    return `size ${this.#wanted}; ${this.present.map((pod) => `${pod.address.name} ${stateOf(pod)}`).join('; ')}`;
+  }
+}

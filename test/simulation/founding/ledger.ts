@@ -1,0 +1,92 @@
+// Checks that no acknowledged write is ever missing from a cluster that serves, unless the loss was accepted. A write
+// is a number.
+//   two clusters   no directory is made for one cluster while a member of another still has its own
+//   log matching   an index of a cluster has the same entry on every node
+//   lost write     a cluster that acknowledges has all earlier writes of its own, and those of its predecessors too,
+//                  unless restore-if-empty was set, or all disks were lost and there is no store
+//   old backup     a restore has all that was archived of the cluster that served last
+//   two writers    a cluster acknowledges nothing once its successor has
+import type { Configuration } from '../../../src/base/configuration.ts';
+import type { Founding } from '../../../src/base/inquiry.ts';
+import { initialConfiguration } from '../../../src/log/raft/membership.ts';
+import { Violation } from '../trace.ts';
+import type { SimStore } from './store.ts';
+
+export interface Lineage {
+  readonly founding: Founding;
+  /** Writes in the backup that it began with. */
+  readonly base: ReadonlySet<number>;
+  readonly acceptsLoss: boolean;
+  /** Entry i is at [i − 1]. `write` is 0 for entries of other kinds. */
+  readonly log: { readonly term: number; readonly write: number }[];
+  /** Newest committed configuration. */
+  configuration: Configuration;
+  isSuperseded: boolean;
+}
+
+export class Ledger {
+  readonly clusters = new Map<string, Lineage>();
+  readonly #store: SimStore | undefined;
+  #serving: Lineage | undefined;
+  #acknowledged: number[] = [];
+  readonly counts = { acknowledged: 0, foundings: 0, restores: 0, 'accepted losses': 0 };
+
+  constructor(store: SimStore | undefined) {
+    this.#store = store;
+  }
+
+  #writesUpTo(id: string, index: number): number[] {
+    const { base, log } = this.clusters.get(id)!;
+    return [...base, ...log.slice(0, index).map(({ write }) => write)];
+  }
+
+  /** Called with each directory of a founder. `mayRestore`: an operator has set restore-if-empty. */
+  founded(founding: Founding, mayRestore: boolean): void {
+    const { clusterId, founders, backup } = founding;
+    if (this.clusters.has(clusterId)) return;
+    const base = new Set(backup === undefined ? [] : this.#writesUpTo(backup.clusterId, backup.index));
+    const stored = this.#serving && this.#store?.clusters.get(this.#serving.founding.clusterId);
+    const missing =
+      stored?.isRestorable === true && this.#writesUpTo(stored.id, stored.lastIndex).find((one) => !base.has(one));
+    if (missing && mayRestore)
+      throw new Violation('old backup', `${clusterId} begins without the archived write ${missing}`);
+    this.counts.foundings++;
+    if (backup !== undefined) this.counts.restores++;
+    const acceptsLoss = this.#store === undefined || mayRestore;
+    const configuration = initialConfiguration(founders);
+    this.clusters.set(clusterId, { founding, base, acceptsLoss, log: [], configuration, isSuperseded: false });
+  }
+
+  committed(
+    clusterId: string,
+    index: number,
+    term: number,
+    write: number,
+    configuration: Configuration | undefined,
+  ): void {
+    const cluster = this.clusters.get(clusterId)!;
+    const known = cluster.log[index - 1];
+    if (known === undefined) {
+      cluster.log[index - 1] = { term, write };
+      cluster.configuration = configuration ?? cluster.configuration;
+    } else if (known.term !== term || known.write !== write)
+      throw new Violation('log matching', `${clusterId} commits a second entry at ${index}`);
+  }
+
+  /** `applied`: the writes in the log of the node that acknowledges. */
+  acknowledged(clusterId: string, write: number, applied: ReadonlySet<number>): void {
+    const cluster = this.clusters.get(clusterId)!;
+    if (cluster.isSuperseded) throw new Violation('two writers', `${clusterId} takes a write after its successor has`);
+    if (cluster !== this.#serving) {
+      if (this.#serving !== undefined) this.#serving.isSuperseded = true;
+      this.#serving = cluster;
+      const kept = this.#acknowledged.filter((one) => cluster.base.has(one) || !cluster.acceptsLoss);
+      if (kept.length < this.#acknowledged.length) this.counts['accepted losses']++;
+      this.#acknowledged = kept;
+    }
+    const lost = this.#acknowledged.find((one) => !applied.has(one) && !cluster.base.has(one));
+    if (lost !== undefined) throw new Violation('lost write', `${clusterId} serves without the write ${lost}`);
+    this.#acknowledged.push(write);
+    this.counts.acknowledged++;
+  }
+}

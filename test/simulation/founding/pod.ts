@@ -1,0 +1,192 @@
+// A node that runs `holdfast start` under a supervisor: its volume, and its process with the real starter and the real
+// consensus. It does what src/node/start/prepare.ts does with files and sockets.
+import { incarnationFrom } from '../../../src/base/incarnation.ts';
+import type { Inquiry, NodeAddress, Standing } from '../../../src/base/inquiry.ts';
+import type { Logger } from '../../../src/base/interfaces/logger.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import type { Prng } from '../../../src/base/prng.ts';
+import { Consensus } from '../../../src/log/consensus/consensus.ts';
+import { LogOnlyEngine } from '../../../src/log/consensus/log-only-engine.ts';
+import { memberStanding } from '../../../src/log/founding/member-standing.ts';
+import type { NewMember } from '../../../src/log/founding/start-options.ts';
+import { saysRemoved, Starter } from '../../../src/log/founding/starter.ts';
+import { initialConfiguration, seedConfiguration } from '../../../src/log/raft/membership.ts';
+import { NodeTime, SimThread } from '../clock.ts';
+import { SimDisk } from '../disk.ts';
+import { SimTransport } from '../network.ts';
+import type { FoundingSimulator } from './founding-simulator.ts';
+import { Writer } from './writer.ts';
+
+const LABEL = { name: 'shop', shard: '' };
+
+interface Directory extends NewMember {
+  readonly id: number;
+  readonly disk: SimDisk;
+  rejoining: boolean;
+}
+
+export interface Process {
+  readonly thread: SimThread;
+  /** Members in the configuration that it was started with. */
+  readonly peers: readonly NodeAddress[];
+  readonly mayRestore: boolean;
+  answer?: (inquiry: Inquiry) => Standing | undefined;
+  consensus?: Consensus;
+  transport?: SimTransport;
+  writer?: Writer;
+}
+
+export class Pod {
+  readonly address: NodeAddress;
+  readonly hasData: boolean;
+  readonly #sim: FoundingSimulator;
+  readonly #prng: Prng;
+  readonly #time: NodeTime;
+  // The volume.
+  incarnation: string | undefined;
+  directory: Directory | undefined;
+  wasRemoved = false;
+
+  process: Process | undefined;
+  reason = '';
+
+  constructor(sim: FoundingSimulator, name: string, hasData: boolean, prng: Prng) {
+    this.#sim = sim;
+    this.#prng = prng;
+    this.address = { name, host: name, peerPort: 16379, clientPort: 6379 };
+    this.hasData = hasData;
+    this.#time = new NodeTime(sim.scheduler, 1, prng.unit() * 1e6, 0);
+  }
+
+  #note(text: string): void {
+    this.#sim.trace(`${this.address.name} ${text}`);
+  }
+
+  kill(): void {
+    if (this.process === undefined) return;
+    this.#note('ends');
+    this.process.thread.kill();
+    this.process.transport?.close();
+    this.directory?.disk.crash(this.#prng);
+    this.process = undefined;
+  }
+
+  wipe(): void {
+    this.kill();
+    this.#note('loses its volume');
+    this.incarnation = this.directory = undefined;
+    this.wasRemoved = false;
+  }
+
+  start(): void {
+    if (this.process !== undefined) return;
+    const sim = this.#sim;
+    const thread = new SimThread('main', sim.scheduler, this.#prng, this.#time);
+    const process = (this.process = {
+      thread,
+      peers: sim.present.map(({ address }) => address),
+      mayRestore: sim.mayRestore,
+    });
+    this.#note('starts');
+    if (this.directory === undefined) this.#wait(process);
+    else this.#askIfRemoved(process, this.directory);
+  }
+
+  #askIfRemoved(process: Process, { clusterId, id }: Directory): void {
+    const others = process.peers.filter((peer) => peer !== this.address);
+    const answers: (Standing | string)[] = [];
+    for (const to of others) {
+      this.#sim.ask(this, to, { from: this.address, incarnation: this.incarnation!, wish: 'look' }, (answer) => {
+        if (answers.push(answer) < others.length) return;
+        if (!answers.some((one) => saysRemoved(one, clusterId, id))) return this.#serve(process);
+        this.#note('sets its directory aside');
+        this.#sim.counts['set aside']++;
+        this.incarnation = this.directory = undefined;
+        this.wasRemoved = true;
+        this.#wait(process);
+      });
+    }
+  }
+
+  #wait(process: Process): void {
+    const sim = this.#sim;
+    const hex = Array.from({ length: 4 }, () => this.#prng.uint32().toString(16).padStart(8, '0')).join('');
+    const starter = new Starter({
+      self: this.address,
+      peers: process.peers,
+      size: process.peers.length,
+      label: LABEL,
+      clusterId: '',
+      mayRestore: process.mayRestore,
+      incarnation: (this.incarnation ??= incarnationFrom(hex, this.hasData)),
+      objection: () => (this.wasRemoved ? 'it was removed' : ''),
+      backups: sim.store?.backupsFor(process.thread),
+      clock: process.thread.clock,
+      ask: (to, inquiry, done) => sim.ask(this, to, inquiry, done),
+      create: (member) => {
+        const { id } = member.members.find(({ name }) => name === this.address.name)!;
+        const disk = new SimDisk({ meanMs: 1, slowChance: 0.02, slowMs: 100 }, {});
+        this.directory = { ...member, id, disk, rejoining: member.way === 'rejoins' };
+        this.#note(`${member.way} ${member.clusterId} as ${id}`);
+        delete process.answer;
+        process.thread.post(this.#prng.unit() * 100, () => this.#serve(process));
+        sim.created(this, member);
+      },
+      waits: (reason) => {
+        if (reason !== this.reason) this.#note(`waits: ${reason}`);
+        this.reason = reason;
+      },
+    });
+    process.answer = (inquiry) => starter.answer(inquiry);
+    starter.start();
+  }
+
+  #serve(process: Process): void {
+    const sim = this.#sim;
+    const directory = this.directory!;
+    const incarnation = this.incarnation!;
+    const { thread } = process;
+    const { clock } = thread;
+    const { id, clusterId, members, isLate, founding, rejoining } = directory;
+    const write = (fields: object, message: string): void => this.#note(`${message} ${JSON.stringify(fields)}`);
+    const logger: Logger = { debug: () => undefined, info: write, warn: write, error: write };
+    const identity = { nodeId: id, incarnation, rejoining, machineVersion: MACHINE_VERSION };
+    const transport = (process.transport = new SimTransport(
+      sim.networkFor(clusterId, id),
+      identity,
+      thread,
+      () => undefined,
+    ));
+    const onStopped = (): void => void thread.post(1, () => this.kill());
+    if (this.hasData) process.writer = new Writer(clusterId, thread, sim.ledger, onStopped);
+    const consensus = (process.consensus = new Consensus({
+      id,
+      incarnation,
+      rejoining,
+      configuration: isLate ? seedConfiguration(members) : initialConfiguration(members),
+      store: directory.disk.open(sim.scheduler, this.#prng, thread),
+      transport,
+      link: process.writer ?? new LogOnlyEngine({ clock, logger, onStopped }),
+      discard: () => undefined,
+      clock,
+      cell: { publish: () => undefined },
+      logger,
+      random: (bound) => this.#prng.below(bound),
+      tickMs: 20,
+      electionTicks: 8,
+      heartbeatTicks: 2,
+      leaseDriftMs: 10,
+      readConsistency: 'lease',
+      rejoin: (reason) => {
+        throw new Error(`${this.address.name} has lost entries under its incarnation: ${reason}`);
+      },
+      onRejoined: () => {
+        directory.rejoining = false;
+        transport.setRejoining(false);
+      },
+    }));
+    process.answer = (inquiry) =>
+      memberStanding({ name: this.address.name, label: LABEL, clusterId, founding }, inquiry, consensus);
+    consensus.start();
+  }
+}

@@ -1,0 +1,59 @@
+// Seeded bugs in the way that empty nodes found and enter clusters.
+import type { SeededBug } from '../seeded-bugs.ts';
+
+const LOSS = ['two clusters', 'lost write', 'two writers', 'log matching'];
+
+const bug = (name: string, rules: readonly string[], file: string, from: string, to: string): SeededBug => ({
+  name: `founding: ${name}`,
+  edits: [{ file: `src/log/${file}`, from, to }],
+  options: { founding: true },
+  rules,
+});
+
+export const FOUNDING_BUGS: readonly SeededBug[] = [
+  {
+    ...bug(
+      'a cluster without an archive is overlooked',
+      LOSS,
+      'founding/descent.ts',
+      '!isAbandoned(cluster, stored, empty)',
+      'cluster.hasData',
+    ),
+    isQuick: true,
+  },
+  bug(
+    'an interrupted founding counts as a cluster',
+    ['liveness'],
+    'founding/descent.ts',
+    '!isAbandoned(cluster, stored, empty)',
+    'true',
+  ),
+  bug(
+    'the founders are asked only once',
+    LOSS,
+    'founding/starter.ts',
+    "this.#agreed(yield* this.#askAll('found'))",
+    'standings',
+  ),
+  bug(
+    'a node goes on with a founding that it heard of before it said that it is empty',
+    LOSS,
+    'founding/starter.ts',
+    "if (wish === 'found') this.#isOvertaken = true;",
+    '',
+  ),
+  bug(
+    'a founder that has lost its directory votes at once',
+    [...LOSS, 'liveness', 'assertion'],
+    'founding/starter.ts',
+    ' && founder.incarnation === incarnation',
+    '',
+  ),
+  bug(
+    'a restore goes back to an older cluster of the line',
+    ['old backup'],
+    'founding/descent.ts',
+    'if (isRestorable || record?.founders',
+    'if (record?.founders',
+  ),
+];

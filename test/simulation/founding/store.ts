@@ -1,0 +1,80 @@
+// Simulates the object store as `holdfast start` uses it. It is slow, has outages, and a put whose answer was lost may
+// land much later.
+import type { ClusterRecord, StoredCluster } from '../../../src/base/cluster-record.ts';
+import { OperationalError } from '../../../src/base/errors.ts';
+import type { BackupPoint } from '../../../src/base/inquiry.ts';
+import { begun, type Job } from '../../../src/base/job.ts';
+import type { Prng } from '../../../src/base/prng.ts';
+import type { Backups } from '../../../src/log/founding/start-options.ts';
+import type { SimThread } from '../clock.ts';
+import type { Scheduler } from '../scheduler.ts';
+
+export const ARCHIVE_MS = 400;
+
+export class SimStore {
+  readonly #scheduler: Scheduler;
+  readonly #prng: Prng;
+  readonly clusters = new Map<string, StoredCluster>();
+  outageUntilMs = 0;
+
+  constructor(scheduler: Scheduler, prng: Prng) {
+    this.#scheduler = scheduler;
+    this.#prng = prng;
+  }
+
+  get #isDown(): boolean {
+    return this.#scheduler.nowMs < this.outageUntilMs;
+  }
+
+  #change(id: string, change: Partial<StoredCluster>): void {
+    const none = {
+      id,
+      record: undefined,
+      recordedMs: 0,
+      hasData: false,
+      isRestorable: false,
+      lastIndex: 0,
+      modifiedMs: 0,
+    };
+    this.clusters.set(id, { ...none, ...this.clusters.get(id), ...change });
+  }
+
+  /** Archives a cluster's log. One that began with a backup can be restored only once it has a snapshot. */
+  archive(id: string, lastIndex: number, needsSnapshot: boolean): void {
+    const before = this.clusters.get(id);
+    if (this.#isDown || lastIndex <= (before?.lastIndex ?? 0)) return;
+    const isRestorable = !needsSnapshot || before?.isRestorable === true || this.#prng.chance(0.4);
+    this.#change(id, { hasData: true, isRestorable, lastIndex, modifiedMs: this.#scheduler.nowMs });
+  }
+
+  /** Runs `act` in the store at some moment, and answers on the caller's thread later. */
+  #call<Result>(thread: SimThread, act: () => Result | OperationalError): Job<Result> {
+    const prng = this.#prng;
+    const delayMs = (): number => prng.unit() * (prng.chance(0.1) ? 600 : 30);
+    return begun((done) =>
+      this.#scheduler.after(delayMs(), () => {
+        const isLost = this.#isDown;
+        if (isLost && prng.chance(0.5)) this.#scheduler.after(prng.unit() * 3000, () => void act());
+        const outcome = isLost ? new OperationalError('OBJECT_STORE_UNREACHABLE', 'the store is down') : act();
+        thread.post(delayMs(), () => done(outcome));
+      }),
+    );
+  }
+
+  backupsFor(thread: SimThread): Backups {
+    return {
+      location: 'the store',
+      quietMs: 2 * ARCHIVE_MS,
+      list: () => this.#call(thread, () => [...this.clusters.values()]),
+      record: (record: ClusterRecord) =>
+        this.#call(thread, () => this.#change(record.clusterId, { record, recordedMs: this.#scheduler.nowMs })),
+      restore: (clusterId, wanted) =>
+        this.#call<BackupPoint>(thread, () => {
+          const stored = this.clusters.get(clusterId);
+          if (stored?.isRestorable !== true) return new OperationalError('SNAPSHOT', 'it has no usable snapshot');
+          const index = wanted ?? stored.lastIndex;
+          return { clusterId, index, term: 1, timeMs: 0, digest: `${clusterId}@${index}` };
+        }),
+    };
+  }
+}
