@@ -1,0 +1,115 @@
+// `holdfast start` on real processes whose volumes are lost, one, most or all.
+import fs from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { runHoldfast } from './lib/node-process.ts';
+import { StatefulSet } from './lib/stateful-set.ts';
+import { until } from './lib/until.ts';
+
+test('a cluster is founded only by all, heals a lost volume, and is never founded again beside its data', async () => {
+  const set = await StatefulSet.make(3);
+  const why = /no answer from hf-2 \(nothing listens on 127.0.0.1:\d+\)/;
+  set.start(0, 1);
+  await set.shows('ready', new RegExp(`^503 .*${why.source}`), 0, 1);
+  expect(await set.probe(0, 'health')).toBe('200 ok');
+  expect(String(await set.send(0, 'SET', 'k', 'v'))).toMatch(/CLUSTERDOWN this node is empty/);
+  expect(await set.info(0, 'waiting_reason')).toMatch(/^this node is empty/);
+  await until('the reason in the log', () => set.log(0).includes('this node has no data yet, and waits'));
+
+  set.start(2);
+  await set.voting(0, 1, 2);
+  await set.answers(2, 'SET k 1', 'OK');
+  const cluster = await set.info(0, 'raft_cluster_id');
+
+  await set.lose(0);
+  set.start(0);
+  await set.voting(0);
+  await set.answers(0, 'GET k', '1');
+  expect([await set.info(0, 'raft_cluster_id'), /way=rejoins/.test(set.log(0))]).toEqual([cluster, true]);
+
+  await set.kill(2);
+  await set.lose(0, 1);
+  set.start(0, 1);
+  await set.shows('ready', new RegExp(`^503 .*${why.source}`), 0, 1);
+  set.start(2);
+  await set.shows('ready', /^503 cluster \w+ exists on hf-2, but has no leader.*restore --from-node/, 0, 1);
+  expect(fs.readdirSync(set.volume(0))).not.toContain('identity.json');
+
+  // The advice works.
+  await set.kill(0, 1, 2);
+  const restored = path.join(set.dir, 'restored');
+  expect((await runHoldfast(['restore', '--from-node', set.volume(2), '--dir', restored])).exit.code).toBe(0);
+  await set.lose(2);
+  for (const pod of set.all) fs.cpSync(path.join(restored, `hf-${pod}`), set.volume(pod), { recursive: true });
+  set.start(0, 1, 2);
+  await set.answers(1, 'GET k', '1');
+  expect(await set.info(0, 'raft_cluster_id')).not.toBe(cluster);
+});
+
+test('with all volumes lost the members wait beside their backup, or restore it if they may', async () => {
+  const set = await StatefulSet.make(3);
+  const store = path.join(set.dir, 'bucket');
+  fs.mkdirSync(store);
+  const directives = (...more: readonly string[]) => (pod: number) => [
+    ...['--object-store', store, '--cluster-name', 'shop', '--archive-interval-seconds', '1', ...more],
+    ...(pod === 0 ? ['--member-data', 'no'] : ['--snapshotter', pod === 1 ? 'yes' : 'no']),
+  ];
+  const recordOf = (id: string | undefined): unknown =>
+    JSON.parse(fs.readFileSync(path.join(store, `cluster-${id}`, 'cluster.json'), 'utf8'));
+  const snapshot = (): Promise<unknown> =>
+    until('a snapshot', async () => (await set.holdfast(1, 'snapshot', 'create')).startsWith('0 '), { timeoutMs: 180_000 });
+  set.directives = directives();
+  set.start(0, 1, 2);
+  await set.voting(0, 1, 2);
+  const first = await set.info(1, 'raft_cluster_id');
+  expect(recordOf(first)).toMatchObject({ name: 'shop', clusterId: first });
+  await set.answers(1, 'SET k 1', 'OK');
+  await snapshot();
+
+  await set.lose(0, 1, 2);
+  set.start(0, 1, 2);
+  await set.shows('ready', new RegExp(`^503 all members are empty, .* backup of cluster ${first}.*restore-if-empty`), 0, 1, 2);
+
+  await set.kill(0, 1, 2);
+  set.directives = directives('--restore-if-empty', 'yes');
+  set.start(0, 1, 2);
+  await set.voting(0, 1, 2);
+  await set.answers(2, 'GET k', '1');
+  const second = await set.info(1, 'raft_cluster_id');
+  expect(recordOf(second)).toMatchObject({ name: 'shop', predecessor: first });
+
+  // The new cluster has backups of its own, and a lost volume heals from them.
+  await set.answers(1, 'SET k 2', 'OK');
+  await snapshot();
+  await set.lose(2);
+  set.start(2);
+  await set.voting(2);
+  await set.answers(2, 'GET k', '2');
+});
+
+test("a single container without a volume comes back from its bucket, but not as a shard", async () => {
+  const set = await StatefulSet.make(1);
+  const store = path.join(set.dir, 'bucket');
+  const common = ['--object-store', store, '--restore-if-empty', 'yes', '--archive-interval-seconds', '1'];
+  const snapshotAndLose = async (): Promise<void> => {
+    await until('a snapshot', async () => (await set.holdfast(0, 'snapshot', 'create')).startsWith('0 '), { timeoutMs: 180_000 });
+    await set.lose(0);
+  };
+  fs.writeFileSync(store, 'no folder');
+  set.directives = () => common;
+  set.start(0);
+  await set.shows('ready', /^503 no cluster is founded until the object store/, 0);
+  fs.rmSync(store);
+  fs.mkdirSync(store);
+  await set.shows('ready', /^200/, 0);
+  await set.answers(0, 'SET k 1', 'OK');
+  await snapshotAndLose();
+
+  set.directives = () => [...common, '--shard', 'a', '--shard-slots', '0-16383', '--cluster-secret', 'a-secret-of-this-test'];
+  set.start(0);
+  await set.answers(0, 'GET k', '1');
+  await until('the shard', async () => String(await set.send(0, 'CLUSTER', 'INFO')).includes('cluster_state:ok'));
+  await snapshotAndLose();
+  set.start(0);
+  await set.shows('ready', /^503 the backup of cluster \w+ is not restored: it was a shard/, 0);
+});

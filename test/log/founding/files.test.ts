@@ -1,0 +1,64 @@
+// The files by which `holdfast start` knows what was before: in an empty directory, and in the object store.
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { EmptyDir, finishDirectory, hasNode, setRemovedAside } from '../../../src/log/disk/empty-dir.ts';
+import { readIdentity } from '../../../src/log/disk/identity-file.ts';
+import { openNodeStore } from '../../../src/node/store-options.ts';
+import { segmentKey } from '../../../src/snapshots/catalog.ts';
+import { nameCluster, storedClusters } from '../../../src/snapshots/cluster-records.ts';
+
+function folder(): string {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-start-'));
+  onTestFinished(() => fs.rmSync(dir, { recursive: true }));
+  return dir;
+}
+
+/** Returns a copy of the directory as a crash would leave it: without its lock. */
+function afterCrash(dir: string): string {
+  const copy = folder();
+  fs.cpSync(dir, copy, { recursive: true });
+  return copy;
+}
+
+const INIT = { clusterId: 'c', nodeName: 'n1', nodeId: 1, members: [{ id: 1, name: 'n1' }], bootstrap: {} };
+
+test('an incarnation survives a crash in the making of the node, and never the node itself', () => {
+  const dir = folder();
+  const { incarnation } = new EmptyDir(dir, true);
+  expect(() => new EmptyDir(dir, true)).toThrow(/in use/);
+  fs.mkdirSync(path.join(dir, 'log'));
+  const again = afterCrash(dir);
+  new EmptyDir(again, true).create({ ...INIT, rejoinReason: 'empty' });
+  expect(readIdentity(again)).toMatchObject({ incarnation, rejoining: { reason: 'empty' } });
+  finishDirectory(again);
+
+  const damaged = afterCrash(again);
+  for (const name of ['identity.json', 'identity.copy.json']) fs.rmSync(path.join(damaged, name));
+  expect(() => new EmptyDir(damaged, true)).toThrow(/has log but no identity.json/);
+
+  fs.writeFileSync(path.join(again, 'holdfast.conf'), '');
+  const removed = setRemovedAside(again);
+  expect([hasNode(again), hasNode(removed), fs.existsSync(path.join(again, 'holdfast.conf'))]).toEqual([false, true, true]);
+  const empty = new EmptyDir(again, true);
+  expect([empty.removed, empty.incarnation === incarnation]).toEqual([removed, false]);
+});
+
+test('a backup counts as this cluster’s unless its record has another name or shard', async () => {
+  const store = await openNodeStore({ url: folder(), keyFile: '', isOwn: false });
+  const labels = { old: ['', ''], shop: ['shop', ''], blog: ['blog', ''], a: ['shop', 'a'], b: ['shop', 'b'] } as const;
+  for (const [clusterId, [name, shard]] of Object.entries(labels)) {
+    await store.put(segmentKey(clusterId, 1, 7), [new Uint8Array(1)]);
+    await nameCluster(store, { clusterId, name, shard });
+  }
+  const idsFor = async (name: string, shard: string) => (await storedClusters(store, { name, shard })).map(({ id }) => id);
+  expect(await idsFor('shop', 'a')).toEqual(['a', 'old', 'shop']);
+  expect(await idsFor('', '')).toHaveLength(5);
+
+  await nameCluster(store, { clusterId: 'old', name: 'blog', shard: '' });
+  await nameCluster(store, { clusterId: 'old', name: '', shard: '', predecessor: 'older' });
+  expect(await idsFor('news', '')).toEqual([]);
+  await store.put('cluster-old/cluster.json', [Buffer.from('{')]);
+  await expect(idsFor('news', '')).rejects.toThrow(/cluster-old\/cluster.json in .* is damaged/);
+});

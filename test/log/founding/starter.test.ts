@@ -1,0 +1,111 @@
+// What an empty node decides in cases that the simulation does not make: mistakes in the configuration, and what other
+// clusters have left in the object store.
+import { describe, expect, test } from 'vitest';
+import type { StoredCluster } from '../../../src/base/cluster-record.ts';
+import { byName } from '../../../src/base/inquiry.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { descentOf } from '../../../src/log/founding/descent.ts';
+import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
+import { Starter } from '../../../src/log/founding/starter.ts';
+import { NodeTime, SimThread } from '../../simulation/clock.ts';
+import { ARCHIVE_MS, SimStore } from '../../simulation/founding/store.ts';
+import { Scheduler } from '../../simulation/scheduler.ts';
+
+const node = (name: string) => ({ name, host: name, peerPort: 1, clientPort: 2 });
+
+function world() {
+  const scheduler = new Scheduler();
+  const prng = new Prng(1, 1);
+  const thread = new SimThread('main', scheduler, prng, new NodeTime(scheduler, 1, 0, 0));
+  const store = new SimStore(scheduler, prng);
+  const starters = new Map<string, Starter>();
+  const outcomes = new Map<string, NewMember | string>();
+  const start = (name: string, options: Partial<StartOptions> = {}): void => {
+    const starter = new Starter({
+      self: node(name),
+      peers: ['n10', 'n1', 'n2'].map(node),
+      size: 3,
+      label: { name: 'shop', shard: '' },
+      clusterId: '',
+      mayRestore: false,
+      incarnation: name.slice(1).padStart(32, 'a'),
+      objection: () => '',
+      backups: store.backupsFor(thread),
+      clock: thread.clock,
+      ask: (to, inquiry, done) => void thread.post(1, () => done(starters.get(to.host)?.answer(inquiry) ?? 'down')),
+      create: (member) => outcomes.set(name, member),
+      waits: (reason) => outcomes.set(name, reason),
+      ...options,
+    });
+    starters.set(name, starter);
+    starter.start();
+  };
+  const after = (ms: number): NewMember | string | undefined => {
+    for (const untilMs = scheduler.nowMs + ms; scheduler.step(untilMs););
+    return outcomes.get('n1');
+  };
+  return { store, start, after };
+}
+
+describe('an empty node', () => {
+  test('founds with the first of peers by their names, whether the others answer or not', () => {
+    const { start, after } = world();
+    for (const name of ['n1', 'n2']) start(name, { size: 2 });
+    expect(after(5000)).toMatchObject({ way: 'founds', members: [{ name: 'n1' }, { name: 'n2' }] });
+    expect(['n10', 'n9', 'm'].map(node).sort(byName)).toEqual(['m', 'n9', 'n10'].map(node));
+  });
+
+  test.each<[Partial<StartOptions>, RegExp]>([
+    [{ size: 2 }, /n2: its founders are n1, n2, not n1, n2, n10/],
+    [{ label: { name: '', shard: '' } }, /n2: it has another cluster-name or shard/],
+    [{ self: node('n10') }, /n2: n10 answers at its address/],
+    [{ clusterId: 'old' }, /n2: it has cluster-id old/],
+    [{ objection: () => 'it was removed' }, /n2: it was removed/],
+  ])('does not found with a member that has %o', (options, reason) => {
+    const { start, after } = world();
+    for (const name of ['n1', 'n10']) start(name);
+    start('n2', options);
+    expect(after(600_000)).toMatch(reason);
+  });
+
+  test('refuses an archive that grows, even after that has stopped', () => {
+    const { store, start, after } = world();
+    store.archive('old', 1, false);
+    for (const name of ['n1', 'n2', 'n10']) start(name, { mayRestore: true });
+    for (let index = 2; index < 20; index++) {
+      after(ARCHIVE_MS);
+      store.archive('old', index, false);
+    }
+    expect(after(600_000)).toMatch(/the archive of cluster old in the store still grows/);
+  });
+});
+
+describe('the line of descent', () => {
+  const stored = (id: string, atMs: number, predecessor?: string, more: Partial<StoredCluster> = {}): StoredCluster => ({
+    id,
+    record: predecessor === undefined ? undefined : { clusterId: id, name: '', shard: '', predecessor },
+    recordedMs: atMs,
+    hasData: true,
+    isRestorable: true,
+    lastIndex: 9,
+    modifiedMs: atMs + 5,
+    ...more,
+  });
+
+  test('ends at the cluster that nothing has replaced', () => {
+    expect(descentOf([stored('b', 10, 'a'), stored('c', 20, 'b'), stored('a', 0)], [])).toMatchObject({ source: { id: 'c' } });
+  });
+
+  test.each([
+    ['two unnamed backups', [stored('a', 0), stored('b', 10)]],
+    ['two restores of one cluster', [stored('z', 0), stored('a', 10, 'z'), stored('b', 20, 'z')]],
+    ['a cluster that went on after a trial restore', [stored('a', 0, undefined, { modifiedMs: 99 }), stored('b', 10, 'a')]],
+  ])('is not chosen between %s', (_, clusters) => {
+    expect(descentOf(clusters, [])).toEqual({ kind: 'several', ids: ['a', 'b'] });
+  });
+
+  test("does not go behind an operator's restore, which may have undone writes", () => {
+    const clusters = [stored('a', 0), stored('b', 10, 'a', { isRestorable: false })];
+    expect(descentOf(clusters, [])).toMatchObject({ source: { id: 'b' } });
+  });
+});
