@@ -50,14 +50,18 @@ test('with all volumes lost the members wait beside their backup, or restore it 
   const set = await StatefulSet.make(3);
   const store = path.join(set.dir, 'bucket');
   fs.mkdirSync(store);
-  const directives = (...more: readonly string[]) => (pod: number) => [
-    ...['--object-store', store, '--cluster-name', 'shop', '--archive-interval-seconds', '1', ...more],
-    ...(pod === 0 ? ['--member-data', 'no'] : ['--snapshotter', pod === 1 ? 'yes' : 'no']),
-  ];
+  const directives =
+    (...more: readonly string[]) =>
+    (pod: number) => [
+      ...['--object-store', store, '--cluster-name', 'shop', '--archive-interval-seconds', '1', ...more],
+      ...(pod === 0 ? ['--member-data', 'no'] : ['--snapshotter', pod === 1 ? 'yes' : 'no']),
+    ];
   const recordOf = (id: string | undefined): unknown =>
     JSON.parse(fs.readFileSync(path.join(store, `cluster-${id}`, 'cluster.json'), 'utf8'));
   const snapshot = (): Promise<unknown> =>
-    until('a snapshot', async () => (await set.holdfast(1, 'snapshot', 'create')).startsWith('0 '), { timeoutMs: 180_000 });
+    until('a snapshot', async () => (await set.holdfast(1, 'snapshot', 'create')).startsWith('0 '), {
+      timeoutMs: 180_000,
+    });
   set.directives = directives();
   set.start(0, 1, 2);
   await set.voting(0, 1, 2);
@@ -68,7 +72,13 @@ test('with all volumes lost the members wait beside their backup, or restore it 
 
   await set.lose(0, 1, 2);
   set.start(0, 1, 2);
-  await set.shows('ready', new RegExp(`^503 all members are empty, .* backup of cluster ${first}.*restore-if-empty`), 0, 1, 2);
+  await set.shows(
+    'ready',
+    new RegExp(`^503 all members are empty, .* backup of cluster ${first}.*restore-if-empty`),
+    0,
+    1,
+    2,
+  );
 
   await set.kill(0, 1, 2);
   set.directives = directives('--restore-if-empty', 'yes');
@@ -87,12 +97,14 @@ test('with all volumes lost the members wait beside their backup, or restore it 
   await set.answers(2, 'GET k', '2');
 });
 
-test("a single container without a volume comes back from its bucket, but not as a shard", async () => {
+test('a single container without a volume comes back from its bucket, but not as a shard', async () => {
   const set = await StatefulSet.make(1);
   const store = path.join(set.dir, 'bucket');
   const common = ['--object-store', store, '--restore-if-empty', 'yes', '--archive-interval-seconds', '1'];
   const snapshotAndLose = async (): Promise<void> => {
-    await until('a snapshot', async () => (await set.holdfast(0, 'snapshot', 'create')).startsWith('0 '), { timeoutMs: 180_000 });
+    await until('a snapshot', async () => (await set.holdfast(0, 'snapshot', 'create')).startsWith('0 '), {
+      timeoutMs: 180_000,
+    });
     await set.lose(0);
   };
   fs.writeFileSync(store, 'no folder');
@@ -105,7 +117,15 @@ test("a single container without a volume comes back from its bucket, but not as
   await set.answers(0, 'SET k 1', 'OK');
   await snapshotAndLose();
 
-  set.directives = () => [...common, '--shard', 'a', '--shard-slots', '0-16383', '--cluster-secret', 'a-secret-of-this-test'];
+  set.directives = () => [
+    ...common,
+    '--shard',
+    'a',
+    '--shard-slots',
+    '0-16383',
+    '--cluster-secret',
+    'a-secret-of-this-test',
+  ];
   set.start(0);
   await set.answers(0, 'GET k', '1');
   await until('the shard', async () => String(await set.send(0, 'CLUSTER', 'INFO')).includes('cluster_state:ok'));

@@ -140,7 +140,10 @@ export class StatefulSet {
 
   /** Runs a command for a pod, and returns its exit code and output. */
   async holdfast(pod: number, ...words: readonly string[]): Promise<string> {
-    const { exit, output } = await runHoldfast([...words, '--to', `127.0.0.1:${this.port(pod)}`], START_MS_MAX + 30_000);
+    const { exit, output } = await runHoldfast(
+      [...words, '--to', `127.0.0.1:${this.port(pod)}`],
+      START_MS_MAX + 30_000,
+    );
     return `${exit.code} ${output.trim()}`;
   }
 }

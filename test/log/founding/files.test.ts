@@ -40,7 +40,11 @@ test('an incarnation survives a crash in the making of the node, and never the n
 
   fs.writeFileSync(path.join(again, 'holdfast.conf'), '');
   const removed = setRemovedAside(again);
-  expect([hasNode(again), hasNode(removed), fs.existsSync(path.join(again, 'holdfast.conf'))]).toEqual([false, true, true]);
+  expect([hasNode(again), hasNode(removed), fs.existsSync(path.join(again, 'holdfast.conf'))]).toEqual([
+    false,
+    true,
+    true,
+  ]);
   const empty = new EmptyDir(again, true);
   expect([empty.removed, empty.incarnation === incarnation]).toEqual([removed, false]);
 });
@@ -52,7 +56,8 @@ test('a backup counts as this cluster’s unless its record has another name or 
     await store.put(segmentKey(clusterId, 1, 7), [new Uint8Array(1)]);
     await nameCluster(store, { clusterId, name, shard });
   }
-  const idsFor = async (name: string, shard: string) => (await storedClusters(store, { name, shard })).map(({ id }) => id);
+  const idsFor = async (name: string, shard: string) =>
+    (await storedClusters(store, { name, shard })).map(({ id }) => id);
   expect(await idsFor('shop', 'a')).toEqual(['a', 'old', 'shop']);
   expect(await idsFor('', '')).toHaveLength(5);
 

@@ -81,7 +81,12 @@ describe('an empty node', () => {
 });
 
 describe('the line of descent', () => {
-  const stored = (id: string, atMs: number, predecessor?: string, more: Partial<StoredCluster> = {}): StoredCluster => ({
+  const stored = (
+    id: string,
+    atMs: number,
+    predecessor?: string,
+    more: Partial<StoredCluster> = {},
+  ): StoredCluster => ({
     id,
     record: predecessor === undefined ? undefined : { clusterId: id, name: '', shard: '', predecessor },
     recordedMs: atMs,
@@ -93,13 +98,18 @@ describe('the line of descent', () => {
   });
 
   test('ends at the cluster that nothing has replaced', () => {
-    expect(descentOf([stored('b', 10, 'a'), stored('c', 20, 'b'), stored('a', 0)], [])).toMatchObject({ source: { id: 'c' } });
+    expect(descentOf([stored('b', 10, 'a'), stored('c', 20, 'b'), stored('a', 0)], [])).toMatchObject({
+      source: { id: 'c' },
+    });
   });
 
   test.each([
     ['two unnamed backups', [stored('a', 0), stored('b', 10)]],
     ['two restores of one cluster', [stored('z', 0), stored('a', 10, 'z'), stored('b', 20, 'z')]],
-    ['a cluster that went on after a trial restore', [stored('a', 0, undefined, { modifiedMs: 99 }), stored('b', 10, 'a')]],
+    [
+      'a cluster that went on after a trial restore',
+      [stored('a', 0, undefined, { modifiedMs: 99 }), stored('b', 10, 'a')],
+    ],
   ])('is not chosen between %s', (_, clusters) => {
     expect(descentOf(clusters, [])).toEqual({ kind: 'several', ids: ['a', 'b'] });
   });
