@@ -2,7 +2,7 @@
 // is a number.
 //   two clusters   no directory is made for one cluster while a member of another still has its own
 //   log matching   an index of a cluster has the same entry on every node
-//   lost write     a cluster that acknowledges has all earlier writes of its own, and those of its predecessors too,
+//   lost write     a cluster that acknowledges has all writes of its predecessors,
 //                  unless restore-if-empty was set, or all disks were lost and there is no store
 //   old backup     a restore has all that was archived of the cluster that served last
 //   two writers    a cluster acknowledges nothing once its successor has
@@ -73,19 +73,19 @@ export class Ledger {
       throw new Violation('log matching', `${clusterId} commits a second entry at ${index}`);
   }
 
-  /** `applied`: the writes in the log of the node that acknowledges. */
-  acknowledged(clusterId: string, write: number, applied: ReadonlySet<number>): void {
+  /** Within one cluster, log matching shows that the write stays. */
+  acknowledged(clusterId: string, write: number): void {
     const cluster = this.clusters.get(clusterId)!;
     if (cluster.isSuperseded) throw new Violation('two writers', `${clusterId} takes a write after its successor has`);
     if (cluster !== this.#serving) {
+      const lost = this.#acknowledged.find((one) => !cluster.base.has(one));
+      if (lost !== undefined && !cluster.acceptsLoss)
+        throw new Violation('lost write', `${clusterId} serves without the write ${lost}`);
+      if (lost !== undefined) this.counts['accepted losses']++;
       if (this.#serving !== undefined) this.#serving.isSuperseded = true;
       this.#serving = cluster;
-      const kept = this.#acknowledged.filter((one) => cluster.base.has(one) || !cluster.acceptsLoss);
-      if (kept.length < this.#acknowledged.length) this.counts['accepted losses']++;
-      this.#acknowledged = kept;
+      this.#acknowledged = this.#acknowledged.filter((one) => cluster.base.has(one));
     }
-    const lost = this.#acknowledged.find((one) => !applied.has(one) && !cluster.base.has(one));
-    if (lost !== undefined) throw new Violation('lost write', `${clusterId} serves without the write ${lost}`);
     this.#acknowledged.push(write);
     this.counts.acknowledged++;
   }

@@ -17,7 +17,6 @@ export class Writer implements ConsensusLink {
   readonly #thread: SimThread;
   readonly #ledger: Ledger;
   readonly #stopped: () => void;
-  readonly #applied = new Set<number>();
   #toConsensus: (message: EngineMessage) => void = () => undefined;
   #term = 0;
   leads = false;
@@ -54,7 +53,6 @@ export class Writer implements ConsensusLink {
     const kind = proposal === 0 ? entryKind(bytes) : EntryKind.commands;
     const write = kind === EntryKind.commands ? proposal || readUint32(bytes, ENTRY_HEADER_BYTES) : 0;
     this.#ledger.committed(this.#clusterId, index, term, write, decodeConfiguration(kind, bytes));
-    this.#applied.add(write);
-    if (proposal !== 0) this.#ledger.acknowledged(this.#clusterId, write, this.#applied);
+    if (proposal !== 0) this.#ledger.acknowledged(this.#clusterId, write);
   }
 }
