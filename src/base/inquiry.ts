@@ -78,6 +78,9 @@ export interface MemberStanding extends MemberView {
   readonly founding?: Founding | undefined;
 }
 
+/** Refusal that an empty node gives to members. It is normal while a cluster begins, and so is logged as no fault. */
+export const NO_DIRECTORY = 'it has no data directory yet';
+
 export type Standing = EmptyStanding | MemberStanding;
 
 /** Orders names as people count: n2 before n10. Founders are the first in this order, and a cluster shrinks from its end. */

@@ -8,7 +8,7 @@ import { until } from './lib/until.ts';
 
 test('a cluster is founded only by all, heals a lost volume, and is never founded again beside its data', async () => {
   const set = await StatefulSet.make(3);
-  const why = /no answer from hf-2 \(nothing listens on 127.0.0.1:\d+\)/;
+  const why = /no answer from hf-2 \(connection refused at 127.0.0.1:\d+\)/;
   set.start(0, 1);
   await set.shows('ready', new RegExp(`^503 .*${why.source}`), 0, 1);
   expect(await set.probe(0, 'health')).toBe('200 ok');

@@ -5,6 +5,7 @@
 // What must hold: nothing that a peer says is used before its data directory is pinned on disk (`isPinning`).
 import { least } from '../../base/extremes.ts';
 import { isLogOnly } from '../../base/incarnation.ts';
+import { NO_DIRECTORY } from '../../base/inquiry.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import {
@@ -335,7 +336,7 @@ export class PeerAdmission {
 
   refused(nodeId: number, reason: string): void {
     this.#host.memberNews.refused(reason);
-    this.logRefusal(nodeId, reason, false);
+    if (reason !== NO_DIRECTORY) this.logRefusal(nodeId, reason, false);
   }
 
   /** Logs a refusal once a minute: peers try again many times a second. */

@@ -50,11 +50,8 @@ export async function inquire(to: NodeAddress, inquiry: Inquiry, options: AskOpt
   }
 }
 
-function faultText({ name, host, peerPort }: NodeAddress, text: string): string {
-  if (/\b(ENOTFOUND|EAI_AGAIN)\b/.test(text)) return `the name ${host} does not resolve`;
-  if (text.includes('ECONNREFUSED')) return `nothing listens on ${host}:${peerPort}`;
-  return text.replace(`${name} (${host}:${peerPort}): `, '');
-}
+const faultText = ({ name, host, peerPort }: NodeAddress, text: string): string =>
+  text.replace(`${name} (${host}:${peerPort}): `, '');
 
 /** `answer` returns undefined while the node can say nothing. */
 export function answerInquiry(

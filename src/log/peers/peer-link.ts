@@ -9,6 +9,7 @@
 //   file.
 import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
+import { NO_DIRECTORY } from '../../base/inquiry.ts';
 import { MiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { PeerAddress, PeerIdentity } from '../../base/interfaces/transport.ts';
@@ -261,7 +262,12 @@ export class PeerLink {
   #onRefusal(fault: string, text: string, socket: Socket): void {
     this.#failures = 20;
     this.#absence = `${fault === 'refused-by-peer' ? 'it refuses this node' : refusalMessage(fault)}: ${text}`;
-    this.#host.report('warn', `${fault} ${this.#nodeId}`, { ...this.#fields(), reason: text }, refusalMessage(fault));
+    this.#host.report(
+      text === NO_DIRECTORY ? 'info' : 'warn',
+      `${fault} ${this.#nodeId}`,
+      { ...this.#fields(), reason: text },
+      refusalMessage(fault),
+    );
     // Our own refusal must reach the peer before the connection ends.
     this.#socket = undefined;
     socket.destroySoon();

@@ -1,7 +1,7 @@
 // Gets a node's data directory ready for `holdfast start`, which then serves from it.
 import fs from 'node:fs';
 import path from 'node:path';
-import type { Inquiry, NodeAddress, Standing } from '../../base/inquiry.ts';
+import { type Inquiry, NO_DIRECTORY, type NodeAddress, type Standing } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
@@ -136,7 +136,7 @@ async function becomeMember(around: Surroundings): Promise<void> {
   const ignore = (): void => undefined;
   const admit = (): string => {
     calledMs = clock.monotonicMs();
-    return `${values['node-id']} has no data directory yet`;
+    return NO_DIRECTORY;
   };
   port?.start({ admit, connected: ignore, disconnected: ignore, message: ignore, refused: ignore });
   await new Promise<void>((resolve) => {

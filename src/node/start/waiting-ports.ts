@@ -6,10 +6,11 @@ import type { ConfigValues } from '../../server/config/directives.ts';
 import { writeBuildInfo } from '../../server/info/consensus-metrics.ts';
 import { MetricsText } from '../../server/info/metrics-text.ts';
 import { createClientListener } from '../../server/sockets/client-listener.ts';
-import { HttpPort, METRICS_TYPE, textPage, type HttpPage } from '../../server/sockets/http-port.ts';
+import { HttpPort, METRICS_TYPE, type HttpPage } from '../../server/sockets/http-port.ts';
 import { listenerOptionsOf, tlsWayOf } from '../listening.ts';
 import { InfoPort } from '../log-only/info-port.ts';
 import type { NodeTls } from '../node-tls.ts';
+import { probePages } from '../probes.ts';
 import { VERSION } from '../version.ts';
 
 /** Time in which a reason is not logged: nodes that start together wait for each other for a moment. */
@@ -36,11 +37,9 @@ export class WaitingPorts {
     this.#logger = logger;
     this.#clock = clock;
     this.#logged = { reason: '', atMs: clock.monotonicMs() + QUIET_MS - NEW_REASON_MS };
-    const notYet = (): HttpPage => textPage(503, this.#reason);
+    const why = (): string => this.#reason;
     const pages = new Map([
-      ['/health', () => textPage(200, 'ok')],
-      ['/ready', notYet],
-      ['/voting', notYet],
+      ...probePages({ whyNotReady: why, whyNotVoting: why }),
       ['/metrics', () => this.#metrics()],
     ]);
     const port = values['http-port'];

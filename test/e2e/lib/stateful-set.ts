@@ -135,7 +135,7 @@ export class StatefulSet {
   }
 
   async info(pod: number, field: string): Promise<string | undefined> {
-    return new RegExp(`^${field}:(.*)\\r$`, 'm').exec((await this.send(pod, 'INFO')) as string)?.[1];
+    return new RegExp(`^${field}:(.*)\\r$`, 'm').exec((await this.send(pod, 'INFO', 'raft')) as string)?.[1];
   }
 
   /** Runs a command for a pod, and returns its exit code and output. */

@@ -11,16 +11,13 @@ const bug = (name: string, rules: readonly string[], file: string, from: string,
 });
 
 export const FOUNDING_BUGS: readonly SeededBug[] = [
-  {
-    ...bug(
-      'a cluster without an archive is overlooked',
-      LOSS,
-      'founding/descent.ts',
-      '!isAbandoned(cluster, stored, empty)',
-      'cluster.hasData',
-    ),
-    isQuick: true,
-  },
+  bug(
+    'a cluster without an archive is overlooked',
+    LOSS,
+    'founding/descent.ts',
+    '!isAbandoned(cluster, stored, empty)',
+    'cluster.hasData',
+  ),
   bug(
     'an interrupted founding counts as a cluster',
     ['liveness'],
@@ -28,13 +25,16 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
     '!isAbandoned(cluster, stored, empty)',
     'true',
   ),
-  bug(
-    'the founders are asked only once',
-    LOSS,
-    'founding/starter.ts',
-    "this.#agreed(yield* this.#askAll('found'))",
-    'standings',
-  ),
+  {
+    ...bug(
+      'the founders are asked only once',
+      LOSS,
+      'founding/starter.ts',
+      "this.#agreed(yield* this.#askAll('found'))",
+      'standings',
+    ),
+    isQuick: true,
+  },
   bug(
     'a node goes on with a founding that it heard of before it said that it is empty',
     LOSS,
