@@ -9,7 +9,7 @@ test('3 → 5 → 3 → 4 replicas keep one cluster, which survives the restart 
   set.start(0, 1, 2);
   await set.voting(0, 1, 2);
   await set.answers(0, 'SET k 1', 'OK');
-  const cluster = await set.info(0, 'raft_cluster_id');
+  const cluster = set.clusterId(0);
 
   set.replicas = 5;
   set.start(3, 4);
@@ -18,7 +18,7 @@ test('3 → 5 → 3 → 4 replicas keep one cluster, which survives the restart 
   expect(await set.holdfast(1, 'resize', '5')).toMatch(/^0 the size is 5/);
   await set.voting(3, 4);
   await set.answers(4, 'GET k', '1');
-  expect(await set.info(3, 'raft_cluster_id')).toBe(cluster);
+  expect(set.clusterId(3)).toBe(cluster);
 
   // One of those that go is the leader, and the other is down meanwhile.
   await until('hf-4 to lead', async () => {

@@ -12,20 +12,20 @@ test('a cluster is founded only by all, heals a lost volume, and is never founde
   set.start(0, 1);
   await set.shows('ready', new RegExp(`^503 .*${why.source}`), 0, 1);
   expect(await set.probe(0, 'health')).toBe('200 ok');
-  expect(String(await set.send(0, 'SET', 'k', 'v'))).toMatch(/CLUSTERDOWN this node is empty/);
+  expect(JSON.stringify(await set.send(0, 'SET', 'k', 'v'))).toMatch(/CLUSTERDOWN this node is empty/);
   expect(await set.info(0, 'waiting_reason')).toMatch(/^this node is empty/);
   await until('the reason in the log', () => set.log(0).includes('this node has no data yet, and waits'));
 
   set.start(2);
   await set.voting(0, 1, 2);
   await set.answers(2, 'SET k 1', 'OK');
-  const cluster = await set.info(0, 'raft_cluster_id');
+  const cluster = set.clusterId(0);
 
   await set.lose(0);
   set.start(0);
   await set.voting(0);
   await set.answers(0, 'GET k', '1');
-  expect([await set.info(0, 'raft_cluster_id'), /way=rejoins/.test(set.log(0))]).toEqual([cluster, true]);
+  expect([set.clusterId(0), /way=rejoins/.test(set.log(0))]).toEqual([cluster, true]);
 
   await set.kill(2);
   await set.lose(0, 1);
@@ -43,7 +43,7 @@ test('a cluster is founded only by all, heals a lost volume, and is never founde
   for (const pod of set.all) fs.cpSync(path.join(restored, `hf-${pod}`), set.volume(pod), { recursive: true });
   set.start(0, 1, 2);
   await set.answers(1, 'GET k', '1');
-  expect(await set.info(0, 'raft_cluster_id')).not.toBe(cluster);
+  expect(set.clusterId(0)).not.toBe(cluster);
 });
 
 test('with all volumes lost the members wait beside their backup, or restore it if they may', async () => {
@@ -56,7 +56,7 @@ test('with all volumes lost the members wait beside their backup, or restore it 
       ...['--object-store', store, '--cluster-name', 'shop', '--archive-interval-seconds', '1', ...more],
       ...(pod === 0 ? ['--member-data', 'no'] : ['--snapshotter', pod === 1 ? 'yes' : 'no']),
     ];
-  const recordOf = (id: string | undefined): unknown =>
+  const recordOf = (id: string): unknown =>
     JSON.parse(fs.readFileSync(path.join(store, `cluster-${id}`, 'cluster.json'), 'utf8'));
   const snapshot = (): Promise<unknown> =>
     until('a snapshot', async () => (await set.holdfast(1, 'snapshot', 'create')).startsWith('0 '), {
@@ -65,7 +65,7 @@ test('with all volumes lost the members wait beside their backup, or restore it 
   set.directives = directives();
   set.start(0, 1, 2);
   await set.voting(0, 1, 2);
-  const first = await set.info(1, 'raft_cluster_id');
+  const first = set.clusterId(1);
   expect(recordOf(first)).toMatchObject({ name: 'shop', clusterId: first });
   await set.answers(1, 'SET k 1', 'OK');
   await snapshot();
@@ -85,7 +85,7 @@ test('with all volumes lost the members wait beside their backup, or restore it 
   set.start(0, 1, 2);
   await set.voting(0, 1, 2);
   await set.answers(2, 'GET k', '1');
-  const second = await set.info(1, 'raft_cluster_id');
+  const second = set.clusterId(1);
   expect(recordOf(second)).toMatchObject({ name: 'shop', predecessor: first });
 
   // The new cluster has backups of its own, and a lost volume heals from them.
@@ -128,7 +128,9 @@ test('a single container without a volume comes back from its bucket, but not as
   ];
   set.start(0);
   await set.answers(0, 'GET k', '1');
-  await until('the shard', async () => String(await set.send(0, 'CLUSTER', 'INFO')).includes('cluster_state:ok'));
+  await until('the shard', async () =>
+    JSON.stringify(await set.send(0, 'CLUSTER', 'INFO')).includes('cluster_state:ok'),
+  );
   await snapshotAndLose();
   set.start(0);
   await set.shows('ready', /^503 the backup of cluster \w+ is not restored: it was a shard/, 0);

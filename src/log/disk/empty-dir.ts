@@ -22,7 +22,7 @@ export const RESTORING = 'restoring';
 const RESTORE = 'restore';
 const REMOVED = 'removed-';
 /** Files of a node besides its identity. The directory may hold others, such as the configuration. */
-const PARTS = [LOG, 'applying', 'objects', 'fetched', RESTORE, 'shards.json'];
+const PARTS = [LOG, 'applying', 'objects', 'fetched', RESTORE, 'shards.json', 'profiles.json'];
 
 export const hasNode = (dir: string): boolean => IDENTITY_FILES.some((name) => fs.existsSync(join(dir, name)));
 

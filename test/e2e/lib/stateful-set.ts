@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
 import { HTTP_PORT_OFFSET, PEER_PORT_OFFSET } from '../../../src/cli/embedded/free-ports.ts';
+import { readIdentity } from '../../../src/log/disk/identity-file.ts';
 import { removeWhole } from '../../../src/platform/remove-whole.ts';
 import { tempDir } from './cluster.ts';
 import { HoldfastProcess, runHoldfast } from './node-process.ts';
@@ -52,6 +53,10 @@ export class StatefulSet {
 
   volume(pod: number): string {
     return path.join(this.dir, `volume-${pod}`);
+  }
+
+  clusterId(pod: number): string {
+    return readIdentity(this.volume(pod)).clusterId;
   }
 
   log(pod: number): string {
