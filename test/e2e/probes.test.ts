@@ -152,7 +152,7 @@ test('a node without a majority says who is missing and why, and /voting tells w
 
 describe('shutdown-delay', () => {
   // Long timeouts, so that a busy machine causes no election and no hasty stop.
-  const patient = ['--election-timeout-ms', '10000', '--uncertain-after-ms', '60000', '--shutdown-timeout', '120'];
+  const patient = ['--election-timeout-ms', '4000', '--uncertain-after-ms', '60000', '--shutdown-timeout', '120'];
   const cluster = sharedCluster({
     directives: [...patient, '--shutdown-delay', '3600'],
     nodeDirectives: (_, port) => httpOf(port),

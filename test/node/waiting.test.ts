@@ -48,11 +48,14 @@ describe('the reason', () => {
   });
 
   test('says why a member does not vote', () => {
-    expect(membersOf({}, rejoining, { role: 'learner' }, { role: 'leaving' }).map(whyNoVote)).toEqual([
+    expect(
+      membersOf({}, rejoining, { role: 'learner' }, { role: 'leaving' }, { isVoteBlocked: true }).map(whyNoVote),
+    ).toEqual([
       undefined,
       expect.stringContaining('rejoining'),
       expect.stringContaining('learner'),
       expect.stringContaining('removed'),
+      expect.stringContaining('restarted'),
     ]);
   });
 });

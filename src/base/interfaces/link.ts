@@ -136,6 +136,8 @@ export interface MemberState extends MemberAddress {
   readonly connected: boolean;
   /** Reason why the member is not connected, if known. */
   readonly absence?: string | undefined;
+  /** True if the member has just restarted, and takes no part in elections yet. Known only of this node. */
+  readonly isVoteBlocked?: boolean;
   /** True if the member could serve clients if it led. */
   readonly ready: boolean;
   /** False for a member with the log only. */

@@ -167,6 +167,7 @@ export class PeerAdmission {
           match: lastIndex,
           rejoining: this.#rejoining,
           connected: true,
+          isVoteBlocked: raft.isVoteBlocked,
           ready: this.#isReady,
           hasData: this.hasData(self),
           silentMs: 0,

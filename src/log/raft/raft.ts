@@ -247,6 +247,11 @@ export class RaftNode {
     else leaderRead(core, core.leadership, core.id, context);
   }
 
+  /** True for a while after a start: this node keeps a promise that it may have given before, and does not vote. */
+  get isVoteBlocked(): boolean {
+    return this.#core.voteBlockedTicks > 0;
+  }
+
   /** True until the first `restored`, if RaftConfig.loading was set. */
   get loading(): boolean {
     return this.#core.loading;

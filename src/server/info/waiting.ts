@@ -45,5 +45,6 @@ export function whyNoVote(self: MemberState | undefined): string | undefined {
   if (self === undefined) return 'this node is not among the members that it knows of';
   if (self.rejoining) return 'this member is rejoining: it votes once a majority has taken it in again';
   if (self.role === 'learner') return 'this member is a learner: it votes once it has caught up';
-  return self.role === 'leaving' ? 'this member is being removed' : undefined;
+  if (self.role === 'leaving') return 'this member is being removed';
+  return self.isVoteBlocked === true ? 'this member has just restarted: it votes after an election timeout' : undefined;
 }
