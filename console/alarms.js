@@ -19,7 +19,8 @@ export function alarmsOf(status, info) {
     (member) => member['name'] !== status?.node && !Number(member['connected']),
   );
   const [logBytes, logBytesMax] = [number('log_disk_bytes'), number('log_disk_bytes_max')];
-  const [memory, memoryMax] = [number('used_memory'), number('maxmemory')];
+  const memory = number('used_memory');
+  const memoryMax = Math.min(number('maxmemory') || Infinity, number('memory_ceiling_lowest') || Infinity);
   const certificate = info['tls_server_cert_expires_in_seconds'];
   const behind = number('raft_commit_index') - number('raft_applied_index');
   /** @type {[boolean, Alarm['kind'], string][]} */
@@ -78,7 +79,7 @@ export function alarmsOf(status, info) {
       'warn',
       `The log uses ${bytes(logBytes)} of ${bytes(logBytesMax)}: it waits for ${text('log_waits_for')}`,
     ],
-    [memoryMax > 0 && memory > 0.9 * memoryMax, 'warn', `The data use ${bytes(memory)} of ${bytes(memoryMax)}`],
+    [memory > 0.9 * memoryMax, 'warn', `The data use ${bytes(memory)} of ${bytes(memoryMax)}`],
     [text('rdb_last_bgsave_status') === 'err', 'warn', 'The last snapshot failed: see the Snapshots page'],
     [text('snapshotter_state') === 'silent', 'warn', 'The snapshotter has stopped reporting: see the log of its node'],
     [

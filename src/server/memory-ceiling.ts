@@ -29,6 +29,7 @@ export class MemoryCeiling {
   lowest = { bytes: 0, member: '' };
   #readMs = -Infinity;
   #warnedMs = -Infinity;
+  #wasAboveCeiling = false;
 
   constructor(server: Host) {
     this.#server = server;
@@ -45,6 +46,12 @@ export class MemoryCeiling {
     return maxmemory === 0 || maxmemory > this.lowest.bytes;
   }
 
+  /** True for a cache that would fill up to the ceiling, and then refuse writes instead of evicting. */
+  get #evictsAboveCeiling(): boolean {
+    const { maxmemory, maxmemoryPolicy } = this.#server.options.config;
+    return this.#isInForce && maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
+  }
+
   get #heldBytes(): number {
     const { keyspace, once } = this.#server.engine.machine;
     return keyspace.usedBytes - keyspace.pendingFreeBytes + once.ids.bytes;
@@ -55,7 +62,8 @@ export class MemoryCeiling {
   }
 
   get error(): string {
-    return `OOM command not allowed when used memory > ${this.#name}: delete data, or give that node more memory`;
+    const advice = this.#evictsAboveCeiling ? 'lower maxmemory to it so that keys are evicted' : 'delete data';
+    return `OOM command not allowed when used memory > ${this.#name}: ${advice}, or give that node more memory`;
   }
 
   get #name(): string {
@@ -107,12 +115,25 @@ export class MemoryCeiling {
       this.renew();
     }
     const { engine, log } = this.#server;
-    if (engine.loading || nowMs - this.#warnedMs < WARN_MS || !this.#isInForce || !this.isReached) return;
+    if (engine.loading) return;
+    this.#lookAtMaxmemory();
+    if (nowMs - this.#warnedMs < WARN_MS || !this.#isInForce || !this.isReached) return;
     this.#warnedMs = nowMs;
     log.warn(
       { ceilingBytes: this.lowest.bytes, member: this.lowest.member },
       'the data have reached the memory ceiling: writes that need memory are refused',
     );
+  }
+
+  #lookAtMaxmemory(): void {
+    const { log, options } = this.#server;
+    const isAbove = this.#evictsAboveCeiling;
+    if (isAbove && !this.#wasAboveCeiling)
+      log.warn(
+        { maxmemory: options.config.maxmemory, ceilingBytes: this.lowest.bytes, member: this.lowest.member },
+        'maxmemory is above the memory ceiling: writes will be refused before any key is evicted',
+      );
+    this.#wasAboveCeiling = isAbove;
   }
 }
 

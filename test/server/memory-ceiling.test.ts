@@ -1,5 +1,5 @@
 // The memory ceiling: how a node finds its own and the lowest one, and what is refused above it.
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { GiB, KiB, MiB } from '../../src/base/limits.ts';
 import { ceilingBytesOf, fittingBytes, neededBytes } from '../../src/base/memory-needs.ts';
 import { metricsSource } from '../../src/server/info/metrics-source.ts';
@@ -77,6 +77,27 @@ test('a node follows the limit of its control group, unless memory-limit is set'
   const metrics = metricsText(metricsSource(node.server));
   expect(metrics).toContain(`\nholdfast_memory_ceiling_bytes ${776 * MiB}\n`);
   expect(metrics).toContain(`\nholdfast_memory_limit_bytes ${MiB}\n`);
+});
+
+test('a memory-limit without its unit is refused', () => {
+  expect(() => ManualNode.leader('--memory-limit', '400')).toThrow(/memory-limit: 400 bytes hold no node/);
+  expect(ask(ManualNode.leader(), 'CONFIG SET memory-limit 400')).toMatch(/^-ERR .*400 bytes hold no node/);
+});
+
+test('a cache whose maxmemory is above the ceiling is warned once before it is full, and told what to do', () => {
+  const node = ManualNode.leader(...TINY, '--maxmemory-policy', 'allkeys-lru', '--maxmemory', '1mb');
+  const warn = vi.spyOn(node.server.log, 'warn');
+  onTestFinished(() => warn.mockRestore());
+  const warnings = (): unknown[] => {
+    node.clock.pass(1000);
+    return warn.mock.calls.filter(([, message]) => message.startsWith('maxmemory is above the memory ceiling'));
+  };
+  expect(warnings()).toHaveLength(0);
+  ask(node, 'CONFIG SET maxmemory 2mb');
+  expect(warnings()).toHaveLength(1);
+  expect(fill(node)).toMatch(/^-OOM .*: lower maxmemory to it/);
+  ask(node, 'CONFIG SET maxmemory 1mb');
+  expect(fill(node)).toBe('');
 });
 
 describe('above the ceiling', () => {

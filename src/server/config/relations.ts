@@ -9,6 +9,8 @@ import {
 } from './directives.ts';
 
 const LOOPBACK = /^-?(127(\.\d+){3}|::1|localhost)$/i;
+/** Less is a size without its unit. It would stop the cluster's writes, and leave clients no memory. */
+const MEMORY_LIMIT_BYTES_MIN = 16 * MiB;
 
 /** Returns a text for each broken relation between directives, naming both. */
 export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[] {
@@ -40,6 +42,9 @@ export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[
     `object-store, twice snapshot-log-bytes and log-keep-bytes-max (${needed})`);
   require(!values['disk-encryption'] ||
     values['object-store-key-file'] !== '', 'disk-encryption', 'yes needs a key: set object-store-key-file');
+  const memory = values['memory-limit'];
+  require(memory === 0 ||
+    memory >= MEMORY_LIMIT_BYTES_MIN, 'memory-limit', `${memory} bytes hold no node: expected 0, or at least 16mb`);
   const named = Math.max(1, values.peers.length);
   require(values['cluster-size'] <=
     named, 'cluster-size', `${values['cluster-size']} is more than peers names (${named})`);

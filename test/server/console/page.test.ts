@@ -131,6 +131,10 @@ test('alarms are those that the fields of a node tell of, the worst first', () =
     'The clock of this machine is 5 s behind',
   ]);
   expect(alarmsOf(undefined, calm)).toEqual([]);
+  for (const maxmemory of ['0', '900'])
+    expect(alarmsOf(status, { ...calm, used_memory: '95', maxmemory, memory_ceiling_lowest: '100' })).toEqual([
+      { kind: 'warn', text: 'The data use 95 B of 100 B' },
+    ]);
   expect(alarmsOf(status, { ...calm, log_full: '1', log_disk_bytes: '100' })).toHaveLength(1);
 });
 
