@@ -2,11 +2,12 @@
 // clusters have left in the object store.
 import { describe, expect, test } from 'vitest';
 import type { StoredCluster } from '../../../src/base/cluster-record.ts';
-import { byName } from '../../../src/base/inquiry.ts';
+import { byName, type Standing } from '../../../src/base/inquiry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { descentOf } from '../../../src/log/founding/descent.ts';
 import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
 import { Starter } from '../../../src/log/founding/starter.ts';
+import { initialConfiguration } from '../../../src/log/raft/membership.ts';
 import { NodeTime, SimThread } from '../../simulation/clock.ts';
 import { ARCHIVE_MS, SimStore } from '../../simulation/founding/store.ts';
 import { Scheduler } from '../../simulation/scheduler.ts';
@@ -44,7 +45,7 @@ function world() {
     for (const untilMs = scheduler.nowMs + ms; scheduler.step(untilMs););
     return outcomes.get('n1');
   };
-  return { store, start, after };
+  return { store, start, after, starters };
 }
 
 describe('an empty node', () => {
@@ -66,6 +67,25 @@ describe('an empty node', () => {
     for (const name of ['n1', 'n10']) start(name);
     start('n2', options);
     expect(after(600_000)).toMatch(reason);
+  });
+
+  test.each([
+    ['look', { way: 'founds', clusterId: 'old' }],
+    ['found', expect.stringMatching(/another member is founding/)],
+  ] as const)('is asked with the wish "%s" while word of an earlier founding is on its way', (wish, outcome) => {
+    const { start, after, starters } = world();
+    const incarnation = '1'.padStart(32, 'a');
+    const founders = [{ ...node('n1'), id: 1, incarnation }];
+    const committed = { index: 0, configuration: initialConfiguration(founders) };
+    const late: ((answer: Standing | string) => void)[] = [];
+    start('n1', { ask: (_to, _inquiry, done) => late.push(done) });
+    after(10);
+    starters.get('n1')!.answer({ from: node('n2'), incarnation: 'b'.repeat(32), wish });
+    const view = { leads: false, committed, askerIncarnation: '', refusal: '' };
+    const [clusterId, label] = ['old', { name: 'shop', shard: '' }];
+    for (const done of late)
+      done({ kind: 'member', name: 'n2', label, clusterId, founding: { clusterId, founders }, ...view });
+    expect({ outcome: after(10) }).toMatchObject({ outcome });
   });
 
   test('refuses an archive that grows, even after that has stopped', () => {

@@ -36,13 +36,6 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
     isQuick: true,
   },
   bug(
-    'a node goes on with a founding that it heard of before it said that it is empty',
-    LOSS,
-    'founding/starter.ts',
-    "if (wish === 'found') this.#isOvertaken = true;",
-    '',
-  ),
-  bug(
     'a founder that has lost its directory votes at once',
     [...LOSS, 'liveness', 'assertion'],
     'founding/starter.ts',
