@@ -1,16 +1,18 @@
 // Commands DUMP and RESTORE: values as bytes that Redis understands too.
 import type { Args } from '../../resp/args.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
 import { RDB_VERSION } from '../../store/rdb/format.ts';
 import { footerFault, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { ALL_BUT_HOLDFAST } from '../effects/effects.ts';
+import { ALL_BUT_HOLDFAST, Audience, EFFECTS_SINCE } from '../effects/effects.ts';
 import { hasWord, restoreEvents } from '../effects/events.ts';
 import { outcome, wordsOf } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { isDatedHash } from '../hash/values.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { RdbStream } from '../stream/layout.ts';
+import { settingsKeepingForm } from '../zset/zsets.ts';
 import { PayloadReader, payloadOf } from './payload.ts';
 
 const busyKey = 'BUSYKEY Target key name already exists.';
@@ -61,8 +63,10 @@ const RDB_VERSION_BEFORE = 13;
 const payloads = new PayloadReader();
 
 function handleRestore(context: CommandContext): void {
-  const { args, db, keyspace, reply, settings } = context;
+  const { args, db, keyspace, machineVersion, reply } = context;
   const { bytes } = args;
+  const isCopy = machineVersion >= EFFECTS_SINCE && (context.isImported || context.isFromShard || context.isOwnRecord);
+  const settings = isCopy ? settingsKeepingForm(context.settings, bytes[args.start(3)]) : context.settings;
   const options = parseOptions(args);
   if (typeof options === 'string') return reply.error(options);
   const old = context.lookupWrite(1);
@@ -74,8 +78,8 @@ function handleRestore(context: CommandContext): void {
   const deadlineMs =
     ttlMs === 0 || options.isAbsolute ? ttlMs : Math.min(ttlMs + context.nowMs, Number.MAX_SAFE_INTEGER);
   const fault =
-    footerFault(bytes, start, end, 1, context.machineVersion < 3 ? RDB_VERSION_BEFORE : undefined) ??
-    payloads.read(bytes, start, end, context, (from, h) => {
+    footerFault(bytes, start, end, 1, machineVersion < 3 ? RDB_VERSION_BEFORE : undefined) ??
+    payloads.read(bytes, start, end, { keyspace, settings, machineVersion }, (from, h) => {
       if (old !== 0) db.remove(old);
       if (deadlineMs !== 0 && deadlineMs <= context.overMs) return;
       const type = from.type(h);
@@ -106,6 +110,8 @@ const asRestore = outcome((effects, key, { args }) => {
   const deadlineMs = Math.max(0, keyspace.expiryMs(key.handle));
   const absolute = deadlineMs === 0 || hasWord(args, 4, 'ABSTTL') ? [] : ['ABSTTL'];
   if (isNewer) effects.writeWhole(key, ALL_BUT_HOLDFAST);
+  // Another cluster keeps the payload's form, which may not be the one that the value has here.
+  if (keyspace.type(key.handle) === ValueType.zset) effects.writeWhole(key, Audience.holdfast);
   effects.write(key, [...wordsOf(args, 0, 2), deadlineMs, ...wordsOf(args, 3), ...absolute]);
 });
 

@@ -1,7 +1,7 @@
 // Sorted sets of a keyspace, with the objects that read and change them.
 import { unreachable } from '../../base/assert.ts';
 import { formatDouble17 } from '../../base/double.ts';
-import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
@@ -13,6 +13,14 @@ import { ZsetView } from './view.ts';
 
 /** RDB types. */
 export const RdbZset = { ascii: 3, elements: 5, ziplist: 12, listpack: 17 } as const;
+
+/** Returns settings under which a value of this RDB type is read in its own form. Only a tree keeps a score of −0. */
+export function settingsKeepingForm(settings: ReplicatedSettings, rdbType: number | undefined): ReplicatedSettings {
+  if (rdbType !== RdbZset.elements && rdbType !== RdbZset.listpack) return settings;
+  const limit = rdbType === RdbZset.listpack ? Number.MAX_SAFE_INTEGER : 0;
+  const limits = { 'zset-max-listpack-entries': limit, 'zset-max-listpack-value': limit };
+  return Object.assign(new ReplicatedSettings(), settings, limits);
+}
 
 export class Zsets implements TypeValues {
   readonly partsOfElement = 2;

@@ -154,6 +154,21 @@ test('the feed of a shard does not show a library that it takes from another', (
   expect(feed()).toEqual(['set k: SET k v']);
 });
 
+test('a sorted set keeps its form on a standby, since only a tree keeps a score of -0', async () => {
+  const { regions, a, b } = await pair();
+  const long = 'm'.repeat(100);
+  for (const write of [`ZADD small 1 ${long} -0 zero`, `ZREM small ${long}`, 'COPY small tree']) a.ask(write);
+  a.ask(['RESTORE', 'packed', 0, Buffer.from(String(a.ask('DUMP small')), 'latin1')]);
+  a.ask('ZADD packed -0 later');
+  expect(await regions.ask(b, 'HOLDFAST FOLLOW a:6379 FLUSH')).toBe('OK');
+  await regions.until('the new copy', () => b.info('follow_copies') === '2');
+  a.ask(['RESTORE', 'again', 0, Buffer.from(String(a.ask('DUMP small')), 'latin1')]);
+  a.ask('ZADD small -0 later');
+  await regions.caughtUp(b, a);
+  expect(['small', 'packed', 'again'].map((key) => b.ask(`ZSCORE ${key} zero`))).toEqual(['-0', '0', '0']);
+  expect(difference(a, b)).toBeUndefined();
+});
+
 test('FOLLOW with FLUSH gives a standby of that primary one new copy', async () => {
   const { regions, a, b } = await pair();
   const stray = Buffer.from('stray');
