@@ -53,7 +53,11 @@ export interface EmptyStanding {
   readonly incarnation: string;
   /** Names of the founders by its configuration. */
   readonly founders: readonly string[];
+  /** Location of its object store; '': none. */
+  readonly store: string;
   readonly mayRestore: boolean;
+  /** Id of the new cluster for which an operator has put a restore into its directory; '': none. */
+  readonly restoredAs: string;
   /** Reason why no cluster may be founded with it; '': none. */
   readonly objection: string;
   /** Reason why the object store keeps it from founding; '': none. */
@@ -134,7 +138,7 @@ export function isStanding(value: unknown): value is Standing {
       Array.isArray(founders) &&
       founders.every((name) => areTexts(name)) &&
       typeof value['mayRestore'] === 'boolean' &&
-      areTexts(value['objection'], value['obstacle'])
+      areTexts(value['store'], value['restoredAs'], value['objection'], value['obstacle'])
     );
   return (
     kind === 'member' &&

@@ -39,7 +39,7 @@ export function newDirectoryOf(values: Readonly<ConfigValues>): DataDirInit {
 }
 
 /** Returns the snapshot that the new cluster continues from, if `holdfast restore` made this directory. */
-function restoredMeta(dir: string, configured: string): RestoreMeta | undefined {
+export function restoredMeta(dir: string, configured: string): RestoreMeta | undefined {
   const folder = path.join(dir, RestoreFile.folder);
   const meta = readMeta(folder);
   if (meta === undefined) {
@@ -65,7 +65,7 @@ function restoredMeta(dir: string, configured: string): RestoreMeta | undefined 
  * Returns the same members on every node: one that knew only itself would begin a second cluster with the same id.
  * Addresses in `peers` win, since members may have moved.
  */
-function restoredMembers(values: Readonly<ConfigValues>, restored: readonly RestoredMember[]): Member[] {
+export function restoredMembers(values: Readonly<ConfigValues>, restored: readonly RestoredMember[]): Member[] {
   const located = restored.filter(isLocated);
   const hasAddresses = located.length === restored.length && restored.length > 1;
   const isAsBefore = hasAddresses && values.peers.length === 0;

@@ -87,10 +87,9 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const name = snapshotterName(values['node-id']);
   const tls = peerTlsFrom(values);
   const publisher = new RespPublisher(members.clients, logger, name);
-  const objects = await openNodeStore(store);
   const making = new Snapshotter({
     clusterId,
-    store: objects,
+    store: await openNodeStore(store),
     openFeed: () =>
       new PeerLogFeed({
         members: () => members.feed,
@@ -135,7 +134,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const timer = setInterval(() => watch.look(), LOOK_MS);
   logger.info({ cluster: clusterId, pid: process.pid }, 'snapshotter started');
   try {
-    if (!store.isOwn) await recordCluster(objects, clusterId, values, logger);
+    if (!store.isOwn) await recordCluster(await openNodeStore({ ...store, keyFile: '' }), clusterId, values, logger);
     await making.run();
   } catch (thrown) {
     const reason =

@@ -10,6 +10,7 @@ import { hasOwnStore, type LoadedConfig } from '../server/config/config-file.ts'
 import { loadConfig } from '../server/config/load-config.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { listClusters } from '../snapshots/catalog.ts';
+import { hasBackup } from '../snapshots/cluster-records.ts';
 import type { RestoredMember } from '../snapshots/restore-files.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
 import { firstMembers, identityIn } from './cluster-layout.ts';
@@ -116,7 +117,8 @@ export async function storeBeside(
 }
 
 async function onlyCluster(store: ObjectStore): Promise<string> {
-  const clusters = await listClusters(store);
+  const clusters: string[] = [];
+  for (const id of await listClusters(store)) if (await hasBackup(store, id)) clusters.push(id);
   const [only] = clusters;
   if (only !== undefined && clusters.length === 1) return only;
   const what =

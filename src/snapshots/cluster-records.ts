@@ -4,7 +4,8 @@
 //                             "founders"?: […]}
 //
 // Valid: the format is known, the id is the folder's, and every field has its type. `holdfast start` writes the record
-// before the cluster exists; the snapshotter writes it for other clusters, and again when their names change.
+// before the cluster exists; the snapshotter writes it for other clusters, and again when their names change. It is
+// never encrypted: clusters with other keys must read it, and it outlives every key.
 import { isRecord } from '../base/checks.ts';
 import type { ClusterRecord, StoredCluster } from '../base/cluster-record.ts';
 import { OperationalError } from '../base/errors.ts';
@@ -52,12 +53,22 @@ async function readRecord(
   );
 }
 
+/** Returns false for a cluster that has only its record, as after an interrupted founding. */
+export async function hasBackup(store: ObjectStore, clusterId: string): Promise<boolean> {
+  const { objects, next } = await store.list(clusterFolder(clusterId), { limit: 2 });
+  return next !== undefined || objects.some(({ key }) => key !== keyOf(clusterId));
+}
+
 /** Lists the clusters that may have this label. Those without a record may be anybody's. */
 export async function storedClusters(store: ObjectStore, label: ClusterLabel): Promise<StoredCluster[]> {
   const clusters: StoredCluster[] = [];
+  const foreign: Pick<StoredCluster, 'record' | 'recordedMs'>[] = [];
   for (const id of await listClusters(store)) {
     const { record, recordedMs } = await readRecord(store, id);
-    if (record !== undefined && !mayBeSame(record, label)) continue;
+    if (record !== undefined && !mayBeSame(record, label)) {
+      foreign.push({ record, recordedMs });
+      continue;
+    }
     const catalog = await readCatalog(store, id);
     const { segments } = catalog;
     const snapshots = catalog.snapshots.filter(hasManifest);
@@ -75,6 +86,12 @@ export async function storedClusters(store: ObjectStore, label: ClusterLabel): P
         0,
       ),
     });
+  }
+  // A cluster without this very label belongs to whoever has replaced it. The loop also visits what it appends.
+  for (const { record, recordedMs } of foreign) {
+    const at = clusters.findIndex(({ id, modifiedMs }) => id === record?.predecessor && modifiedMs <= recordedMs);
+    const own = clusters[at]?.record;
+    if (at >= 0 && (own?.name !== label.name || own.shard !== label.shard)) foreign.push(clusters.splice(at, 1)[0]!);
   }
   return clusters;
 }

@@ -40,10 +40,19 @@ test('a cluster is founded only by all, heals a lost volume, and is never founde
   const restored = path.join(set.dir, 'restored');
   expect((await runHoldfast(['restore', '--from-node', set.volume(2), '--dir', restored])).exit.code).toBe(0);
   await set.lose(2);
-  for (const pod of set.all) fs.cpSync(path.join(restored, `hf-${pod}`), set.volume(pod), { recursive: true });
+  const seed = (pod: number): void => fs.cpSync(path.join(restored, `hf-${pod}`), set.volume(pod), { recursive: true });
+  set.all.forEach(seed);
   set.start(0, 1, 2);
   await set.answers(1, 'GET k', '1');
   expect(set.clusterId(0)).not.toBe(cluster);
+
+  // The same restore on two lost volumes is no second beginning.
+  await set.voting(0, 1, 2);
+  await set.kill(2);
+  await set.lose(0, 1);
+  [0, 1].forEach(seed);
+  set.start(0, 1);
+  await set.shows('ready', new RegExp(`^503 .*${why.source}`), 0, 1);
 });
 
 test('with all volumes lost the members wait beside their backup, or restore it if they may', async () => {
@@ -100,18 +109,27 @@ test('with all volumes lost the members wait beside their backup, or restore it 
 test('a single container without a volume comes back from its bucket, but not as a shard', async () => {
   const set = await StatefulSet.make(1);
   const store = path.join(set.dir, 'bucket');
-  const common = ['--object-store', store, '--restore-if-empty', 'yes', '--archive-interval-seconds', '1'];
+  const keys = path.join(set.dir, 'keys');
+  fs.writeFileSync(keys, `first ${'5'.repeat(64)}\n`);
+  const encrypted = ['--object-store-key-file', keys, '--disk-encryption', 'yes'];
+  const common = [
+    ...encrypted,
+    '--object-store',
+    store,
+    '--restore-if-empty',
+    'yes',
+    '--archive-interval-seconds',
+    '1',
+  ];
   const snapshotAndLose = async (): Promise<void> => {
     await until('a snapshot', async () => (await set.holdfast(0, 'snapshot', 'create')).startsWith('0 '), {
       timeoutMs: 180_000,
     });
     await set.lose(0);
   };
-  fs.writeFileSync(store, 'no folder');
   set.directives = () => common;
   set.start(0);
-  await set.shows('ready', /^503 no cluster is founded until the object store/, 0);
-  fs.rmSync(store);
+  await set.shows('ready', /^503 no cluster is founded until the object store .* does not exist/, 0);
   fs.mkdirSync(store);
   await set.shows('ready', /^200/, 0);
   await set.answers(0, 'SET k 1', 'OK');

@@ -1,12 +1,12 @@
 // Data directory before it has a node, as `holdfast start` keeps it:
 //  incarnation     the incarnation that the node will have: 32 hex digits. It is told to the other nodes.
+//  creating        marks log/ as the one that `create` is making
 //  restoring/      a backup that is being restored, which becomes restore/ once the node exists
 //  removed-TIME/   the files of a member that its cluster has removed, kept until an operator removes them
 //
 // What must hold:
-// - The file `incarnation` is gone before the node first runs. So while it is there, its incarnation has never voted,
-//   and a log beside it is the rest of an interrupted `create`.
-// - Without that file, parts of a node are never taken for an empty directory.
+// - The file `incarnation` is gone before the node first runs. So while it is there, its incarnation has never voted.
+// - Parts of a node are never taken for an empty directory, and never deleted: an operator may be copying them in.
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
@@ -19,6 +19,7 @@ import { IDENTITY_FILES, refuse } from './identity-file.ts';
 
 const INCARNATION = 'incarnation';
 export const RESTORING = 'restoring';
+const CREATING = 'creating';
 const RESTORE = 'restore';
 const REMOVED = 'removed-';
 /** Files of a node besides its identity. The directory may hold others, such as the configuration. */
@@ -38,32 +39,55 @@ function changing<Result>(dir: string, change: () => Result): Result {
 
 const remove = (path: string): void => fs.rmSync(path, { recursive: true, force: true });
 
+export const appearedText = (name: string): string =>
+  `${name} has appeared in its directory: restart this node once the copy is whole`;
+
 /** Directory without a node, locked until `create`. */
 export class EmptyDir {
   readonly incarnation: string;
   readonly #dir: string;
+  /** Files that must not appear. restore/ is not among them if it was there at the start. */
+  readonly #foreign: readonly string[];
   #unlock: () => void;
 
   constructor(dir: string, hasData: boolean) {
     this.#dir = dir;
     changing(dir, () => makeDirectory(dir));
     this.#unlock = lockDirectory(dir);
-    this.incarnation = changing(dir, () => this.#storedIncarnation(hasData));
-  }
-
-  #storedIncarnation(hasData: boolean): string {
-    const dir = this.#dir;
-    const file = join(dir, INCARNATION);
-    const stored = fs.existsSync(file) ? fs.readFileSync(file, 'latin1').trim() : undefined;
-    const part = PARTS.find((name) => fs.existsSync(join(dir, name)));
-    if (stored === undefined && part !== undefined)
+    const hasRestore = fs.existsSync(join(dir, RESTORE));
+    this.#foreign = [...IDENTITY_FILES, ...PARTS.filter((name) => name !== RESTORE || !hasRestore)];
+    this.#undoCreate();
+    const part = this.appeared;
+    if (part !== undefined)
       throw refuse(
         `${dir} has ${part} but no identity.json, so it is neither a node nor empty: restore identity.json from a copy, or empty the directory`,
       );
+    this.incarnation = changing(dir, () => this.#storedIncarnation(hasData));
+  }
+
+  #undoCreate(): void {
+    const dir = this.#dir;
+    if (!fs.existsSync(join(dir, CREATING))) return;
+    changing(dir, () => {
+      for (const name of [LOG, CREATING]) {
+        remove(join(dir, name));
+        syncPath(dir);
+      }
+    });
+  }
+
+  #storedIncarnation(hasData: boolean): string {
+    const file = join(this.#dir, INCARNATION);
+    const stored = fs.existsSync(file) ? fs.readFileSync(file, 'latin1').trim() : undefined;
     if (isIncarnation(stored) && isLogOnly(stored) !== hasData) return stored;
     const incarnation = makeIncarnation(hasData);
     replaceSynced(file, `${file}.new`, `${incarnation}\n`);
     return incarnation;
+  }
+
+  /** Name of a node's file that somebody has put here. */
+  get appeared(): string | undefined {
+    return this.#foreign.find((name) => fs.existsSync(join(this.#dir, name)));
   }
 
   /** Path of the files of a removed member, if there are any. */
@@ -75,11 +99,10 @@ export class EmptyDir {
   /** Makes the node. `finishDirectory` must follow before it runs. */
   create(init: Omit<DataDirInit, 'incarnation'>): void {
     const dir = this.#dir;
-    if (fs.existsSync(join(dir, RESTORE)))
-      throw refuse(`${join(dir, RESTORE)} has appeared: restart this node once the copy is whole`);
+    if (this.appeared !== undefined) throw refuse(appearedText(this.appeared));
     changing(dir, () => {
-      remove(join(dir, LOG));
       if (init.logBase === undefined) remove(join(dir, RESTORING));
+      replaceSynced(join(dir, CREATING), join(dir, `${CREATING}.new`), '');
     });
     this.#unlock();
     try {
@@ -88,6 +111,7 @@ export class EmptyDir {
       // One of the two identity files makes the node.
       if (hasNode(dir)) return;
       this.#unlock = lockDirectory(dir);
+      this.#undoCreate();
       throw thrown;
     }
   }
@@ -97,11 +121,12 @@ export class EmptyDir {
 export function finishDirectory(dir: string): void {
   if (!fs.existsSync(join(dir, INCARNATION))) return;
   changing(dir, () => {
-    if (fs.existsSync(join(dir, RESTORING)) && !fs.existsSync(join(dir, RESTORE)))
-      fs.renameSync(join(dir, RESTORING), join(dir, RESTORE));
-    syncPath(dir);
-    remove(join(dir, RESTORING));
-    remove(join(dir, INCARNATION));
+    const has = (name: string): boolean => fs.existsSync(join(dir, name));
+    if (has(CREATING) && has(RESTORING) && !has(RESTORE)) fs.renameSync(join(dir, RESTORING), join(dir, RESTORE));
+    for (const name of [RESTORING, CREATING, INCARNATION]) {
+      syncPath(dir);
+      remove(join(dir, name));
+    }
     syncPath(dir);
   });
 }

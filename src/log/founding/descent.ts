@@ -17,7 +17,7 @@ function lacksMajority({ record }: StoredCluster, incarnations: readonly string[
 }
 
 /** Returns true for a founding that was interrupted: its founders are still empty, or have founded another cluster. */
-const isAbandoned = (cluster: StoredCluster, all: readonly StoredCluster[], empty: readonly string[]): boolean =>
+export const isAbandoned = (cluster: StoredCluster, all: readonly StoredCluster[], empty: readonly string[]): boolean =>
   !cluster.hasData &&
   (lacksMajority(cluster, empty) ||
     all.some(

@@ -42,6 +42,8 @@ export interface StartOptions {
   /** Id of the only cluster that this node may enter; '': any. */
   readonly clusterId: string;
   readonly mayRestore: boolean;
+  /** Output of holdfast restore in the directory: the id that it has given the new cluster, and the state. */
+  readonly restored: { readonly clusterId: string; readonly backup: BackupPoint } | undefined;
   /** Incarnation that the directory will have; it is on disk. */
   readonly incarnation: string;
   /** Returns why no cluster may be founded with this node; '': no reason. */

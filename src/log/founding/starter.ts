@@ -8,6 +8,7 @@
 //   last directory has been wiped since, and must not bring that one back to life.
 // - A node votes from the start only under an incarnation that the founding names. Such an incarnation was empty until
 //   now, so it has no vote and no entry to remember.
+// - An operator's restore begins a cluster by the same rules, and only once: its copies may be put back on lost volumes.
 // - A node enters a running cluster only on the word of its leader. Without a majority it stays empty, since nobody
 //   could admit it, and an empty directory leaves the way open for a restore.
 import type { StoredCluster } from '../../base/cluster-record.ts';
@@ -28,7 +29,7 @@ import {
 } from '../../base/inquiry.ts';
 import { begun, type Job } from '../../base/job.ts';
 import { sha256Hex } from '../../base/sha.ts';
-import { descentOf } from './descent.ts';
+import { descentOf, isAbandoned } from './descent.ts';
 import type { Backups, NewMember, StartOptions } from './start-options.ts';
 
 const ROUND_PAUSE_MS = 250;
@@ -42,7 +43,9 @@ type Answers = ReadonlyMap<string, Standing | string>;
 
 /** Predecessor of a new cluster, and its first state. */
 interface Origin {
-  readonly predecessor?: string;
+  /** Set if an operator's restore has chosen the id. */
+  readonly clusterId?: string;
+  readonly predecessor?: string | undefined;
   readonly backup?: BackupPoint;
 }
 
@@ -67,6 +70,7 @@ export class Starter {
   #named: readonly NodeAddress[] = [];
   /** True once the running round must not make a directory. */
   #isOvertaken = false;
+  #hasTriedBackup = false;
   #obstacle = { reason: '', untilMs: 0, mayRestore: false };
 
   constructor(options: StartOptions) {
@@ -91,16 +95,18 @@ export class Starter {
   }
 
   get #standing(): EmptyStanding {
-    const { self, label, incarnation, mayRestore, clusterId, objection } = this.#options;
+    const { self, label, incarnation, mayRestore, clusterId, objection, backups, restored } = this.#options;
     return {
       kind: 'empty',
       name: self.name,
       label,
       incarnation,
       founders: this.#founders.map(({ name }) => name),
+      store: backups?.location ?? '',
       mayRestore,
+      restoredAs: restored?.clusterId ?? '',
       objection:
-        clusterId === ''
+        clusterId === '' || clusterId === restored?.clusterId
           ? objection()
           : `it has cluster-id ${clusterId}, and no member of that cluster answers; a new cluster needs a new id, so remove the directive to found one`,
       obstacle: this.#obstacle.reason,
@@ -150,15 +156,20 @@ export class Starter {
   // --- A cluster exists
 
   *#enter(members: readonly MemberStanding[]): Job<NewMember> {
-    const { self, label, clusterId, incarnation } = this.#options;
+    const { self, label, clusterId, incarnation, restored } = this.#options;
     const stranger = members.find((one) => !mayBeSame(one.label, label) || ![one.clusterId, ''].includes(clusterId));
     if (stranger !== undefined)
       throw waiting(
         `${stranger.name} belongs to cluster ${stranger.clusterId}, which has another cluster-name, shard or cluster-id than this node: correct these, or peers`,
       );
+    if (restored !== undefined && !members.some((one) => one.clusterId === restored.clusterId))
+      throw waiting(
+        `this node has a restore for cluster ${restored.clusterId}, but ${members[0]!.name} has data of cluster ${members[0]!.clusterId}: ` +
+          'put the restore on all members, or remove it here, and restart them',
+      );
     const known = members.toSorted((a, b) => b.committed.index - a.committed.index);
     this.#named = known[0]!.committed.configuration.members;
-    const leaders = known.filter(({ leads }) => leads);
+    const leaders = known.filter((one) => one.leads && one.clusterId === (restored ?? one).clusterId);
     const founding = known.find((one) =>
       one.founding?.founders.some((founder) => founder.name === self.name && founder.incarnation === incarnation),
     )?.founding;
@@ -184,17 +195,25 @@ export class Starter {
   }
 
   *#finish(founding: Founding): Job<NewMember> {
-    const { backups, incarnation } = this.#options;
+    const { backups, incarnation, restored } = this.#options;
     const { clusterId, founders, backup } = founding;
-    if (backup !== undefined && !isLogOnly(incarnation)) {
+    if (backup !== undefined && !isLogOnly(incarnation) && restored?.clusterId !== clusterId) {
       this.#mayGoOn();
       if (backups === undefined)
         throw waiting(
           `cluster ${clusterId} begins with a backup, and this node has no object-store: set it as on the others`,
         );
-      const { digest } = yield* backups.restore(backup.clusterId, backup.index);
-      if (digest !== backup.digest)
-        throw waiting(`the backup in ${backups.location} differs from the one that the other members have restored`);
+      if (this.#hasTriedBackup) this.#demandNoObstacle(false);
+      this.#hasTriedBackup = true;
+      this.#waitFor(restoringText(backup.clusterId), 0, false);
+      try {
+        const { digest } = yield* backups.restore(backup.clusterId, backup.index);
+        if (digest !== backup.digest)
+          throw waiting(`the backup in ${backups.location} differs from the one that the other members have restored`);
+      } catch (thrown) {
+        if (thrown instanceof OperationalError) this.#waitFor(thrown.message, RESTORE_PAUSE_MS, false);
+        throw thrown;
+      }
     }
     return { way: 'founds', clusterId, members: founders, isLate: false, founding };
   }
@@ -220,11 +239,14 @@ export class Starter {
     if (first.name !== self.name) throw waiting(first.obstacle || `${first.name} is founding the cluster`);
     const incarnations = standings.map(({ incarnation }) => incarnation);
     const mayRestore = standings.some((standing) => standing.mayRestore);
-    const { predecessor, backup } = backups === undefined ? {} : yield* this.#origin(backups, incarnations, mayRestore);
+    const origin = standings.some(({ restoredAs }) => restoredAs !== '')
+      ? yield* this.#restoredOrigin(standings)
+      : backups && (yield* this.#origin(backups, incarnations, mayRestore));
+    const { predecessor, backup } = origin ?? {};
     const again = this.#agreed(yield* this.#askAll('found'));
     if (again.some(({ incarnation }, i) => incarnation !== incarnations[i]))
       throw waiting('a founder has lost its directory during the founding, which begins again');
-    const clusterId = sha256Hex(JSON.stringify([incarnations, predecessor, backup])).slice(0, 16);
+    const clusterId = origin?.clusterId ?? sha256Hex(JSON.stringify([incarnations, predecessor, backup])).slice(0, 16);
     if (backups !== undefined) yield* backups.record({ ...label, clusterId, predecessor, founders: incarnations });
     const founders = this.#founders.map((node, i): Founder => ({ ...node, id: i + 1, incarnation: incarnations[i]! }));
     const founding = { clusterId, founders, ...(backup === undefined ? {} : { backup }) };
@@ -253,22 +275,51 @@ export class Starter {
   }
 
   #disagreement(name: string, standing: EmptyStanding, founders: readonly string[]): string {
-    const { label } = this.#options;
+    const { label, backups, incarnation } = this.#options;
     if (standing.name !== name) return `${standing.name} answers at its address; correct peers`;
     if (!founders.includes(name)) return standing.objection;
     if (standing.founders.join() !== founders.join())
       return `its founders are ${standing.founders.join(', ')}, not ${founders.join(', ')}; set the same peers and cluster-size on all nodes`;
     if (standing.label.name !== label.name || standing.label.shard !== label.shard)
       return 'it has another cluster-name or shard; set the same on all nodes';
+    // Only one founder reads the store, and it must be the one that has the backups.
+    if (standing.store !== (backups?.location ?? '') && !isLogOnly(standing.incarnation) && !isLogOnly(incarnation))
+      return 'it has another object-store; set the same on all nodes';
     return standing.objection;
   }
 
-  /** Returns what the new cluster begins with. An obstacle stands for a while, since reading the store costs. */
+  /** Returns the origin of a cluster that an operator has restored into the directories. */
+  *#restoredOrigin(standings: readonly EmptyStanding[]): Job<Origin> {
+    const { restored, backups } = this.#options;
+    const wanted = standings.find(({ restoredAs }) => restoredAs !== '')!.restoredAs;
+    const lacking = standings.find(
+      ({ restoredAs, incarnation }) => restoredAs !== wanted && !(restoredAs === '' && isLogOnly(incarnation)),
+    );
+    if (lacking !== undefined || restored === undefined)
+      throw waiting(
+        `${lacking?.name} lacks the restore for cluster ${wanted}: copy the same restore to all members with data, and restart them`,
+      );
+    const { clusterId, backup } = restored;
+    const origin = { clusterId, predecessor: backup.clusterId || undefined, backup };
+    if (backups === undefined) return origin;
+    this.#demandNoObstacle(false);
+    try {
+      const stored = yield* backups.list();
+      const empty = standings.map(({ incarnation }) => incarnation);
+      if (!stored.some((cluster) => cluster.id === clusterId && !isAbandoned(cluster, stored, empty))) return origin;
+      throw waiting(
+        `cluster ${clusterId} has run already, and this restore lacks its writes: remove the folder restore on all members, or run holdfast restore again`,
+      );
+    } catch (thrown) {
+      if (thrown instanceof OperationalError) this.#waitFor(thrown.message, STORE_PAUSE_MS, false);
+      throw thrown;
+    }
+  }
+
+  /** Returns what the new cluster begins with. */
   *#origin(backups: Backups, empty: readonly string[], mayRestore: boolean): Job<Origin> {
     const { clock } = this.#options;
-    const { reason, untilMs } = this.#obstacle;
-    if (untilMs === Infinity || (clock.monotonicMs() < untilMs && mayRestore === this.#obstacle.mayRestore))
-      throw waiting(reason);
+    this.#demandNoObstacle(mayRestore);
     let pauseMs = STORE_PAUSE_MS;
     try {
       const descent = descentOf(yield* backups.list(), empty);
@@ -277,7 +328,7 @@ export class Starter {
       const { last, source } = descent;
       if (!mayRestore) throw waiting(unwantedText(backups, last, source));
       const quietAtMs = clock.monotonicMs() + backups.quietMs;
-      this.#waitFor(`the backup of cluster ${(source ?? last).id} is being restored`, 0, mayRestore);
+      this.#waitFor(restoringText((source ?? last).id), 0, mayRestore);
       pauseMs = RESTORE_PAUSE_MS;
       const backup = source && (yield* backups.restore(source.id, undefined));
       pauseMs = STORE_PAUSE_MS;
@@ -289,12 +340,22 @@ export class Starter {
       pauseMs = Infinity;
       throw waiting(
         `the archive of cluster ${last.id} in ${backups.location} still grows, so that cluster runs elsewhere, and is not restored. ` +
-          `Stop it and restart ${this.#options.self.name}, or give the new cluster another cluster-name`,
+          `Stop it and restart ${this.#options.self.name}, or ${ELSEWHERE}`,
       );
     } catch (thrown) {
       if (thrown instanceof OperationalError) this.#waitFor(thrown.message, pauseMs, mayRestore);
       throw thrown;
     }
+  }
+
+  /** An obstacle stands for a while, since reading the store costs; but not once restore-if-empty has changed. */
+  #demandNoObstacle(mayRestore: boolean): void {
+    const { reason, untilMs } = this.#obstacle;
+    if (
+      untilMs === Infinity ||
+      (this.#options.clock.monotonicMs() < untilMs && mayRestore === this.#obstacle.mayRestore)
+    )
+      throw waiting(reason);
   }
 
   #waitFor(reason: string, pauseMs: number, mayRestore: boolean): void {
@@ -303,7 +364,9 @@ export class Starter {
   }
 }
 
-const ELSEWHERE = 'give each cluster its own cluster-name, or its own prefix in object-store';
+const ELSEWHERE = 'use another prefix in object-store';
+
+const restoringText = (clusterId: string): string => `the backup of cluster ${clusterId} is being restored`;
 
 const severalText = ({ location }: Backups, ids: readonly string[]): string =>
   `all members are empty, and ${location} has backups of several clusters that may be this one (${ids.join(', ')}). ` +

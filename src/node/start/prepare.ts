@@ -1,14 +1,20 @@
 // Gets a node's data directory ready for `holdfast start`, which then serves from it.
-import fs from 'node:fs';
 import path from 'node:path';
 import { type Inquiry, NO_DIRECTORY, type NodeAddress, type Standing } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
-import { type DataDirInit, initDataDir, otherOwner } from '../../log/disk/data-dir.ts';
-import { EmptyDir, finishDirectory, hasNode, RESTORING, setRemovedAside } from '../../log/disk/empty-dir.ts';
+import { type DataDirInit, otherOwner } from '../../log/disk/data-dir.ts';
+import {
+  appearedText,
+  EmptyDir,
+  finishDirectory,
+  hasNode,
+  RESTORING,
+  setRemovedAside,
+} from '../../log/disk/empty-dir.ts';
 import { readIdentity } from '../../log/disk/identity-file.ts';
-import type { NewMember } from '../../log/founding/start-options.ts';
+import type { NewMember, StartOptions } from '../../log/founding/start-options.ts';
 import { saysRemoved, Starter } from '../../log/founding/starter.ts';
 import { inquire } from '../../log/peers/inquiries.ts';
 import { NO_NODE } from '../../log/peers/peer-handshake.ts';
@@ -20,8 +26,9 @@ import { NodeEntropy } from '../../platform/node-entropy.ts';
 import { timeText } from '../../platform/terminal.ts';
 import { type ConfigValues, peerPortOf } from '../../server/config/directives.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../snapshots/restore-files.ts';
-import { labelOf, membersOf, storedMembers } from '../cluster-layout.ts';
+import { labelOf, type Member, membersOf, storedMembers } from '../cluster-layout.ts';
 import { loggerOptionsOf } from '../consensus-start.ts';
+import { restoredMembers, restoredMeta } from '../new-directory.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { StoreBackups } from './store-backups.ts';
 import { WaitingPorts } from './waiting-ports.ts';
@@ -54,8 +61,6 @@ export async function prepareDirectory(values: ConfigValues, tls: NodeTls | unde
       { files: setRemovedAside(dir) },
       'this node was removed from its cluster: its files are set aside, and it starts empty',
     );
-  if (!hasNode(dir) && fs.existsSync(path.join(dir, RestoreFile.folder)))
-    initDataDir(dir, (await import('../new-directory.ts')).newDirectoryOf(values));
   if (!hasNode(dir)) await becomeMember(around);
   finishDirectory(dir);
   for (const signal of STOP_SIGNALS) process.off(signal, stop);
@@ -94,9 +99,22 @@ async function wasRemoved(around: Surroundings): Promise<boolean> {
   return (await Promise.all(answers)).some((answer) => saysRemoved(answer, clusterId, nodeId));
 }
 
+type Restored = StartOptions['restored'];
+
+/** Returns what holdfast restore has left in the directory, with the members that it is for. */
+function restoredIn({ values, dir }: Surroundings): (Restored & { readonly members: readonly Member[] }) | undefined {
+  const meta = restoredMeta(dir, values['cluster-id']);
+  if (meta === undefined) return undefined;
+  const { clusterId, predecessor = '', index, term, timeMs, digest } = meta;
+  const members = meta.members === undefined ? membersOf(values) : restoredMembers(values, meta.members);
+  return { clusterId, backup: { clusterId: predecessor, index, term, timeMs, digest }, members };
+}
+
 async function becomeMember(around: Surroundings): Promise<void> {
   const { values, dir, tls, logger, clock } = around;
-  const peers = membersOf(values).map(({ id: _id, ...address }) => address);
+  const restored = restoredIn(around);
+  const members = restored?.members ?? membersOf(values);
+  const peers = members.map(({ id: _id, ...address }) => address);
   const empty = new EmptyDir(dir, values['member-data']);
   const ports = new WaitingPorts(values, tls, logger, clock);
   const listensFromMs = clock.monotonicMs();
@@ -105,14 +123,16 @@ async function becomeMember(around: Surroundings): Promise<void> {
   const starter = new Starter({
     self: peers.find(({ name }) => name === values['node-id'])!,
     peers,
-    size: values['cluster-size'] || peers.length,
+    size: (restored === undefined && values['cluster-size']) || peers.length,
     label: labelOf(values),
     clusterId: values['cluster-id'],
     mayRestore: values['restore-if-empty'],
+    restored,
     incarnation: empty.incarnation,
     objection: () => {
-      const { removed } = empty;
-      if (removed !== undefined)
+      const { appeared, removed } = empty;
+      if (appeared !== undefined) return appearedText(appeared);
+      if (removed !== undefined && restored === undefined)
         return `it was removed from a cluster that may still run; delete ${removed} to found a new one`;
       // The cluster may have grown beyond the members that this configuration names.
       if (clock.monotonicMs() < calledMs + 2 * DIAL_MS)
@@ -123,14 +143,15 @@ async function becomeMember(around: Surroundings): Promise<void> {
     clock,
     ask: (to, inquiry, done) => void ask(around, to, inquiry, ANSWER_MS_MAX).then(done),
     create: (member) => {
-      empty.create(directoryOf(around, member));
+      empty.create(directoryOf(around, member, restored));
       port?.close();
       logMember(logger, member);
       created();
     },
-    waits: (reason) => ports.waits(reason),
+    waits: (reason) => ports.waits(empty.appeared === undefined ? reason : appearedText(empty.appeared)),
   });
-  const port = values.peers.length === 0 ? undefined : peerPortOfEmpty(around, empty.incarnation, starter);
+  const port =
+    values.peers.length === 0 && peers.length === 1 ? undefined : peerPortOfEmpty(around, empty.incarnation, starter);
   await port?.listen();
   await ports.open();
   const ignore = (): void => undefined;
@@ -169,10 +190,11 @@ function peerPortOfEmpty({ values, tls, logger }: Surroundings, incarnation: str
 function directoryOf(
   { values, dir }: Surroundings,
   { way, clusterId, members, isLate, founding }: NewMember,
+  restored: Restored,
 ): DataDirInit {
   const nodeName = values['node-id'];
-  const backup = founding?.backup;
-  if (backup !== undefined && values['member-data']) {
+  const backup = (restored ?? founding)?.backup;
+  if (backup !== undefined && restored === undefined && values['member-data']) {
     const file = path.join(dir, RESTORING, path.basename(RestoreFile.meta));
     replaceSynced(file, `${file}.tmp`, encodeRestoreMeta({ ...backup, clusterId, predecessor: backup.clusterId }));
   }

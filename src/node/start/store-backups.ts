@@ -1,4 +1,5 @@
 // Gives a node with an empty directory its object store (src/log/founding/start-options.ts).
+import fs from 'node:fs';
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
 import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
@@ -52,9 +53,14 @@ export class StoreBackups implements Backups {
     );
   }
 
-  /** Loads the store's code only now: all nodes but one never need it. */
+  /** Loads the store's code only now: all nodes but one never need it. Records are not encrypted. */
   async #with<Result>(use: (store: ObjectStore) => Promise<Result>): Promise<Result> {
-    const store = await (await import('../store-options.ts')).openNodeStore(this.#store);
+    const { url } = this.#store;
+    const where = (await import('../../snapshots/stores/object-store-url.ts')).parseObjectStoreUrl(url);
+    // Opening would create the folder, and a volume that is not mounted would pass for an empty store.
+    if (where.kind === 'directory' && !fs.existsSync(where.path))
+      throw new OperationalError('OBJECT_STORE_UNREACHABLE', `${url} does not exist; mount or create it`);
+    const store = await (await import('../store-options.ts')).openNodeStore({ ...this.#store, keyFile: '' });
     try {
       return await use(store);
     } finally {

@@ -7,7 +7,7 @@ import { EmptyDir, finishDirectory, hasNode, setRemovedAside } from '../../../sr
 import { readIdentity } from '../../../src/log/disk/identity-file.ts';
 import { openNodeStore } from '../../../src/node/store-options.ts';
 import { segmentKey } from '../../../src/snapshots/catalog.ts';
-import { nameCluster, storedClusters } from '../../../src/snapshots/cluster-records.ts';
+import { hasBackup, nameCluster, storedClusters } from '../../../src/snapshots/cluster-records.ts';
 
 function folder(): string {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-start-'));
@@ -28,11 +28,12 @@ test('an incarnation survives a crash in the making of the node, and never the n
   const dir = folder();
   const { incarnation } = new EmptyDir(dir, true);
   expect(() => new EmptyDir(dir, true)).toThrow(/in use/);
-  fs.mkdirSync(path.join(dir, 'log'));
+  for (const name of ['log', 'creating', 'restoring']) fs.mkdirSync(path.join(dir, name));
   const again = afterCrash(dir);
-  new EmptyDir(again, true).create({ ...INIT, rejoinReason: 'empty' });
+  new EmptyDir(again, true).create({ ...INIT, rejoinReason: 'empty', logBase: { index: 5, term: 1, timeMs: 0 } });
   expect(readIdentity(again)).toMatchObject({ incarnation, rejoining: { reason: 'empty' } });
   finishDirectory(again);
+  expect(fs.readdirSync(again).filter((name) => /^(restor|creat|incar)/.test(name))).toEqual(['restore']);
 
   const damaged = afterCrash(again);
   for (const name of ['identity.json', 'identity.copy.json']) fs.rmSync(path.join(damaged, name));
@@ -47,6 +48,24 @@ test('an incarnation survives a crash in the making of the node, and never the n
   ]);
   const empty = new EmptyDir(again, true);
   expect([empty.removed, empty.incarnation === incarnation]).toEqual([removed, false]);
+});
+
+test('files that an operator copies into the directory of a waiting node are never deleted', () => {
+  const dir = folder();
+  const empty = new EmptyDir(dir, true);
+  fs.mkdirSync(path.join(dir, 'log'));
+  expect(() => empty.create(INIT)).toThrow(/log has appeared in its directory/);
+  expect(() => new EmptyDir(afterCrash(dir), true)).toThrow(/has log but no identity.json/);
+  expect(fs.existsSync(path.join(dir, 'log'))).toBe(true);
+});
+
+test('an unnamed backup belongs to the cluster that has replaced it', async () => {
+  const store = await openNodeStore({ url: folder(), keyFile: '', isOwn: false });
+  await store.put(segmentKey('old', 1, 7), [new Uint8Array(1)]);
+  await nameCluster(store, { clusterId: 'new', name: 'shop', shard: '', predecessor: 'old' });
+  expect(await storedClusters(store, { name: 'blog', shard: '' })).toEqual([]);
+  expect(await storedClusters(store, { name: 'shop', shard: '' })).toHaveLength(2);
+  expect([await hasBackup(store, 'old'), await hasBackup(store, 'new')]).toEqual([true, false]);
 });
 
 test('a backup counts as this cluster’s unless its record has another name or shard', async () => {

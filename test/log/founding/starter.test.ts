@@ -29,6 +29,7 @@ function world() {
       label: { name: 'shop', shard: '' },
       clusterId: '',
       mayRestore: false,
+      restored: undefined,
       incarnation: name.slice(1).padStart(32, 'a'),
       objection: () => '',
       backups: store.backupsFor(thread),
@@ -60,6 +61,11 @@ describe('an empty node', () => {
     [{ size: 2 }, /n2: its founders are n1, n2, not n1, n2, n10/],
     [{ label: { name: '', shard: '' } }, /n2: it has another cluster-name or shard/],
     [{ self: node('n10') }, /n2: n10 answers at its address/],
+    [{ backups: undefined }, /n2: it has another object-store/],
+    [
+      { restored: { clusterId: 'new', backup: { clusterId: '', index: 1, term: 1, timeMs: 0, digest: '' } } },
+      /n1 lacks the restore/,
+    ],
     [{ clusterId: 'old' }, /n2: it has cluster-id old/],
     [{ objection: () => 'it was removed' }, /n2: it was removed/],
   ])('does not found with a member that has %o', (options, reason) => {

@@ -4,6 +4,7 @@
 import { type Configuration, isMemberOf } from '../../../src/base/configuration.ts';
 import type { Inquiry, NodeAddress, Standing } from '../../../src/base/inquiry.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { descentOf } from '../../../src/log/founding/descent.ts';
 import type { NewMember } from '../../../src/log/founding/start-options.ts';
 import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
@@ -136,7 +137,7 @@ export class FoundingSimulator {
 
   created(pod: Pod, { way, clusterId, founding }: NewMember): void {
     this.counts[way]++;
-    if (founding !== undefined) this.ledger.founded(founding, this.mayRestore);
+    if (founding !== undefined) this.ledger.founded(founding, this.mayRestore, pod.restored !== undefined);
     for (const { address, directory } of this.#pods) {
       if (directory === undefined || directory.clusterId === clusterId) continue;
       // A removed member may keep its directory for ever, also beside a later cluster.
@@ -187,6 +188,23 @@ export class FoundingSimulator {
     pod.wipe();
   }
 
+  /** With `restores`, an operator then puts the newest backup on the volumes. */
+  #wipeAll(restores: boolean): void {
+    const source = [...(this.store?.clusters.values() ?? [])].findLast(({ isRestorable }) => isRestorable);
+    const backup = source && {
+      clusterId: source.id,
+      index: source.lastIndex,
+      term: 1,
+      timeMs: 0,
+      digest: `${source.id}@${source.lastIndex}`,
+    };
+    const restored = restores && backup !== undefined ? { clusterId: `restored-${this.#faults}`, backup } : undefined;
+    for (const pod of this.#pods) {
+      this.#wipe(pod);
+      pod.restored = this.present.includes(pod) ? restored : undefined;
+    }
+  }
+
   #aimAt(pod: Pod, withinMs: number): void {
     if (!this.#prng.chance(this.#aimChance)) return;
     const wipes = this.#prng.chance(0.6);
@@ -217,7 +235,7 @@ export class FoundingSimulator {
     this.trace(`--- ${kind} ${pod.address.name}`);
     if (kind === 'kill') pod.kill();
     else if (kind === 'wipe') this.#wipe(pod);
-    else if (kind === 'wipe all') for (const each of this.#pods) this.#wipe(each);
+    else if (kind === 'wipe all') this.#wipeAll(prng.chance(0.3));
     else if (kind === 'outage' && this.store !== undefined) this.store.outageUntilMs = this.scheduler.nowMs + lastsMs;
     else if (kind === 'resize' && this.#wanted === this.#replicas) this.#wanted = 3 + prng.below(PODS - 2);
     if (kind === 'wipe others') for (const each of this.#pods) if (each !== pod) this.#wipe(each);
@@ -292,7 +310,8 @@ export class FoundingSimulator {
         this.trace('--- an operator wipes all volumes, and accepts the loss');
         this.counts['operator steps'] = ++steps;
         this.mayRestore = true;
-        for (const pod of this.#pods) pod.wipe();
+        this.#wipeAll(false);
+        if (this.store !== undefined && this.#hasSeveralLines) this.store.clusters.clear();
       }
       if (waitedMs > HEAL_LIMIT_MS)
         throw new Violation('liveness', `the cluster does not become whole: ${this.#state()}`);
@@ -329,7 +348,18 @@ export class FoundingSimulator {
       const founders = record?.founders ?? [];
       return 2 * founders.filter((one) => !incarnations.includes(one)).length > founders.length;
     });
-    return this.present.some(({ wasRemoved }) => wasRemoved) || (lostMajority && !this.mayRestore);
+    const seeded = this.present.filter(({ restored }) => restored !== undefined).length;
+    if (seeded > 0) return lostMajority || seeded < this.present.length;
+    return (
+      this.present.some(({ wasRemoved }) => wasRemoved) || (lostMajority && (!this.mayRestore || this.#hasSeveralLines))
+    );
+  }
+
+  /** True if a late put or an operator's restore may have left a store in which no line of descent is the one. */
+  get #hasSeveralLines(): boolean {
+    const ids = [...(this.store?.clusters.keys() ?? [])];
+    const descent = descentOf([...(this.store?.clusters.values() ?? [])], []);
+    return descent.kind === 'several' && (this.store!.hasLatePuts || ids.some((id) => id.startsWith('restored-')));
   }
 
   #hasMajority(clusterId: string, configuration: Configuration): boolean {

@@ -40,19 +40,22 @@ export class Ledger {
     return [...base, ...log.slice(0, index).map(({ write }) => write)];
   }
 
-  /** Called with each directory of a founder. `mayRestore`: an operator has set restore-if-empty. */
-  founded(founding: Founding, mayRestore: boolean): void {
+  /** Called with each directory of a founder. `mayRestore`: restore-if-empty is set. */
+  founded(founding: Founding, mayRestore: boolean, isByOperator: boolean): void {
     const { clusterId, founders, backup } = founding;
-    if (this.clusters.has(clusterId)) return;
+    const known = this.clusters.get(clusterId);
+    // An operator's restore keeps its id when a founding begins again.
+    if (known?.log.length === 0) this.clusters.set(clusterId, { ...known, founding });
+    if (known !== undefined) return;
     const base = new Set(backup === undefined ? [] : this.#writesUpTo(backup.clusterId, backup.index));
     const stored = this.#serving && this.#store?.clusters.get(this.#serving.founding.clusterId);
     const missing =
       stored?.isRestorable === true && this.#writesUpTo(stored.id, stored.lastIndex).find((one) => !base.has(one));
-    if (missing && mayRestore)
+    if (missing && mayRestore && !isByOperator)
       throw new Violation('old backup', `${clusterId} begins without the archived write ${missing}`);
     this.counts.foundings++;
     if (backup !== undefined) this.counts.restores++;
-    const acceptsLoss = this.#store === undefined || mayRestore;
+    const acceptsLoss = this.#store === undefined || mayRestore || isByOperator;
     const configuration = initialConfiguration(founders);
     this.clusters.set(clusterId, { founding, base, acceptsLoss, log: [], configuration, isSuperseded: false });
   }

@@ -8,7 +8,7 @@ import type { Prng } from '../../../src/base/prng.ts';
 import { Consensus } from '../../../src/log/consensus/consensus.ts';
 import { LogOnlyEngine } from '../../../src/log/consensus/log-only-engine.ts';
 import { memberStanding } from '../../../src/log/founding/member-standing.ts';
-import type { NewMember } from '../../../src/log/founding/start-options.ts';
+import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
 import { saysRemoved, Starter } from '../../../src/log/founding/starter.ts';
 import { initialConfiguration, seedConfiguration } from '../../../src/log/raft/membership.ts';
 import { NodeTime, SimThread } from '../clock.ts';
@@ -46,6 +46,8 @@ export class Pod {
   incarnation: string | undefined;
   directory: Directory | undefined;
   wasRemoved = false;
+  /** An operator's restore. It is put back on the volume whenever that is lost, as by an init container. */
+  restored: StartOptions['restored'];
 
   process: Process | undefined;
   reason = '';
@@ -118,6 +120,7 @@ export class Pod {
       label: LABEL,
       clusterId: '',
       mayRestore: process.mayRestore,
+      restored: this.restored,
       incarnation: (this.incarnation ??= incarnationFrom(hex, this.hasData)),
       objection: () => (this.wasRemoved ? 'it was removed' : ''),
       backups: sim.store?.backupsFor(process.thread),

@@ -16,6 +16,7 @@ export class SimStore {
   readonly #prng: Prng;
   readonly clusters = new Map<string, StoredCluster>();
   outageUntilMs = 0;
+  hasLatePuts = false;
 
   constructor(scheduler: Scheduler, prng: Prng) {
     this.#scheduler = scheduler;
@@ -55,6 +56,7 @@ export class SimStore {
       this.#scheduler.after(delayMs(), () => {
         const isLost = this.#isDown;
         if (isLost && prng.chance(0.5)) this.#scheduler.after(prng.unit() * 3000, () => void act());
+        this.hasLatePuts ||= isLost;
         const outcome = isLost ? new OperationalError('OBJECT_STORE_UNREACHABLE', 'the store is down') : act();
         thread.post(delayMs(), () => done(outcome));
       }),
