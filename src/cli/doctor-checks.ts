@@ -393,6 +393,13 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
     if (needed > memoryBytes) return [problem(check, `${there}, and ${text} ${whose} ${sizeText(needed)}; ${advice}`)];
   }
   if (!values['member-data']) return [ok(check, `${there}, enough for a member with the log only`)];
+  if (ceilingBytes > 0 && maxMemoryBytes > ceilingBytes)
+    return [
+      problem(
+        check,
+        `${there}, and maxmemory (${sizeText(maxMemoryBytes)}) is above the memory ceiling of ${sizeText(ceilingBytes)}, where writes get OOM and nothing is evicted; ${advice}`,
+      ),
+    ];
   for (const [bytes, text] of sizes) {
     const needed = neededBytes(bytes, hasSnapshotter);
     if (needed > memoryBytes)

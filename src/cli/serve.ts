@@ -55,10 +55,10 @@ async function tlsOf(values: ConfigValues): Promise<NodeTls | undefined> {
 
 /** Serves once the directory has a node, which may take any time. */
 export async function start(file: string | undefined, directives: readonly string[]): Promise<void> {
-  const { values } =
+  const loaded =
     logOnlyConfig(file, directives) ??
     (await import('../server/config/load-config.ts')).loadConfig(nodeConfigFiles, file, directives);
-  await (await import('../node/start/prepare.ts')).prepareDirectory(values, await tlsOf(values));
+  await (await import('../node/start/prepare.ts')).prepareDirectory(loaded, await tlsOf(loaded.values));
   await serve(file, directives);
 }
 

@@ -3,8 +3,11 @@ import type { LoadedConfig } from '../server/config/config-file.ts';
 import { loadConfig } from '../server/config/load-config.ts';
 import { nodeConfigFiles } from './config-files.ts';
 
-/** Returns undefined if no variable sets a directive. */
+/** Directives that tell of a node. Others, such as loglevel, may be set in any shell. */
+const OF_A_NODE = ['dir', 'port', 'tls-port', 'unixsocket', 'peers', 'node-id', 'object-store'] as const;
+
+/** Returns undefined if no variable tells of a node. */
 export function environmentConfig(): LoadedConfig | undefined {
   const loaded = loadConfig(nodeConfigFiles, undefined, []);
-  return loaded.ofEnvironment.size === 0 ? undefined : loaded;
+  return OF_A_NODE.some((name) => loaded.ofEnvironment.has(name)) ? loaded : undefined;
 }

@@ -17,7 +17,7 @@ import { EngineMarks, nameCurrent } from '../log/disk/apply-marks.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { PeerPieces } from '../log/peers/peer-pieces.ts';
-import { groupMemoryBytes } from '../platform/control-group.ts';
+import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
@@ -291,7 +291,7 @@ export class Node {
       tls: this.#tls && (() => this.#tls!.facts),
       certifies: (host) => this.#tls?.certifies(host) === true,
       machineBytes: Math.min(machineBytes(), config.values['memory-limit'] || Infinity),
-      groupMemoryBytes,
+      groupMemoryBytes: groupMemoryReader(),
       hasSnapshotter: config.values.snapshotter && nodeStoreOf(this.#loaded) !== undefined,
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
       dialShard: (to, timeoutMs) =>

@@ -3,6 +3,9 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 
+/** Errors that say nothing about a limit. */
+const PASSING_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM'];
+
 /** Infinity: no limit. */
 export interface GroupLimits {
   readonly memoryBytes: number;
@@ -18,6 +21,7 @@ export function groupLimits(pid: number | 'self' = 'self', root = '/'): GroupLim
     // A group outside this process's namespace is not below the mounted one.
     if (names === undefined || group === undefined || group.split('/').includes('..')) continue;
     const controllers = names.split(',');
+    let inherited: string | undefined;
     for (const folder of foldersOf(path.join(root, 'sys/fs/cgroup', names), group)) {
       if (names === '') {
         const [quota, period] = textOf(folder, 'cpu.max').split(' ');
@@ -25,8 +29,9 @@ export function groupLimits(pid: number | 'self' = 'self', root = '/'): GroupLim
         cpus = Math.min(cpus, shareOf(quota, period));
       }
       if (controllers.includes('memory')) {
-        // A container does not see its parent groups, but version 1 tells their lowest limit.
-        const inherited = /^hierarchical_memory_limit (\d+)$/m.exec(textOf(folder, 'memory.stat'))?.[1];
+        // A container does not see its parent groups, but version 1 tells their lowest limit. Only the innermost
+        // group is asked, since the kernel sums the statistics of all groups below.
+        inherited ??= /^hierarchical_memory_limit (\d+)$/m.exec(textOf(folder, 'memory.stat'))?.[1];
         memoryBytes = Math.min(memoryBytes, limitOf(textOf(folder, 'memory.limit_in_bytes')), limitOf(inherited));
       }
       if (controllers.includes('cpu'))
@@ -36,10 +41,19 @@ export function groupLimits(pid: number | 'self' = 'self', root = '/'): GroupLim
   return { memoryBytes, cpus };
 }
 
-/** Returns the memory limit of this process; 0 if it has none below the machine's memory. */
-export function groupMemoryBytes(): number {
-  const { memoryBytes } = groupLimits();
-  return memoryBytes < os.totalmem() ? memoryBytes : 0;
+/** Returns a reader of this process's memory limit; 0: none below the machine's memory. */
+export function groupMemoryReader(read: () => GroupLimits = groupLimits): () => number {
+  let lastBytes = 0;
+  return () => {
+    try {
+      const { memoryBytes } = read();
+      lastBytes = memoryBytes < os.totalmem() ? memoryBytes : 0;
+    } catch (thrown) {
+      // A node that is out of file descriptors needs its limit all the more.
+      if (!PASSING_ERRORS.includes((thrown as NodeJS.ErrnoException).code ?? '')) throw thrown;
+    }
+    return lastBytes;
+  };
 }
 
 /** Lists the folders of a group and its parents. A container may have only the last: its own group is mounted there. */
@@ -60,8 +74,9 @@ function shareOf(quota: string | undefined, period: string | undefined): number 
 function textOf(folder: string, name: string): string {
   try {
     return fs.readFileSync(path.join(folder, name), 'utf8').trim();
-  } catch {
+  } catch (thrown) {
     // Other systems have no such files, the root group lacks some, and a sandbox may hide them.
-    return '';
+    if (!PASSING_ERRORS.includes((thrown as NodeJS.ErrnoException).code ?? '')) return '';
+    throw thrown;
   }
 }

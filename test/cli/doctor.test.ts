@@ -425,6 +425,18 @@ test('a memory ceiling stands in for maxmemory', () => {
     });
 });
 
+test('a maxmemory above the ceiling is a problem, since nothing would be evicted', () => {
+  const facts = {
+    ...stopped,
+    values: { ...values, maxmemory: 3700 * MiB },
+    system: { ...system, groupBytes: 8 * GiB },
+  };
+  expect(findingsOf(facts).find(({ check }) => check === 'memory')).toMatchObject({
+    level: 'problem',
+    text: expect.stringContaining('is above the memory ceiling of 3.49 GiB') as string,
+  });
+});
+
 const file = (uid: number, mode: number, isUsable: boolean): NodeFile => ({ name: 'log', uid, mode, isUsable });
 
 test.each([

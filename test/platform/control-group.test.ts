@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { groupLimits } from '../../src/platform/control-group.ts';
+import { groupLimits, groupMemoryReader } from '../../src/platform/control-group.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 
 const V1_NONE = '9223372036854771712';
@@ -65,4 +65,15 @@ test.each<[string, string | undefined, Record<string, string>, number, number]>(
   if (groups !== undefined) write('proc/self/cgroup', groups);
   for (const [name, text] of Object.entries(files)) write(`sys/fs/cgroup/${name}`, text);
   expect(groupLimits('self', root)).toEqual({ memoryBytes, cpus });
+});
+
+test('the last limit stands while the process has no file descriptor left', () => {
+  let isShort = false;
+  const read = groupMemoryReader(() => {
+    if (isShort) throw Object.assign(new Error('too many open files'), { code: 'EMFILE' });
+    return { memoryBytes: 2 ** 28, cpus: 1 };
+  });
+  read();
+  isShort = true;
+  expect(read()).toBe(2 ** 28);
 });

@@ -24,9 +24,11 @@ import { PinoLogger } from '../../platform/logger.ts';
 import { NodeClock } from '../../platform/node-clock.ts';
 import { NodeEntropy } from '../../platform/node-entropy.ts';
 import { timeText } from '../../platform/terminal.ts';
+import type { LoadedConfig } from '../../server/config/config-file.ts';
 import { type ConfigValues, peerPortOf } from '../../server/config/directives.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../snapshots/restore-files.ts';
 import { labelOf, type Member, membersOf, storedMembers } from '../cluster-layout.ts';
+import { logIgnored } from '../config-files.ts';
 import { loggerOptionsOf } from '../consensus-start.ts';
 import { restoredMembers, restoredMeta } from '../new-directory.ts';
 import type { NodeTls } from '../node-tls.ts';
@@ -49,7 +51,8 @@ interface Surroundings {
 }
 
 /** Resolves once the directory has a node; that may be never. */
-export async function prepareDirectory(values: ConfigValues, tls: NodeTls | undefined): Promise<void> {
+export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | undefined): Promise<void> {
+  const { values } = loaded;
   const dir = path.resolve(values.dir);
   const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'consensus' });
   const around = { values, dir, tls, logger, clock: new NodeClock() };
@@ -61,7 +64,11 @@ export async function prepareDirectory(values: ConfigValues, tls: NodeTls | unde
       { files: setRemovedAside(dir) },
       'this node was removed from its cluster: its files are set aside, and it starts empty',
     );
-  if (!hasNode(dir)) await becomeMember(around);
+  if (!hasNode(dir)) {
+    // A misspelt variable may be why the node waits.
+    logIgnored({ ...loaded, passedOver: [] }, logger);
+    await becomeMember(around);
+  }
   finishDirectory(dir);
   for (const signal of STOP_SIGNALS) process.off(signal, stop);
 }
