@@ -334,7 +334,7 @@ function writeDirectories(
     machine.ownership.isSharded
       ? `it is shard ${machine.ownership.name}, and opens its slots once it has asked the other shards`
       : `start it here with: holdfast local --nodes ${members.length} --dir ${root}`,
-    `${machine.ownership.isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE`,
+    `${machine.ownership.isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE; or holdfast start FILE`,
     membersText(members),
   ];
 }

@@ -370,11 +370,11 @@ const restoringText = (clusterId: string): string => `the backup of cluster ${cl
 
 const severalText = ({ location }: Backups, ids: readonly string[]): string =>
   `all members are empty, and ${location} has backups of several clusters that may be this one (${ids.join(', ')}). ` +
-  `Choose one with holdfast restore --cluster. To begin empty, ${ELSEWHERE}`;
+  `Choose one with holdfast restore --cluster ID --to-time TIME. To begin empty, ${ELSEWHERE}`;
 
 const unwantedText = ({ location }: Backups, last: StoredCluster, source: StoredCluster | undefined): string =>
   source === undefined
     ? `all members are empty, but ${location} shows that cluster ${last.id} has run, and may have taken writes that were never archived. ` +
       'Bring its directories back, or accept the loss with restore-if-empty yes'
-    : `all members are empty, and ${location} has a backup of cluster ${source.id}. Bring its directories back, or ` +
+    : `all members are empty, and ${location} has a backup of cluster ${source.id}${last.record?.name ? '' : ', which has no name and so may be this one'}. Bring its directories back, or ` +
       `restore it with restore-if-empty yes or holdfast restore. To begin empty, ${ELSEWHERE}`;
