@@ -219,7 +219,15 @@ export class Starter {
   }
 
   *#askToJoin({ name, clusterId, committed }: MemberStanding): Job<never> {
-    const address = [...this.#options.peers, ...committed.configuration.members].find((node) => node.name === name);
+    const { self, peers } = this.#options;
+    const { members, size = members.length } = committed.configuration;
+    // A cluster shrinks from its highest name, so a gap below that would outlast a StatefulSet's smaller size.
+    const next = peers.toSorted(byName).find((node) => !members.some((member) => member.name === node.name));
+    if (members.length < size && next !== undefined && next.name !== self.name)
+      throw waiting(
+        `nodes join in the order of their names, and ${next.name} comes first: start it, or take it out of peers`,
+      );
+    const address = [...peers, ...members].find((node) => node.name === name);
     const answer = address && (yield* this.#ask(address, { wish: 'join', clusterId }));
     const refusal = answer !== undefined && isMemberStanding(answer) ? answer.refusal : '';
     throw waiting(

@@ -127,7 +127,7 @@ async function becomeMember(around: Surroundings): Promise<void> {
   const listensFromMs = clock.monotonicMs();
   let calledMs = -Infinity;
   let created = (): void => undefined;
-  const starter = new Starter({
+  const starter: Starter = new Starter({
     self: peers.find(({ name }) => name === values['node-id'])!,
     peers,
     size: (restored === undefined && values['cluster-size']) || peers.length,
@@ -136,7 +136,7 @@ async function becomeMember(around: Surroundings): Promise<void> {
     mayRestore: values['restore-if-empty'],
     restored,
     incarnation: empty.incarnation,
-    objection: () => {
+    objection: (): string => {
       const { appeared, removed } = empty;
       if (appeared !== undefined) return appearedText(appeared);
       if (removed !== undefined && restored === undefined)
@@ -157,7 +157,7 @@ async function becomeMember(around: Surroundings): Promise<void> {
     },
     waits: (reason) => ports.waits(empty.appeared === undefined ? reason : appearedText(empty.appeared)),
   });
-  const port =
+  const port: TcpPeers | undefined =
     values.peers.length === 0 && peers.length === 1 ? undefined : peerPortOfEmpty(around, empty.incarnation, starter);
   await port?.listen();
   await ports.open();
