@@ -77,7 +77,7 @@ describe('an empty node', () => {
 
   test.each([
     ['look', { way: 'founds', clusterId: 'old' }],
-    ['found', expect.stringMatching(/another member is founding/)],
+    ['found', 'another member is founding the cluster'],
   ] as const)('is asked with the wish "%s" while word of an earlier founding is on its way', (wish, outcome) => {
     const { start, after, starters } = world();
     const incarnation = '1'.padStart(32, 'a');
