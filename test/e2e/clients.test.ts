@@ -52,8 +52,9 @@ describe.each(ROLES)('on the %s', (role) => {
     expect(await client.call('DBSIZE')).toBe(1);
     expect(await client.call('SELECT', '0')).toBe('OK');
     expect(await client.call('GET', 'only')).toBeNull();
-    expect(await client.call('SET', 'short', 'lived', 'PX', '60')).toBe('OK');
+    expect(await client.call('SET', 'short', 'lived', 'PX', '600000')).toBe('OK');
     expect(await client.call('GET', 'short')).toBe('lived');
+    expect(await client.call('SET', 'short', 'lived', 'PX', '60')).toBe('OK');
     await until('the key to expire', async () => (await client.call('GET', 'short')) === null);
     expect(await client.call('PTTL', 'short')).toBe(-2);
   });
