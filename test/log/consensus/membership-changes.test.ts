@@ -232,7 +232,7 @@ describe('a member goes', () => {
     forced.add(4);
     forced.commits();
     forced.changes.request(7, { kind: 'remove', name: 'n3', isForced: true });
-    expect(forced.proposed.at(-1)).toEqual({ voters: [1, 2], learners: [4] });
+    expect(forced.proposed.at(-1)).toEqual({ voters: [1, 2], learners: [4], size: 4 });
   });
 
   test('one at a time', () => {
