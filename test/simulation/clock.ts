@@ -62,7 +62,15 @@ export class SimThread {
 
   /** Runs `task` on this thread in `delayMs`, or when it is free after that. */
   post(delayMs: number, task: () => void): Timer {
-    const event = this.#scheduler.after(delayMs, () => this.#arrive(event, task));
+    return this.postAt(this.#scheduler.nowMs + delayMs, task);
+  }
+
+  /**
+   * Runs `task` on this thread at `atMs`, or when it is free after that. Channels that keep their order use this: a time
+   * that is turned into a delay and back is rounded, which may swap two events that were due at the same time.
+   */
+  postAt(atMs: number, task: () => void): Timer {
+    const event = this.#scheduler.at(atMs, () => this.#arrive(event, task));
     return { cancel: () => (event.cancelled = true) };
   }
 

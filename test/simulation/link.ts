@@ -24,9 +24,8 @@ class OneWay<M> {
   send(message: M): void {
     const prng = this.#prng;
     const delayMs = prng.chance(0.03) ? prng.unit() * 20 : prng.unit() * 0.2;
-    const arrivalMs = Math.max(this.#lastArrivalMs, this.#scheduler.nowMs + delayMs);
-    this.#lastArrivalMs = arrivalMs;
-    this.#to.post(arrivalMs - this.#scheduler.nowMs, () => this.#arrive(message));
+    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, this.#scheduler.nowMs + delayMs);
+    this.#to.postAt(this.#lastArrivalMs, () => this.#arrive(message));
   }
 
   listen(handler: (message: M) => void): void {

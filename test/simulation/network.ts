@@ -180,7 +180,7 @@ export class SimNetwork {
     const bodyBytes = body.map((part) => part.slice());
     const { incarnation } = from.identity;
     for (let copy = 0; copy < copies; copy++) {
-      this.scheduler.after(this.#delayMs(sender, to, disturbance?.delayMs ?? 0), () => {
+      this.scheduler.at(this.#arrivalMs(sender, to, disturbance?.delayMs ?? 0), () => {
         const receiver = this.endpoints.get(to);
         if (receiver === undefined || this.isBlocked(sender, to)) {
           stats.lost++;
@@ -198,15 +198,15 @@ export class SimNetwork {
     }
   }
 
-  #delayMs(from: number, to: number, addedMs: number): number {
+  #arrivalMs(from: number, to: number, addedMs: number): number {
     const { profile, prng, scheduler } = this;
     const slow = this.faulty && prng.chance(profile.slowChance);
     const delayMs = addedMs + (slow ? prng.unit() * profile.slowMs : profile.meanMs * (0.2 + 1.6 * prng.unit()));
-    if (profile.reorder) return delayMs;
+    if (profile.reorder) return scheduler.nowMs + delayMs;
     const key = `${from}>${to}`;
     const arrivalMs = Math.max(scheduler.nowMs + delayMs, this.#lastArrivalMs.get(key) ?? 0);
     this.#lastArrivalMs.set(key, arrivalMs);
-    return arrivalMs - scheduler.nowMs;
+    return arrivalMs;
   }
 }
 

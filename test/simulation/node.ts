@@ -45,8 +45,10 @@ export interface NodeBugs {
 
 const NO_FILES: ConfigFiles = {
   read: () => new Uint8Array(0),
-  resolve: (_from: string, path: string) => path,
-} as unknown as ConfigFiles;
+  replace: () => undefined,
+  names: () => [],
+  resolve: (_from, path) => path,
+};
 
 const HASH_KEY_BYTES = 16;
 

@@ -129,8 +129,6 @@ export class Client {
   /** Replies of MULTI and QUEUED to be skipped stand here as 'other' operations. */
   #watching: Watching | undefined;
   #sent = 0;
-  /** Bytes that each connection has sent and its node has not received, in order. */
-  readonly #underWay = new WeakMap<SimSocket, Uint8Array[]>();
   /** Arrival of the last bytes: a connection keeps its order. */
   #lastPartMs = 0;
   #timer = 0;
@@ -348,8 +346,6 @@ export class Client {
     const life = this.#life!;
     const socket = this.#socket!;
     const bytes = new Uint8Array(Buffer.from(text, 'latin1'));
-    const underWay = this.#underWay.get(socket) ?? [];
-    this.#underWay.set(socket, underWay);
     const cut = this.#prng.chance(0.1) ? this.#prng.below(bytes.length) : bytes.length;
     const { nowMs } = this.workload.sim.scheduler;
     for (const [part, lateMs] of [
@@ -358,11 +354,8 @@ export class Client {
     ] as const) {
       if (part.length === 0) continue;
       this.#lastPartMs = Math.max(this.#lastPartMs, nowMs + this.delayMs() + lateMs);
-      underWay.push(part);
-      // Takes the oldest part: rounding may swap two events that are due at the same time.
-      life.engineThread.post(this.#lastPartMs - nowMs, () => {
-        const oldest = underWay.shift()!;
-        if (!socket.closing) life.server.data(socket, oldest);
+      life.engineThread.postAt(this.#lastPartMs, () => {
+        if (!socket.closing) life.server.data(socket, part);
       });
     }
   }
