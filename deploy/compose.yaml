@@ -14,6 +14,7 @@ x-node: &node
       BASE: ${BASE:-node:24-slim}
   environment:
     HOLDFAST_PEERS: n1=n1:16379/6379,n2=n2:16379/6379,n3=n3:16379/6379
+    HOLDFAST_DIR: /data
     HOLDFAST_PEER_BIND: 0.0.0.0
     HOLDFAST_CLUSTER_SECRET: ${HOLDFAST_CLUSTER_SECRET:-a-secret-for-a-trial-only}
     HOLDFAST_REQUIREPASS: ${HOLDFAST_REQUIREPASS:-holdfast}

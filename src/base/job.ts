@@ -1,6 +1,7 @@
 // Jobs: work that waits, written as generators. Promises would not do, since the simulation must decide when each job
 // goes on.
 import { OperationalError } from './errors.ts';
+import type { Clock } from './interfaces/clock.ts';
 
 /** Pause of a job, which goes on after `wake` is called. */
 type Wait = (wake: () => void) => void;
@@ -24,4 +25,8 @@ export function begun<Result>(start: (done: (outcome: Result | OperationalError)
     if (settled.outcome instanceof OperationalError) throw settled.outcome;
     return settled.outcome;
   })();
+}
+
+export function* sleepOn(clock: Clock, delayMs: number): Job {
+  yield (wake) => clock.after(delayMs, wake);
 }

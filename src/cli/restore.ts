@@ -316,7 +316,11 @@ function writeDirectories(
   syncPath(root);
   const [first = root, ...others] = dirs;
   const writer = new SnapshotWriter(machine, Date.now());
-  writeSynced(path.join(first, RestoreFile.rdb), 'wx', chunksOf(writer, line));
+  writeSynced(
+    path.join(first, RestoreFile.rdb),
+    'wx',
+    writer.chunks(() => line.show(() => `writing ${sizeText(writer.bytes)}`)),
+  );
   writeSynced(path.join(first, RestoreFile.sidecar), 'wx', [writer.sidecar()]);
   for (const dir of others) {
     for (const file of [RestoreFile.rdb, RestoreFile.sidecar]) {
@@ -350,11 +354,4 @@ function membersText(members: readonly RestoredMember[]): string {
     `its members are ${located.join(', ')}; if their addresses have changed, list the same members with the ` +
     'new addresses in peers in FILE'
   );
-}
-
-function* chunksOf(writer: SnapshotWriter, line: ProgressLine): Generator<Uint8Array> {
-  for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) {
-    line.show(() => `writing ${sizeText(writer.bytes)}`);
-    yield chunk;
-  }
 }

@@ -35,6 +35,8 @@ export interface EngineHost {
   uncongested(): void;
   /** Takes the members and their addresses: before any other call, and after every change. */
   membersChanged(members: readonly MemberAddress[]): void;
+  /** Called when this member is found to be beyond the cluster's size, or no longer. */
+  surplusChanged(isSurplus: boolean): void;
   /** Takes the machine versions of the other members that are connected, after every change. */
   peersMet(others: readonly MemberVersion[]): void;
   /** Handles a message from the engine of another member. */

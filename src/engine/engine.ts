@@ -435,6 +435,9 @@ export class Engine implements ApplyHost {
         this.logVersion.met(message.others);
         this.#options.host.peersMet(message.others);
         return;
+      case 'surplus':
+        this.#options.host.surplusChanged(message.isSurplus);
+        return;
       case 'from-engine':
         this.#options.host.fromEngine(message.from, message.payload);
         return;

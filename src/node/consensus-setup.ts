@@ -69,6 +69,7 @@ export interface ConsensusSettings {
   readonly logKeepBytes: number;
   readonly logKeepBytesMax: number;
   readonly logDiskBytesMax: number;
+  readonly leaveMs: number;
   /** '' if none. */
   readonly keyFile: string;
   readonly encryptsDisk: boolean;
@@ -313,6 +314,7 @@ export async function setUpConsensus(
     logKeepBytes: data.logKeepBytes,
     logKeepBytesMax: data.logKeepBytesMax,
     logDiskBytesMax: data.logDiskBytesMax,
+    leaveMs: data.leaveMs,
     // The node is no longer alone: if its log is damaged one day, the others have it.
     onMembers: ({ members: now }) => {
       if (dataDir.identity.members.length > 1 || now.length === 1) return;

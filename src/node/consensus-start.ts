@@ -8,6 +8,7 @@ import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { clientPortOf, peerPortOf, type ConfigValues } from '../server/config/directives.ts';
+import { leaveMsOf } from '../server/config/shutdown-directives.ts';
 import { labelOf } from './cluster-layout.ts';
 import type { ConsensusSettings } from './consensus-setup.ts';
 import type { ConsensusThreadData, ConsensusThreadMessage } from './consensus-thread.ts';
@@ -131,6 +132,7 @@ export function consensusSettingsOf(
     electionMs: values['election-timeout-ms'],
     leaseDriftMs: values['lease-drift-ms'],
     readConsistency: values['read-consistency'],
+    leaveMs: leaveMsOf(values),
     logKeepBytes: values['log-keep-bytes'],
     logKeepBytesMax: values['log-keep-bytes-max'],
     logDiskBytesMax: values['log-disk-bytes-max'],

@@ -14,8 +14,11 @@ import { nodeStoreOf } from './store-options.ts';
 
 const METRICS_EVERY_MS = 1000;
 
-/** starting: the client ports are not open yet. delaying: the node serves on for shutdown-delay. */
-export type Phase = 'starting' | 'serving' | 'delaying' | 'stopping';
+/**
+ * starting: the client ports are not open yet. leaving: the cluster will remove this member. delaying: the node serves
+ * on for shutdown-delay.
+ */
+export type Phase = 'starting' | 'serving' | 'leaving' | 'delaying' | 'stopping';
 
 function probesOf(server: Server, clock: Clock, phase: () => Phase): Probes {
   const { engine, group } = server;
@@ -29,6 +32,7 @@ function probesOf(server: Server, clock: Clock, phase: () => Phase): Probes {
   return {
     whyNotReady: () =>
       stopping() ??
+      (phase() === 'leaving' ? "this node is beyond the cluster's size, and will be removed" : undefined) ??
       whyNotReady(server) ??
       (phase() === 'starting' ? 'this node is catching up, and its client ports are not open yet' : undefined),
     whyNotVoting: () =>

@@ -7,6 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { LocalFault } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { ClientListener } from '../base/interfaces/client-listener.ts';
+import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { REPLICATED_SETTING_NAMES } from '../base/replicated-settings.ts';
 import { allCommands } from '../commands/all.ts';
@@ -32,6 +33,7 @@ import { spareBytes } from '../platform/spare-memory.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { Config } from '../server/config/config.ts';
 import { shardsUseTls } from '../server/config/directives.ts';
+import { DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
 import { drain } from '../server/sessions/drain.ts';
@@ -80,6 +82,9 @@ export class Node {
   readonly #entropy = new NodeEntropy();
   readonly #startedMs = this.#clock.monotonicMs();
   #phase: Phase = 'starting';
+  #isSurplus = false;
+  /** End of shutdown-delay for a member that the cluster will remove. */
+  #leaving: Timer | undefined;
   #engine: Engine | undefined;
   #server: Server | undefined;
   #listener: ClientListener | undefined;
@@ -207,6 +212,7 @@ export class Node {
     if (this.#stopping) return;
     this.#phase = 'serving';
     server.moves.opened();
+    this.#surplusChanged(this.#isSurplus);
   }
 
   #limitClients(config: Config): void {
@@ -303,7 +309,8 @@ export class Node {
       spareBytes,
       olderChanges: ready.servesLog ? new ChangesChild(this.#childArgs(ready), this.#logger).ask : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),
-      onStopped: (reason) => this.#finish(reason),
+      onSurplus: (isSurplus) => this.#surplusChanged(isSurplus),
+      onStopped: () => this.#finish(),
     });
   }
 
@@ -390,13 +397,30 @@ export class Node {
     );
   }
 
+  /** Sends the clients away as a stop does, but goes on voting: the cluster may need that to remove this member. */
+  #surplusChanged(isSurplus: boolean): void {
+    this.#isSurplus = isSurplus;
+    const server = this.#server!;
+    const seconds = server.options.config.values['shutdown-delay'];
+    if (isSurplus && this.#phase === 'serving' && seconds > 0) {
+      this.#phase = 'leaving';
+      server.moves.closing();
+      this.#logger.info({ seconds }, "this node is beyond the cluster's size, and will send its clients away");
+      this.#leaving = this.#clock.after(seconds * 1000, () => sendClientsAway(server, true, () => undefined));
+    } else if (!isSurplus && this.#phase === 'leaving') {
+      this.#leaving?.cancel();
+      server.blocked.stay();
+      this.#opened(server);
+    }
+  }
+
   /**
    * Serves on while load balancers notice /ready. A leader keeps its role meanwhile: a handover would refuse the writes
    * that its own clients send at that moment.
    */
   #delayStop(server: Server): void {
     const seconds = server.options.config.values['shutdown-delay'];
-    if (seconds === 0 || this.#phase !== 'serving') return this.#stop('SIGTERM');
+    if (seconds === 0 || (this.#phase !== 'serving' && this.#phase !== 'leaving')) return this.#stop('SIGTERM');
     this.#phase = 'delaying';
     server.moves.closing();
     this.#logger.info({ seconds }, 'serving on for shutdown-delay; another signal ends the delay');
@@ -412,20 +436,26 @@ export class Node {
     this.#snapshotter?.stop();
     this.#logger.info({ why }, 'stopping');
     void this.#listener?.stopAccepting();
-    server.blocked.leave();
-    const timeoutMs = server.options.config.values['shutdown-timeout'] * 1000;
-    const stopEngine = (): void => server.engine.gracefulStop.begin();
-    server.moves.leave(timeoutMs / 2, wasDelayed ? () => drain(server, timeoutMs / 4, stopEngine) : stopEngine);
-    this.#clock.after(timeoutMs, () => this.#finish('the clean stop took too long'));
+    sendClientsAway(server, wasDelayed, () => server.engine.gracefulStop.begin());
+    this.#clock.after(server.options.config.values['shutdown-timeout'] * 1000, () =>
+      this.#finish('the clean stop took too long'),
+    );
   }
 
-  #finish(problem: string): void {
+  #finish(problem = ''): void {
     this.#engine?.stop();
     this.#server?.stop();
     this.#server?.flush();
     if (problem !== '') this.#logger.warn({ problem }, 'not a clean stop; nothing that was acknowledged is lost');
     this.#clock.after(GOODBYE_MS, () => process.exit(0));
   }
+}
+
+/** Ends blocking commands, and moves the clients that can move. With `closesRest`, closes the other connections. */
+function sendClientsAway(server: Server, closesRest: boolean, done: () => void): void {
+  const timeoutMs = server.options.config.values['shutdown-timeout'] * 1000;
+  server.blocked.leave();
+  server.moves.leave(timeoutMs * MOVE_SHARE, closesRest ? () => drain(server, timeoutMs * DRAIN_SHARE, done) : done);
 }
 
 const hasTls = (names: readonly string[]): boolean => names.some((name) => name.startsWith('tls-'));

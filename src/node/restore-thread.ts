@@ -33,10 +33,6 @@ function dependentKind({ following, ownership }: Machine): string | undefined {
   return kind === 'primary' ? undefined : kind === 'follower' ? 'a standby' : 'a primary that was replaced';
 }
 
-function* chunksOf(writer: SnapshotWriter): Generator<Uint8Array> {
-  for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) yield chunk;
-}
-
 async function restore(order: RestoreOrder): Promise<BackupPoint> {
   const { clusterId, index, folder } = order;
   const store = await openNodeStore(order.store);
@@ -55,7 +51,7 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
   fs.rmSync(folder, { recursive: true, force: true });
   fs.mkdirSync(folder, { mode: 0o700 });
   const writer = new SnapshotWriter(machine, Date.now());
-  writeSynced(path.join(folder, path.basename(RestoreFile.rdb)), 'wx', chunksOf(writer));
+  writeSynced(path.join(folder, path.basename(RestoreFile.rdb)), 'wx', writer.chunks());
   writeSynced(path.join(folder, path.basename(RestoreFile.sidecar)), 'wx', [writer.sidecar()]);
   syncPath(folder);
   const { appliedIndex, appliedTerm: term, timeMs } = machine;

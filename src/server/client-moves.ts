@@ -107,6 +107,7 @@ export class ClientMoves {
   /** Notes that the client ports are open: other members may now send their clients here. */
   opened(): void {
     this.#openedMs = this.#server.monotonicMs();
+    this.#move = undefined;
   }
 
   /** Notes that this node will stop: other members must send no clients here. */

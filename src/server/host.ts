@@ -90,7 +90,9 @@ export interface ServerOptions {
   readonly shard?: ShardOptions | undefined;
   /** A client asks for a clean stop. */
   readonly onShutdown: () => void;
-  /** Consensus has stopped; an empty reason means a clean stop. */
+  /** The cluster has more members than its size, and will remove this one; or that no longer holds. */
+  readonly onSurplus?: (isSurplus: boolean) => void;
+  /** Consensus has stopped: on request if the reason is empty, else because this member was removed. */
   readonly onStopped: (reason: string) => void;
 }
 
@@ -113,7 +115,7 @@ export interface SessionView extends SessionApi, HasModes {
   usersLook: UsersLook | undefined;
   readonly closing: boolean;
   readonly closingWhenAnswered: boolean;
-  isDraining: boolean;
+  drain(): void;
   readonly inputHasEnded: boolean;
   /** Bytes of replies not yet handed to the socket. */
   readonly unsentBytes: number;

@@ -451,6 +451,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.ceiling.findLowest();
   }
 
+  surplusChanged(isSurplus: boolean): void {
+    this.options.onSurplus?.(isSurplus);
+  }
+
   peersMet(others: readonly MemberVersion[]): void {
     const engines = others
       .filter(({ machineVersion, hasData }) => machineVersion >= PEER_ENGINES_SINCE && hasData !== false)

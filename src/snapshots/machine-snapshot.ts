@@ -70,6 +70,14 @@ export class SnapshotWriter {
     return this.#rdb.next();
   }
 
+  /** Yields the remaining chunks, and calls `onChunk` before each. */
+  *chunks(onChunk?: () => void): Generator<Uint8Array> {
+    for (let chunk = this.next(); chunk !== undefined; chunk = this.next()) {
+      onChunk?.();
+      yield chunk;
+    }
+  }
+
   get bytes(): number {
     return this.#rdb.bytes;
   }

@@ -106,10 +106,11 @@ test('shards divide all slots, and each has the others as seeds', () => {
   const release = new Release({ shards: 3, replicas: 1 });
   const variables = release.members.map((pod) => release.variablesOf(pod));
   expect(variables.map((each) => each['HOLDFAST_SHARD_SLOTS'])).toEqual(['0-5460', '5461-10921', '10922-16383']);
-  const hosts = release.members.map(({ host }) => host);
-  for (const pod of release.members)
-    expect(release.configOf(pod)['shard-seeds']).toEqual(
-      hosts.filter((host) => host !== pod.host).map((host) => ({ host, port: 6379 })),
+  const larger = new Release({ shards: 2, replicas: 3 });
+  const shardOf = (pod: (typeof larger.members)[number]): unknown => larger.configOf(pod).shard;
+  for (const pod of larger.members)
+    expect(larger.configOf(pod)['shard-seeds']).toEqual(
+      larger.members.filter((other) => shardOf(other) !== shardOf(pod)).map(({ host }) => ({ host, port: 6379 })),
     );
 });
 

@@ -36,7 +36,7 @@ describe('the hook before an upgrade', () => {
   test('counts the witness, and resizes the shards that exist', () => {
     expect(upgrade({ replicas: 2, witness, shards: 2 }, { replicas: 4, witness, shards: 3 })).toMatchObject({
       status: 0,
-      calls: ['resize 5 --to db-holdfast-s1-0 --wait-seconds 60', 'resize 5 --to db-holdfast-s2-0 --wait-seconds 60'],
+      calls: ['resize 5 --to db-holdfast-s1-0 --wait-seconds 75', 'resize 5 --to db-holdfast-s2-0 --wait-seconds 75'],
     });
   });
 
@@ -44,7 +44,7 @@ describe('the hook before an upgrade', () => {
     const tls = { enabled: true };
     const { status, calls } = upgrade({ replicas: 5, tls }, { replicas: 3, tls }, 'db-holdfast-0.*');
     expect([status, calls.length]).toEqual([0, 2]);
-    expect(calls[1]).toMatch(/^resize 3 --to db-holdfast-1 --wait-seconds 60 --tls --cacert /);
+    expect(calls[1]).toMatch(/^resize 3 --to db-holdfast-1 --wait-seconds 75 --tls --cacert /);
   });
 
   test('stops an upgrade that would delete members', () => {

@@ -1,6 +1,7 @@
 // `holdfast resize` on real processes that all run `holdfast start`.
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
+import { RespClient } from './lib/resp.ts';
 import { StatefulSet } from './lib/stateful-set.ts';
 import { until } from './lib/until.ts';
 
@@ -28,6 +29,7 @@ test('3 → 5 → 3 → 4 replicas keep one cluster, which survives the restart 
   await set.kill(3);
   expect(await set.holdfast(0, 'resize', '3')).toBe('0 the size is 3, and the members are hf-0, hf-1, hf-2.');
   await set.shows('ready', /^503 .*it has no room/, 4);
+  expect(set.log(4)).not.toContain('not a clean stop');
   await set.kill(4, 1);
   await set.answers(0, 'SET k 2', 'OK');
 
@@ -38,4 +40,25 @@ test('3 → 5 → 3 → 4 replicas keep one cluster, which survives the restart 
   await set.answers(3, 'GET k', '2');
   expect(fs.readdirSync(set.volume(3)).filter((name) => name.startsWith('removed-'))).toHaveLength(1);
   expect(await set.info(3, 'raft_voters')).toBe('4');
+});
+
+test('a member beyond the size sends its clients away while it still votes, and takes them again if it may stay', async () => {
+  const set = await StatefulSet.make(3);
+  set.directives = () => ['--object-store', '', '--shutdown-delay', '1', '--shutdown-timeout', '3600'];
+  set.start(0, 1, 2);
+  await set.voting(0, 1, 2);
+  const resize = (size: string): Promise<unknown> =>
+    until(`the size ${size}`, async () =>
+      (await Promise.all(set.all.map((pod) => set.send(pod, 'HOLDFAST', 'RESIZE', size)))).includes('OK'),
+    );
+  const client = await until('a client', () => RespClient.connect(set.port(2)));
+  await resize('2');
+  await set.shows('ready', /^503 this node is beyond the cluster's size/, 2);
+  await until('its connection to be closed', () => client.isClosed);
+  await set.voting(2);
+  expect(await set.info(0, 'raft_voters')).toBe('3');
+
+  await resize('3');
+  await set.shows('ready', /^200/, 2);
+  await until('a wait to run its course', async () => (await set.send(2, 'BLPOP', 'q', '0.05')) === null);
 });

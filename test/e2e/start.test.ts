@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { localTlsIn, makeLocalTls } from '../../src/cli/embedded/local-tls.ts';
 import { runHoldfast } from './lib/node-process.ts';
 import { StatefulSet } from './lib/stateful-set.ts';
 import { until } from './lib/until.ts';
@@ -152,4 +153,19 @@ test('a single container without a volume comes back from its bucket, but not as
   await snapshotAndLose();
   set.start(0);
   await set.shows('ready', /^503 the backup of cluster \w+ is not restored: it was a shard/, 0);
+});
+
+test('a cluster that init has made heals a lost volume under start, with TLS between its nodes', async () => {
+  const set = await StatefulSet.make(3);
+  makeLocalTls(set.dir, Date.now());
+  set.directives = () => ['--object-store', '', '--peer-bind', '*', ...localTlsIn(set.dir).directives];
+  for (const pod of set.all) expect((await runHoldfast(['init', ...set.wordsOf(pod)])).exit.code).toBe(0);
+  set.start(0, 1, 2);
+  await set.voting(0, 1, 2);
+  await set.answers(0, 'SET k 1', 'OK');
+  await set.lose(1);
+  set.start(1);
+  await set.voting(1);
+  await set.answers(1, 'GET k', '1');
+  expect(set.clusterId(1)).toBe(set.clusterId(0));
 });

@@ -33,8 +33,11 @@ export interface ClientSocket {
   /** Stops reading, so that TCP holds the client back. */
   pause(): void;
   resume(): void;
-  /** Sends what was written, then closes. Does not wait for the client; what it still sends is discarded. */
-  end(): void;
+  /**
+   * Sends what was written, then closes. What the client still sends is discarded, and causes a reset that may lose the
+   * last reply. With `lingers` the client gets a moment to close first, which avoids that.
+   */
+  end(lingers?: boolean): void;
   /** Closes at once; unsent bytes are lost. */
   destroy(): void;
 }

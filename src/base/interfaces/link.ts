@@ -238,6 +238,8 @@ export type ConsensusMessage =
     }
   /** Lists the members. Sent before any other message, and after every change. */
   | { readonly type: 'members'; readonly members: readonly MemberAddress[] }
+  /** Tells whether this member is beyond the cluster's size, and will be removed. Sent after every change. */
+  | { readonly type: 'surplus'; readonly isSurplus: boolean }
   /** Lists the versions of the other members. Sent after every change of members or connections. */
   | { readonly type: 'versions'; readonly others: readonly MemberVersion[] }
   /** Gives the clocks of a majority. Sent about once a second for each peer. */

@@ -50,6 +50,8 @@ export interface ConsensusOptions {
   readonly logKeepBytesMax?: number;
   /** Bytes of log on disk at which this node, as leader, refuses writes; 0 or undefined: no limit. */
   readonly logDiskBytesMax?: number;
+  /** Time that a member beyond the cluster's size gets to send its clients away before this node removes it. */
+  readonly leaveMs?: number;
   /**
    * Gives the data directory a new incarnation, on disk, and returns it. Called when the log has lost acknowledged
    * entries. Before anything more is sent to peers, they must know this node by it, and as rejoining.

@@ -127,6 +127,8 @@ export class Consensus {
       isConnected,
       unreachable: options.unreachable,
       electionMs: options.electionTicks * options.tickMs,
+      leaveMs: options.leaveMs ?? 0,
+      surplusChanged: (isSurplus) => link.send({ type: 'surplus', isSurplus }),
       isPinned: (node) => this.#peers.isPinned(node),
       done: (request, error) => link.send({ type: 'members-changed', id: request, error }),
     });

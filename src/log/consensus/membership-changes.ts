@@ -3,7 +3,7 @@
 //
 // A learner gets its vote once it has caught up (Raft thesis 4.2.1): within an election timeout it has received
 // everything that was in the log at the start of that time. It then delays entries no longer than a follower may.
-import type { MemberAddress } from '../../base/configuration.ts';
+import { isMemberOf, type MemberAddress } from '../../base/configuration.ts';
 import type { NodeAddress } from '../../base/inquiry.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { MemberChange } from '../../base/interfaces/link.ts';
@@ -24,6 +24,10 @@ export interface ChangesOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly electionMs: number;
+  /** Time that a member beyond the size gets to send its clients away before it is removed. */
+  readonly leaveMs: number;
+  /** Tells the engine whether this member is beyond the size. */
+  readonly surplusChanged: (isSurplus: boolean) => void;
   /** Reason why no other node can reach this one, or undefined. */
   readonly unreachable: string | undefined;
   readonly isConnected: (node: number) => boolean;
@@ -54,6 +58,8 @@ export class MembershipChanges {
   readonly #options: ChangesOptions;
   #pending: Pending | undefined;
   readonly #rounds = new Map<number, Round>();
+  /** Time since when each member is beyond the size. Followers keep it too, since one of them may lead next. */
+  #surplusSinceMs = new Map<number, number>();
 
   constructor(options: ChangesOptions) {
     this.#options = options;
@@ -240,12 +246,12 @@ export class MembershipChanges {
     const { raft } = this.#options;
     const { learners } = raft.configuration;
     for (const id of this.#rounds.keys()) if (!learners.includes(id)) this.#rounds.delete(id);
+    const surplus = this.#findSurplus();
     if (raft.role !== 'leader') {
       this.#rounds.clear();
       return;
     }
     if (!raft.configurationSettled) return;
-    const surplus = surplusOf(raft.configuration, (id) => raft.hasData(id));
     if (surplus.length > 0 && this.#shrink(surplus)) return;
     if (learners.length === 0) return;
     const { peers } = raft.status();
@@ -257,10 +263,23 @@ export class MembershipChanges {
     }
   }
 
-  /** Returns false if the next removal must wait, as for a member that is down. */
+  #findSurplus(): MemberAddress[] {
+    const { raft, clock, id: self, surplusChanged } = this.#options;
+    const surplus = surplusOf(raft.configuration, (id) => raft.hasData(id));
+    const before = this.#surplusSinceMs;
+    // A member whose removal is under way must not call its clients back.
+    if (!isMemberOf(raft.configuration, self)) return surplus;
+    this.#surplusSinceMs = new Map(surplus.map(({ id }) => [id, before.get(id) ?? clock.monotonicMs()]));
+    if (this.#surplusSinceMs.has(self) !== before.has(self)) surplusChanged(!before.has(self));
+    return surplus;
+  }
+
+  /** Returns false if the next removal must wait, as for a member that is down or still has clients. */
   #shrink(surplus: readonly MemberAddress[]): boolean {
-    const { raft, id } = this.#options;
+    const { raft, id, clock, isConnected, leaveMs } = this.#options;
     const next = surplus[0]!;
+    const isLeaving = clock.monotonicMs() - (this.#surplusSinceMs.get(next.id) ?? 0) < leaveMs;
+    if (isLeaving && (next.id === id || isConnected(next.id))) return false;
     // A leader that removes itself leaves clients without one for an election timeout.
     const heir = this.#live(raft.configuration.voters).find(
       (one) => raft.hasData(one) && raft.isReady(one) && !surplus.some((member) => member.id === one),

@@ -10,10 +10,10 @@ import { join } from 'node:path';
 import { isRecord } from '../../base/checks.ts';
 import { crc32Hex } from '../../base/crc32.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
+import { isIncarnation } from '../../base/inquiry.ts';
 import { replaceSynced } from '../../platform/fsync.ts';
 
 const FORMAT_VERSION = 2;
-const INCARNATION = /^[0-9a-f]{32}$/;
 
 export interface DataDirMember {
   readonly id: number;
@@ -141,9 +141,8 @@ export function isIdentity(x: unknown): x is DataDirIdentity {
     Number.isSafeInteger(nodeId) &&
     nodeId >= 1 &&
     ['boolean', 'undefined'].includes(typeof joined) &&
-    typeof incarnation === 'string' &&
-    INCARNATION.test(incarnation) &&
-    (logIncarnation === undefined || (typeof logIncarnation === 'string' && INCARNATION.test(logIncarnation))) &&
+    isIncarnation(incarnation) &&
+    (logIncarnation === undefined || isIncarnation(logIncarnation)) &&
     Array.isArray(members) &&
     members.every(isMember) &&
     (rejoining === null ||

@@ -27,7 +27,7 @@ import {
   type NodeAddress,
   type Standing,
 } from '../../base/inquiry.ts';
-import { begun, type Job } from '../../base/job.ts';
+import { begun, type Job, sleepOn } from '../../base/job.ts';
 import { sha256Hex } from '../../base/sha.ts';
 import { descentOf, isAbandoned } from './descent.ts';
 import type { Backups, NewMember, StartOptions } from './start-options.ts';
@@ -56,7 +56,7 @@ const isMemberStanding = (answer: Standing | string): answer is MemberStanding =
   typeof answer !== 'string' && answer.kind === 'member';
 
 /** Returns true if a member of this cluster knows of a committed configuration that has removed the node. */
-export const saysRemoved = (answer: Standing | string, clusterId: string, nodeId: number): boolean =>
+export const knowsRemoval = (answer: Standing | string, clusterId: string, nodeId: number): boolean =>
   isMemberStanding(answer) &&
   answer.clusterId === clusterId &&
   answer.committed.index > 0 &&
@@ -126,16 +126,12 @@ export class Starter {
         if (!(thrown instanceof OperationalError)) throw thrown;
         this.#options.waits(thrown.message);
       }
-      yield* this.#sleep(ROUND_PAUSE_MS);
+      yield* sleepOn(this.#options.clock, ROUND_PAUSE_MS);
     }
   }
 
   #mayGoOn(): void {
     if (this.#isOvertaken) throw waiting(OVERTAKEN);
-  }
-
-  *#sleep(delayMs: number): Job {
-    yield (wake) => this.#options.clock.after(delayMs, wake);
   }
 
   #ask(to: NodeAddress, wish: Pick<Inquiry, 'wish' | 'clusterId'>): Job<Standing | string> {
@@ -340,7 +336,7 @@ export class Starter {
       pauseMs = RESTORE_PAUSE_MS;
       const backup = source && (yield* backups.restore(source.id, undefined));
       pauseMs = STORE_PAUSE_MS;
-      yield* this.#sleep(Math.max(0, quietAtMs - clock.monotonicMs()));
+      yield* sleepOn(this.#options.clock, Math.max(0, quietAtMs - clock.monotonicMs()));
       const now = descentOf(yield* backups.list(), empty);
       if (now.kind === 'one' && now.last.id === last.id && now.last.lastIndex === last.lastIndex)
         return { predecessor: last.id, ...(backup === undefined ? {} : { backup }) };

@@ -142,7 +142,8 @@ export class TcpPeers implements Transport, ObserverTransport {
         reject(new OperationalError('LISTEN', message, { cause }));
       };
       this.#server.once('error', onError);
-      this.#server.listen(this.#options.listenPort, host, () => {
+      // Without a host, Node.js listens on all addresses of IPv4, and of IPv6 where the machine has it.
+      this.#server.listen(this.#options.listenPort, host === '*' ? undefined : host, () => {
         this.#server.off('error', onError);
         // Errors such as a lack of descriptors cost this connection; the next one may succeed.
         this.#server.on('error', (error) =>

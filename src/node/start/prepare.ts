@@ -15,7 +15,7 @@ import {
 } from '../../log/disk/empty-dir.ts';
 import { readIdentity } from '../../log/disk/identity-file.ts';
 import type { NewMember, StartOptions } from '../../log/founding/start-options.ts';
-import { saysRemoved, Starter } from '../../log/founding/starter.ts';
+import { knowsRemoval, Starter } from '../../log/founding/starter.ts';
 import { inquire } from '../../log/peers/inquiries.ts';
 import { NO_NODE } from '../../log/peers/peer-handshake.ts';
 import { TcpPeers } from '../../log/peers/tcp-peers.ts';
@@ -103,7 +103,7 @@ async function wasRemoved(around: Surroundings): Promise<boolean> {
   const answers = [...nodes.values()].map((to) =>
     ask(around, to, { from, incarnation, wish: 'look' }, REMOVAL_ANSWER_MS_MAX),
   );
-  return (await Promise.all(answers)).some((answer) => saysRemoved(answer, clusterId, nodeId));
+  return (await Promise.all(answers)).some((answer) => knowsRemoval(answer, clusterId, nodeId));
 }
 
 type Restored = StartOptions['restored'];

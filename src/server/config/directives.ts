@@ -568,7 +568,7 @@ const cluster = {
   }),
   'peer-bind': words(['127.0.0.1'], {
     group: 'cluster',
-    docs: 'Address to listen on for the other nodes. Any address but loopback needs a cluster-secret.',
+    docs: 'Address to listen on for the other nodes; *: all of IPv4 and IPv6. Any address but loopback needs a cluster-secret.',
   }),
   'cluster-secret': text('', {
     group: 'cluster',

@@ -24,3 +24,13 @@ export const shutdownDirectives = {
       'all: node-redis and ioredis get its address too. no: for clients that cannot reach the addresses in peers.',
   }),
 };
+
+/** Shares of shutdown-timeout for moving the clients that can move, and then for closing the other connections. */
+export const MOVE_SHARE = 1 / 2;
+export const DRAIN_SHARE = 1 / 4;
+
+/** Returns the longest time that a node behind a load balancer needs to be rid of its clients; 0 without a balancer. */
+export function leaveMsOf(values: Readonly<Record<'shutdown-delay' | 'shutdown-timeout', number>>): number {
+  const seconds = values['shutdown-delay'];
+  return seconds === 0 ? 0 : 1000 * (seconds + (MOVE_SHARE + DRAIN_SHARE) * values['shutdown-timeout']);
+}

@@ -6,8 +6,7 @@
 // - A deposed leader's job may overlap with its successor's, so the machine must judge what either logs.
 import { LocalFault } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
-import type { Job } from '../../base/job.ts';
-import { begun } from '../../base/job.ts';
+import { begun, type Job, sleepOn } from '../../base/job.ts';
 import type { ServerHost } from '../host.ts';
 
 export type JobHost = Pick<ServerHost, 'engine' | 'flush' | 'log' | 'monotonicMs' | 'options'>;
@@ -15,9 +14,7 @@ export type JobHost = Pick<ServerHost, 'engine' | 'flush' | 'log' | 'monotonicMs
 /** Pause after a job that could not do its work. */
 export const REST_MS = 500;
 
-export function* sleep({ options }: Pick<JobHost, 'options'>, delayMs: number): Job {
-  yield (wake) => options.clock.after(delayMs, wake);
-}
+export const sleep = ({ options }: Pick<JobHost, 'options'>, delayMs: number): Job => sleepOn(options.clock, delayMs);
 
 /** Runs a job, and returns what it threw, if anything. Errors that are bugs are logged. */
 export function* failureOf({ log }: Pick<JobHost, 'log'>, job: Job): Job<Error | undefined> {

@@ -88,6 +88,12 @@ export class BlockedClients {
     for (const [session, slot] of this.#slots) this.#end(session, slot, UnblockReason.lost);
   }
 
+  /** Lets clients wait again after `leave`. */
+  stay(): void {
+    this.#isLeaving = false;
+    this.reads.stay();
+  }
+
   #time(session: number, slot: Slot, leftMs: number): void {
     const partMs = Math.min(leftMs, TIMER_MS_MAX);
     slot.timer = this.#server.options.clock.after(partMs, () => {

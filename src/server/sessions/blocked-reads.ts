@@ -152,6 +152,10 @@ export class BlockedReads implements KeyChanges {
     for (const read of this.#all.values()) this.#end(read, Errors.waitLost);
   }
 
+  stay(): void {
+    this.#isLeaving = false;
+  }
+
   /** Answers reads whose data have come. Must not run inside apply. */
   serve(): void {
     for (const read of this.#ready) {

@@ -1,6 +1,9 @@
 // Ends the connections that are still open after shutdown-delay, so that their clients reconnect through the load
 // balancer. Otherwise their next writes would be refused, and libraries pass a refusal on to the application.
 //
+// A command that crosses the close on the wire is lost, so a connection is closed when its client is least likely to
+// send one: in a pause just after a reply. Those that never pause, or never speak, are closed after PATIENCE_MS.
+//
 // What must hold: a command that has run is answered before its connection ends. A library that sends unanswered
 // commands again therefore repeats none.
 import type { ServerHost, SessionView } from '../host.ts';
@@ -9,30 +12,29 @@ import { SessionMode } from './session-modes.ts';
 type Host = Pick<ServerHost, 'flush' | 'monotonicMs' | 'options' | 'sessions'>;
 
 const LOOK_MS = 10;
-/** Time for a client to read its last reply: bytes that it sends after the close cause a reset, which may lose it. */
-const LINGER_MS = 100;
+const PATIENCE_MS = 1000;
 /** Replicas and monitors write nothing, and should see the last writes. */
 const MODES_KEPT = SessionMode.monitor | SessionMode.replica;
 
-const isAnswered = (session: SessionView): boolean =>
-  session.order.idle && !session.isInTransaction && session.unsentBytes + session.socket.bufferedBytes === 0;
-
-/** Calls back once all connections are closing, or after `waitMs`. */
+/** Calls back once all connections are closed, or after `waitMs`. */
 export function drain(server: Host, waitMs: number, done: () => void): void {
-  const deadlineMs = server.monotonicMs() + waitMs;
-  const answeredAtMs = new Map<SessionView, number>();
+  const beganMs = server.monotonicMs();
+  const sessions = Array.from(server.sessions.values()).filter(({ modes }) => (modes & MODES_KEPT) === 0);
+  /** Time of the last input of each session that was quiet at the last look. */
+  const quietAfterMs = new Map<SessionView, number>();
+  const isPausing = (session: SessionView): boolean => {
+    if (!session.isQuiet || session.lastActiveMs <= beganMs) return false;
+    const wasQuiet = quietAfterMs.get(session) === session.lastActiveMs;
+    quietAfterMs.set(session, session.lastActiveMs);
+    return wasQuiet;
+  };
   const look = (): void => {
-    const nowMs = server.monotonicMs();
-    let open = 0;
-    for (const session of server.sessions.values()) {
-      if (session.closing || session.closingWhenAnswered || (session.modes & MODES_KEPT) !== 0) continue;
-      session.isDraining = true;
-      if (!answeredAtMs.has(session) && isAnswered(session)) answeredAtMs.set(session, nowMs);
-      if (nowMs - (answeredAtMs.get(session) ?? nowMs) >= LINGER_MS) session.closeAfterReply();
-      else open++;
-    }
+    const spentMs = server.monotonicMs() - beganMs;
+    const isDue = spentMs >= Math.min(PATIENCE_MS, waitMs / 2);
+    const open = sessions.filter(({ id }) => server.sessions.has(id));
+    for (const session of open) if (isDue || isPausing(session)) session.drain();
     server.flush();
-    if (open > 0 && nowMs < deadlineMs) server.options.clock.after(LOOK_MS, look);
+    if (open.length > 0 && spentMs < waitMs) server.options.clock.after(LOOK_MS, look);
     else done();
   };
   look();

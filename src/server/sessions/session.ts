@@ -94,8 +94,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #inputFailed = false;
   #processing = false;
   #closeWhenAnswered = false;
-  /** The node is stopping: no further command runs, except to finish a transaction. */
-  isDraining = false;
+  #isDraining = false;
   #inputPaused = false;
   inputHasEnded = false;
   /** The turn ended before the input did. */
@@ -164,7 +163,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     let commands = 0;
     try {
       while (!this.closing && !this.#deferred && !this.#closeWhenAnswered) {
-        if (this.isDraining && !this.isInTransaction) break;
+        if (this.#isDrained) break;
         if (++commands % COMMANDS_PER_LOOK === 0) this.#look(this.monotonicMs());
         this.#outputHeld = this.writer.pendingBytes > outputRoom;
         if (this.#outputHeld || this.#heldOver) break;
@@ -206,7 +205,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const { waitsForReader } = this;
     if (waitsForReader) this.#server.clientMemory.hold(this);
     // A blocked client is always read, to notice the end of its input.
-    const isPatient = this.#holdsInput && !this.#server.blocked.has(this.id);
+    const isPatient = (this.#holdsInput || this.#isDrained) && !this.#server.blocked.has(this.id);
     const pause = waitsForReader || (isPatient && this.decoder.bufferedBytes > INPUT_PAUSE_BYTES);
     if (pause !== this.#inputPaused) this.socket[pause ? 'pause' : 'resume']();
     this.#inputPaused = pause;
@@ -576,6 +575,16 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.#server.markDirty(this);
   }
 
+  /** Runs no further command, except to finish a transaction, and closes once all that ran are answered. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#server.markDirty(this);
+  }
+
+  get #isDrained(): boolean {
+    return this.#isDraining && !this.isInTransaction;
+  }
+
   /**
    * Answers the commands received so far, then ends the connection. A client that is blocked or paused is disconnected
    * at once.
@@ -598,9 +607,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       this.#balanceInput();
     }
     const ended = this.inputHasEnded && !this.#holdsInput && !this.#outputHeld;
-    if ((this.#closeWhenAnswered || ended) && this.order.idle) {
+    if ((this.#closeWhenAnswered || ended || (this.#isDrained && !this.#deferred)) && this.order.idle) {
       this.closing = true;
-      this.socket.end();
+      this.socket.end(this.#isDraining);
     }
   }
 

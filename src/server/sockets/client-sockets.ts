@@ -24,6 +24,8 @@ const DESCRIPTORS_SPARE = 8;
  * hundreds of refused ones could leave none for the log.
  */
 const DESCRIPTORS_SCARCE = DESCRIPTORS_KEPT / 2;
+/** Time for a client to read its last reply. Pools notice the close of an idle connection only when they next use it. */
+const LINGER_MS = 500;
 
 class NetSocket implements ClientSocket {
   readonly id: number;
@@ -101,7 +103,7 @@ class NetSocket implements ClientSocket {
     if (!this.#socket.destroyed) this.#socket.resume();
   }
 
-  end(): void {
+  end(lingers = false): void {
     if (this.closing) return;
     if (this.#endsAtOnce && this.bufferedBytes === 0) {
       this.destroy();
@@ -110,7 +112,8 @@ class NetSocket implements ClientSocket {
     this.#closing = true;
     // Closing a paused socket with unread bytes would reset the connection, and could lose the last reply.
     this.#socket.resume();
-    this.#socket.destroySoon();
+    if (lingers) this.#socket.end(() => setTimeout(() => this.#socket.destroy(), LINGER_MS).unref());
+    else this.#socket.destroySoon();
   }
 
   destroy(): void {

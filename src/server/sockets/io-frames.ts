@@ -24,6 +24,7 @@ export const Order = {
   resume: 4,
   end: 5,
   destroy: 6,
+  linger: 7,
 } as const;
 
 export interface SocketFacts {

@@ -149,6 +149,8 @@ export class IoThread implements ClientEvents {
         return socket.resume();
       case Order.end:
         return socket.end();
+      case Order.linger:
+        return socket.end(true);
       case Order.destroy:
         return socket.destroy();
     }

@@ -447,10 +447,10 @@ class ThreadSocket implements ClientSocket {
     this.#order(Order.resume);
   }
 
-  end(): void {
+  end(lingers = false): void {
     if (this.closing) return;
     this.closing = true;
-    this.#order(Order.end);
+    this.#order(lingers ? Order.linger : Order.end);
   }
 
   destroy(): void {

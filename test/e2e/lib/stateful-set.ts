@@ -63,16 +63,21 @@ export class StatefulSet {
     return this.#processes.flatMap(([own, { output }]) => (own === pod ? [output] : [])).join('');
   }
 
+  /** Returns the directives of a pod. */
+  wordsOf(pod: number): string[] {
+    const peers = this.all.map((one) => `hf-${one}=127.0.0.1:${this.port(one) + PEER_PORT_OFFSET}/${this.port(one)}`);
+    return [
+      ...['--node-id', `hf-${pod}`, '--dir', this.volume(pod), '--bind', '127.0.0.1'],
+      ...['--port', String(this.port(pod)), '--http-port', String(this.port(pod) + HTTP_PORT_OFFSET)],
+      ...(peers.length === 1 ? [] : ['--peers', peers.join(), '--cluster-secret', 'a-secret-of-this-test']),
+      ...this.directives(pod),
+    ];
+  }
+
   start(...pods: readonly number[]): void {
-    const peers = this.all.map((pod) => `hf-${pod}=127.0.0.1:${this.port(pod) + PEER_PORT_OFFSET}/${this.port(pod)}`);
     for (const pod of pods) {
       fs.mkdirSync(path.join(this.volume(pod), 'lost+found'), { recursive: true });
-      this.#run(pod, [
-        ...['start', '--node-id', `hf-${pod}`, '--dir', this.volume(pod), '--bind', '127.0.0.1'],
-        ...['--port', String(this.port(pod)), '--http-port', String(this.port(pod) + HTTP_PORT_OFFSET)],
-        ...(peers.length === 1 ? [] : ['--peers', peers.join(), '--cluster-secret', 'a-secret-of-this-test']),
-        ...this.directives(pod),
-      ]);
+      this.#run(pod, ['start', ...this.wordsOf(pod)]);
     }
   }
 

@@ -16,6 +16,7 @@ import type { ConfigurationChange, PeerStatus } from '../../../src/log/raft/type
 const address = (id: number) => ({ id, name: `n${id}`, host: `h${id}`, peerPort: 16_379, clientPort: 6379 });
 const silent = (): void => undefined;
 const ELECTION_MS = 1000;
+const LEAVE_MS = 5000;
 
 class Leader {
   role: 'leader' | 'follower' = 'leader';
@@ -41,6 +42,8 @@ class Leader {
       clock: { monotonicMs: () => this.nowMs } as never,
       logger: { debug: silent, info: silent, warn: silent, error: silent },
       electionMs: ELECTION_MS,
+      leaveMs: LEAVE_MS,
+      surplusChanged: silent,
       unreachable,
       isConnected: (node) => !this.away.has(node),
       isPinned: () => this.pinned,
@@ -54,6 +57,10 @@ class Leader {
 
   hasData(id: number): boolean {
     return !this.logOnly.has(id);
+  }
+
+  isReady(): boolean {
+    return true;
   }
 
   entryTerm(): number {
@@ -272,5 +279,30 @@ describe('beside a member with the log only', () => {
     const leader = leaderOf(4, [3, 4]);
     leader.away.add(2);
     expect(leader.remove('n1', true)).toMatch(/no member with data could be reached/);
+  });
+});
+
+describe('a member beyond the size', () => {
+  function shrinking(): Leader {
+    const leader = new Leader();
+    leader.changes.request(1, { kind: 'resize', size: 2 });
+    leader.commits();
+    leader.tick(0);
+    return leader;
+  }
+
+  test('is removed only after its clients have had time to leave', () => {
+    const leader = shrinking();
+    leader.tick(LEAVE_MS - 1);
+    expect(leader.configuration.voters).toEqual([1, 2, 3]);
+    leader.tick(1);
+    expect(leader.configuration.voters).toEqual([1, 2]);
+  });
+
+  test('is removed at once if it is down', () => {
+    const leader = shrinking();
+    leader.away.add(3);
+    leader.tick(1);
+    expect(leader.configuration.voters).toEqual([1, 2]);
   });
 });

@@ -407,6 +407,21 @@ describe.each<[string, ListenerWays]>([
     expect(events.closedWith).toEqual([undefined]);
   });
 
+  test('a lingering end loses no reply to a client that goes on sending, and still closes', async () => {
+    const events = new Recorder();
+    events.onData = (socket) => {
+      socket.write([Buffer.from('+OK\r\n')], () => undefined);
+      socket.end(true);
+    };
+    await start(events);
+    const client = await dial({ allowHalfOpen: true });
+    client.write(Buffer.alloc(1_000_000));
+    expect(await readAll(client)).toBe('+OK\r\n');
+    await until(() => events.open.size === 0, 'closed although the client has not');
+    expect(events.closedWith).toEqual([undefined]);
+    client.destroy();
+  });
+
   test('end sends everything first, and does not wait for the client to close', async () => {
     const events = new Recorder();
     const big = Buffer.alloc(3_000_000, 'x');

@@ -9,7 +9,7 @@ import { Consensus } from '../../../src/log/consensus/consensus.ts';
 import { LogOnlyEngine } from '../../../src/log/consensus/log-only-engine.ts';
 import { memberStanding } from '../../../src/log/founding/member-standing.ts';
 import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
-import { saysRemoved, Starter } from '../../../src/log/founding/starter.ts';
+import { knowsRemoval, Starter } from '../../../src/log/founding/starter.ts';
 import { initialConfiguration, seedConfiguration } from '../../../src/log/raft/membership.ts';
 import { NodeTime, SimThread } from '../clock.ts';
 import { SimDisk } from '../disk.ts';
@@ -100,7 +100,7 @@ export class Pod {
     for (const to of others) {
       this.#sim.ask(this, to, { from: this.address, incarnation: this.incarnation!, wish: 'look' }, (answer) => {
         if (answers.push(answer) < others.length) return;
-        if (!answers.some((one) => saysRemoved(one, clusterId, id))) return this.#serve(process);
+        if (!answers.some((one) => knowsRemoval(one, clusterId, id))) return this.#serve(process);
         this.#note('sets its directory aside');
         this.#sim.counts['set aside']++;
         this.incarnation = this.directory = undefined;
@@ -175,6 +175,7 @@ export class Pod {
       cell: { publish: () => undefined },
       logger,
       random: (bound) => this.#prng.below(bound),
+      leaveMs: this.#prng.pick([0, 300]),
       tickMs: 20,
       electionTicks: 8,
       heartbeatTicks: 2,

@@ -2,6 +2,7 @@
 # so their members must have left by then.
 #
 # OLD_REPLICAS, OLD_WITNESSES and OLD_SHARDS describe what runs now; REPLICAS, WITNESSES and SHARDS what will.
+# LEAVE_SECONDS is the time that a surplus member may take to send its clients away.
 # STATEFUL_SETS lists the shards that will run, and DOMAIN is that of their pods. Arguments go to `holdfast resize`.
 set -eu
 
@@ -27,7 +28,7 @@ size=$((REPLICAS + WITNESSES))
 staying=$((REPLICAS < OLD_REPLICAS ? REPLICAS : OLD_REPLICAS))
 # An unchanged size is set too, since a failed upgrade may have left another. But it must not hold up an upgrade that
 # repairs a cluster without a leader.
-if [ "$REPLICAS" = "$OLD_REPLICAS" ]; then seconds=5; else seconds=60; fi
+if [ "$REPLICAS" = "$OLD_REPLICAS" ]; then seconds=5; else seconds=$((60 + LEAVE_SECONDS)); fi
 
 # Tries one pod after another, since any of them may be down.
 resize() {

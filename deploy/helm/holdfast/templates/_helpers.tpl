@@ -34,6 +34,11 @@
 {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "holdfast.name" .)) }}
 {{- end }}
 
+{{/* The longest clean stop of a member. */}}
+{{- define "holdfast.stopSeconds" -}}
+{{ add .Values.shutdownDelaySeconds (get .Values.config "shutdown-timeout" | default 10) }}
+{{- end }}
+
 {{/* Selects all members, and no pod of a hook. */}}
 {{- define "holdfast.selector" -}}
 app.kubernetes.io/name: holdfast
@@ -112,7 +117,8 @@ spec:
 
 {{/* holdfast.conf: the directives that all members share. */}}
 {{- define "holdfast.conf" -}}
-peer-bind 0.0.0.0
+dir /data
+peer-bind *
 cluster-name {{ .Values.backup.clusterName | default (printf "%s-%s" .Release.Namespace (include "holdfast.name" .)) | quote }}
 shutdown-delay {{ int .Values.shutdownDelaySeconds }}
 {{- if .Values.tls.enabled }}

@@ -37,7 +37,10 @@ data:
   {{ $group }}.slots: "{{ div (mul 16384 $i) (len $groups) }}-{{ sub (div (mul 16384 (add1 $i)) (len $groups)) 1 }}"
   {{- $seeds := list }}
   {{- range without $groups $group }}
-  {{- $seeds = append $seeds (printf "%s-0.%s:6379" . $domain) }}
+  {{- $other := . }}
+  {{- range until (int $.Values.replicas) }}
+  {{- $seeds = append $seeds (printf "%s-%d.%s:6379" $other . $domain) }}
+  {{- end }}
   {{- end }}
   {{ $group }}.seeds: {{ join "," $seeds | quote }}
   {{- end }}

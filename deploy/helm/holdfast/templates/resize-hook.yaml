@@ -8,6 +8,7 @@
   (dict "name" "REPLICAS" "value" (int .Values.replicas | toString))
   (dict "name" "WITNESSES" "value" (.Values.witness.enabled | ternary "1" "0"))
   (dict "name" "SHARDS" "value" (int .Values.shards | toString))
+  (dict "name" "LEAVE_SECONDS" "value" (include "holdfast.stopSeconds" .))
   (dict "name" "STATEFUL_SETS" "value" (include "holdfast.groups" .))
   (dict "name" "DOMAIN" "value" (include "holdfast.domain" .)) }}
 {{- range list "replicas" "witnesses" "shards" }}

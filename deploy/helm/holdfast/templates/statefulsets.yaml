@@ -29,7 +29,7 @@ spec:
       serviceAccountName: {{ $name }}
       {{- include "holdfast.pod" $ | nindent 6 }}
       {{- /* The witness may have to wait for a rolling update of all others: see files/witness-stop.mjs. */}}
-      {{- $stopSeconds := add $.Values.shutdownDelaySeconds (get $.Values.config "shutdown-timeout" | default 10) 15 }}
+      {{- $stopSeconds := add (include "holdfast.stopSeconds" $) 15 }}
       terminationGracePeriodSeconds: {{ add $stopSeconds ($isWitness | ternary 1800 0) }}
       affinity:
         {{- with $.Values.nodeAffinity }}
