@@ -52,7 +52,8 @@ interface Beginning {
   readonly members: readonly RestoredMember[] | undefined;
 }
 
-export async function restore(args: readonly string[]): Promise<void> {
+/** `shards`: all shards of the moment that is restored, if a backup names them. */
+export async function restore(args: readonly string[], shards?: readonly string[]): Promise<void> {
   const words = [...args];
   const node = takeOption(words, 'from-node');
   const order = takeOrder(words, node !== undefined);
@@ -65,6 +66,7 @@ export async function restore(args: readonly string[]): Promise<void> {
     out('dry run: nothing was written');
     return;
   }
+  beginNewCluster(beginning.machine, shards);
   const newId = randomBytes(8).toString('hex');
   for (const text of makeDirectories(beginning, newMembers(order, beginning.members), order.dir, newId, line))
     out(text);
@@ -298,7 +300,6 @@ function writeDirectories(
   clusterId: string,
   line: ProgressLine,
 ): string[] {
-  beginNewCluster(machine);
   const { appliedIndex: index, appliedTerm: term, timeMs } = machine;
   const meta: RestoreMeta = {
     clusterId,
@@ -336,7 +337,7 @@ function writeDirectories(
     `created ${dirs.join(', ')} for the new cluster ${clusterId}, ${sizeText(writer.bytes)} each, digest ` +
       `${meta.digest}`,
     machine.ownership.isSharded
-      ? `it is shard ${machine.ownership.name}, and opens its slots once it has asked the other shards`
+      ? `it is a copy of shard ${machine.ownership.name}. It opens its slots once it has met copies of all other shards; to put it among running ones, start it and run holdfast shards replace`
       : `start it here with: holdfast local --nodes ${members.length} --dir ${root}`,
     `${machine.ownership.isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE; or holdfast start FILE`,
     membersText(members),

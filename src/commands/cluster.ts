@@ -140,9 +140,14 @@ function nodes(reply: Reply, all: readonly Shard[]): void {
 function info(reply: Reply, all: readonly Shard[]): void {
   const own = all[0]!;
   const slotsIn = (some: readonly Shard[]): number => slotCount(some.flatMap((shard) => shard.slots));
-  const [assigned, ok] = [slotsIn(all), slotsIn(all.filter(({ isLed }) => isLed))];
+  const led = all.filter(({ isLed }) => isLed);
+  const assigned = slotsIn(all);
+  const ok = Math.max(
+    0,
+    led.reduce((left, { closedSlots = 0 }) => left - closedSlots, slotsIn(led)),
+  );
   const fields: ReadonlyArray<readonly [string, string | number]> = [
-    ['cluster_state', own.isLed && assigned === SLOTS ? 'ok' : 'fail'],
+    ['cluster_state', own.isLed && !own.closedSlots && assigned === SLOTS ? 'ok' : 'fail'],
     ['cluster_slots_assigned', assigned],
     ['cluster_slots_ok', ok],
     ['cluster_slots_pfail', 0],

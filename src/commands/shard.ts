@@ -35,6 +35,8 @@ export interface Shard {
   readonly master: ShardNode;
   readonly replicas: readonly ShardNode[];
   readonly slots: readonly SlotRange[];
+  /** Number of its slots that are closed until the other shards have answered. */
+  readonly closedSlots?: number;
 }
 
 /** Values of `redis_mode` in INFO. */

@@ -313,6 +313,7 @@ export interface ServerHost extends ServerApi {
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
   readonly otherShards: OtherShards | undefined;
+  readonly slotKeeper: { readonly waitingReason: string | undefined } | undefined;
   readonly sharing:
     | (SharingApi & { readonly items: { readonly digest: string }; readonly publications: { readonly lost: number } })
     | undefined;

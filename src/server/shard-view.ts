@@ -11,6 +11,7 @@ import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import { sha1Hex } from '../base/sha.ts';
+import { slotCount } from '../base/slot-ranges.ts';
 import type { SessionApi } from '../commands/api.ts';
 import type { Shard, ShardNode, ShardApi } from '../commands/shard.ts';
 import { type Audience, endpointOf, shownAddress } from './announced.ts';
@@ -21,7 +22,16 @@ import { seenAt, type ShardReport } from './shards/report.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'group' | 'monotonicMs' | 'options' | 'otherShards' | 'profiles' | 'pubsub' | 'sessions' | 'sharing'
+  | 'engine'
+  | 'group'
+  | 'monotonicMs'
+  | 'options'
+  | 'otherShards'
+  | 'profiles'
+  | 'pubsub'
+  | 'sessions'
+  | 'sharing'
+  | 'slotKeeper'
 >;
 
 interface Waiter {
@@ -100,7 +110,10 @@ export class ShardView implements ShardApi {
         : { ...shard, isLed: false, master: { ...shard.master, health: 'fail' } };
     };
     const tell = (own: Shard): void =>
-      done([{ ...own, slots: others.slotsOf(others.name) }, ...others.reports.map(shardOf)]);
+      done([
+        { ...own, slots: others.report(others.name) === undefined ? others.slotsOf(others.name) : [] },
+        ...others.reports.map(shardOf),
+      ]);
     void others.refreshBriefly().then(() =>
       this.#when(
         () => !others.isSeeking,
@@ -172,7 +185,7 @@ export class ShardView implements ShardApi {
         id: nodeIdOf(report, member.id),
         port: endpointOf(shown, socket?.isTls === true).port,
         isAnnounced: member.announced !== undefined,
-        isSelf: member.id === options.nodeId && report.name === options.config.values.shard,
+        isSelf: nodeIdOf(report, member.id) === this.ownId,
         isMaster: member.id === master,
       };
     });
@@ -185,6 +198,7 @@ export class ShardView implements ShardApi {
       ),
       replicas: nodes.filter(({ isMaster }) => !isMaster),
       slots,
+      closedSlots: slotCount(report.closed ?? []),
     };
   }
 }

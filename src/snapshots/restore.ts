@@ -433,7 +433,7 @@ function oldestStart(segments: readonly StoredSegment[], sound: readonly SoundSn
  * record names an object of the old cluster, which the new one must neither hand to members nor keep. The new members
  * are in restore.json. It is a primary without followers.
  */
-export function beginNewCluster(machine: Machine): void {
+export function beginNewCluster(machine: Machine, shards?: readonly string[]): void {
   const { role } = machine.following.state;
   if (role.kind === 'follower' && role.isPartial)
     throw new OperationalError(
@@ -450,7 +450,7 @@ export function beginNewCluster(machine: Machine): void {
   machine.configuration = undefined;
   machine.publishing.restore(undefined);
   machine.waiters.clear();
-  machine.ownership.restored(machine.timeMs);
+  machine.ownership.restored(machine.timeMs, shards);
   endTransfer(machine);
   dropParts(machine.keyspace, () => true);
 }

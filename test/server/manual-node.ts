@@ -222,6 +222,8 @@ const facts = {
 };
 
 export class ManualNode {
+  /** Id of the cluster of the nodes that are made from now on. */
+  static clusterId = 'c';
   readonly clock = new ManualClock();
   readonly cell = new ManualCell();
   readonly machine: Machine;
@@ -270,7 +272,7 @@ export class ManualNode {
       clock: this.clock,
       logger: silent,
       entropy: { uint32: () => random.uint32() },
-      clusterId: 'c',
+      clusterId: ManualNode.clusterId,
       nodeId: 1,
       members: [1, 2, 3].map((id) => ({
         id,

@@ -61,6 +61,8 @@ export interface RunOptions {
   readonly seed: number;
   /** If true, two or three shards move slots between them. */
   readonly shards?: boolean;
+  /** Whether shards also join, leave and are restored; chosen by the seed if absent. */
+  readonly secondDay?: boolean;
   /** If true, a primary and its standby change places. */
   readonly standby?: boolean;
   /** If true, nodes start by `holdfast start`, lose their volumes, and the cluster is resized. */

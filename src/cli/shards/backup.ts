@@ -172,6 +172,10 @@ export async function restoreShards(args: readonly string[]): Promise<void> {
     throw wrongUse(`${file} has no shard '${only}'; it has ${all.map(({ name }) => name).join(', ')}`);
   for (const { name, clusterId, index } of marks) {
     print(`shard ${name}:`);
-    await restore([...words, '--cluster', clusterId, '--to-index', String(index), '--dir', path.join(dir, name)]);
+    const moment = ['--cluster', clusterId, '--to-index', String(index)];
+    await restore(
+      [...words, ...moment, '--dir', path.join(dir, name)],
+      all.map((mark) => mark.name),
+    );
   }
 }

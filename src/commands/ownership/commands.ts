@@ -6,6 +6,8 @@ import { changesNoKey, wholeKeys } from '../effects/propagation.ts';
 import { replyOutcome } from '../reply-forms.ts';
 import { NO_SHARDS } from '../shard-commands.ts';
 import { family, type CommandSpec } from '../spec.ts';
+import { removeShard, replaceShard } from './roster-steps.ts';
+import { ROSTER_SINCE } from './roster.ts';
 import { handover, nameAt, receive, slotsAt } from './steps.ts';
 
 export const SHARDS_SINCE = 6;
@@ -19,6 +21,14 @@ export const OWNERSHIP_HELP = [
   '    Keep the slots that have not left yet.',
   'TAKESLOTS <slots>',
   '    Take slots that no shard has, without keys.',
+  'TAKESLOTS CANCEL',
+  '    Give up the slots that are not open yet.',
+  'REPLACESHARD <cluster id> [FORCE]',
+  '    Take the place of that cluster, which has the name of this shard.',
+  'REPLACESHARD CANCEL',
+  '    Drop that order.',
+  'REMOVESHARD <shard> [FORCE]',
+  '    Remove this shard, which must have no slots; or with FORCE another one that is lost.',
   'HANDOVER <step> [<arg> ...]',
   '    A step of a move (for shards).',
   'RECEIVE <to> <from> <attempt> <step> <kind> [<arg> ...]',
@@ -32,7 +42,7 @@ function slots({ ownership, reply }: CommandContext): void {
   else reply.null();
 }
 
-function moveSlots({ args, ownership, reply }: CommandContext): void {
+function moveSlots({ args, machineVersion, ownership, reply }: CommandContext): void {
   if (!ownership.isSharded) return reply.error(NO_SHARDS);
   if (args.count === 3 && args.is(2, 'CANCEL')) {
     ownership.cancel();
@@ -41,13 +51,19 @@ function moveSlots({ args, ownership, reply }: CommandContext): void {
   if (args.count !== 4) return reply.error('ERR HOLDFAST MOVESLOTS takes a shard and slots, or CANCEL');
   const [to, wanted] = [nameAt(args, 2), slotsAt(args, 3)];
   if (to === undefined) return reply.error('ERR the name of a shard has up to 32 letters, digits, - and _');
-  replyOutcome(reply, wanted === undefined || wanted.isEmpty ? INVALID_SLOTS : ownership.order(to, wanted));
+  if (wanted === undefined || wanted.isEmpty) return reply.error(INVALID_SLOTS);
+  replyOutcome(reply, ownership.order(to, wanted, machineVersion >= ROSTER_SINCE));
 }
 
-function takeSlots({ args, ownership, reply }: CommandContext): void {
+function takeSlots({ args, machineVersion, ownership, reply }: CommandContext): void {
   if (!ownership.isSharded) return reply.error(NO_SHARDS);
+  const mayCancel = machineVersion >= ROSTER_SINCE;
+  if (mayCancel && args.is(2, 'CANCEL')) {
+    ownership.cancelClaim();
+    return reply.ok();
+  }
   const wanted = slotsAt(args, 2);
-  replyOutcome(reply, wanted === undefined || wanted.isEmpty ? INVALID_SLOTS : ownership.claim(wanted));
+  replyOutcome(reply, wanted === undefined || wanted.isEmpty ? INVALID_SLOTS : ownership.claim(wanted, mayCancel));
 }
 
 const command = family({
@@ -75,12 +91,30 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     handler: moveSlots,
   }),
   command('takeslots', {
-    usage: 'slots',
+    usage: '(slots|CANCEL)',
     arity: 3,
     summary: 'Takes slots that no shard has',
     propagates: changesNoKey,
     events: noEvents,
     handler: takeSlots,
+  }),
+  command('replaceshard', {
+    usage: '(id [FORCE]|CANCEL)',
+    arity: -3,
+    machineVersion: ROSTER_SINCE,
+    summary: 'Takes the place of the cluster that has the name of this shard',
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: replaceShard,
+  }),
+  command('removeshard', {
+    usage: 'shard [FORCE]',
+    arity: -3,
+    machineVersion: ROSTER_SINCE,
+    summary: 'Removes a shard',
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: removeShard,
   }),
   command('handover', {
     usage: 'step [arg...]',

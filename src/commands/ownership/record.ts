@@ -1,8 +1,10 @@
 // Slot state of a shard as JSON: in the digest, in a snapshot's sidecar, and in the reply of HOLDFAST SLOTS. Sets of
 // slots are texts of ranges ("0-8191 9000"). Fields without a value are left out.
+import { type Line, NOBODY } from './lines.ts';
 import { SlotSet } from './slot-set.ts';
 
 export const SHARD_NAME = /^[A-Za-z0-9_-]{1,32}$/;
+export const CLUSTER_ID = /^[A-Za-z0-9_-]{1,64}$/;
 
 /** Operator's order to give slots away. */
 export interface Move<Slots> {
@@ -48,8 +50,36 @@ export interface Verdict {
   readonly isOpened: boolean;
 }
 
-export interface OwnershipRecord {
+/**
+ * Why a cluster does not serve as its shard. copy: it was restored, and has no place yet. replaced: another cluster has
+ * its name. removed: none has.
+ */
+export type Standing = 'copy' | 'replaced' | 'removed';
+
+export interface Copy {
+  /** All shards of the backup, if it named them. */
+  readonly names?: readonly string[];
+}
+
+/** Operator's order to take the place of the cluster `id`. */
+export interface Replacing {
+  readonly id: string;
+  readonly isForced: boolean;
+}
+
+/** See roster.ts. */
+export interface RosterRecord {
+  readonly id?: string | undefined;
+  readonly lines?: readonly Line[] | undefined;
+  readonly absent?: readonly string[] | undefined;
+  readonly isNew?: boolean | undefined;
+  readonly copy?: Copy | undefined;
+  readonly replacing?: Replacing | undefined;
+}
+
+export interface OwnershipRecord extends RosterRecord {
   readonly name: string;
+  /** For a cluster that was replaced or removed: the slots that it had. */
   readonly owned: string;
   /** Owned slots that are served. Follows from the other fields. */
   readonly open: string;
@@ -65,6 +95,12 @@ export interface OwnershipRecord {
   /** Slots that left, by the shard that got them. */
   readonly given: ReadonlyArray<Move<string>>;
   readonly verdicts: ReadonlyArray<Verdict & { readonly from: string }>;
+  /** Orders that follow `move`. */
+  readonly queued?: ReadonlyArray<Move<string>> | undefined;
+  /** Doubted slots that HOLDFAST TAKESLOTS has claimed. */
+  readonly claimed?: string | undefined;
+  /** Log time at which the cluster became a shard. */
+  readonly sinceMs?: number | undefined;
 }
 
 type Shape = Readonly<Record<string, (value: unknown) => boolean>>;
@@ -82,6 +118,13 @@ const fits = (value: unknown, shape: Shape): boolean =>
 const optional = (shape: Shape) => (value: unknown) => value === undefined || fits(value, shape);
 const listOf = (shape: Shape) => (value: unknown) => Array.isArray(value) && value.every((one) => fits(one, shape));
 
+const maybe = (isValid: (value: unknown) => boolean) => (value: unknown) => value === undefined || isValid(value);
+const areNames = (value: unknown): boolean => Array.isArray(value) && value.every(isName);
+const isHolder = (value: unknown): boolean => value === NOBODY || (typeof value === 'string' && CLUSTER_ID.test(value));
+
+export const areLines = (value: unknown): value is Line[] =>
+  listOf({ name: isName, ids: (ids) => Array.isArray(ids) && ids.length > 0 && ids.every(isHolder) })(value);
+
 const MOVE: Shape = { to: isName, slots: isSlots };
 const RECORD: Shape = {
   name: isName,
@@ -90,24 +133,38 @@ const RECORD: Shape = {
   changes: isCount,
   lastAttempt: isCount,
   move: optional(MOVE),
-  fault: (value) => value === undefined || isText(value),
+  fault: maybe(isText),
   giving: optional({ ...MOVE, attempt: isCount, driver: isText, isClosed: isFlag }),
   taking: optional({ from: isName, slots: isSlots, attempt: isCount, steps: isCount }),
   doubt: optional({ slots: isSlots, sinceMs: isCount }),
   strays: optional({ slots: isSlots, left: isCount }),
   given: listOf(MOVE),
   verdicts: listOf({ from: isName, attempt: isCount, isOpened: isFlag }),
+  queued: maybe(listOf(MOVE)),
+  claimed: maybe(isSlots),
+  sinceMs: maybe(isCount),
+  id: maybe(isText),
+  lines: maybe(areLines),
+  absent: maybe(areNames),
+  isNew: maybe(isFlag),
+  copy: optional({ names: maybe(areNames) }),
+  replacing: optional({ id: isHolder, isForced: isFlag }),
 };
 
 export const isOwnershipRecord = (value: unknown): value is OwnershipRecord => fits(value, RECORD);
 
-/** Reads the reply of HOLDFAST SLOTS. Returns undefined for any other text. */
-export function parseOwnership(text: string): OwnershipRecord | undefined {
+function parse<Value>(text: string, isValid: (value: unknown) => value is Value): Value | undefined {
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch {
     return undefined;
   }
-  return isOwnershipRecord(value) ? value : undefined;
+  return isValid(value) ? value : undefined;
 }
+
+/** Reads the reply of HOLDFAST SLOTS. Returns undefined for any other text. */
+export const parseOwnership = (text: string): OwnershipRecord | undefined => parse(text, isOwnershipRecord);
+
+export const parseLines = (text: string): Line[] | undefined =>
+  parse(text, areLines)?.map(({ name, ids }) => ({ name, ids }));

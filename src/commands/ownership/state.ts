@@ -5,10 +5,13 @@
 // - A slot is open in at most one log. B opens it only after A's log has closed it.
 // - An attempt ends in B's log exactly once, opened or refused. A's closed slots follow that verdict and nothing else.
 // - A begins an attempt only when its last one has ended in its own log, so B needs only the newest verdict.
-// - Every key lies in an owned slot, in a slot of `taking`, or in one of `strays`.
+// - A cluster that does not hold its shard's name (roster.ts) has no slot open, and takes part in no move.
+// - Every key lies in a slot that is or was owned, in a slot of `taking`, or in one of `strays`.
 import { must } from '../../base/assert.ts';
 import { slotOfName } from '../slots.ts';
-import type { Doubt, Giving, Move, OwnershipRecord, Strays, Taking, Verdict } from './record.ts';
+import { type Line, lineOf, NOBODY } from './lines.ts';
+import type { Doubt, Giving, Move, OwnershipRecord, Standing, Strays, Taking, Verdict } from './record.ts';
+import { Roster } from './roster.ts';
 import { SlotSet } from './slot-set.ts';
 
 /**
@@ -38,14 +41,23 @@ export class Ownership {
   /** Slots that clients are sent here for: the open ones, and those that are closed until their owner is certain. */
   owned = SlotSet.NONE;
   open = SlotSet.NONE;
-  /** Number of changes of `owned` and `open`. */
+  /** The same as `owned`, except in a cluster that was replaced or removed: that keeps its keys, but owns nothing. */
+  #kept = SlotSet.NONE;
+  readonly roster = new Roster();
+  /** Log time at which the cluster became a shard; 0 if that was below machine version 8. */
+  sinceMs = 0;
+  /** Number of changes of `owned`, `open` and the roster. */
   changes = 0;
   lastAttempt = 0;
   move: Move<SlotSet> | undefined;
+  /** Orders that follow `move`, each to another shard. */
+  queued: ReadonlyArray<Move<SlotSet>> = [];
   fault: string | undefined;
   giving: Giving<SlotSet> | undefined;
   taking: Taking<SlotSet> | undefined;
   doubt: Doubt<SlotSet> | undefined;
+  /** Doubted slots that an operator has claimed, and may give up again. They have no keys. */
+  #claimed = SlotSet.NONE;
   strays: Strays<SlotSet> | undefined;
   #given: ReadonlyArray<Move<SlotSet>> = [];
   #verdicts = new Map<string, Verdict>();
@@ -66,7 +78,7 @@ export class Ownership {
 
   /** Returns whether the key, as latin1, is another shard's: a change of it here belongs to a move. */
   isForeign(name: string): boolean {
-    return this.isSharded && !this.owned.has(slotOfName(name));
+    return this.isSharded && !this.#kept.has(slotOfName(name));
   }
 
   becomeShard(name: string, slots: SlotSet): void {
@@ -75,36 +87,59 @@ export class Ownership {
     this.#own(slots);
   }
 
-  #own(owned: SlotSet): void {
-    this.owned = owned;
+  get standing(): Standing | undefined {
+    return this.roster.standing(this.name);
+  }
+
+  #own(slots: SlotSet): void {
+    this.#kept = slots;
     this.#findOpen();
     this.changes++;
   }
 
   #findOpen(): void {
+    const { standing } = this;
+    this.owned = standing === undefined || standing === 'copy' ? this.#kept : SlotSet.NONE;
     const closed = this.giving?.isClosed === true ? this.giving.slots : SlotSet.NONE;
     this.open = this.owned.without(closed).without(this.doubt?.slots ?? SlotSet.NONE);
   }
 
   // --- giving
 
-  /** Returns an error text if the order is not taken. */
-  order(to: string, slots: SlotSet): string | undefined {
-    const busyWith = this.move ?? this.giving;
+  get orders(): ReadonlyArray<Move<SlotSet>> {
+    return this.move === undefined ? [] : [this.move, ...this.queued];
+  }
+
+  #setOrders([move, ...queued]: ReadonlyArray<Move<SlotSet>>): void {
+    [this.move, this.queued] = [move, queued];
+  }
+
+  /** Returns an error text if the order is not taken. `mayQueue`: it may join other orders. */
+  order(to: string, slots: SlotSet, mayQueue: boolean): string | undefined {
+    const { orders } = this;
+    const busyWith =
+      mayQueue && orders.length > 0
+        ? orders.find((order) => order.to !== to && !order.slots.common(slots).isEmpty)
+        : (this.move ?? this.giving);
     if (busyWith !== undefined) return `BUSY shard ${this.name} is still moving slots to shard ${busyWith.to}`;
     if (to === this.name) return `ERR shard ${to} cannot move slots to itself`;
     const foreign = slots.without(this.owned);
     if (!foreign.isEmpty) return `ERR shard ${this.name} does not have the slots ${foreign.text}`;
     if (this.doubt !== undefined) return this.#doubting;
-    this.move = { to, slots };
-    this.fault = undefined;
+    if (this.roster.holderOf(to) === NOBODY) return `ERR shard ${to} was removed`;
+    if (orders.length === 0) this.fault = undefined;
+    this.#setOrders(
+      orders.some((order) => order.to === to)
+        ? orders.map((order) => (order.to === to ? { to, slots: order.slots.with(slots) } : order))
+        : [...orders, { to, slots }],
+    );
     return undefined;
   }
 
-  /** Drops the order. An attempt whose slots are closed already goes on to its end. */
+  /** Drops all orders. An attempt whose slots are closed already goes on to its end. */
   cancel(): void {
     if (this.move === undefined) return;
-    this.move = undefined;
+    this.#setOrders([]);
     this.fault = 'the move was cancelled';
   }
 
@@ -120,7 +155,7 @@ export class Ownership {
     const { giving } = this;
     if (giving?.attempt !== attempt || giving.isClosed || this.move === undefined) return;
     this.giving = { ...giving, isClosed: true };
-    this.#own(this.owned);
+    this.#own(this.#kept);
   }
 
   /**
@@ -138,29 +173,31 @@ export class Ownership {
     this.giving = undefined;
     if (giving.isClosed && outcome === 'opened') return this.#gone(giving);
     if (move !== undefined) this.fault = failure.text;
-    if (failure.isFinal) this.move = undefined;
+    if (failure.isFinal) this.#setOrders([]);
     if (!giving.isClosed) return;
     if (outcome === 'unknown') this.#addDoubt(giving.slots, nowMs);
-    this.#own(this.owned);
+    this.#own(this.#kept);
   }
 
   #gone({ to, slots }: Move<SlotSet>): void {
     const before = this.#given.find((given) => given.to === to)?.slots ?? SlotSet.NONE;
     this.#given = [...this.#given.filter((given) => given.to !== to), { to, slots: before.with(slots) }];
     if (this.move !== undefined) this.fault = undefined;
+    this.roster.setAbsent(to, false);
     this.#lose(slots);
   }
 
   #lose(slots: SlotSet): void {
-    this.move = without(this.move, slots);
+    this.#setOrders(this.orders.flatMap((order) => without(order, slots) ?? []));
+    this.#claimed = this.#claimed.without(slots);
     this.doubt = this.doubt && { ...this.doubt, slots: this.doubt.slots.without(slots) };
     this.#addStrays(slots);
-    this.#own(this.owned.without(slots));
+    this.#own(this.#kept.without(slots));
   }
 
   #gain(slots: SlotSet): void {
     this.#given = this.#given.flatMap((given) => without(given, slots) ?? []);
-    this.#own(this.owned.with(slots));
+    this.#own(this.#kept.with(slots));
   }
 
   #addStrays(slots: SlotSet): void {
@@ -213,6 +250,7 @@ export class Ownership {
     const { from, attempt, slots } = must(this.taking, 'only the slots of an attempt are opened');
     this.taking = undefined;
     this.#verdicts.set(from, { attempt, isOpened: true });
+    this.roster.setAbsent(from, false);
     this.#gain(slots);
   }
 
@@ -244,23 +282,38 @@ export class Ownership {
     this.doubt = { slots: slots.with(this.doubt?.slots ?? SlotSet.NONE), sinceMs: this.doubt?.sinceMs ?? sinceMs };
   }
 
-  /** Closes all slots of a shard that was restored to this time: they may have moved since. */
-  restored(timeMs: number): void {
+  /** Makes a copy of a shard that was restored to this time. `names`: all shards of the backup, if it names them. */
+  restored(timeMs: number, names?: readonly string[]): void {
     if (!this.isSharded) return;
-    this.move = undefined;
+    this.roster.restored(names);
+    this.#closeAll(timeMs);
+  }
+
+  /** Closes all slots, since they may be elsewhere by the time this cluster serves again. */
+  #closeAll(timeMs: number): void {
+    this.#setOrders([]);
     this.fault = undefined;
     if (this.giving?.isClosed === false) this.giving = undefined;
     this.refuseTaking();
-    this.#addDoubt(this.owned, timeMs);
-    this.#own(this.owned);
+    this.cancelClaim();
+    this.#addDoubt(this.#kept, timeMs);
+    this.#own(this.#kept);
+  }
+
+  /** Gives up the slots of a claim that has not been settled. */
+  cancelClaim(): void {
+    if (this.#claimed.isEmpty) return;
+    this.#lose(this.#claimed);
+    if (this.doubt?.slots.isEmpty === true) this.doubt = undefined;
   }
 
   /** Claims slots that no shard has. Returns an error text if that is not possible now. */
-  claim(slots: SlotSet): string | undefined {
+  claim(slots: SlotSet, mayCancel = false): string | undefined {
     if (this.taking !== undefined) return `TRYAGAIN shard ${this.name} is taking slots from shard ${this.taking.from}`;
     const own = slots.common(this.open);
     const fault = own.isEmpty ? this.#obstacle(slots) : `ERR shard ${this.name} has the slots ${own.text} already`;
     if (fault !== undefined) return fault;
+    if (mayCancel) this.#claimed = slots;
     this.#addDoubt(slots, NO_DATA_MS);
     this.#gain(slots);
     return undefined;
@@ -272,9 +325,44 @@ export class Ownership {
    */
   settleDoubt(changes: number, lost: SlotSet): void {
     if (this.doubt === undefined || changes !== this.changes || this.giving?.isClosed === true) return;
+    if (this.standing !== undefined) return;
     if (!lost.isEmpty) return this.#lose(lost.common(this.doubt.slots));
     this.doubt = undefined;
-    this.#own(this.owned);
+    this.#claimed = SlotSet.NONE;
+    this.#own(this.#kept);
+  }
+
+  // --- the roster
+
+  /** Takes lines of succession, and ends all that depended on a cluster that they replace. */
+  learn(lines: readonly Line[], nowMs: number): void {
+    const { roster, taking } = this;
+    const before = roster.lines;
+    roster.learn(this.name, lines);
+    const hasChanged = (name: string): boolean =>
+      (lineOf(before, name) ?? lineOf(roster.lines, name)) !== lineOf(roster.lines, name);
+    if (taking !== undefined && hasChanged(taking.from)) this.refuseTaking();
+    const isRemoved = ({ to }: Move<SlotSet>): boolean => roster.holderOf(to) === NOBODY;
+    const lost = this.orders.find(isRemoved);
+    if (lost !== undefined) this.fault = `shard ${lost.to} was removed`;
+    this.#setOrders(this.orders.filter((order) => !isRemoved(order)));
+    if (this.giving !== undefined && isRemoved(this.giving)) {
+      // No verdict will come. The receiver may have opened the slots and passed them on.
+      if (this.giving.isClosed) this.#addDoubt(this.giving.slots, nowMs);
+      this.giving = undefined;
+    }
+    if (this.standing !== undefined || hasChanged(this.name)) this.#closeAll(nowMs);
+    else this.#own(this.#kept);
+  }
+
+  regroup(lines: readonly Line[]): void {
+    this.roster.regroup(lines);
+    this.#own(this.#kept);
+  }
+
+  setAbsent(name: string, isAbsent: boolean): void {
+    this.roster.setAbsent(name, isAbsent);
+    this.#own(this.#kept);
   }
 
   // --- snapshots
@@ -282,10 +370,10 @@ export class Ownership {
   /** Undefined for a group without shards. Fields are in a fixed order, since the digest covers the JSON. */
   get record(): OwnershipRecord | undefined {
     if (!this.isSharded) return undefined;
-    const { name, owned, open, changes, lastAttempt, move, fault, giving, taking, doubt, strays } = this;
+    const { name, open, changes, lastAttempt, move, fault, giving, taking, doubt, strays } = this;
     return {
       name,
-      owned: owned.text,
+      owned: this.#kept.text,
       open: open.text,
       changes,
       lastAttempt,
@@ -297,6 +385,10 @@ export class Ownership {
       strays: strays && asTexts(strays),
       given: this.#given.map(asTexts),
       verdicts: Array.from(this.#verdicts, ([from, verdict]) => ({ from, ...verdict })),
+      queued: this.queued.length === 0 ? undefined : this.queued.map(asTexts),
+      claimed: this.#claimed.text || undefined,
+      sinceMs: this.sinceMs || undefined,
+      ...this.roster.record,
     };
   }
 
@@ -306,7 +398,11 @@ export class Ownership {
     const { move, giving, taking, doubt, strays } = record;
     this.name = record.name;
     this.isSharded = true;
-    this.owned = SlotSet.ofText(record.owned);
+    this.#kept = SlotSet.ofText(record.owned);
+    this.#claimed = SlotSet.ofText(record.claimed ?? '');
+    this.sinceMs = record.sinceMs ?? 0;
+    this.queued = record.queued?.map(asSets) ?? [];
+    this.roster.restore(record);
     this.changes = record.changes;
     this.lastAttempt = record.lastAttempt;
     this.move = move && asSets(move);

@@ -9,7 +9,8 @@
 //   HANDOVER END attempt outcome RETRY|STOP reason  outcome: the receiver's verdict, or "none"
 //   HANDOVER SWEEP                                 deletes some keys of foreign slots
 //   HANDOVER SETTLE changes slots                  ends a doubt
-// A giver sends these to the receiver. Each names both, so a wrong address changes nothing:
+// A giver sends these to the receiver. Each names both, as name@cluster once both have a roster, so neither a wrong
+// address nor a restored copy changes anything:
 //   HANDOVER TAKE to from attempt slots time
 //   RECEIVE to from attempt step KEYS count key... chunk...    deletes `count` keys, and stores those of an RDB file
 //   RECEIVE to from attempt step LARGE silence commands count key... chunk...
@@ -29,8 +30,10 @@ import { SHARDS_ONLY } from '../shard-commands.ts';
 import { keySlot } from '../slots.ts';
 import { FOREIGN_KEY, loadKeyFile } from './key-file.ts';
 import { SHARD_NAME } from './record.ts';
+import { fence, ROSTER_STEPS, type Step } from './roster-steps.ts';
+import { ROSTER_SINCE } from './roster.ts';
 import { SlotSet } from './slot-set.ts';
-import { type Outcome, STALE } from './state.ts';
+import { type Outcome, type Ownership, STALE } from './state.ts';
 
 /** Error for OPEN while the receiver's log time is behind the giver's. The next entry's time is not. */
 export const TIME_BEHIND = "TRYAGAIN the log's time is being raised";
@@ -63,8 +66,8 @@ export function strandedKeysFault({ keyspace }: Pick<CommandContext, 'keyspace'>
     : undefined;
 }
 
-/** Step of a move. Returns an error text, or undefined for OK. */
-type Step = (context: CommandContext) => string | void;
+/** Returns the name in an argument that has the form name or name@cluster. */
+const shardAt = (args: Args, i: number): string => args.latin1(i).split('@', 1)[0]!;
 
 function becomeShard(context: CommandContext): string | void {
   const { args, keyspace, ownership, onceIds } = context;
@@ -76,7 +79,9 @@ function becomeShard(context: CommandContext): string | void {
   // Earlier ids name no slot, so they could not move with their keys.
   onceIds?.forgetBefore(Infinity);
   // Keys are never given up for another shard's claim.
-  const asksFirst = args.is(2, 'JOIN') && !slots.isEmpty && keyspace.database(0).size === 0;
+  const isNew = args.is(2, 'JOIN') && keyspace.database(0).size === 0;
+  const asksFirst = isNew && !slots.isEmpty;
+  if (context.machineVersion >= ROSTER_SINCE) [ownership.sinceMs, ownership.roster.isNew] = [context.logTimeMs, isNew];
   ownership.becomeShard(name, asksFirst ? SlotSet.NONE : slots);
   if (asksFirst) return ownership.claim(slots);
 }
@@ -131,14 +136,15 @@ function take(context: CommandContext): string | void {
   const [slots, giverMs] = [slotsAt(args, 6), args.integer(7)];
   if (slots === undefined || !(giverMs >= 0)) return Errors.syntax;
   if (Math.abs(giverMs - logTimeMs) > TIMES_APART_MS_MAX) return timesApart(context, giverMs);
-  return ownership.receive(args.latin1(FROM), args.integer(ATTEMPT), slots);
+  return ownership.receive(shardAt(args, FROM), args.integer(ATTEMPT), slots);
 }
 
 function open(context: CommandContext): string | void {
   const { args, ownership, onceIds, logTimeMs } = context;
   const [steps, closedMs, forgottenMs] = [args.integer(6), args.integer(7), args.integer(8)];
   if (!(closedMs >= 0 && forgottenMs >= 0)) return Errors.syntax;
-  if (!ownership.isTaking(args.latin1(FROM), args.integer(ATTEMPT)) || ownership.taking?.steps !== steps) return STALE;
+  if (!ownership.isTaking(shardAt(args, FROM), args.integer(ATTEMPT)) || ownership.taking?.steps !== steps)
+    return STALE;
   if (closedMs - logTimeMs > TIMES_APART_MS_MAX) return timesApart(context, closedMs);
   // A key that had expired on the giver must not be alive here.
   if (closedMs > logTimeMs) {
@@ -163,24 +169,43 @@ const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new
  * Returns an error text unless a shard sent the step, and its arguments from `at` on are this shard's name, another name
  * and an attempt. A forged step could open a slot twice.
  */
-function addressFault({ args, isFromShard, isOwnRecord, ownership }: CommandContext, at: number): string | undefined {
-  const [to, from] = [nameAt(args, at), nameAt(args, at + 1)];
-  if (to === undefined || from === undefined || from === to || !(args.integer(at + 2) > 0)) return Errors.syntax;
+function addressFault(context: CommandContext, at: number): string | undefined {
+  const { args, isFromShard, isOwnRecord, machineVersion, ownership } = context;
+  const [to = '', from = ''] = [at, at + 1].map((i) =>
+    machineVersion < ROSTER_SINCE ? args.latin1(i) : shardAt(args, i),
+  );
+  if (!SHARD_NAME.test(to) || !SHARD_NAME.test(from) || from === to || !(args.integer(at + 2) > 0))
+    return Errors.syntax;
   if (!ownership.isSharded) return `TRYAGAIN the cluster at the address of shard ${to} is no shard yet`;
   if (!isFromShard && !isOwnRecord) return SHARDS_ONLY;
-  return to === ownership.name ? undefined : `TRYAGAIN the address of shard ${to} leads to shard ${ownership.name}`;
+  if (to !== ownership.name) return `TRYAGAIN the address of shard ${to} leads to shard ${ownership.name}`;
+  if (isOwnRecord) return undefined;
+  if (ownership.standing !== undefined || ownership.roster.isNew)
+    return `TRYAGAIN the cluster at the address of shard ${to} does not serve as that shard`;
+  const [giver, receiver] = addressesOf(ownership, from);
+  return args.latin1(at) === receiver && args.latin1(at + 1) === giver
+    ? undefined
+    : `TRYAGAIN shards ${to} and ${from} do not agree yet which clusters they are`;
+}
+
+/** Returns the words that name another shard and this one in the steps between them. */
+export function addressesOf({ name, roster }: Ownership, other: string): [other: string, own: string] {
+  const holder = roster.holderOf(other);
+  return holder === undefined ? [other, name] : [`${other}@${holder}`, `${name}@${roster.id}`];
 }
 
 export function handover(context: CommandContext): void {
   const { args, ownership, reply } = context;
   const verb = args.latin1(2);
-  const [words, step] = OWN_STEPS.get(verb) ?? [];
+  const hasRoster = context.machineVersion >= ROSTER_SINCE && ownership.isSharded;
+  if (hasRoster && verb === 'FENCE' && args.count === 6) return replyOutcome(reply, fence(context));
+  const [words, step] = OWN_STEPS.get(verb) ?? (hasRoster ? ROSTER_STEPS.get(verb) : undefined) ?? [];
   if (step !== undefined && !context.isOwnRecord) return reply.error(`ERR only a shard's leader logs HANDOVER ${verb}`);
   if (step !== undefined && args.count === words) return replyOutcome(reply, step(context) ?? undefined);
   const wanted = verb === 'TAKE' ? 8 : verb === 'OPEN' ? 9 : verb === 'REFUSE' ? 6 : 0;
   const fault = args.count === wanted ? addressFault(context, TO) : Errors.syntax;
   if (fault !== undefined) reply.error(fault);
-  else if (verb === 'REFUSE') reply.simple(ownership.refuse(args.latin1(FROM), args.integer(ATTEMPT)));
+  else if (verb === 'REFUSE') reply.simple(ownership.refuse(shardAt(args, FROM), args.integer(ATTEMPT)));
   else replyOutcome(reply, (verb === 'TAKE' ? take : open)(context) ?? undefined);
 }
 
@@ -241,7 +266,7 @@ export function receive(context: CommandContext): void {
   if (misaddressed !== undefined) return reply.error(misaddressed);
   const { taking } = ownership;
   const step = args.integer(5);
-  if (taking === undefined || !ownership.isTaking(args.latin1(3), args.integer(4)) || !(step <= taking.steps + 1))
+  if (taking === undefined || !ownership.isTaking(shardAt(args, 3), args.integer(4)) || !(step <= taking.steps + 1))
     return reply.error(STALE);
   if (step <= taking.steps) return reply.ok();
   // The step counts first, and a failed one ends the attempt: it may have left some of its keys.

@@ -10,6 +10,8 @@ export interface InfoShards {
     | {
         readonly name: string;
         readonly slots: number;
+        readonly closedSlots: number;
+        readonly waitingReason: string;
         /** Other shards, and whether a leader of each answers. */
         readonly others: ReadonlyArray<readonly [name: string, isLed: boolean]>;
         readonly publicationsLost: number;
@@ -21,10 +23,13 @@ export interface InfoShards {
 
 export function shardsOf(server: ServerHost): InfoShards {
   const { otherShards, sharing, stats } = server;
+  const { doubt, owned } = server.engine.machine.ownership;
   return {
     own: otherShards && {
       name: otherShards.name,
       slots: slotCount(ownSlots(server)),
+      closedSlots: doubt?.slots.common(owned).size ?? 0,
+      waitingReason: server.slotKeeper?.waitingReason ?? '',
       others: otherShards.reports.map(({ name }) => [name, otherShards.isLed(name)]),
       publicationsLost: sharing?.publications.lost ?? 0,
     },
@@ -36,6 +41,8 @@ export function shardsFields({ own, crossSlot }: InfoShards): (readonly [string,
   const ofShard = own && {
     shard_name: own.name,
     shard_slots: own.slots,
+    shard_closed_slots: own.closedSlots,
+    shard_waiting_reason: own.waitingReason.replace(/[\x00-\x1f\x7f]+/g, ' '),
     shards_known: 1 + own.others.length,
     shards_silent: own.others.flatMap(([name, isLed]) => (isLed ? [] : [name])).join(','),
     shard_publications_lost: own.publicationsLost,
@@ -56,6 +63,12 @@ export function writeShardMetrics(text: MetricsText, { own, crossSlot }: InfoSha
   );
   if (own === undefined) return;
   text.one('holdfast_shard_slots', 'gauge', 'Slots of this shard', own.slots);
+  text.one(
+    'holdfast_shard_closed_slots',
+    'gauge',
+    'Slots of this shard that are closed until other shards answer',
+    own.closedSlots,
+  );
   text.family(
     'holdfast_shard_reachable',
     'gauge',

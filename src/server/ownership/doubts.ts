@@ -1,27 +1,34 @@
 // Asks the other shards whether they have slots that this one doubts, as after a restore.
 //
-// What must hold: doubted slots open only if there was a moment at which no other shard had them, and none had slots
-// closed for a move. Every shard is asked twice; equal answers show that all of them held at one moment. Of two shards
-// that doubt the same slot, one gives it up, and the other opens it only after that.
+// What must hold: doubted slots open only if there was a moment at which no other shard had them, none had slots closed
+// for a move, and all agreed which clusters are the shards. Every shard is asked twice; equal answers show that all of
+// them held at one moment. Of two shards that doubt the same slot, one gives it up, and the other opens it only after that.
 import type { Job } from '../../base/job.ts';
+import { SLOTS } from '../../base/slot-ranges.ts';
+import { disputedName, holderOf, NOBODY } from '../../commands/ownership/lines.ts';
 import { type OwnershipRecord, parseOwnership } from '../../commands/ownership/record.ts';
+import { presentIn, standingIn } from '../../commands/ownership/roster.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
 import type { Errands } from './errands.ts';
 
 /** Returns why the doubt cannot be ended now, or undefined after a step was logged. */
 export function* askOthers(ownership: Ownership, errands: Errands): Job<string | undefined> {
-  const { changes, doubt, name } = ownership;
+  const { changes, doubt, name, roster } = ownership;
   const known = errands.link.names();
   if (doubt === undefined) return undefined;
-  if (known === undefined) return 'the other shards are not known yet';
-  const names = new Set(known);
-  const first = yield* collect(errands, name, names);
+  if (known === undefined || roster.isNew) return 'the other shards are not known yet';
+  const own = ownership.record!;
+  const names = new Set([...known.filter((other) => !roster.absent.includes(other)), ...presentIn(own)]);
+  for (const other of names) if (other === name || roster.holderOf(other) === NOBODY) names.delete(other);
+  const first = yield* collect(errands, own, names);
   if (typeof first === 'string') return first;
-  const second = yield* collect(errands, name, names);
+  const second = yield* collect(errands, own, names);
   if (typeof second === 'string') return second;
   const moving = second.find((other, i) => other.changes !== first[i]?.changes || other.giving?.isClosed === true);
   if (moving !== undefined) return `shard ${moving.name} is moving slots`;
+  if (doubt.sinceMs === 0 && areAllNew([own, ...second]) && !errands.link.hasAllSeeds())
+    return 'only new shards have answered, and not all of shard-seeds';
 
   let lost = SlotSet.NONE;
   let rival: string | undefined;
@@ -38,22 +45,42 @@ export function* askOthers(ownership: Ownership, errands: Errands): Job<string |
   return undefined;
 }
 
-/** Asks each shard in `names`, to which it adds those that others have given slots to. Returns errors as text. */
-function* collect(errands: Errands, own: string, names: Set<string>): Job<OwnershipRecord[] | string> {
+const ownedByAny = (records: readonly OwnershipRecord[]): SlotSet =>
+  records.reduce((all, record) => all.with(SlotSet.ofText(record.owned)), SlotSet.NONE);
+
+/** Shards that are added together may meet each other before those that have the slots. */
+const areAllNew = (records: readonly OwnershipRecord[]): boolean =>
+  records.every(({ open, given }) => open === '' && given.length === 0) && ownedByAny(records).size < SLOTS;
+
+/** Asks each shard in `names`, to which it adds those that the answers name. Returns errors as text. */
+function* collect(errands: Errands, own: OwnershipRecord, names: Set<string>): Job<OwnershipRecord[] | string> {
   const records: OwnershipRecord[] = [];
   for (const name of names) {
     const reply = yield* errands.ask(name, ['SLOTS']);
     const record = parseOwnership(reply);
     if (record?.name !== name) return `shard ${name} does not answer: ${reply.slice(0, 200)}`;
+    const fault = disagreement(own, record);
+    if (fault !== undefined) return fault;
     records.push(record);
-    if (names.size === records.length) addReceivers(records, own, names);
+    const more = names.size === records.length ? [...records.flatMap(presentIn), ...lastReceivers(records)] : [];
+    for (const other of more) if (other !== own.name && holderOf(own.lines ?? [], other) !== NOBODY) names.add(other);
   }
   return records;
 }
 
-/** Adds the last receivers of slots that no answer has, since the list of names may lack a shard. */
-function addReceivers(records: readonly OwnershipRecord[], own: string, names: Set<string>): void {
-  const owned = records.reduce((all, record) => all.with(SlotSet.ofText(record.owned)), SlotSet.NONE);
-  for (const { to, slots } of records.flatMap(({ given }) => given))
-    if (to !== own && !SlotSet.ofText(slots).without(owned).isEmpty) names.add(to);
+/** A shard that still takes another cluster for one of the shards could accept slots from it. */
+function disagreement(own: OwnershipRecord, other: OwnershipRecord): string | undefined {
+  if (standingIn(other) !== undefined) return `the cluster that answers for shard ${other.name} does not serve as it`;
+  if (own.id === undefined || (other.id === undefined && !presentIn(own).includes(other.name))) return undefined;
+  const disputed =
+    other.absent?.includes(own.name) === true ? own.name : disputedName(own.lines ?? [], other.lines ?? []);
+  return disputed && `shard ${other.name} does not agree yet which cluster is shard ${disputed}`;
+}
+
+/** Shards of older releases have no roster. Returns the shards that they gave slots to which no answer has. */
+function lastReceivers(records: readonly OwnershipRecord[]): string[] {
+  const owned = ownedByAny(records);
+  return records
+    .flatMap(({ given, id }) => (id === undefined ? given : []))
+    .flatMap(({ to, slots }) => (SlotSet.ofText(slots).without(owned).isEmpty ? [] : to));
 }

@@ -1,5 +1,6 @@
 // Steps that the jobs of a shard's leader wait for: records in this shard's log, and questions to other shards.
 import { begun, type Job } from '../../base/job.ts';
+import type { ShardId } from '../../commands/ownership/lines.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { type JobHost, REST_MS, sleep } from '../links/jobs.ts';
@@ -31,5 +32,9 @@ export class Errands {
   /** Sends a subcommand of HOLDFAST to another shard, and returns the text of its reply. */
   *ask(shard: string, words: readonly Word[]): Job<string> {
     return yield* begun<string>((done) => this.link.ask(shard, ['HOLDFAST', ...words], done));
+  }
+
+  *askCluster(cluster: ShardId, command: readonly Word[]): Job<string> {
+    return yield* begun<string>((done) => this.link.askCluster(cluster, command, done));
   }
 }

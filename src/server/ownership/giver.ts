@@ -11,7 +11,7 @@ import { Errors } from '../../commands/errors.ts';
 import type { Giving, Move } from '../../commands/ownership/record.ts';
 import type { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
-import { TIME_BEHIND } from '../../commands/ownership/steps.ts';
+import { addressesOf, TIME_BEHIND } from '../../commands/ownership/steps.ts';
 import { PARTS_SINCE } from '../../commands/parts/part.ts';
 import type { EffectStream } from '../effects/effect-stream.ts';
 import { type JobHost, REST_MS, sleep } from '../links/jobs.ts';
@@ -96,8 +96,10 @@ export class Giver {
   *#handOver(giving: Giving<SlotSet>, copy: SlotCopy): Job<Failure | undefined> {
     const { engine, slots: gate } = this.#server;
     const { attempt, slots, to } = giving;
-    if (this.#errands.link.names()?.includes(to) === false) return { text: `no shard is named ${to}`, isFinal: true };
-    const address = [to, this.#ownership.name, attempt];
+    const isKnown =
+      this.#ownership.roster.holderOf(to) !== undefined || this.#errands.link.names()?.includes(to) !== false;
+    if (!isKnown) return { text: `no shard is named ${to}`, isFinal: true };
+    const address = [...addressesOf(this.#ownership, to), attempt];
     let steps = 0;
     const send = (step: CopyStep): Job<Failure | undefined> => {
       const words = ['RECEIVE', ...address, ++steps, ...step.words];
@@ -171,7 +173,7 @@ export class Giver {
     const { log } = this.#server;
     let verdict = 'none';
     for (let tries = 0; this.#ownership.giving?.attempt === attempt; tries++) {
-      const reply = yield* this.#errands.ask(to, ['HANDOVER', 'REFUSE', to, this.#ownership.name, attempt]);
+      const reply = yield* this.#errands.ask(to, ['HANDOVER', 'REFUSE', ...addressesOf(this.#ownership, to), attempt]);
       if (!reply.startsWith('-')) verdict = reply;
       if (verdict !== 'none' || !this.#ownership.giving?.isClosed) break;
       if (tries === 0)

@@ -1,4 +1,5 @@
 // Name and first slots of a shard, and its way to the others.
+import type { ShardId } from '../../commands/ownership/lines.ts';
 import type { SlotSet } from '../../commands/ownership/slot-set.ts';
 
 /** Word of a command; text is ASCII. */
@@ -12,6 +13,12 @@ export interface ShardLink {
    * An error begins with "-"; the command may then have been applied or not.
    */
   ask(shard: string, words: readonly Word[], done: (reply: string) => void): void;
+  /** Returns all other clusters that this node has heard of, copies and replaced ones too; undefined as for `names`. */
+  clusters(): readonly ShardId[] | undefined;
+  /** Does the same as `ask`, whether or not the cluster serves as its shard. */
+  askCluster(cluster: ShardId, words: readonly Word[], done: (reply: string) => void): void;
+  /** Returns true if every seed has answered, or belongs to a known cluster. */
+  hasAllSeeds(): boolean;
 }
 
 export interface ShardOptions {

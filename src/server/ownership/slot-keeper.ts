@@ -2,11 +2,13 @@
 // last one stopped.
 import type { Job } from '../../base/job.ts';
 import { SHARDS_SINCE } from '../../commands/ownership/commands.ts';
+import { ROSTER_SINCE } from '../../commands/ownership/roster.ts';
 import { strandedKeysFault } from '../../commands/ownership/steps.ts';
 import { LeaderJobs, REST_MS, sleep } from '../links/jobs.ts';
 import { askOthers } from './doubts.ts';
 import { Errands } from './errands.ts';
 import { Giver, type GiverHost } from './giver.ts';
+import { RosterKeeper } from './roster-keeper.ts';
 import type { ShardOptions } from './shard-options.ts';
 
 /** Silence of a giver after which its attempt is refused, so that its keys go and other givers get their turn. */
@@ -23,6 +25,11 @@ export class SlotKeeper {
   readonly #jobs: readonly LeaderJobs[];
   readonly #errands: Errands;
   readonly giver: Giver;
+  readonly #roster: RosterKeeper;
+  /** Why the doubt has not ended, as of the last questions. */
+  #doubtReason: string | undefined;
+  /** Time since when this cluster has not served as its shard. */
+  #outsideSinceMs: number | undefined;
   /** Progress of the attempt that this shard takes part in, and when it was first seen. */
   #taking = { attempt: 0, steps: 0, seenMs: 0 };
   #told = '';
@@ -31,7 +38,15 @@ export class SlotKeeper {
     this.#server = server;
     this.#shard = shard;
     this.#errands = new Errands(server, shard.link);
-    this.#jobs = [() => this.#outwardJob(), () => this.#inwardJob()].map((next) => new LeaderJobs(server, { next }));
+    this.#jobs = [
+      new LeaderJobs(server, {
+        next: () => this.#outwardJob(),
+        subject: () => server.engine.machine.ownership.standing,
+      }),
+      new LeaderJobs(server, { next: () => this.#inwardJob() }),
+      new LeaderJobs(server, { next: () => this.#rosterJob() }),
+    ];
+    this.#roster = new RosterKeeper(server, this.#errands);
     this.giver = new Giver(server, this.#errands);
   }
 
@@ -48,11 +63,45 @@ export class SlotKeeper {
     if (ownership.isSharded && ownership.name !== this.#shard.name && this.#isNews(ownership.name))
       this.#server.log.error({ shard: ownership.name }, 'the directive shard differs from the name in the log');
     for (const jobs of this.#jobs) jobs.look();
+    this.#warnIfOutside();
+  }
+
+  /** Why slots are closed for longer than a move takes, or why this cluster does not serve as its shard. */
+  get waitingReason(): string | undefined {
+    const { isLeader, machine } = this.#server.engine;
+    const { doubt, name, roster, standing } = machine.ownership;
+    const obstacle = isLeader ? this.#roster.obstacle : undefined;
+    if (roster.replacing !== undefined) return obstacle ?? `this cluster is taking the place of shard ${name}`;
+    switch (standing) {
+      case 'copy':
+        return `this is a restored copy of shard ${name}${obstacle === undefined ? '' : `, and ${obstacle}`}; it opens once all shards are restored, or after holdfast shards replace`;
+      case 'replaced':
+        return `shard ${name} is the cluster ${roster.holderOf(name)}, not this one; stop this one, or run holdfast shards replace`;
+      case 'removed':
+        return `shard ${name} was removed; stop this cluster`;
+      case undefined:
+        return doubt && ((isLeader ? this.#doubtReason : undefined) ?? 'the other shards have yet to answer');
+    }
+  }
+
+  #warnIfOutside(): void {
+    const { standing } = this.#server.engine.machine.ownership;
+    const nowMs = this.#server.monotonicMs();
+    this.#outsideSinceMs = standing && (this.#outsideSinceMs ?? nowMs);
+    if (standing === undefined || (standing === 'copy' && nowMs - this.#outsideSinceMs! < DOUBT_TOLD_MS)) return;
+    const reason = this.waitingReason!;
+    if (this.#isNews(reason)) this.#server.log.warn({ reason }, 'this cluster does not serve as its shard');
+  }
+
+  #rosterJob(): Job | undefined {
+    const { ownership, version } = this.#server.engine.machine;
+    return ownership.isSharded && version >= ROSTER_SINCE ? this.#roster.tick() : undefined;
   }
 
   #outwardJob(): Job | undefined {
-    const { isSharded, giving, doubt, move, strays } = this.#server.engine.machine.ownership;
+    const { isSharded, giving, doubt, move, standing, strays } = this.#server.engine.machine.ownership;
     if (!isSharded) return this.#becomeShard();
+    if (standing !== undefined) return undefined;
     if (giving !== undefined) return this.giver.settle(giving);
     if (doubt !== undefined) return this.#endDoubt();
     // A sweep begins anew with every batch that leaves, so it goes first.
@@ -90,7 +139,7 @@ export class SlotKeeper {
     const startedMs = this.#server.monotonicMs();
     const claimed = ownership.owned;
     while (ownership.doubt !== undefined && ownership.giving === undefined) {
-      const reason = yield* askOthers(ownership, this.#errands);
+      const reason = (this.#doubtReason = yield* askOthers(ownership, this.#errands));
       if (reason === undefined) continue;
       if (this.#server.monotonicMs() - startedMs >= DOUBT_TOLD_MS && this.#isNews(reason))
         log.warn({ reason }, 'slots stay closed until all other shards have answered');

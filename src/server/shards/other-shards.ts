@@ -2,13 +2,17 @@
 // with all that they know. So one address of any shard leads to all, and a shard whose addresses have all changed is
 // found again as soon as it calls. Owns the links and the map of slots.
 //
-// What must hold: nothing here decides who may serve a slot; each shard's log does.
+// What must hold:
+// - Nothing here decides who may serve a slot; each shard's log does.
+// - Clients, publications and users go only to the clusters that are this one's shards (listed-shards.ts).
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { SlotRange } from '../../base/slot-ranges.ts';
+import { areRelated, holdersOf, type ShardId } from '../../commands/ownership/lines.ts';
+import type { Roster } from '../../commands/ownership/roster.ts';
 import type { OtherShardsApi, TextOrError } from '../../commands/shard.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../announced.ts';
@@ -16,6 +20,7 @@ import type { Config } from '../config/config.ts';
 import { shardsUseTls } from '../config/directives.ts';
 import { type Endpoint, endpointText } from '../config/shard-directives.ts';
 import { addressOf, askNow, bulkTextOf, type DialShard, type ShardConnection, type Word } from './connection.ts';
+import { listedShards } from './listed-shards.ts';
 import { ShardLogins } from './login.ts';
 import { parseReports, seenAt, type ShardReport } from './report.ts';
 import { type Opened, ShardLink } from './shard-link.ts';
@@ -37,6 +42,7 @@ export interface OwnShard {
   state(): 'loading' | 'follower' | 'leader';
   report(): Promise<ShardReport>;
   slots(): readonly SlotRange[];
+  roster(): Roster;
   /** Asks the other members what they `tell`. */
   askMembers(): Promise<Iterable<string>>;
   /** Returns the host of a client. */
@@ -60,12 +66,17 @@ const SEEKING_ELECTIONS = 4;
 /** Silence after which a shard without slots is forgotten. It is known again once it calls. */
 const FORGET_MS = 60_000;
 
+const keyOf = (name: string, clusterId: string): string => `${name}@${clusterId}`;
+
 export class OtherShards implements OtherShardsApi {
   readonly #options: OtherShardsOptions;
   readonly #own: OwnShard;
   readonly name: string;
   readonly logins: ShardLogins;
+  /** Links to all known clusters, by `keyOf`. */
   readonly #links = new Map<string, ShardLink>();
+  /** Those of them that are shards, by name, and the roster's lines by which they were chosen. */
+  #listing: { readonly lines: unknown; readonly links: ReadonlyMap<string, ShardLink> } | undefined;
   readonly #map = new SlotMap();
   readonly #file: ShardsFile;
   readonly #topics = new Map<string, ShardAnswer>();
@@ -92,41 +103,70 @@ export class OtherShards implements OtherShardsApi {
     this.#file = new ShardsFile(options);
     for (const report of this.#file.load()) this.#take(report, false);
     this.answerWith('report', async (words, from) => {
-      for (const report of parseReports(words[0]?.toString('utf8') ?? '', from)) this.#take(seenAt(report, from), true);
+      for (const report of parseReports(words.at(-1)?.toString('utf8') ?? '', from))
+        this.#take(seenAt(report, from), true);
       return JSON.stringify([await this.#own.report(), ...this.#worthTelling]);
     });
+    this.answerWith('cluster', () => options.clusterId);
   }
 
   // --- what is known
 
+  /** Includes the successor of this cluster, if it was replaced. */
+  get #listed(): ReadonlyMap<string, ShardLink> {
+    const roster = this.#own.roster();
+    if (this.#listing?.lines !== roster.lines)
+      this.#listing = { lines: roster.lines, links: listedShards(this.name, roster, [...this.#links.values()]) };
+    return this.#listing.links;
+  }
+
   get reports(): ShardReport[] {
-    return [...this.#links.values()].map(({ report }) => report).sort((a, b) => (a.name < b.name ? -1 : 1));
+    return [...this.#listed.values()].map(({ report }) => report).sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   get knownNames(): Iterable<string> {
-    return this.#links.keys();
+    return this.#listed.keys();
+  }
+
+  get #hasLooked(): boolean {
+    return this.#hasMet || (this.#links.size === 0 && this.hasAllSeeds);
   }
 
   /** Returns the names of the other shards; undefined until a seed or a remembered address has answered. */
   names(): string[] | undefined {
-    const isAlone = this.#links.size === 0 && this.#options.config.values['shard-seeds'].length === this.#answered.size;
-    return this.#hasMet || isAlone ? this.reports.map(({ name }) => name) : undefined;
+    return this.#hasLooked ? this.reports.map(({ name }) => name) : undefined;
+  }
+
+  clusters(): ShardId[] | undefined {
+    const all = Array.from(this.#links.values(), ({ report }) => ({ name: report.name, id: report.clusterId }));
+    return this.#hasLooked || all.length > 0 ? all : undefined;
+  }
+
+  get hasAllSeeds(): boolean {
+    return this.#unmetSeeds.length === 0;
+  }
+
+  get #unmetSeeds(): Endpoint[] {
+    const { values } = this.#options.config;
+    const members = [...this.#listed.values()].flatMap(({ report }) => report.members);
+    const linked = new Set(members.map((member) => endpointText(endpointOf(member, shardsUseTls(values)))));
+    return values['shard-seeds'].filter((seed) => !this.#answered.has(seed) && !linked.has(endpointText(seed)));
   }
 
   report(name: string): ShardReport | undefined {
-    return this.#links.get(name)?.report;
+    return this.#listed.get(name)?.report;
   }
 
   isLed(name: string): boolean {
-    const link = this.#links.get(name);
+    const link = this.#listed.get(name);
     return link !== undefined && link.lostMs === undefined;
   }
 
   get isSeeking(): boolean {
     const { values } = this.#options.config;
     const sinceMs = this.#options.clock.monotonicMs() - SEEKING_ELECTIONS * values['election-timeout-ms'];
-    if (this.#links.size === 0) return values['shard-seeds'].length > this.#answered.size && this.#startedMs > sinceMs;
-    return [...this.#links.values()].some(({ lostMs }) => lostMs !== undefined && lostMs > sinceMs);
+    if (this.#listed.size === 0) return values['shard-seeds'].length > this.#answered.size && this.#startedMs > sinceMs;
+    return [...this.#listed.values()].some(({ lostMs }) => lostMs !== undefined && lostMs > sinceMs);
   }
 
   slotsOf(name: string): readonly SlotRange[] {
@@ -134,7 +174,7 @@ export class OtherShards implements OtherShardsApi {
   }
 
   #currentMap(): SlotMap {
-    const oldestFirst = [...this.#links.values()].sort((a, b) => a.reportedMs - b.reportedMs);
+    const oldestFirst = [...this.#listed.values()].sort((a, b) => a.reportedMs - b.reportedMs);
     this.#map.update([...oldestFirst.map(({ report }) => report), { name: this.name, slots: this.#own.slots() }]);
     return this.#map;
   }
@@ -142,7 +182,7 @@ export class OtherShards implements OtherShardsApi {
   /** Returns the error for a slot that is not this shard's. `goneTo`: the shard that this one gave it to. */
   redirect(slot: number, socket: ClientSocket | undefined, goneTo?: string): string {
     const owner = this.#map.ownerOf(slot);
-    const report = this.report(owner === undefined || owner === this.name ? (goneTo ?? '') : owner);
+    const report = (owner === undefined ? undefined : this.report(owner)) ?? this.report(goneTo ?? '');
     if (report === undefined) return 'CLUSTERDOWN Hash slot not served';
     const { leader, members, reporter } = seenAt(report, addressOf(socket?.localAddr ?? '').host);
     const member = members.find(({ id }) => id === (leader || reporter)) ?? members[0]!;
@@ -153,9 +193,24 @@ export class OtherShards implements OtherShardsApi {
     return `MOVED ${slot} ${host}:${port}`;
   }
 
-  /** Leaves out lost shards without slots: told on, they would never be forgotten. */
+  /** Returns true for a silent cluster that no slot depends on. Told on, it would never be forgotten. */
+  #isDispensable(link: ShardLink): boolean {
+    return link.lostMs !== undefined && (link.report.slots.length === 0 || !this.#isListed(link));
+  }
+
+  /** A copy lists no shard, but must not forget them. */
+  #isListed(link: ShardLink): boolean {
+    const { name } = link.report;
+    return this.#listed.get(name) === link || this.#own.roster().holderOf(name) === link.report.clusterId;
+  }
+
+  #isRelated({ name, lines = [] }: ShardReport): boolean {
+    return areRelated(this.#own.roster().lines, lines, [this.name, name]);
+  }
+
   get #worthTelling(): ShardReport[] {
-    return this.reports.filter(({ name, slots }) => slots.length > 0 || this.isLed(name));
+    const links = [...this.#links.values()].filter((link) => !this.#isDispensable(link));
+    return links.map(({ report }) => report).filter((report) => this.#isRelated(report));
   }
 
   /** Returns what this node knows, for the other members of its shard: other shards call only the leader. */
@@ -165,22 +220,16 @@ export class OtherShards implements OtherShardsApi {
 
   #take(report: ShardReport, isDirect: boolean): void {
     const { name, clusterId } = report;
-    if (name === this.name) {
-      if (isDirect && clusterId !== this.#options.clusterId && this.#isFirstFault(name))
-        this.#options.logger.warn(
-          { shard: name, cluster: clusterId },
-          "another cluster has this shard's name; it is ignored",
-        );
-      return;
-    }
-    let link = this.#links.get(name);
+    if (name === this.name && clusterId === this.#options.clusterId) return;
+    this.#listing = undefined;
+    let link = this.#links.get(keyOf(name, clusterId));
     if (link === undefined) {
       link = new ShardLink(report, {
         isTls: shardsUseTls(this.#options.config.values),
         open: (at) => this.#open(at),
         monotonicMs: () => this.#options.clock.monotonicMs(),
       });
-      this.#links.set(name, link);
+      this.#links.set(keyOf(name, clusterId), link);
     }
     link.take(report, isDirect);
   }
@@ -191,20 +240,21 @@ export class OtherShards implements OtherShardsApi {
 
   // --- asking
 
-  async ask(name: string, words: readonly Word[]): Promise<RespValue> {
+  async ask(name: string | ShardId, words: readonly Word[]): Promise<RespValue> {
     return (await this.#link(name).ask(words)).reply;
   }
 
-  async connect(name: string): Promise<ShardConnection> {
+  async connect(name: string | ShardId): Promise<ShardConnection> {
     const { connection } = await this.#link(name).connect();
     connection.limitSilence(0);
     return connection;
   }
 
-  #link(name: string): ShardLink {
-    const link = this.#links.get(name);
+  #link(shard: string | ShardId): ShardLink {
+    const link = typeof shard === 'string' ? this.#listed.get(shard) : this.#links.get(keyOf(shard.name, shard.id));
     if (link !== undefined) return link;
-    throw new OperationalError('PEER', `shard ${this.name} knows no other shard named '${name.slice(0, 128)}'`);
+    const what = typeof shard === 'string' ? `a shard named '${shard.slice(0, 128)}'` : `the cluster ${shard.id}`;
+    throw new OperationalError('PEER', `shard ${this.name} knows no address of ${what}; check shard-seeds`);
   }
 
   async #open(at: Endpoint): Promise<Opened> {
@@ -213,7 +263,10 @@ export class OtherShards implements OtherShardsApi {
     const connection = await dialShard(at, ANSWER_MS_MAX);
     connection.limitSilence(ANSWER_MS_MAX);
     try {
-      return { connection, at, shard: await this.logins.logIn(connection) };
+      const shard = await this.logins.logIn(connection);
+      const reply = await askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);
+      const isOlder = reply.kind === 'error' && reply.text.startsWith('ERR unknown topic');
+      return { connection, at, shard, clusterId: isOlder ? undefined : bulkTextOf(reply, connection.address) };
     } catch (thrown) {
       connection.close();
       throw thrown;
@@ -236,7 +289,10 @@ export class OtherShards implements OtherShardsApi {
     void this.#deliver(async () => {
       await this.refreshBriefly();
       const others = this.reports.map((report) => (this.isLed(report.name) ? report : { ...report, leader: 0 }));
-      return JSON.stringify([await this.#own.report(), ...others]);
+      const outsiders = [...this.#links.values()]
+        .filter((link) => link.lostMs === undefined && this.#listed.get(link.report.name) !== link)
+        .map(({ report }) => report);
+      return JSON.stringify([{ ...(await this.#own.report()), ...(outsiders.length > 0 && { outsiders }) }, ...others]);
     }, done);
   }
 
@@ -257,32 +313,33 @@ export class OtherShards implements OtherShardsApi {
   refreshBriefly(): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#options.clock.after(BRIEF_MS, resolve);
-      void this.refresh().then(() => {
+      void this.#refresh([...this.#listed.values()]).then(() => {
         timer.cancel();
         resolve();
       });
     });
   }
 
-  async refresh(): Promise<void> {
-    await Promise.all([...this.#links].map(([name, link]) => this.#inTurn(name, () => this.#exchange(link))));
+  async #refresh(links: readonly ShardLink[]): Promise<void> {
+    await Promise.all(
+      links.map((link) => this.#inTurn(keyOf(link.report.name, link.report.clusterId), () => this.#exchange(link))),
+    );
   }
 
   announce(): void {
     this.#reportedMs = this.#options.clock.monotonicMs();
-    void this.refresh();
-    const isAnyLost = this.#links.size === 0 || [...this.#links.values()].some(({ lostMs }) => lostMs !== undefined);
+    this.#listing = undefined;
+    this.#currentMap();
+    void this.#refresh([...this.#links.values()]);
+    const listed = [...this.#listed.values()];
+    const isAnyUnknown = holdersOf(this.#own.roster().lines).some(
+      ({ name }) => name !== this.name && !this.#listed.has(name),
+    );
+    const isAnyLost = listed.length === 0 || isAnyUnknown || listed.some(({ lostMs }) => lostMs !== undefined);
     if (isAnyLost) void this.#inTurn('', () => this.#hearMembers());
     // Seeds that have answered are called again only once a new leader is overdue: they may lead elsewhere by now.
-    const needsAll = isAnyLost && !this.isSeeking;
-    const { values } = this.#options.config;
-    const members = this.reports.flatMap((report) => report.members);
-    const linked = new Set(members.map((member) => endpointText(endpointOf(member, shardsUseTls(values)))));
-    for (const seed of values['shard-seeds']) {
-      const address = endpointText(seed);
-      if (needsAll || !(this.#answered.has(seed) || linked.has(address)))
-        void this.#inTurn(address, () => this.#greet(seed));
-    }
+    const seeds = isAnyLost && !this.isSeeking ? this.#options.config.values['shard-seeds'] : this.#unmetSeeds;
+    for (const seed of seeds) void this.#inTurn(endpointText(seed), () => this.#greet(seed));
   }
 
   /** Runs `exchange` after the running one for the same name. All who ask meanwhile share that run. */
@@ -304,13 +361,17 @@ export class OtherShards implements OtherShardsApi {
   }
 
   async #question(): Promise<Word[]> {
-    return ['HOLDFAST', 'SHARDASK', 'report', JSON.stringify([await this.#own.report()])];
+    const report = await this.#own.report();
+    // Older releases take any caller for its shard, and read only the first list.
+    const lists = report.standing === undefined ? [[report]] : [[], [report]];
+    return ['HOLDFAST', 'SHARDASK', 'report', ...lists.map((list) => JSON.stringify(list))];
   }
 
   /** Returns the report that the answering node made itself. */
   #takeAnswer(reply: RespValue, at: Endpoint): ShardReport | undefined {
     const reports = parseReports(bulkTextOf(reply, endpointText(at)), endpointText(at));
-    reports.forEach((report, i) => this.#take(seenAt(report, at.host), i === 0));
+    const isRelated = reports[0] !== undefined && this.#isRelated(reports[0]);
+    for (const [i, report] of reports.entries()) if (i === 0 || isRelated) this.#take(seenAt(report, at.host), i === 0);
     this.#currentMap();
     this.#hasMet ||= reports[0]?.name !== this.name;
     return reports[0];
@@ -323,13 +384,14 @@ export class OtherShards implements OtherShardsApi {
       const report = this.#takeAnswer(reply, at);
       if (report?.reporter === report?.leader) {
         link.find();
-        if (this.#warned.delete(name)) this.#options.logger.info({ shard: name }, 'the shard answers again');
+        if (this.#listed.get(name) === link && this.#warned.delete(name))
+          this.#options.logger.info({ shard: name }, 'the shard answers again');
         return;
       }
       link.lose();
     } catch (thrown) {
       link.lose();
-      if (!this.isSeeking && this.#isFirstFault(name))
+      if (this.#listed.get(name) === link && !this.isSeeking && this.#isFirstFault(name))
         this.#options.logger.warn(
           { shard: name, error: errorText(thrown) },
           'another shard does not answer; will retry',
@@ -374,15 +436,20 @@ export class OtherShards implements OtherShardsApi {
   cron(nowMs: number): void {
     this.stateChanged();
     if (this.#own.state() === 'loading' || nowMs - this.#reportedMs < (this.isSeeking ? SEEKING_MS : REPORT_MS)) return;
-    for (const [name, link] of this.#links) {
-      if (link.report.slots.length > 0 || nowMs - (link.lostMs ?? nowMs) < FORGET_MS) continue;
+    for (const [key, link] of this.#links) {
+      const { name } = link.report;
+      if (!this.#isDispensable(link) || nowMs - link.lostMs! < FORGET_MS) continue;
       link.retire();
-      this.#links.delete(name);
+      this.#links.delete(key);
+      if (this.#listed.get(name) !== link) continue;
       this.#warned.delete(name);
       this.#options.logger.info({ shard: name }, 'forgot a shard that has no slots and does not answer');
     }
-    this.#currentMap();
-    this.#file.save(this.reports, nowMs);
+    const kept = [...this.#links.values()].filter((link) => this.#isListed(link));
+    this.#file.save(
+      kept.map(({ report }) => report),
+      nowMs,
+    );
     this.announce();
   }
 }

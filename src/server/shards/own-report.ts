@@ -5,7 +5,7 @@ import { clientAddressOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
 import type { ShardReport } from './report.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'options' | 'profiles' | 'sharing'>;
+type Host = Pick<ServerHost, 'engine' | 'options' | 'profiles' | 'sharing' | 'slotKeeper'>;
 
 /** Returns the slots whose clients belong here. */
 export function ownSlots({ engine, options }: Host): readonly SlotRange[] {
@@ -53,5 +53,19 @@ export function ownReport(server: Host, members: readonly GroupMember[], ownPort
     items: server.sharing?.items.digest ?? '',
     keys: machine.bootstrapped ? machine.keyspace.database(0).size : 0,
     usedBytes: machine.bootstrapped ? machine.keyspace.usedBytes : 0,
+    ...stateOf(server),
+  };
+}
+
+function stateOf(server: Host): Pick<ShardReport, 'closed' | 'lines' | 'moves' | 'standing' | 'waiting'> {
+  const { doubt, orders, owned, roster, standing } = server.engine.machine.ownership;
+  const closed = doubt?.slots.common(owned).ranges ?? [];
+  const waiting = server.slotKeeper?.waitingReason;
+  return {
+    ...(orders.length > 0 && { moves: orders.map(({ to, slots }) => ({ to, slots: slots.ranges })) }),
+    ...(closed.length > 0 && { closed }),
+    ...(waiting !== undefined && { waiting }),
+    ...(standing !== undefined && { standing }),
+    ...(roster.lines.length > 0 && { lines: roster.lines }),
   };
 }

@@ -3,7 +3,8 @@
 import { OperationalError } from '../../base/errors.ts';
 import { SLOTS, type SlotRange } from '../../base/slot-ranges.ts';
 import type { MemberRole } from '../../commands/api.ts';
-import { SHARD_NAME } from '../../commands/ownership/record.ts';
+import type { Line } from '../../commands/ownership/lines.ts';
+import { areLines, SHARD_NAME, type Standing } from '../../commands/ownership/record.ts';
 import type { ShardNode } from '../../commands/shard.ts';
 import { type Announced, isAnnounced } from '../announced.ts';
 
@@ -37,6 +38,16 @@ export interface ShardReport {
   readonly items: string;
   readonly keys: number;
   readonly usedBytes: number;
+  /** Slots that are ordered to move, and have not left yet. Older releases send none of the fields from here on. */
+  readonly moves?: ReadonlyArray<{ readonly to: string; readonly slots: readonly SlotRange[] }>;
+  /** Own slots that are closed until the other shards have answered. */
+  readonly closed?: readonly SlotRange[];
+  /** Why slots are closed, or why the cluster does not serve as its shard. */
+  readonly waiting?: string;
+  readonly standing?: Standing;
+  readonly lines?: readonly Line[];
+  /** Only in the first report of HOLDFAST SHARDS: clusters that the node knows, and that are none of its shards. */
+  readonly outsiders?: readonly ShardReport[];
 }
 
 const LOOPBACK = /^(127\.|::1$|localhost$)/;
@@ -59,6 +70,22 @@ function isMember(value: unknown): boolean {
 const isRange = (value: unknown): boolean =>
   Array.isArray(value) && isCount(value[0]) && isCount(value[1]) && value[0] <= value[1] && value[1] < SLOTS;
 
+const areRanges = (value: unknown): boolean => Array.isArray(value) && value.every(isRange);
+const isMove = (value: unknown): boolean => isText(fieldsOf(value)['to']) && areRanges(fieldsOf(value)['slots']);
+
+function hasValidExtras(value: unknown): boolean {
+  const { moves = [], closed = [], waiting = '', standing = '', lines = [], outsiders = [] } = fieldsOf(value);
+  return (
+    Array.isArray(moves) &&
+    moves.every(isMove) &&
+    areRanges(closed) &&
+    [waiting, standing].every(isText) &&
+    areLines(lines) &&
+    Array.isArray(outsiders) &&
+    outsiders.every((one) => fieldsOf(one)['outsiders'] === undefined && isReport(one))
+  );
+}
+
 function isReport(value: unknown): value is ShardReport {
   const { name, clusterId, reporter, leader, term, index, members, slots, items, keys, usedBytes } = fieldsOf(value);
   return (
@@ -69,8 +96,8 @@ function isReport(value: unknown): value is ShardReport {
     Array.isArray(members) &&
     members.length > 0 &&
     members.every(isMember) &&
-    Array.isArray(slots) &&
-    slots.every(isRange)
+    areRanges(slots) &&
+    hasValidExtras(value)
   );
 }
 

@@ -1,6 +1,6 @@
-// Link from this node to one other shard: its newest report, and one shared connection that follows its leader.
+// Link from this node to one other cluster: its newest report, and one shared connection that follows its leader.
 //
-// What must hold: a report gives way only to one of the shard's leader, or to a later one of the same cluster. So a
+// What must hold: a report gives way only to one of the cluster's leader, or to a later one. So a
 // member that is cut off, or a third shard with old news, never turns the map back.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
@@ -13,6 +13,8 @@ export interface Opened {
   readonly connection: ShardConnection;
   /** Shard that the server belongs to. */
   readonly shard: string;
+  /** Undefined: an older release, which does not say. */
+  readonly clusterId?: string | undefined;
   readonly at: Endpoint;
 }
 
@@ -57,12 +59,10 @@ export class ShardLink {
   /** `isDirect`: the report comes straight from its reporter. */
   take(report: ShardReport, isDirect: boolean): void {
     const known = this.#report;
-    const isOther = report.clusterId !== known.clusterId;
-    const isOfLeader = isDirect && report.reporter === report.leader && (isOther || report.term >= known.term);
+    const isOfLeader = isDirect && report.reporter === report.leader && report.term >= known.term;
     const isLater = report.term > known.term || (report.term === known.term && report.index > known.index);
-    // A restored shard has a new cluster id, and counts its terms anew.
-    if (!isOfLeader && !(isOther ? isDirect && this.lostMs !== undefined : isLater)) return;
-    if (!isOther && report.index < known.index) report = { ...report, slots: known.slots, index: known.index };
+    if (!isOfLeader && !isLater) return;
+    if (report.index < known.index) report = { ...report, slots: known.slots, index: known.index };
     this.#report = report;
     this.reportedMs = this.#options.monotonicMs();
     if (report.leader !== known.leader) this.#passedOver = [];
@@ -87,7 +87,7 @@ export class ShardLink {
 
   /** Opens a connection to the leader, else to any member. */
   async connect(): Promise<Opened> {
-    const { name, leader, members } = this.#report;
+    const { name, clusterId, leader, members } = this.#report;
     const rank = (at: Endpoint, id: number): number =>
       2 * this.#passedOver.indexOf(endpointText(at)) + Number(id !== leader);
     const candidates = members
@@ -97,9 +97,11 @@ export class ShardLink {
     for (const { at } of candidates) {
       try {
         const opened = await this.#options.open(at);
-        if (opened.shard === name) return opened;
+        if (opened.shard === name && (opened.clusterId ?? clusterId) === clusterId) return opened;
         opened.connection.close();
-        faults.push(`${endpointText(at)} belongs to shard ${opened.shard}`);
+        faults.push(
+          `${endpointText(at)} belongs to ${opened.shard === name ? 'another cluster of that name' : `shard ${opened.shard}`}`,
+        );
       } catch (thrown) {
         faults.push(errorText(thrown));
       }

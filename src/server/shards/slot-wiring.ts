@@ -2,6 +2,7 @@
 import { errorText } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
 import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
+import type { ShardId } from '../../commands/ownership/lines.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../announced.ts';
@@ -15,22 +16,26 @@ const SHARED_BYTES_MAX = 4 * MiB;
 const LARGE_SILENCE_MS = 60_000;
 
 export function shardOptionsOf({ options }: ServerHost, others: OtherShards): ShardOptions {
+  const ask = (shard: string | ShardId, words: readonly Word[], done: (reply: string) => void): void =>
+    void send(others, shard, words).then(
+      (reply) => done(textOf(reply)),
+      (thrown) => done(`-IOERR ${errorText(thrown)}`),
+    );
   return {
     name: others.name,
     firstSlots: SlotSet.of(options.config.values['shard-slots']),
     hasSeeds: options.config.values['shard-seeds'].length > 0,
     link: {
       names: () => others.names(),
-      ask: (shard, words, done) =>
-        void send(others, shard, words).then(
-          (reply) => done(textOf(reply)),
-          (thrown) => done(`-IOERR ${errorText(thrown)}`),
-        ),
+      ask,
+      clusters: () => others.clusters(),
+      askCluster: ask,
+      hasAllSeeds: () => others.hasAllSeeds,
     },
   };
 }
 
-async function send(others: OtherShards, shard: string, words: readonly Word[]): Promise<RespValue> {
+async function send(others: OtherShards, shard: string | ShardId, words: readonly Word[]): Promise<RespValue> {
   const bytes = words.reduce((sum: number, word) => sum + (typeof word === 'number' ? 0 : word.length), 0);
   if (bytes <= SHARED_BYTES_MAX) return others.ask(shard, words);
   const connection = await others.connect(shard);

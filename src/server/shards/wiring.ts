@@ -14,6 +14,7 @@ export function makeOtherShards(server: ServerHost): OtherShards | undefined {
     state: () => (server.engine.loading ? 'loading' : server.engine.isLeader ? 'leader' : 'follower'),
     report: () => new Promise((resolve) => server.group.members((members) => resolve(ownReport(server, members)))),
     slots: () => ownSlots(server),
+    roster: () => server.engine.machine.ownership.roster,
     askMembers: async () => (await server.questions.ask('shards', '')).values(),
     hostOf: (session) => addressOf(server.sessions.get(session)?.socket.remoteAddr ?? '').host,
     flush: () => server.flush(),

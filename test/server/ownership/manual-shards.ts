@@ -1,5 +1,6 @@
 // Shards of one manual node each. A command from one to another waits until the test delivers it.
 import { expect } from 'vitest';
+import type { ShardId } from '../../../src/commands/ownership/lines.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -32,6 +33,8 @@ export function reloaded(machine: Machine): Machine {
 export class ManualShards {
   readonly nodes = new Map<string, ManualNode>();
   readonly sent: Sent[] = [];
+  /** Questions for the roster, which are answered whenever time passes. */
+  readonly #polls: Sent[] = [];
 
   /** `slots`: the first slots of each shard, by its name. `seeded`: the shards that ask before they open these. */
   constructor(slots: Readonly<Record<string, string>>, seeded: readonly string[] = []) {
@@ -39,6 +42,13 @@ export class ManualShards {
       const link = {
         names: () => Object.keys(slots).filter((other) => other !== name),
         ask: (to: string, words: readonly Word[], done: Sent['done']) => void this.sent.push({ to, words, done }),
+        clusters: () =>
+          Array.from(this.nodes, ([other, { server }]) => ({ name: other, id: server.options.clusterId })).filter(
+            (other) => other.name !== name,
+          ),
+        askCluster: (to: ShardId, words: readonly Word[], done: Sent['done']) =>
+          void this.#polls.push({ to: to.name, words, done }),
+        hasAllSeeds: () => true,
       };
       ManualNode.shard = { name, firstSlots: SlotSet.ofText(text), hasSeeds: seeded.includes(name), link };
       const node = ManualNode.leader('--enable-debug-command', 'yes');
@@ -46,7 +56,9 @@ export class ManualShards {
       node.server.slots.redirect = (slot) => `MOVED ${slot} ${node.machine.ownership.givenTo(slot) ?? '?'}`;
       this.nodes.set(name, node);
     }
-    this.runUntil(() => [...this.nodes.values()].every(({ machine }) => machine.ownership.isSharded));
+    this.runUntil(() =>
+      [...this.nodes.values()].every(({ machine }) => machine.ownership.roster.lines.length === this.nodes.size),
+    );
   }
 
   node(name: string): ManualNode {
@@ -73,6 +85,7 @@ export class ManualShards {
       node.clock.pass(untilMs - node.clock.nowMs);
       node.commitAll();
     }
+    if (ms > 0) for (const { to, words, done } of this.#polls.splice(0)) done(String(this.ask(to, words, true)));
   }
 
   /** Delivers commands until the condition holds, for at most a minute of the nodes' time. */

@@ -36,7 +36,7 @@ export interface Outcome {
 
 /** Errors that say that nothing was applied. */
 const REFUSAL =
-  /^-(?:MOVED|CLUSTERDOWN|LOADING|MISCONF|EXECABORT|UNBLOCKED|BUSY|TRYAGAIN|READONLY) |machine version|not have the slots|not a shard/;
+  /^-(?:MOVED|CLUSTERDOWN|LOADING|MISCONF|EXECABORT|UNBLOCKED|BUSY|TRYAGAIN|READONLY) |machine version|not have the slots|not a shard|was removed/;
 const ADD_SCRIPT = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', ARGV[1])}";
 export const RETRY_MS = 20;
 

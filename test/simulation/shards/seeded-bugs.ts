@@ -7,7 +7,7 @@ const WRONG_DATA = ['history', 'once', 'whole'];
 const bug = (name: string, rules: readonly string[], file: string, from: string, to: string): SeededBug => ({
   name: `shards: ${name}`,
   edits: [{ file: `src/${file}`, from, to }],
-  options: { shards: true },
+  options: { shards: true, secondDay: false },
   rules,
 });
 

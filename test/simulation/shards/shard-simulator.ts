@@ -1,87 +1,206 @@
 // Runs one seed of two or three shards whose slots move all the time. Commands between shards are lost, doubled, and
-// delivered long after their sender has given up.
+// delivered long after their sender has given up. In most seeds shards also join, leave and are restored (second-day.ts).
 //
 // Rules, besides those of consensus and of clusters/ledger.ts:
-// - After every commit in any log, no slot is open in two logs, and every slot is owned in one.
-// - Once the faults stop, every move ends, a new one succeeds, and no shard keeps a key of a foreign slot.
+// - After every commit in any log, no slot is open in two logs of one set of shards, unless an operator has used force.
+//   Every slot is owned in one, unless a shard was restored or lost.
+// - Once the faults stop, every move ends, every slot opens, a new one succeeds, and no shard keeps a key of a foreign slot.
 import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { shareOfSlots, SLOTS } from '../../../src/base/slot-ranges.ts';
+import { areRelated } from '../../../src/commands/ownership/lines.ts';
+import type { OwnershipRecord } from '../../../src/commands/ownership/record.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
+import type { Ownership } from '../../../src/commands/ownership/state.ts';
 import { keySlot } from '../../../src/commands/slots.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
-import type { Word } from '../../../src/server/ownership/shard-options.ts';
+import type { ShardLink, Word } from '../../../src/server/ownership/shard-options.ts';
+import { listedShards } from '../../../src/server/shards/listed-shards.ts';
+import type { ShardReport } from '../../../src/server/shards/report.ts';
 import { Clusters, logMachine } from '../clusters/clusters.ts';
 import { Connection } from '../clusters/connection.ts';
 import { Ledger } from '../clusters/ledger.ts';
 import { FAULT_KINDS } from '../faults.ts';
 import type { Life } from '../node.ts';
-import type { ClusterPart, RunOptions } from '../simulator.ts';
+import type { ClusterPart, RunOptions, Simulator } from '../simulator.ts';
 import { Violation } from '../trace.ts';
 import { ShardClient, type ShardWorld } from './clients.ts';
+import { SecondDay } from './second-day.ts';
 
 /** Largest error of a shard's clocks. Shards whose times differ by much more refuse to move slots. */
 const SKEW_MS_MAX = 500;
 const LATE_MS_MAX = 3000;
 const HANG_CHANCE = 0.1;
 
-export class ShardSimulator extends Clusters implements ShardWorld {
+/** How a cluster begins. */
+interface Beginning {
+  readonly name: string;
+  readonly firstSlots?: SlotSet;
+  /** Slot state from a backup. Its keys are not simulated. */
+  readonly restored?: OwnershipRecord;
+  readonly seeds: readonly Shard[];
+}
+
+/** A cluster that is a shard, or wants to be. */
+export interface Shard {
+  readonly name: string;
+  readonly id: string;
+  readonly cluster: Simulator;
+  /** Machine that follows its committed log. */
+  readonly log: Machine;
+  /** Clusters whose addresses it knows. */
+  readonly known: Set<Shard>;
+  /** An operator has made it a shard of production, or is trying to. */
+  isWanted: boolean;
+  /** An operator has taken its place by force, and accepts that it may go on serving. */
+  isForcedOut: boolean;
+  isDestroyed: boolean;
+}
+
+export class ShardSimulator extends Clusters {
   readonly tags: readonly string[];
   readonly ledger = new Ledger();
+  /** All clusters by id, and the shards of production by name. */
+  readonly all = new Map<string, Shard>();
+  readonly production = new Map<string, Shard>();
+  /** The operator restores or forgets shards, so clients could not tell a lost write from an intended one. */
+  readonly losesData: boolean;
+  /** Clusters by the names under which clients know them. */
+  readonly #served = new Map<string, Simulator>();
+  readonly #secondDay: SecondDay | undefined;
   readonly #prng: Prng;
-  /** Machines that follow the committed logs. */
-  readonly #logs = new Map<string, Machine>();
   /** Chance of each fault for a command between shards. */
   readonly #troubleChance: number;
   /** No command passes between shards until this time. */
   #cutUntilMs = 0;
+  /** Every slot has had a shard. */
+  #hasBegun = false;
   /** OPENs that hang in the network, by attempt. Each arrives at about the time of the REFUSE that follows it. */
   readonly #hanging = new Map<string, () => void>();
   readonly #counts = { 'slots closed': 0, 'slots opened': 0, 'slots reopened': 0, 'late commands': 0 };
 
   constructor(options: RunOptions) {
-    super(options);
+    const isSecondDay = options.secondDay ?? new Prng(options.seed, 42).chance(0.6);
+    // A destroyed cluster must not get new members.
+    super(isSecondDay ? { ...options, membership: false } : options);
     const prng = (this.#prng = new Prng(options.seed, 40));
+    this.#secondDay = isSecondDay ? new SecondDay(this, new Prng(options.seed, 43)) : undefined;
+    this.losesData = isSecondDay && prng.chance(0.65);
     this.tags = ['{a}', '{b}', '{c}', '{d}'].slice(0, 2 + prng.below(3));
     this.#troubleChance = prng.pick([0, 0.01, 0.05]);
-    const names = ['A', 'B', 'C'].slice(0, prng.chance(0.7) ? 2 : 3);
-    for (const [place, name] of names.entries()) {
-      const drawn = {
-        nodes: prng.chance(0.8) ? 3 : 1,
-        faults: FAULT_KINDS.filter((kind) => prng.chance(kind === 'crash' ? 0.8 : 0.4) && kind !== 'wall-jump'),
-        faultGapMs: 300 + prng.unit() * 1500,
-      };
-      this.add(name, drawn, this.#part(name, names, SlotSet.of([shareOfSlots(place, names.length)])));
-      this.#logs.set(name, logMachine());
-    }
+    const names = ['A', 'B', 'C'].slice(0, prng.chance(isSecondDay ? 0.4 : 0.7) ? 2 : 3);
+    for (const [place, name] of names.entries())
+      this.promote(this.start({ name, firstSlots: SlotSet.of([shareOfSlots(place, names.length)]), seeds: [] }));
+    for (const shard of this.all.values()) for (const other of this.all.values()) shard.known.add(other);
   }
 
-  #part(name: string, names: readonly string[], firstSlots: SlotSet): Omit<ClusterPart, 'scheduler' | 'trace'> {
+  start(beginning: Beginning): Shard {
+    const prng = this.#prng;
+    const { name, restored, seeds } = beginning;
+    const id = `${name}${this.all.size}`;
+    const drawn = {
+      nodes: prng.chance(this.#secondDay === undefined ? 0.8 : 0.35) ? 3 : 1,
+      faults: FAULT_KINDS.filter((kind) => prng.chance(kind === 'crash' ? 0.8 : 0.4) && kind !== 'wall-jump'),
+      faultGapMs: 300 + prng.unit() * 1500,
+    };
+    const cluster = this.add(id, drawn, this.#part(id, beginning));
+    const shard = { name, id, cluster, log: logMachine(), known: new Set(seeds) };
+    shard.log.ownership.restore(restored);
+    this.all.set(id, { ...shard, isWanted: false, isForcedOut: false, isDestroyed: false });
+    this.trace(
+      `--- ${id} begins${restored === undefined ? '' : ' as a copy'}, seeds ${seeds.map((seed) => seed.id).join()}`,
+    );
+    cluster.begin();
+    return this.all.get(id)!;
+  }
+
+  promote(shard: Shard): void {
+    shard.isWanted = true;
+    this.production.set(shard.name, shard);
+    this.#served.set(shard.name, shard.cluster);
+  }
+
+  destroy(shard: Shard): void {
+    this.trace(`--- ${shard.id} is destroyed`);
+    shard.isDestroyed = true;
+    for (const node of shard.cluster.nodes) node.keepDown();
+  }
+
+  /** Slots that no shard of production has. */
+  get orphans(): SlotSet {
+    return this.#states.reduce((left, { owned }) => left.without(owned), SlotSet.ALL);
+  }
+
+  get opened(): SlotSet {
+    return this.#states.reduce((all, { open }) => all.with(open), SlotSet.NONE);
+  }
+
+  get #states(): Ownership[] {
+    return Array.from(this.production.values(), ({ log }) => log.ownership);
+  }
+
+  #part(
+    id: string,
+    { name, firstSlots = SlotSet.NONE, restored, seeds }: Beginning,
+  ): Omit<ClusterPart, 'scheduler' | 'trace'> {
     const prng = this.#prng;
     // Small steps make a move of a few keys as long as a real one.
     const stepSize = { bytes: prng.pick([64, 4096]), keys: prng.pick([2, 8, 100]), looks: prng.pick([8, 1000]) };
     const searchesExpired = prng.chance(0.3);
     return {
       wallSkewMs: (prng.unit() * 2 - 1) * SKEW_MS_MAX,
-      committed: (entry) => this.#committed(name, entry),
+      committed: (entry) => this.#committed(this.all.get(id)!, entry),
       serverOptions: (life) => ({
-        shard: {
-          name,
-          firstSlots,
-          link: {
-            names: () => names.filter((other) => other !== name),
-            ask: (to, words, done) => this.#carry(life, to, words, done),
-          },
-        },
+        clusterId: id,
+        shard: { name, firstSlots, hasSeeds: seeds.length > 0, link: this.#link(id, life) },
       }),
       started: ({ machine: { ownership }, node, server }) => {
         if (!node.hasData) return;
+        ownership.restore(restored);
         // Without the search, expired keys are still there when their slot moves.
         server.expiry.active = searchesExpired;
         server.slotKeeper!.giver.stepSize = stepSize;
         server.slots.redirect = (slot) => `MOVED ${slot} ${ownership.owned.has(slot) ? name : ownership.givenTo(slot)}`;
       },
+    };
+  }
+
+  /** Addresses spread as reports do: to whoever is called, and from a related cluster to its caller. */
+  #link(id: string, life: Life): ShardLink {
+    const own = (): Shard => this.all.get(id)!;
+    const others = (): Shard[] => [...own().known].filter((other) => other !== own());
+    const listed = (): Map<string, { readonly shard: Shard }> =>
+      listedShards(
+        own().name,
+        life.machine.ownership.roster,
+        others().map((shard) => {
+          const { roster, standing } = shard.log.ownership;
+          const report = { name: shard.name, clusterId: shard.id, lines: roster.lines, standing } as ShardReport;
+          return { shard, report, lostMs: shard.isDestroyed ? 0 : undefined };
+        }),
+      );
+    const ask = (to: Shard | undefined, words: readonly Word[], done: (reply: string) => void): void => {
+      if (to === undefined) return void life.engineThread.post(1, () => done('-IOERR no address is known'));
+      this.#carry(life, to.id, words, (reply) => {
+        if (!reply.startsWith('-')) {
+          to.known.add(own());
+          if (isRelated(own(), to)) for (const other of to.known) if (isRelated(to, other)) own().known.add(other);
+        }
+        done(reply);
+      });
+    };
+    return {
+      names: () => [...listed().keys()],
+      ask: (name, words, done) => ask(listed().get(name)?.shard, words, done),
+      clusters: others,
+      askCluster: (to, words, done) =>
+        ask(
+          others().find((other) => other.id === to.id),
+          words,
+          done,
+        ),
+      hasAllSeeds: () => false,
     };
   }
 
@@ -127,33 +246,37 @@ export class ShardSimulator extends Clusters implements ShardWorld {
     else deliver((reply) => answer(strikes() ? '-IOERR the reply is lost' : reply, prng.unit() * 2));
   }
 
-  #committed(name: string, entry: Uint8Array): void {
-    const machine = this.#logs.get(name)!;
-    const { changes, open, owned } = machine.ownership;
-    machine.apply(entry.slice(), entryIndex(entry), entryTerm(entry), entryTimeMs(entry), NO_CLIENTS);
-    const now = machine.ownership;
+  #committed(shard: Shard, entry: Uint8Array): void {
+    const now = shard.log.ownership;
+    const { changes, open, owned } = now;
+    shard.log.apply(entry.slice(), entryIndex(entry), entryTerm(entry), entryTimeMs(entry), NO_CLIENTS);
     if (now.changes === changes) return;
-    this.trace(`--- the log of ${name} has ${now.owned.text}, open ${now.open.text}`);
+    this.trace(
+      `--- the log of ${shard.id} has ${now.owned.text}, open ${now.open.text}, ${JSON.stringify(now.roster.record)}`,
+    );
     if (changes > 0 && now.open.size !== open.size)
       this.#counts[
         now.open.size < open.size ? 'slots closed' : now.owned === owned ? 'slots reopened' : 'slots opened'
       ]++;
-    const all = Array.from(this.#logs.values(), ({ ownership }) => ownership);
-    for (const other of all) {
-      const both = other === now ? SlotSet.NONE : now.open.common(other.open);
-      if (!both.isEmpty) throw new Violation('one owner', `${name} and ${other.name} both let ${both.text} in`);
+    for (const other of this.all.values()) {
+      if (other === shard || [shard, other].some(({ isDestroyed, isForcedOut }) => isDestroyed || isForcedOut))
+        continue;
+      const both = now.open.common(other.log.ownership.open);
+      if (!both.isEmpty && ((shard.isWanted && other.isWanted) || isRelated(shard, other)))
+        throw new Violation('one owner', `${shard.id} and ${other.id} both let ${both.text} in`);
     }
-    const had = all.reduce((slots, ownership) => slots.with(ownership.owned), SlotSet.NONE);
-    if (had.size < SLOTS && all.every(({ isSharded }) => isSharded))
-      throw new Violation('one owner', `no shard has ${SlotSet.ALL.without(had).text}`);
+    if (!this.losesData && this.#hasBegun && !this.orphans.isEmpty)
+      throw new Violation('one owner', `no shard has ${this.orphans.text}`);
+    this.#hasBegun ||= this.orphans.isEmpty;
   }
 
   protected get counts(): Readonly<Record<string, number>> {
-    return { ...this.#counts, ...this.ledger.counts };
+    return { ...this.#counts, ...this.ledger.counts, ...this.#secondDay?.counts };
   }
 
   protected get stateText(): string {
-    return JSON.stringify(Array.from(this.#logs.values(), ({ ownership }) => ownership.record));
+    const running = [...this.all.values()].filter(({ isDestroyed }) => !isDestroyed);
+    return running.map(({ id, log }) => `\n${id} ${JSON.stringify(log.ownership.record)}`).join('');
   }
 
   protected play(): void {
@@ -165,35 +288,50 @@ export class ShardSimulator extends Clusters implements ShardWorld {
       30 + prng.below(200),
       3 + prng.below(4),
     ];
+    const world = this.#worldOfClients();
     const clients = Array.from(
-      { length: 1 + (workload?.clients ?? count) },
-      (_, i) => new ShardClient(this, `c${i}`, new Prng(seed, 100 + i)),
+      { length: this.losesData ? 1 : 1 + (workload?.clients ?? count) },
+      (_, i) => new ShardClient(world, `c${i}`, new Prng(seed, 100 + i)),
     );
     const operator = clients[0]!;
-    for (const shard of this.clusters.values()) shard.begin();
+    const secondDay = this.#secondDay;
     for (const client of clients) client.start(client === operator ? client.operate(gapMs) : client.work(thinkMs));
-    while (this.scheduler.step(chaosMs ?? lastsMs));
+    secondDay?.start(secondDay.operate());
+    while (this.scheduler.step(chaosMs ?? (secondDay === undefined ? lastsMs : 2 * lastsMs)));
 
     this.heal();
-    this.await('the clients have their answers', () => clients.every(({ isBusy }) => !isBusy));
+    this.await('the clients have their answers', () => [...clients, secondDay].every((one) => one?.isBusy !== true));
     this.await('every move has ended', () => this.#isQuiet(false));
-    operator.start(operator.moveOnce(this.tags[0]!));
-    this.await('one more move succeeds', () => !operator.isBusy);
-    operator.start(operator.readAll());
-    this.await('every key is read', () => !operator.isBusy);
+    secondDay?.start(secondDay.takeOrphans());
+    this.await('every slot is open', () => this.opened.size === SLOTS && this.#isQuiet(false));
+    for (const name of this.#served.keys()) if (!this.production.has(name)) this.#served.delete(name);
+    const last = new ShardClient(world, 'last', new Prng(seed, 99));
+    last.start(last.moveOnce(this.tags[0]!));
+    this.await('one more move succeeds', () => !last.isBusy);
+    last.start(last.readAll());
+    this.await('every key is read', () => !last.isBusy);
     this.ledger.check();
     this.await('the keys of foreign slots are deleted', () => this.#isQuiet(true));
-    for (const machine of this.#logs.values()) checkNoForeignKeys(machine);
+    for (const { log } of this.production.values()) checkNoForeignKeys(log);
+  }
+
+  #worldOfClients(): ShardWorld {
+    const { ledger, scheduler, tags } = this;
+    const world = { clusters: this.#served, ledger, scheduler, tags, trace: (text: string) => this.trace(text) };
+    return Object.defineProperty(world, 'isCalm', { get: () => this.isCalm }) as typeof world & { isCalm: boolean };
   }
 
   /** `isTidy`: also no shard waits for a giver that has given up, or has keys to delete. */
   #isQuiet(isTidy: boolean): boolean {
-    return [...this.#logs.values()].every(
-      ({ ownership: { isSharded, move, giving, hasForeignKeys } }) =>
-        isSharded && move === undefined && giving === undefined && !(isTidy && hasForeignKeys),
+    return this.#states.every(
+      ({ isSharded, move, giving, doubt, hasForeignKeys }) =>
+        isSharded && (move ?? giving ?? doubt) === undefined && !(isTidy && hasForeignKeys),
     );
   }
 }
+
+const isRelated = (one: Shard, other: Shard): boolean =>
+  areRelated(one.log.ownership.roster.lines, other.log.ownership.roster.lines, [one.name, other.name]);
 
 function checkNoForeignKeys({ keyspace, ownership }: Machine): void {
   const db = keyspace.database(0);

@@ -1,0 +1,44 @@
+// Decides whether restored copies may go on as a set of shards of their own, without an operator's command.
+//
+// What must hold: they do so only if every shard has a copy among them, and no cluster answers that still serves as one
+// of the shards.
+import { holderOf, type Line } from '../../commands/ownership/lines.ts';
+import type { OwnershipRecord } from '../../commands/ownership/record.ts';
+import { presentIn, standingIn } from '../../commands/ownership/roster.ts';
+import { SlotSet } from '../../commands/ownership/slot-set.ts';
+
+/**
+ * Returns the lines of the new set, or why there is none yet. `all`: the clusters that answer; `related`: those of them
+ * that descend from the same shards as `own`. `isAnyHeardOf`: one of those shards may still run.
+ */
+export function regrouped(
+  own: OwnershipRecord,
+  all: readonly OwnershipRecord[],
+  related: readonly OwnershipRecord[],
+  isAnyHeardOf: boolean,
+): readonly Line[] | string {
+  const first = all.find(({ lines = [] }) => holderOf(lines, own.name) === own.id);
+  if (first !== undefined) return first.lines!;
+  if (isAnyHeardOf || related.some((record) => standingIn(record) === undefined))
+    return 'the original shards still run';
+  const copies = [own, ...related.filter(({ copy, id }) => copy !== undefined && id !== undefined)];
+  const twice = copies.find(({ name }, i) => copies.findIndex((other) => other.name === name) !== i);
+  if (twice !== undefined) return `there are two copies of shard ${twice.name}`;
+  const ordered = copies.find(({ replacing }) => replacing !== undefined);
+  if (ordered !== undefined) return `the copy of shard ${ordered.name} is replacing its original`;
+  const kept = copies.reduce((slots, { owned }) => slots.with(SlotSet.ofText(owned)), SlotSet.NONE);
+  const missing = copies
+    .flatMap((copy) => namesKnownTo(copy, kept))
+    .find((name) => !copies.some((copy) => copy.name === name));
+  if (missing !== undefined) return `neither shard ${missing} nor a copy of it answers`;
+  return copies.map(({ name, id }) => ({ name, ids: [id!] }));
+}
+
+/** Returns the shards that there were at the moment of a copy. `kept`: the slots that any of the copies has. */
+function namesKnownTo(record: OwnershipRecord, kept: SlotSet): readonly string[] {
+  const { copy, given, lines } = record;
+  if (copy?.names !== undefined) return copy.names;
+  if (lines !== undefined) return presentIn(record);
+  // The state of an older release names only the shards that it gave slots to.
+  return given.flatMap(({ to, slots }) => (SlotSet.ofText(slots).without(kept).isEmpty ? [] : to));
+}
