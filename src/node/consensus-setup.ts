@@ -22,7 +22,7 @@ import { LogKeys } from '../log/disk/log-keys.ts';
 import { delaySyncs, failAfterSyncs, openWalLog, type WalLog } from '../log/disk/wal-log.ts';
 import { memberStanding } from '../log/founding/member-standing.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
-import { TcpPeers } from '../log/peers/tcp-peers.ts';
+import { TcpPeers, timingsFor } from '../log/peers/tcp-peers.ts';
 import { initialConfiguration, seedConfiguration } from '../log/raft/membership.ts';
 import { discard } from '../platform/discard.ts';
 import { NodeClock } from '../platform/node-clock.ts';
@@ -214,6 +214,7 @@ async function connectPeers(
     peers: new Map(),
     listenHost: isClosed ? '127.0.0.1' : data.peerBind,
     listenPort: isClosed ? 0 : data.peerPort,
+    timings: timingsFor(data.electionMs),
     tls,
     answer,
     entropy,

@@ -160,8 +160,10 @@ export class InboundConnection implements ObserverConnection {
     this.#observer = observer;
     clearTimeout(this.#timer);
     const idleTimeoutMs = this.#timings.idleTimeoutMs * (observer ? OBSERVER_PATIENCE : 1);
+    const { patience = 1 } = this.#timings;
     this.#timer = setInterval(() => {
-      if (++this.#silentTicks >= IDLE_TICKS) this.drop(`nothing received for ${idleTimeoutMs} ms`);
+      if (++this.#silentTicks >= IDLE_TICKS * patience)
+        this.drop(`nothing received for ${idleTimeoutMs * patience} ms`);
     }, idleTimeoutMs / IDLE_TICKS);
     // Observers' requests fit in a head, so no body is assembled for them.
     if (observer) {

@@ -29,6 +29,8 @@ const TURN_BYTES_MAX = 4 * MiB;
 export interface LinkTimings {
   /** Time without a byte after which a peer counts as gone: a few election timeouts. */
   readonly idleTimeoutMs: number;
+  /** Factor on `idleTimeoutMs` that leaves the interval of pings as it is, since the peer may be less patient. */
+  readonly patience?: number;
   readonly handshakeTimeoutMs: number;
   readonly backoffMinMs: number;
   readonly backoffMaxMs: number;
@@ -285,9 +287,10 @@ export class PeerLink {
     this.#openedMs = performance.now();
     this.#silentTicks = 0;
     this.#turnBytes = 0;
-    const { idleTimeoutMs } = this.#host.timings;
+    const { idleTimeoutMs, patience = 1 } = this.#host.timings;
     this.#pinger = setInterval(() => {
-      if (++this.#silentTicks >= IDLE_TICKS) this.drop(`nothing received for ${idleTimeoutMs} ms`);
+      if (++this.#silentTicks >= IDLE_TICKS * patience)
+        this.drop(`nothing received for ${idleTimeoutMs * patience} ms`);
       else wire.write([PING_FRAME], this.#onWritten);
     }, idleTimeoutMs / IDLE_TICKS);
     this.#host.report(

@@ -46,6 +46,12 @@ const TIMINGS_DEFAULT: LinkTimings = {
   backoffMaxMs: 1000,
 };
 
+/** Returns timings that give a peer three election timeouts, so that a slow one does not lose its connections first. */
+export function timingsFor(electionMs: number): Partial<LinkTimings> {
+  const patience = Math.ceil((3 * electionMs) / TIMINGS_DEFAULT.idleTimeoutMs);
+  return { patience, handshakeTimeoutMs: patience * TIMINGS_DEFAULT.handshakeTimeoutMs };
+}
+
 export interface TcpPeersOptions {
   readonly nodeId: number;
   readonly name: string;

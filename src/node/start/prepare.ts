@@ -18,7 +18,7 @@ import type { NewMember, StartOptions } from '../../log/founding/start-options.t
 import { knowsRemoval, Starter } from '../../log/founding/starter.ts';
 import { inquire } from '../../log/peers/inquiries.ts';
 import { NO_NODE } from '../../log/peers/peer-handshake.ts';
-import { TcpPeers } from '../../log/peers/tcp-peers.ts';
+import { TcpPeers, timingsFor } from '../../log/peers/tcp-peers.ts';
 import { replaceSynced } from '../../platform/fsync.ts';
 import { PinoLogger } from '../../platform/logger.ts';
 import { NodeClock } from '../../platform/node-clock.ts';
@@ -148,7 +148,8 @@ async function becomeMember(around: Surroundings): Promise<void> {
     },
     backups: values['object-store'] === '' ? undefined : new StoreBackups(values),
     clock,
-    ask: (to, inquiry, done) => void ask(around, to, inquiry, ANSWER_MS_MAX).then(done),
+    ask: (to, inquiry, done) =>
+      void ask(around, to, inquiry, Math.max(ANSWER_MS_MAX, values['election-timeout-ms'])).then(done),
     create: (member) => {
       empty.create(directoryOf(around, member, restored));
       port?.close();
@@ -187,6 +188,7 @@ function peerPortOfEmpty({ values, tls, logger }: Surroundings, incarnation: str
     listenHost: values['peer-bind'][0] ?? '127.0.0.1',
     listenPort: peerPortOf(values),
     tls: tls?.forPeers(),
+    timings: timingsFor(values['election-timeout-ms']),
     entropy: new NodeEntropy(),
     logger,
     answer: (inquiry) => starter.answer(inquiry),
