@@ -7,6 +7,8 @@ import { replyFields } from './reply-forms.ts';
 import { INVALID_SLOT, keySlot, slotAt, SLOTS } from './slots.ts';
 
 const KEY_COUNT = 'key-count';
+/** Shown only where the order is by it, since it makes the pass over all keys slower. */
+const MEMORY_BYTES = 'memory-bytes';
 
 type Selection =
   | { readonly first: number; readonly last: number }
@@ -42,13 +44,16 @@ function parseOrder(args: Args, metrics: readonly string[]): Selection | string 
 }
 
 /** Goes through all keys: counters by slot would cost every write a CRC of its key. */
-function keyCounts({ db, keyspace }: CommandContext): Float64Array {
-  const counts = new Float64Array(SLOTS);
+function keyMetrics({ db, keyspace }: CommandContext, withMemory: boolean): Array<readonly [string, Float64Array]> {
+  const [counts, sizes] = [new Float64Array(SLOTS), new Float64Array(SLOTS)];
   for (let position = 0; position < db.size; position++) {
-    const { bytes, start, end } = keyspace.keySpan(db.at(position));
-    counts[keySlot(bytes, start, end)]!++;
+    const key = db.at(position);
+    const { bytes, start, end } = keyspace.keySpan(key);
+    const slot = keySlot(bytes, start, end);
+    counts[slot]!++;
+    if (withMemory) sizes[slot]! += keyspace.memoryUsage(key);
   }
-  return counts;
+  return [[KEY_COUNT, counts], ...(withMemory ? [[MEMORY_BYTES, sizes] as const] : [])];
 }
 
 /** Slots with equal values come in ascending order, in both directions. */
@@ -65,10 +70,10 @@ export function slotStats(context: CommandContext): void {
   const usage = server.watching.slotUsage.metrics;
   let selection: Selection | string;
   if (args.count === 5 && args.is(2, 'SLOTSRANGE')) selection = parseRange(args);
-  else if (args.is(2, 'ORDERBY')) selection = parseOrder(args, [KEY_COUNT, ...usage.keys()]);
+  else if (args.is(2, 'ORDERBY')) selection = parseOrder(args, [KEY_COUNT, MEMORY_BYTES, ...usage.keys()]);
   else return replyWrongForm(context);
   if (typeof selection === 'string') return reply.error(selection);
-  const metrics = [[KEY_COUNT, keyCounts(context)] as const, ...usage];
+  const metrics = [...keyMetrics(context, 'metric' in selection && selection.metric === MEMORY_BYTES), ...usage];
   const slots = slotsOf(selection, new Map(metrics));
   reply.array(slots.length);
   for (const slot of slots) {

@@ -3,11 +3,14 @@ import { OperationalError } from '../../base/errors.ts';
 import { backUpShards, restoreShards } from './backup.ts';
 import { listShards } from './list.ts';
 import { moveCommand } from './move.ts';
+import { drainShards, rebalanceShards } from './rebalance.ts';
 import { spreadShards } from './spread.ts';
 
 const SUBCOMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<void>>> = {
   list: listShards,
   move: moveCommand,
+  rebalance: rebalanceShards,
+  drain: drainShards,
   spread: spreadShards,
   backup: backUpShards,
   restore: restoreShards,

@@ -5,6 +5,8 @@ export const shardsHelp = (target: string) => ({
   usage: [
     '[list] --to HOST:PORT [--json]',
     'move --to HOST:PORT (--slots RANGES --into SHARD | --cancel)',
+    'rebalance --to HOST:PORT [--by slots|memory] [--apply]',
+    'drain SHARD ... --to HOST:PORT [--by slots|memory] [--apply]',
     'spread [HOST ...] --to HOST:PORT [--apply [--start COMMAND]]',
     'backup --out FILE --to HOST:PORT',
     'restore FILE --dir NEW [--shard NAME] [--nodes N] --from URL [--key-file FILE]',
@@ -14,8 +16,12 @@ export const shardsHelp = (target: string) => ({
 shard or two.
 
 move gives slots, such as 0-99,200, to the shard that --into names, while clients go on. The shards do the work: a move
-goes on if this command or a leader ends, and the same command watches it again. --cancel ends all moves; slots that
-have left stay where they are.
+goes on if this command or a leader ends, and the same command watches it again. --cancel ends all moves, and every
+HOLDFAST TAKESLOTS that waits; slots that have left stay where they are.
+
+rebalance plans the fewest moves that even out the shards. drain plans how the other shards take all slots of each SHARD.
+  --by slots|memory     what to even out; slots by default
+  --apply               carry the plan out. The moves go on if this command ends, and the same command watches them again
 
 spread plans how members move, so that the machines in use and each new HOST have equally many, and those of a shard are apart.
   --apply               carry the plan out, one member at a time: add its successor, wait until that votes, remove it

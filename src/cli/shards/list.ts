@@ -11,7 +11,7 @@ const RANGES_SHOWN = 4;
 /** Looks at the slots before a fault counts: reports are of different moments, so a moving slot may be in none or two. */
 const LOOKS = 3;
 
-function briefly(ranges: readonly SlotRange[]): string {
+export function briefly(ranges: readonly SlotRange[]): string {
   const more = ranges.length - RANGES_SHOWN;
   return `${slotRangesText(ranges.slice(0, RANGES_SHOWN))}${more > 0 ? ` and ${more} more ranges` : ''}`;
 }

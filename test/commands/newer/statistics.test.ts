@@ -229,6 +229,19 @@ test('by default a mebibyte is large, also inside EXEC; passwords are never kept
   expect(entries('slow')).toEqual([[0, ['SLOWLOG', 'GET']]]);
 });
 
+test('SLOT-STATS orders by the memory of the keys, and shows it only then', () => {
+  const client = new Client(ManualNode.leader('--cluster-enabled', 'yes'));
+  const ask = (...command: Array<string | number>): unknown => parseReply(client.one(...command));
+  for (const [key, length] of Object.entries({ '{a}1': 9000, '{a}2': 5, b: 3000 })) ask('SET', key, 'x'.repeat(length));
+  const memory = (key: string): number => Number(ask('MEMORY', 'USAGE', key));
+  const [a, b] = [ask('CLUSTER', 'KEYSLOT', 'a'), ask('CLUSTER', 'KEYSLOT', 'b')];
+  expect(ask('CLUSTER', 'SLOT-STATS', 'ORDERBY', 'memory-bytes', 'LIMIT', 2)).toEqual([
+    [a, ['key-count', 2, 'memory-bytes', memory('{a}1') + memory('{a}2')]],
+    [b, ['key-count', 1, 'memory-bytes', memory('b')]],
+  ]);
+  expect(ask('CLUSTER', 'SLOT-STATS', 'ORDERBY', 'key-count', 'LIMIT', 1)).toEqual([[a, ['key-count', 2]]]);
+});
+
 test('directives that were once ignored still take every value, and may stand beside their other name', () => {
   const client = new Client(
     ManualNode.leader('--commandlog-reply-larger-than', '1mb', '--cluster-slot-stats-enabled', 'x', 'y'),
