@@ -1,6 +1,6 @@
 // The activity page: slow commands, hot keys, the biggest keys, and commands that shards would refuse.
 import { ask, run, runAll, errorOf, infoOf } from './api.js';
-import { card, h, put, table } from './dom.js';
+import { card, h, meter, put, table } from './dom.js';
 import { bytes, clipped, count, micros, moment, shown, some } from './format.js';
 import { once } from './keys.js';
 import { linkOf } from './links.js';
@@ -182,11 +182,4 @@ async function findBiggest(place, goesOn) {
       ),
     );
   } while (cursor !== '0' && goesOn());
-}
-
-/** @param {number} share @param {string} text */
-function meter(share, text) {
-  const bar = h('i');
-  bar.style.width = `${Math.max(2, share * 100)}%`;
-  return h('div.meter', h('span', text), h('div', bar));
 }

@@ -44,6 +44,8 @@ export function kindly(error) {
     return `Your user may not do this${denied?.[1] === undefined ? '' : ` (${denied[1]})`}. An administrator can allow it.`;
   if (error.startsWith('WRONGPASS')) return 'Wrong user or password.';
   if (error.startsWith('NOAUTH')) return 'This node requires a password.';
+  if (error.startsWith('MOVED ')) return `Another node serves this key: ${error.split(' ')[2]}.`;
+  if (/^CLUSTERDOWN .*slot/.test(error)) return "No shard serves this key's slot at present.";
   if (error.startsWith('CLUSTERDOWN'))
     return 'There is no leader: a majority of the nodes is unreachable, or an election is in progress.';
   return error.replace(/^(ERR|DENIED|WRONGTYPE|MISCONF) /, '');

@@ -2,7 +2,7 @@
 // element and an update that runs every two seconds.
 import { ask, fieldsOf, Forbidden, infoOf, LoggedOut, Refused, runAll, errorOf, Unreachable } from './api.js';
 import { h, icon, put, toast } from './dom.js';
-import { span } from './format.js';
+import { some, span } from './format.js';
 import { activity } from './activity.js';
 import { alarmsOf } from './alarms.js';
 import { clients } from './clients.js';
@@ -10,7 +10,10 @@ import { commands } from './commands.js';
 import { keys } from './keys.js';
 import { members } from './members.js';
 import { overview } from './overview.js';
+import { roleTitle, shardNote, standbyNote } from './scope.js';
 import { settings } from './settings.js';
+import { inService, shardAlarms } from './shard-facts.js';
+import { shards } from './shards.js';
 import { snapshots } from './snapshots.js';
 import { users } from './users.js';
 
@@ -21,7 +24,11 @@ const OTHERS_EVERY_MS = 10_000;
 /** Sections of INFO that the alarms need. */
 const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'raft', 'following'];
 
-/** @typedef {{ user: string, node: string, httpPortOffset: number, historyIsNotKept: string }} Who */
+/**
+ * `shard` is empty without shards. `role` is INFO's follow_role, and `primary` the address that takes the writes.
+ * @typedef {{ user: string, node: string, httpPortOffset: number, historyIsNotKept: string, shard: string,
+ * role: string, primary?: string }} Who
+ */
 /**
  * @typedef {{ node: string, state: string, leader: string, cluster: string, term: number, members: Record<string,
  * any>[] }} Status
@@ -30,6 +37,7 @@ const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'raft', 'fol
 
 const PAGES = /** @type {const} */ ({
   overview: ['Overview', overview],
+  shards: ['Shards', shards],
   keys: ['Keys', keys],
   commands: ['Commands', commands],
   activity: ['Hot & slow', activity],
@@ -42,13 +50,20 @@ const PAGES = /** @type {const} */ ({
 
 export class App {
   /** @type {Who} */
-  who = { user: '', node: '', httpPortOffset: 0, historyIsNotKept: '' };
+  who = { user: '', node: '', httpPortOffset: 0, historyIsNotKept: '', shard: '', role: 'primary' };
   /** @type {Status | undefined} */
   status;
   /** @type {string | undefined} why there is none */
   statusError;
   /** @type {Record<string, string>} some sections of INFO */
   info = {};
+  /** @type {import('./shard-facts.js').Report[]} the reports of all shards, sorted by name */
+  shards = [];
+  /** @type {string | undefined} why a shard has none */
+  shardsError;
+  #shardsRefusedMs = -Infinity;
+  /** @type {import('./alarms.js').Alarm[]} */
+  #alarmsOfShards = [];
   /** @type {import('./alarms.js').Alarm[]} those that are on, of this node first */
   alarms = [];
   /** @type {(import('./alarms.js').Alarm & { node: string })[]} */
@@ -59,6 +74,9 @@ export class App {
   #main = h('main');
   #banner = h('div.banner', { hidden: true, role: 'alert' });
   #health = h('div.health');
+  #standby = h('div.standby', { role: 'note' });
+  #scope = h('div.scope', { role: 'note' });
+  #pageId = '';
   /** @type {HTMLElement[]} */
   #links = [];
   #lostMs = 0;
@@ -67,6 +85,20 @@ export class App {
   #forbidden = h('p.dim.note');
   #forbiddenUntilMs = 0;
   #isIn = false;
+
+  /** False on a standby, whose pages offer no writes. */
+  get mayWrite() {
+    return this.who.role === 'primary';
+  }
+
+  get #pageIds() {
+    return Object.keys(PAGES).filter((id) => id !== 'shards' || this.who.shard !== '');
+  }
+
+  /** The node's name as its log has it. */
+  get #fullName() {
+    return this.who.shard === '' ? this.who.node : `${this.who.shard}/${this.who.node}`;
+  }
 
   async start() {
     addEventListener('hashchange', () => this.#open());
@@ -132,9 +164,11 @@ export class App {
   #enter(who) {
     this.who = who;
     this.#isIn = true;
-    this.#links = Object.entries(PAGES).map(([id, [title]]) =>
-      h('a', { href: `#${id}`, id: `to-${id}` }, icon(id), h('span', title)),
-    );
+    this.#shardsRefusedMs = -Infinity;
+    this.shards = [];
+    this.#links = Object.entries(PAGES)
+      .filter(([id]) => this.#pageIds.includes(id))
+      .map(([id, [title]]) => h('a', { href: `#${id}`, id: `to-${id}` }, icon(id), h('span', title)));
     const leave = h(
       'button.leave',
       {
@@ -153,11 +187,10 @@ export class App {
         'aside',
         h('a.brand', { href: '#overview' }, icon('mark'), h('b', 'Holdfast')),
         h('nav', this.#links),
-        h('div.who', h('span', h('b', who.user), h('small', `on ${who.node}`)), leave),
+        h('div.who', h('span', h('b', who.user), h('small', `on ${this.#fullName}`)), leave),
       ),
-      h('div.body', h('div.top', this.#health), this.#banner, this.#main),
+      h('div.body', h('div.top', this.#health), this.#banner, this.#standby, this.#scope, this.#main),
     );
-    document.title = `${who.node} – Holdfast`;
     this.#open();
     void this.#look();
   }
@@ -165,7 +198,9 @@ export class App {
   #open() {
     if (!this.#isIn) return;
     const name = location.hash.slice(1).split('/')[0] ?? '';
-    const id = /** @type {keyof typeof PAGES} */ (name in PAGES ? name : 'overview');
+    const id = /** @type {keyof typeof PAGES} */ (this.#pageIds.includes(name) ? name : 'overview');
+    this.#pageId = id;
+    this.#showScope();
     for (const link of this.#links) {
       const isHere = link.id === `to-${id}`;
       link.toggleAttribute('aria-current', isHere);
@@ -180,6 +215,13 @@ export class App {
     put(this.#main, this.#forbidden, page.node);
     scrollTo(0, 0);
     void this.attempt(() => this.#update(page));
+  }
+
+  #showScope() {
+    const role = roleTitle(this.who);
+    document.title = `${this.#fullName}${role === undefined ? '' : ` (${role.toLowerCase()})`} – Holdfast`;
+    put(this.#standby, standbyNote(this));
+    put(this.#scope, shardNote(this, this.#pageId));
   }
 
   /** @param {Page | undefined} page */
@@ -217,11 +259,33 @@ export class App {
   }
 
   async #look() {
-    const page = this.page;
     await this.attempt(async () => {
+      await this.#askRole();
+      if (this.who.shard !== '' && Date.now() - this.#shardsRefusedMs > REFUSED_EVERY_MS) await this.#askShards();
       if (Date.now() - this.#refusedMs > REFUSED_EVERY_MS) await this.#askStatus();
-      await this.#update(page);
+      this.#showScope();
+      await this.#update(this.page);
     });
+  }
+
+  /** Follows a switchover. It needs no permission, so every user sees that a cluster is a standby. */
+  async #askRole() {
+    const who = await ask('who');
+    if (who.user === undefined) throw new LoggedOut();
+    const mayWrite = this.mayWrite;
+    this.who = who;
+    if (this.mayWrite !== mayWrite) this.#open();
+  }
+
+  async #askShards() {
+    const [reply] = await runAll([['HOLDFAST', 'SHARDS']]);
+    this.shardsError = errorOf(reply);
+    if (String(reply?.error).startsWith('NOPERM')) this.#shardsRefusedMs = Date.now();
+    /** @type {import('./shard-facts.js').Report[]} */
+    const reports = this.shardsError === undefined ? JSON.parse(reply) : [];
+    reports.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+    this.#alarmsOfShards = reports.length === 0 ? [] : shardAlarms(reports, this.who.shard, this.shards);
+    this.shards = reports;
   }
 
   async #askStatus() {
@@ -232,7 +296,7 @@ export class App {
     this.statusError = errorOf(status) ?? errorOf(info);
     if (this.statusError !== undefined) {
       this.#refusedMs = Date.now();
-      put(this.#health, h('span.dim', `Logged in to ${this.who.node}`));
+      put(this.#health, h('span.dim', `Logged in to ${this.#fullName}`));
       return;
     }
     const { members: list, ...fields } = fieldsOf(status);
@@ -242,7 +306,10 @@ export class App {
     const own = alarmsOf(this.status, this.info);
     // Show an alarm about the whole cluster only once.
     const others = this.#alarmsOfOthers.filter(({ text }) => !own.some((alarm) => alarm.text === text));
-    this.alarms = [...own, ...others.map(({ kind, node, text }) => ({ kind, text: `${node}: ${text}` }))];
+    const ofShard = [...own, ...others.map(({ kind, node, text }) => ({ kind, text: `${node}: ${text}` }))];
+    /** @param {string} kind */
+    const those = (kind) => this.#alarmsOfShards.filter((alarm) => alarm.kind === kind);
+    this.alarms = [...those('bad'), ...ofShard, ...those('warn')];
     this.#showHealth(this.status);
   }
 
@@ -258,16 +325,21 @@ export class App {
   /** @param {Status} status */
   #showHealth(status) {
     const [worst, ...others] = this.alarms;
-    const { kind, text } = worst ?? {
-      kind: 'good',
-      text: status.members.length === 1 ? 'Healthy' : `Healthy, ${status.leader} leads`,
-    };
+    const { kind, text } = worst ?? { kind: 'good', text: this.#healthyText(status) };
     put(
       this.#health,
       h(`i.dot.${kind}`),
       h('span', text),
       others.length === 0 ? null : h('a', { href: '#overview' }, `and ${others.length} more`),
     );
+  }
+
+  /** @param {Status} status */
+  #healthyText({ members, leader }) {
+    if (this.who.shard === '') return members.length === 1 ? 'Healthy' : `Healthy, ${leader} leads`;
+    if (this.shards.length === 0) return `Shard ${this.who.shard} is healthy`;
+    const isMoving = this.shards.some(({ moves = [] }) => moves.length > 0);
+    return `Healthy, ${some(inService(this.shards).length, 'shards')}${isMoving ? ', slots are moving' : ''}`;
   }
 
   /** Returns a member's state, as far as this node knows it. @param {Record<string, any>} member */
@@ -292,11 +364,23 @@ export class App {
 
   /**
    * Returns the URL of a member's console, assuming the same port offset as on this node.
-   * @param {Record<string, any>} member
+   * @param {Record<string, any>} member @param {string} [hash]
    */
-  consoleOf(member) {
+  consoleOf(member, hash = location.hash) {
     const host = String(member['host']);
-    return `${location.protocol}//${host.includes(':') ? `[${host}]` : host}:${Number(member['client-port']) + this.who.httpPortOffset}/${location.hash}`;
+    return `${location.protocol}//${host.includes(':') ? `[${host}]` : host}:${Number(member['client-port']) + this.who.httpPortOffset}/${hash}`;
+  }
+
+  /** @param {import('./shard-facts.js').Member} member @param {string} [hash] */
+  consoleOfShardMember({ host, plainPort, tlsPort }, hash) {
+    // A loopback address in a report means the machine that the browser has reached.
+    const seen = /^(127\.|::1$|localhost$)/.test(host) ? location.hostname.replace(/^\[|\]$/g, '') : host;
+    return this.consoleOf({ host: seen, 'client-port': plainPort || tlsPort }, hash);
+  }
+
+  /** Returns the URL of the console of a shard's leader. @param {import('./shard-facts.js').Report} report @param {string} hash */
+  consoleOfShard({ members, leader }, hash) {
+    return this.consoleOfShardMember(members.find(({ id }) => id === leader) ?? members[0], hash);
   }
 
   #isLost() {

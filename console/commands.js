@@ -104,7 +104,7 @@ export function commands(app) {
       if (!(error instanceof Refused)) throw error;
       answer(
         line,
-        `(error) ${error.message}${/ writes, /.test(error.message) ? ' Tick "allow writes" to run it.' : ''}`,
+        `(error) ${error.message}${app.mayWrite && / writes, /.test(error.message) ? ' Tick "allow writes" to run it.' : ''}`,
         true,
       );
     }
@@ -132,7 +132,7 @@ export function commands(app) {
           },
           input,
           h('label.check', 'db', db),
-          h('label.check', mayWrite, 'allow writes'),
+          app.mayWrite && h('label.check', mayWrite, 'allow writes'),
           h('button.main', { type: 'submit', id: 'run' }, 'Run'),
         ),
         proposals,

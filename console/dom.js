@@ -47,6 +47,7 @@ export function put(node, ...children) {
 
 const ICONS = {
   overview: 'M3 12h4l3-8 4 16 3-8h4',
+  shards: 'M4 4h6.500v6.500H4zM13.500 4H20v6.500h-6.500zM4 13.500h6.500V20H4zM13.500 13.500H20V20h-6.500z',
   keys: 'M7.500 16a4 4 0 1 0 0-8 4 4 0 0 0 0 8zM11.500 12H21v3.500M17 12v2.500',
   activity: 'M12 3c1 4 5 5.500 5 10a5 5 0 0 1-10 0c0-2 1-3 2-4 .3 1.500 1 2 1.500 2C11 8.500 10.500 6 12 3z',
   members:
@@ -108,6 +109,16 @@ export function table(heads, rows, none = 'None.') {
     ),
   );
 }
+
+/** @param {number} share @param {string} text */
+export function meter(share, text) {
+  const bar = h('i');
+  bar.style.width = `${Math.max(2, share * 100)}%`;
+  return h('div.meter', h('span', text), h('div', bar));
+}
+
+/** @param {readonly (readonly [label: string, value: string])[]} figures */
+export const tiles = (figures) => figures.map(([label, value]) => h('div.tile', h('b', value), h('span', label)));
 
 /**
  * Asks the user to confirm an action that cannot be undone.

@@ -62,15 +62,16 @@ export async function showHistory(app, place, at, open, changed) {
       h('span.cell.mono', change.after),
       change.sender,
       // The archive has states only between entries.
-      changes[i + 1]?.index === change.index
+      !app.mayWrite || changes[i + 1]?.index === change.index
         ? null
         : h('button.small.nowrap', { onclick: () => app.attempt(() => bringBack(change)) }, 'Bring back'),
     ]);
+    const isOffered = app.mayWrite && rows.length > 0;
     put(
       list,
       endsMs === undefined ? null : h('p.dim', `The archive ends at ${moment(endsMs)}: later changes are missing.`),
-      rows.length === 0 ? null : h('p.dim', '"Bring back" restores the value from before that change.'),
-      rows.length === 0 ? null : h('div.actions.edit', name, ttl),
+      isOffered && h('p.dim', '"Bring back" restores the value from before that change.'),
+      isOffered && h('div.actions.edit', name, ttl),
       table(['Time', 'Change', 'Afterwards', 'By', ''], rows, 'The archive has no change of this key in that time.'),
       more === 0 ? null : h('p.dim', `holdfast log query also shows the ${some(more, 'changes')} before these.`),
     );

@@ -77,7 +77,7 @@ export async function showKey(app, place, at, changed, isEditing = false) {
     h(
       'section.card',
       { id: 'key' },
-      h('header', h('h2.mono', shown(key)), h('div.actions', link, past, edit)),
+      h('header', h('h2.mono', shown(key)), h('div.actions', link, past, app.mayWrite && edit)),
       h('p.dim', facts.filter((fact) => fact !== '').join(' · ')),
       isEditing ? changes(app, place, at, changed, write, ttl) : null,
       groups,

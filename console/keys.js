@@ -6,6 +6,7 @@ import { historyButton, showKey } from './key.js';
 import { linkedKey, linkOf } from './links.js';
 import { newKey } from './new-key.js';
 import { searchOf } from './search.js';
+import { ownerOf } from './shard-facts.js';
 import { BLOOM_FILTER } from './filter.js';
 import { KINDS } from './values.js';
 
@@ -18,6 +19,7 @@ const SEARCH_MS = 30_000;
 
 /** @param {import('./app.js').App} app */
 export function keys(app) {
+  const { shard } = app.who;
   const linked = linkedKey(location.hash);
   /** The database being searched. An open key keeps its own database. */
   let chosen = linked?.db ?? 0;
@@ -65,13 +67,11 @@ export function keys(app) {
     const shownSizes = [...(sizes.has(chosen) ? [] : [/** @type {const} */ ([chosen, 0])]), ...sizes];
     put(
       databases,
-      shownSizes.map(([number, size]) =>
-        h(
-          'option',
-          { value: String(number), selected: number === chosen },
-          mayKnow ? `db ${number} · ${some(size, 'keys')}` : `db ${number}`,
-        ),
-      ),
+      shownSizes.map(([number, size]) => {
+        const name = shard === '' ? `db ${number}` : `shard ${shard}`;
+        const text = mayKnow ? `${name} · ${some(size, 'keys')}` : name;
+        return h('option', { value: String(number), selected: number === chosen }, text);
+      }),
     );
   };
 
@@ -90,7 +90,8 @@ export function keys(app) {
     const isFiltered = wanted !== undefined || type['value'] !== '';
     const step = isFiltered ? KEYS_A_STEP : KEYS_A_PAGE;
     const startedMs = Date.now();
-    let found = isNew && wanted !== undefined ? await add([wanted.key], db, own) : 0;
+    const elsewhere = isNew && wanted !== undefined ? await otherShardOf(app, wanted.key) : undefined;
+    let found = isNew && wanted !== undefined && elsewhere === undefined ? await add([wanted.key], db, own) : 0;
     const isThere = found > 0;
     while (cursor !== null && found < KEYS_A_PAGE && Date.now() - startedMs < SEARCH_MS) {
       /** @type {[string, Bytes[]]} */
@@ -125,13 +126,18 @@ export function keys(app) {
         : cursor !== null
           ? `None so far: ${passed(db)}.`
           : !isFiltered
-            ? 'There are no keys here.'
+            ? `There are no keys ${shard === '' ? 'here' : 'in this shard'}.`
             : wanted?.match === pattern['value'].trim()
               ? 'No key matches. To find *, ?, [ or \\ itself, write \\ before it.'
               : 'No key matches.';
     // A deleted key is in no list, so its history is reached by its name.
-    if (isNew && wanted !== undefined && !isThere && wanted.match !== wanted.key.trim())
+    if (!isNew || wanted === undefined || isThere || wanted.match === wanted.key.trim()) return;
+    if (elsewhere === undefined)
       note.append(` Was ${wanted.key} deleted? `, historyButton(app, value, { db, key: wanted.key }, changed));
+    else {
+      const link = h('a', { href: app.consoleOfShard(elsewhere, linkOf(0, wanted.key)) }, `shard ${elsewhere.name}`);
+      note.append(` A key named ${wanted.key} belongs to `, link, '.');
+    }
   };
 
   /** Describes the progress of the search. @param {number} db */
@@ -219,7 +225,11 @@ export function keys(app) {
   return {
     node: h(
       'div.page',
-      h('div.bar', h('h1', 'Keys'), h('div.actions', databases, make)),
+      h(
+        'div.bar',
+        h('h1', shard === '' ? 'Keys' : `Keys of shard ${shard}`),
+        h('div.actions', databases, app.mayWrite && make),
+      ),
       h(
         'form.search',
         {
@@ -242,6 +252,15 @@ export function keys(app) {
     // Cancels a running search.
     close: () => searches++,
   };
+}
+
+/** Returns the shard that has the key's slot, unless it is this one. @param {import('./app.js').App} app @param {string} key */
+async function otherShardOf(app, key) {
+  if (app.who.shard === '') return undefined;
+  const [reply] = await runAll([['TYPE', key]]);
+  const [, slot] = /^MOVED (\d+) /.exec(String(reply?.error)) ?? [];
+  const owner = slot === undefined ? undefined : ownerOf(app.shards, Number(slot));
+  return owner?.name === app.who.shard ? undefined : owner;
 }
 
 /** Wraps an action so that it is skipped after its first success. @param {() => Promise<void>} what */

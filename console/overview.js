@@ -1,9 +1,10 @@
 // The overview page: members, leader, alarms, and charts of this node or all nodes for up to a week.
 import { ask } from './api.js';
 import { Chart } from './charts.js';
-import { h, put } from './dom.js';
+import { h, put, tiles as tilesOf } from './dom.js';
 import { bytes, count, micros } from './format.js';
 import { aligned, Samples } from './samples.js';
+import { allShards } from './shards.js';
 
 const RANGES = /** @type {const} */ ([
   ['15 min', 0],
@@ -118,6 +119,8 @@ function choice(label, values, chosen) {
 
 /** @param {import('./app.js').App} app */
 export function overview(app) {
+  const { shard } = app.who;
+  const database = h('div.page');
   const nodes = h('div.nodes');
   const alarms = h('div.alarms');
   const following = h('p.dim.note');
@@ -179,7 +182,7 @@ export function overview(app) {
           : isKept
             ? ''
             : `This history is lost when the node restarts: ${app.who.historyIsNotKept}.`;
-    if (hours === 0) showTiles(tiles, byNode[app.who.node] ?? {});
+    if (hours === 0) showTiles(tiles, byNode[app.who.node] ?? {}, shard);
   };
   const again = () => {
     samples = new Samples();
@@ -190,6 +193,7 @@ export function overview(app) {
     node: h(
       'div.page',
       alarms,
+      shard === '' ? null : [database, h('h1.part', `Shard ${shard}`)],
       nodes,
       following,
       h(
@@ -198,7 +202,7 @@ export function overview(app) {
           'Nodes shown',
           [
             ['This node', false],
-            ['All nodes', true],
+            [shard === '' ? 'All nodes' : `All nodes of ${shard}`, true],
           ],
           (value) => {
             isOfAll = value;
@@ -217,6 +221,7 @@ export function overview(app) {
     /** Runs every two seconds. */
     update: async () => {
       showNodes(nodes, app);
+      if (shard !== '') put(database, allShards(app));
       following.textContent = followingText(app.info);
       // A single alarm is already shown above the page.
       put(alarms, app.alarms.length < 2 ? null : app.alarms.map(({ kind, text }) => h('p', h(`i.dot.${kind}`), text)));
@@ -238,20 +243,21 @@ function followingText(info) {
   return `Follows the primary at ${primary}: ${count(Number(seconds))} s and ${count(Number(entries))} entries behind`;
 }
 
-/** @param {HTMLElement} place @param {Fields} fields of this node */
-function showTiles(place, fields) {
+/** @param {HTMLElement} place @param {Fields} fields of this node @param {string} shard */
+function showTiles(place, fields, shard) {
+  const where = shard === '' ? '' : ` in ${shard}`;
   /** @param {string} name */
   const last = (name) => fields[name]?.at(-1) ?? 0;
   put(
     place,
-    [
+    tilesOf([
       ['commands / s', count(last('reads') + last('writes'))],
       ['p99 latency', micros(last('p99Us'))],
-      ['keys', count(last('keys'))],
-      ['memory', bytes(last('memoryBytes'))],
+      [`keys${where}`, count(last('keys'))],
+      [`memory${where}`, bytes(last('memoryBytes'))],
       ['clients', count(last('clients'))],
       ['load', percent(last('busy'))],
-    ].map(([label, value]) => h('div.tile', h('b', value), h('span', label))),
+    ]),
   );
 }
 

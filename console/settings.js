@@ -67,7 +67,9 @@ export function settings(app) {
           isChanged(one) ? 'code.own' : 'code',
           one.sensitive ? secretText(values.get(one.name)) : value === '' ? '(empty)' : value,
         ),
-        one.canChange ? h('button.small', { onclick: () => void app.attempt(edit) }, 'Change') : null,
+        one.canChange && (app.mayWrite || !one.replicated)
+          ? h('button.small', { onclick: () => void app.attempt(edit) }, 'Change')
+          : null,
       );
     const edit = async () => {
       // Read the value again: it may have changed since the page was loaded.

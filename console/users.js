@@ -58,27 +58,28 @@ export function users(app) {
             cell('commands'),
             cell('keys'),
             cell('channels'),
-            h(
-              'div.actions',
+            app.mayWrite &&
               h(
-                'button.small',
-                {
-                  'aria-label': `Change ${shown(user)}`,
-                  onclick: () => {
-                    name['value'] = user;
-                    rules.focus();
+                'div.actions',
+                h(
+                  'button.small',
+                  {
+                    'aria-label': `Change ${shown(user)}`,
+                    onclick: () => {
+                      name['value'] = user;
+                      rules.focus();
+                    },
                   },
-                },
-                'Change',
+                  'Change',
+                ),
+                user === 'default'
+                  ? null
+                  : h(
+                      'button.small.danger',
+                      { 'aria-label': `Delete ${shown(user)}`, onclick: () => remove(user) },
+                      'Delete',
+                    ),
               ),
-              user === 'default'
-                ? null
-                : h(
-                    'button.small.danger',
-                    { 'aria-label': `Delete ${shown(user)}`, onclick: () => remove(user) },
-                    'Delete',
-                  ),
-            ),
           ];
         }),
       ),
@@ -109,28 +110,30 @@ export function users(app) {
       'div.page',
       h('h1', 'Users'),
       card('Users and permissions', list),
-      card(
-        'Add a user, or add rules to one',
-        h(
-          'form.search',
-          {
-            onsubmit: (/** @type {Event} */ event) => {
-              event.preventDefault();
-              void app.attempt(set);
-            },
-          },
-          name,
-          password,
-          rules,
-          h('button.main', { type: 'submit', id: 'set-user' }, 'Set'),
-        ),
-        h(
-          'p.dim',
-          "Rules are those of ACL SETUSER, and are added to the user's current rules: on or off, ~pattern for " +
-            'keys, &pattern for channels, +command and +@category to allow, - to deny, reset to clear all. A new ' +
-            'user is off until it is set on.',
-        ),
-      ),
+      !app.mayWrite
+        ? h('p.dim', 'A standby has the users of its primary: change them there.')
+        : card(
+            'Add a user, or add rules to one',
+            h(
+              'form.search',
+              {
+                onsubmit: (/** @type {Event} */ event) => {
+                  event.preventDefault();
+                  void app.attempt(set);
+                },
+              },
+              name,
+              password,
+              rules,
+              h('button.main', { type: 'submit', id: 'set-user' }, 'Set'),
+            ),
+            h(
+              'p.dim',
+              "Rules are those of ACL SETUSER, and are added to the user's current rules: on or off, ~pattern for " +
+                'keys, &pattern for channels, +command and +@category to allow, - to deny, reset to clear all. A new ' +
+                'user is off until it is set on.',
+            ),
+          ),
     ),
     update: once(load),
   };

@@ -21,8 +21,8 @@ const ALONE = new Set([
   'select',
 ]);
 
-/** Returns why the console refuses a command, if it does. */
-export function commandFault(table: CommandTable, words: Words, mayWrite: boolean): string | undefined {
+/** Returns why the console refuses a command, if it does. `noWrites` says why it may not write, if it may not. */
+export function commandFault(table: CommandTable, words: Words, noWrites: string | undefined): string | undefined {
   const args = argsOf(words);
   const spec = table.lookup(args);
   if (spec === undefined) return undefined;
@@ -30,8 +30,8 @@ export function commandFault(table: CommandTable, words: Words, mayWrite: boolea
   // Commands that need no login are those that log in or out.
   if (ALONE.has(name) || spec.flags.includes('blocking') || spec.flags.includes('no_auth'))
     return `${name.toUpperCase()} needs a connection of its own: use redis-cli.`;
-  return !mayWrite && writes(table, spec, args)
-    ? `${name.toUpperCase()} writes, and this request does not allow writes.`
+  return noWrites !== undefined && writes(table, spec, args)
+    ? `${name.toUpperCase()} writes, and ${noWrites}.`
     : undefined;
 }
 

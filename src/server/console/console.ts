@@ -2,9 +2,10 @@
 // run as the logged-in user.
 //
 // What must hold: without a login, the console tells only whether one needs a password. A write runs only if the page
-// says that it wants one.
+// says that it wants one, and never on a standby.
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
+import { nameOf } from '../../commands/following/state.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import { commandFault } from './command-guard.ts';
@@ -39,6 +40,7 @@ const SAMPLES = 'samples';
 /** Topic of the questions for sections of INFO. Pages find the other nodes' alarms there. */
 const INFO = 'info';
 export const COMMANDS_MAX = 2000;
+const NOT_ALLOWED = 'this request does not allow writes';
 
 export interface Asset {
   readonly type: string;
@@ -146,7 +148,21 @@ export class Console implements HttpApp {
       // Both ports are equally far apart on all members.
       httpPortOffset: values['http-port'] - clientPortOf(values),
       historyIsNotKept: this.#history.notKept,
+      shard: values.shard,
+      ...this.#role,
     };
+  }
+
+  /** `primary` is the address that takes the writes, unless this cluster does. */
+  get #role(): { readonly role: string; readonly primary?: string } {
+    const { role } = this.#options.server.engine.machine.following.state;
+    return role.kind === 'primary' ? { role: role.kind } : { role: role.kind, primary: nameOf(role.primary) };
+  }
+
+  /** Reason why nobody may write here, if there is one. */
+  get #readOnly(): string | undefined {
+    const { primary } = this.#role;
+    return primary === undefined ? undefined : `this cluster is read-only: its primary is at ${primary}`;
   }
 
   async #logIn(request: HttpRequest): Promise<HttpAnswer> {
@@ -176,6 +192,8 @@ export class Console implements HttpApp {
       case 'POST key-history':
       case 'POST bring-back': {
         const action = name === 'key-history' ? 'changes' : 'bringBack';
+        const readOnly = action === 'bringBack' ? this.#readOnly : undefined;
+        if (readOnly !== undefined) return json(400, { error: `Bringing a key back writes, and ${readOnly}.` });
         const [status, body] = await this.#keyHistory[action](login, objectOf(request.body) ?? {});
         return json(status, body);
       }
@@ -240,9 +258,10 @@ export class Console implements HttpApp {
     if (typeof question === 'string') return json(400, { error: question });
     const { commands, db, seen, write } = question;
     const { table } = this.#options.server;
+    const noWrites = this.#readOnly ?? (write ? undefined : NOT_ALLOWED);
     const faults = [
-      ...commands.map((words) => commandFault(table, words, write)),
-      seen && commandFault(table, seen.read, false),
+      ...commands.map((words) => commandFault(table, words, noWrites)),
+      seen && commandFault(table, seen.read, NOT_ALLOWED),
     ];
     const fault = faults.find((one) => one !== undefined);
     if (fault !== undefined) return json(400, { error: fault });

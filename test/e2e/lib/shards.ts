@@ -8,7 +8,7 @@ import { until } from './until.ts';
 
 export const SHARD_SECRET = 'secret of the shards';
 
-export interface ShardsOptions extends Pick<ClusterOptions, 'directives' | 'ownStores'> {
+export interface ShardsOptions extends Pick<ClusterOptions, 'directives' | 'nodeDirectives' | 'ownStores'> {
   /** Number of nodes of each shard. */
   readonly nodes: readonly number[];
 }
@@ -28,10 +28,10 @@ export const slotOfKey = (key: string): number => keySlot(Buffer.from(key), 0, B
 export class Shards {
   readonly clusters: Cluster[] = [];
 
-  async start({ nodes, directives = [], ownStores = false }: ShardsOptions): Promise<void> {
+  async start({ nodes, directives = [], ...others }: ShardsOptions): Promise<void> {
     for (const [place, count] of nodes.entries()) {
       const slots = slotRangesText([shareOfSlots(place, nodes.length)]);
-      await this.add({ nodes: count, ownStores, directives: ['--shard-slots', slots, ...directives] });
+      await this.add({ ...others, nodes: count, directives: ['--shard-slots', slots, ...directives] });
     }
     await Promise.all(this.clusters.map((cluster) => cluster.initAndStart()));
     await this.whole();

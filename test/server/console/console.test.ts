@@ -9,6 +9,7 @@ import { ANSWER_BYTES_MAX } from '../../../src/server/console/local-client.ts';
 import { LOGIN_IDLE_MS_MAX, LOGINS_MAX, TRIES_MAX, TRIES_MS } from '../../../src/server/console/logins.ts';
 import { SAMPLE_FIELDS, type Sample } from '../../../src/server/console/samples.ts';
 import { PeerQuestions } from '../../../src/server/peer-questions.ts';
+import { pair } from '../follow/regions.ts';
 import { ManualNode } from '../manual-node.ts';
 
 let node: ManualNode;
@@ -534,4 +535,22 @@ test('a past value replaces a present one only if the page asks for that', async
   expect(await bringBack({})).toEqual([409, [['new', null]]]);
   expect(await bringBack({ as: 'other' })).toEqual([200, [['new', 'old']]]);
   expect(await bringBack({ replace: true })).toEqual([200, [['old', 'old']]]);
+});
+
+test('a standby tells every user that it is one, and runs no write even if the page allows it', async () => {
+  expect((await ask('who', undefined, await logIn())).json).toMatchObject({ role: 'primary', shard: '' });
+  const { regions, a, b } = await pair();
+  a.ask('SET k 1');
+  a.ask('ACL SETUSER ada on >secret ~* +get');
+  await regions.caughtUp(b, a);
+  [node, page] = [b.node, consoleOf(b.node)];
+  expect((await ask('who')).json).toEqual({ needsPassword: false });
+  const ada = await logIn('ada', 'secret');
+  expect((await ask('who', undefined, ada)).json).toMatchObject({ role: 'follower', primary: 'a:6379' });
+  const cookie = await logIn();
+  const refusal = 'writes, and this cluster is read-only: its primary is at a:6379.';
+  for (const command of ['SET k 2', 'FLUSHALL', 'ACL DELUSER ada', 'EVAL return 0'])
+    expect(await run(cookie, [command.split(' ')], { write: true }), command).toContain(refusal);
+  expect((await ask('bring-back', { db: 0, key: 'k', index: 1 }, cookie)).json['error']).toContain(refusal);
+  expect(await run(cookie, [['GET', 'k']], { write: true })).toEqual(['1']);
 });
