@@ -7,24 +7,32 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { HELM, whyMissing } from '../../scripts/newer-servers.mjs';
+import { parseSlotRanges } from '../../src/base/slot-ranges.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 import { CHART, expand, Release } from './helm.ts';
 
 const DOMAIN = '.db-holdfast-nodes.shop.svc.cluster.local:6379';
 
-/** Runs the hook of `after` while `before` is installed. `holdfast` fails for addresses that match the glob `down`. */
-function upgrade(before: object | undefined, after: object, down = 'none') {
+/**
+ * Runs the hook of `after` while `before` is installed. `holdfast` fails if its arguments contain the glob `down`.
+ * `shards` has the slots of each shard that it lists.
+ */
+function upgrade(before: object | undefined, after: object, down = 'none', shards: Record<string, string> = {}) {
   const dir = tempDir();
   const calls = path.join(dir, 'calls');
   fs.writeFileSync(calls, '');
-  fs.writeFileSync(path.join(dir, 'holdfast'), `echo "$*" >> ${calls}; case $4 in ${down}) exit 1;; esac`);
+  const list = Object.entries(shards).map(([name, slots]) => ({ name, slots: parseSlotRanges(slots) }));
+  fs.writeFileSync(
+    path.join(dir, 'holdfast'),
+    `echo "$*" >> ${calls}; case "$*" in *${down}*) exit 1;; *--json*) echo '${JSON.stringify({ shards: list })}';; esac`,
+  );
   const hook = new Release(after).resizeHook;
   const variables = new Release(before).variablesOf(hook);
   if (before === undefined) for (const name of ['REPLICAS', 'WITNESSES', 'SHARDS']) delete variables[`OLD_${name}`];
   const [shell, option, script, ...args] = hook.spec.containers[0].command!.map((word) => expand(word, variables));
   // A function stands in for the program, because /dev/shm may forbid executables.
   const standIn = `holdfast() { sh ${dir}/holdfast "$@"; }\n`;
-  const env = { ...variables, PATH: process.env['PATH'] };
+  const env = { ...variables, PATH: `${path.dirname(process.execPath)}:${process.env['PATH']}` };
   const { status, stderr } = spawnSync(shell!, [option!, standIn + script!, ...args], { env, encoding: 'utf8' });
   return { status, stderr, calls: fs.readFileSync(calls, 'utf8').replaceAll(DOMAIN, '').split('\n').slice(0, -1) };
 }
@@ -58,6 +66,38 @@ describe('the hook before an upgrade', () => {
     expect([status, calls[0]]).toEqual([0, 'resize 3 --to db-holdfast-0 --wait-seconds 5']);
   });
 
+  const FOUR = { s1: '0-99', s2: '100-199', s3: '200-299', s4: '300-16383' };
+
+  test('drains the last shards together and removes them, through a pod that answers, also by TLS', () => {
+    const tls = { enabled: true };
+    const { status, calls } = upgrade({ shards: 4, tls }, { shards: 2, tls }, 's1-0.', FOUR);
+    expect([status, calls.filter((call) => !call.includes(' --tls --cacert '))]).toEqual([0, []]);
+    expect(calls.map((call) => call.split(' --tls')[0]).slice(0, 6)).toEqual([
+      'shards list --to db-holdfast-s1-0 --json',
+      'shards list --to db-holdfast-s1-1 --json',
+      'shards drain s3 s4 --to db-holdfast-s1-1 --apply',
+      'shards remove s3 --to db-holdfast-s1-1',
+      'shards remove s4 --to db-holdfast-s1-1',
+      'resize 3 --to db-holdfast-s1-0 --wait-seconds 5',
+    ]);
+  });
+
+  test('passes over shards that were removed already, or have never joined', () => {
+    const { status, calls } = upgrade({ shards: 2 }, { shards: 1 }, 'none', { s1: '0-16383' });
+    expect([status, calls.map((call) => call.split(' --')[0])]).toEqual([0, ['shards list', 'resize 3']]);
+  });
+
+  test.for([
+    ['no pod answers', 'list', FOUR, 'could not be found', 'shards list'],
+    ['a shard with slots is unknown', 'none', { s1: '0-99' }, 'Some slots have no shard', 'shards list'],
+    ['the drain fails', 'drain', FOUR, 'The slots of s4 could not be moved', 'shards drain s4'],
+    ['the removal fails', 'remove', FOUR, 'Shard s4 could not be removed', 'shards remove s4'],
+  ] as const)('deletes no shard if %s', ([, down, shards, error, lastCall]) => {
+    const { status, stderr, calls } = upgrade({ shards: 4 }, { shards: 3 }, down, shards);
+    expect([status, calls.at(-1)!.split(' --')[0]]).toEqual([1, lastCall]);
+    expect(stderr).toContain(error);
+  });
+
   test('does nothing before the first installation', () => {
     expect(upgrade(undefined, {})).toMatchObject({ status: 0, calls: [] });
   });
@@ -66,7 +106,7 @@ describe('the hook before an upgrade', () => {
     [{}, { replicas: 2, witness }, 'witness.enabled cannot be changed'],
     [{ replicas: 2, witness }, {}, 'witness.enabled cannot be changed'],
     [{}, { shards: 2 }, 'shards cannot be raised from 0'],
-    [{ shards: 3 }, { shards: 2 }, 'shards would go from 3 to 2'],
+    [{ shards: 3 }, {}, 'shards cannot be lowered to 0'],
   ] as const)('refuses to go from %j to %j', ([before, after, error]) => {
     const { status, stderr, calls } = upgrade(before, after);
     expect([status, calls]).toEqual([1, []]);

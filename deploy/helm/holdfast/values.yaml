@@ -20,8 +20,8 @@ witness:
     requests: { cpu: 100m, memory: 128Mi }
     limits: { memory: 256Mi }
 
-# 0: one cluster, for any client. Otherwise the number of shards, for clients in cluster mode. It can be raised later,
-# but not from 0.
+# 0: one cluster, for any client. Otherwise the number of shards, for clients in cluster mode. It can be changed later,
+# but not from or to 0. After raising it, run `holdfast shards rebalance`. Lowering it drains and removes the last shards.
 shards: 0
 
 # Directives of config/holdfast.conf, such as `maxmemory: 1gb`. A list gives a directive several lines.

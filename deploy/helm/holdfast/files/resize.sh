@@ -1,9 +1,10 @@
-# Runs before an upgrade or a rollback, and gives each shard its new size. Kubernetes deletes surplus pods without asking,
-# so their members must have left by then.
+# Runs before an upgrade or a rollback, removes surplus shards, and gives each shard its new size. Kubernetes deletes
+# surplus pods without asking, so their slots and members must have left by then.
 #
 # OLD_REPLICAS, OLD_WITNESSES and OLD_SHARDS describe what runs now; REPLICAS, WITNESSES and SHARDS what will.
 # LEAVE_SECONDS is the time that a surplus member may take to send its clients away.
-# STATEFUL_SETS lists the shards that will run, and DOMAIN is that of their pods. Arguments go to `holdfast resize`.
+# STATEFUL_SETS lists the shards that will run, and DOMAIN is that of their pods. SURPLUS_SHARDS is the text of
+# surplus-shards.mjs. Arguments go to each `holdfast` command.
 set -eu
 
 refuse() {
@@ -21,8 +22,30 @@ fi
   refuse 'witness.enabled cannot be changed. Install a second release, and move the data there.'
 [ "$OLD_SHARDS" -gt 0 ] || [ "$SHARDS" -eq 0 ] ||
   refuse 'shards cannot be raised from 0. Install a second release, and move the data there.'
-[ "$SHARDS" -ge "$OLD_SHARDS" ] ||
-  refuse "shards would go from $OLD_SHARDS to $SHARDS. Move all slots off the last shards, then run helm with --no-hooks and the same replicas."
+[ "$SHARDS" -gt 0 ] || [ "$OLD_SHARDS" -eq 0 ] ||
+  refuse 'shards cannot be lowered to 0, only to 1. Install a second release, and move the data there.'
+
+# Asks the pods of the first shard, which stays, until one answers. Sets `to` and `surplus`.
+find_surplus() {
+  pod=0
+  while [ "$pod" -lt "$OLD_REPLICAS" ]; do
+    to="${STATEFUL_SETS%% *}-$pod.$DOMAIN:6379"
+    surplus=$(holdfast shards list --to "$to" --json "$@" | node --input-type=module --eval "$SURPLUS_SHARDS") && return 0
+    pod=$((pod + 1))
+  done
+  return 1
+}
+
+# Every step may be repeated, so an upgrade that has failed or timed out goes on where it was.
+if [ "$SHARDS" -lt "$OLD_SHARDS" ]; then
+  find_surplus "$@" || refuse 'The shards that have the slots could not be found. No pod was changed.'
+  # One drain for all, so that no slot moves to a shard that leaves too.
+  [ -z "$surplus" ] || holdfast shards drain $surplus --to "$to" --apply "$@" ||
+    refuse "The slots of $surplus could not be moved. No pod was changed."
+  for shard in $surplus; do
+    holdfast shards remove "$shard" --to "$to" "$@" || refuse "Shard $shard could not be removed. No pod was changed."
+  done
+fi
 
 size=$((REPLICAS + WITNESSES))
 staying=$((REPLICAS < OLD_REPLICAS ? REPLICAS : OLD_REPLICAS))

@@ -10,6 +10,7 @@
   (dict "name" "SHARDS" "value" (int .Values.shards | toString))
   (dict "name" "LEAVE_SECONDS" "value" (include "holdfast.stopSeconds" .))
   (dict "name" "STATEFUL_SETS" "value" (include "holdfast.groups" .))
+  (dict "name" "SURPLUS_SHARDS" "value" (.Files.Get "files/surplus-shards.mjs" | replace "$" "$$"))
   (dict "name" "DOMAIN" "value" (include "holdfast.domain" .)) }}
 {{- range list "replicas" "witnesses" "shards" }}
 {{- $ref := dict "name" (printf "%s-layout" $name) "key" . "optional" true }}
