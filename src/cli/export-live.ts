@@ -1,14 +1,18 @@
-// Runs `holdfast export redis://host:port --from host:port`: a live redis-server or Valkey receives a cluster's data
-// and changes, until told to cut over. It becomes a stock replica of the named member (REPLICAOF), and a master again
-// at the end.
+// Runs `holdfast export redis://host:port --from host:port`: a live Redis or Valkey receives the data and changes of a
+// cluster or of all shards, until told to cut over. One server for one cluster becomes a stock replica of the named
+// member (REPLICAOF), and a master again at the end. Otherwise this process follows the source and writes as a client.
 import { errorText, OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
 import { RespClient, textOf, type RespAddress } from '../node/resp-client.ts';
 import { takeFlag } from '../platform/options.ts';
-import { print, ProgressLine, sizeText, tableText } from '../platform/terminal.ts';
-import { CutOverOrder } from './cut-over.ts';
+import { print, type ProgressLine, sizeText, tableText } from '../platform/terminal.ts';
+import { leftOutText } from '../store/rdb/left-out.ts';
+import type { CutOverOrder } from './cut-over.ts';
 import { databasesOf, infoOf, isServerUrl, keysOf, serverOf } from './live-server.ts';
 import { clientAddresses, fieldsOf } from './members-command.ts';
+import { copyAndCutOver, Operator } from './migration/copy-watch.ts';
+import { NEEDS, openExportTarget } from './migration/export-target.ts';
+import { type Layout, partsText, readLayout } from './migration/layout.ts';
 import { takeTarget } from './target.ts';
 
 const LOOK_MS = 250;
@@ -18,7 +22,6 @@ const CUT_OVER_MS_MAX = 30_000;
 const PAUSE_MS = 3_600_000;
 /** Consecutive checks without a write under way that end a cut over. */
 const QUIET_LOOKS = 3;
-const NEEDS = 'Hashes with expiring fields need Redis 7.4 or Valkey 9, and Bloom filters Redis 8 with RedisBloom';
 
 const sleep = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, LOOK_MS));
 
@@ -35,9 +38,14 @@ export async function exportLive(args: readonly string[]): Promise<void> {
       'command line: holdfast export redis://[user:password@]host:port --from host:port [--cut-over] [--flush] [--askpass] [--tls ...]',
     );
   }
+  // An order that comes early must not end the process.
+  const operator = new Operator();
+  const [ours, theirs] = await Promise.all([readLayout(from), readLayout(target)]);
+  if (ours.kind !== 'one' || theirs.kind !== 'one')
+    return exportAsClient(ours, theirs, operator, { flushes, cutsOver });
   const there = await RespClient.connect(target);
   const here = await RespClient.connect(from);
-  const run = new Export(there, here, from, cutsOver);
+  const run = new Export(there, here, from, operator, cutsOver);
   try {
     await run.begin(flushes);
     await run.follow();
@@ -49,17 +57,41 @@ export async function exportLive(args: readonly string[]): Promise<void> {
   }
 }
 
+async function exportAsClient(
+  source: Layout,
+  target: Layout,
+  operator: Operator,
+  { flushes, cutsOver }: { readonly flushes: boolean; readonly cutsOver: boolean },
+): Promise<void> {
+  await copyAndCutOver({
+    what: 'export',
+    source,
+    target,
+    destination: await openExportTarget(source, target, flushes),
+    operator,
+    cutsOver,
+    copied: () => `all data are copied to ${partsText(target)}; following ${partsText(source)}`,
+    check: ({ leftOut: [first] }, server) => {
+      if (first !== undefined)
+        throw new OperationalError('CONFIG', `${server} is newer than this command, and has ${leftOutText(first)}`);
+    },
+    leavesOut: () => false,
+  });
+}
+
 class Export {
   readonly #there: RespClient;
   readonly #here: RespClient;
   readonly #from: RespAddress;
   readonly #cutsOver: boolean;
-  readonly #order = new CutOverOrder();
-  readonly line = new ProgressLine();
+  readonly #order: CutOverOrder;
+  readonly line: ProgressLine;
   /** Commands of a master that the server had refused before it began to follow. 0 if it was following already. */
   #refusedBefore = 0;
 
-  constructor(there: RespClient, here: RespClient, from: RespAddress, cutsOver: boolean) {
+  constructor(there: RespClient, here: RespClient, from: RespAddress, { line, order }: Operator, cutsOver: boolean) {
+    this.line = line;
+    this.#order = order;
     this.#there = there;
     this.#here = here;
     this.#from = from;

@@ -302,18 +302,20 @@ ${TARGET}`,
       'FILE --to HOST:PORT [--user U] [--askpass] [--tls ...] [--force] [--skip-unsupported]',
       'redis://[USER:PASSWORD@]HOST[:PORT] --to HOST:PORT [--cut-over] [--flush] [--user U] [--askpass] [--tls ...] [--skip-unsupported]',
     ],
-    summary: 'import a dump, an append-only file or a live server of Redis or Valkey into a cluster',
+    summary: 'import a dump, an append-only file or a live server or cluster of Redis or Valkey',
     text: `From a file: reads and checks the whole file, then sends its keys as writes. FILE is a dump (dump.rdb), the folder
 appendonlydir or its manifest, or the single appendonly.aof that Redis wrote before 7.0.
 
 From a live server (redis://, or rediss:// for TLS; redis-server 7 or 8, Valkey up to 9, Holdfast): follows it as a
-replica and shows the lag. To cut over, type 'cut over' and Enter, or send kill -USR2; --cut-over does it as soon as the
-lag is small. Writes are then paused at the source, and the command exits with 0 once the last one has arrived.
-An interrupted import resumes if it is run again within an hour.
+replica and shows the lag. Any node of a Redis Cluster stands for all its masters, and any member of a shard for all
+shards, whatever slots they have. To cut over, type 'cut over' and Enter, or send kill -USR2; --cut-over does it as soon
+as the lag is small. Writes are then paused in the whole source, and the command exits with 0 once the last one has
+arrived. An interrupted import resumes if it is run again within an hour. Failovers are followed; if slots move on
+either side, the import stops and needs --flush.
 
 ${TARGET}
   --force               (file) overwrite existing keys; without it the target must be empty
-  --flush               (live) if a full sync is needed, delete the cluster's data first
+  --flush               (live) if a full sync is needed, delete the target's data first
   --skip-unsupported    skip what Holdfast does not support, and report how much was skipped
   --source-askpass      (live) prompt for the source's password; or use --source-password-file FILE
   --source-cacert FILE  the CA to trust for rediss://; --source-cert FILE --source-key FILE for a client certificate`,
@@ -322,13 +324,16 @@ ${TARGET}
     usage: [
       'redis://[USER:PASSWORD@]HOST[:PORT] --from HOST:PORT [--cut-over] [--flush] [--user U] [--askpass] [--tls ...]',
     ],
-    summary: "replicate a cluster's data to a live redis-server or Valkey",
-    text: `Makes the server a replica of the member named by --from, and shows the lag. The server must be able to reach that
-address. To cut over, type 'cut over' and Enter, or send kill -USR2; --cut-over does it as soon as the full sync is done.
-Writes are then paused on all members. The command exits with 0 once the server has the last one and is a master again.
+    summary: 'replicate all data to a live server or cluster of Redis or Valkey',
+    text: `Copies all data and then every change, and shows the lag. One server for one cluster becomes a replica of the member
+named by --from, and must be able to reach that address. From shards, or into a Redis Cluster, this command follows all
+shards and writes to all masters, whatever slots they have; it stops if slots move or a master is lost.
+
+To cut over, type 'cut over' and Enter, or send kill -USR2; --cut-over does it as soon as the lag is small. Writes are
+then paused on all members. The command exits with 0 once the target has the last one and takes writes.
 
 ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
-  --flush               delete the server's data
+  --flush               delete the target's data
   --target-askpass      prompt for the server's password; or use --target-password-file FILE
   --target-cacert FILE  the CA to trust for rediss://; --target-cert FILE --target-key FILE for a client certificate`,
   },

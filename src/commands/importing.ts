@@ -5,6 +5,7 @@
 // - The key IMPORT_KEY has the position of the import, written in the same transaction as the data.
 // - While it has such a value, no deadline deletes anything. Reads treat expired keys as missing, as always.
 // - The key has a short deadline of its own, so that an abandoned import does not keep keys for ever.
+// - Each shard has such a key of its own, whichever shard has the key's slot.
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../store/keyspace/record.ts';
 import { type Handle, ValueType } from '../store/keyspace/types.ts';
@@ -15,6 +16,12 @@ import { family, type CommandSpec } from './spec.ts';
 export const IMPORT_KEY = 'holdfast:import';
 /** Longest life of the key: as long as redis-server keeps its backlog for a lost replica (repl-backlog-ttl). */
 export const IMPORT_MS_MAX = 3_600_000;
+
+/**
+ * Machine version from which an import's transaction may use all slots of a shard, and its SCAN lists expired keys. An
+ * import from or into several servers needs both.
+ */
+export const IMPORT_SLOTS_SINCE = 8;
 
 /** Value that an import writes (import-position.ts). A client's own key of this name has no effect. */
 const POSITION = /^(loading|following|broken) [0-9a-f]{40} \d+ \d+ \d+ [0-9a-f]{16}$/;

@@ -13,6 +13,7 @@ import { integerClamped, NEWER_COMMANDS_SINCE } from './arguments.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
 import { globMatch, isMatchAll } from './glob.ts';
+import { IMPORT_SLOTS_SINCE } from './importing.ts';
 import { isForeignKey } from './ownership/key-slots.ts';
 import { family, type CommandSpec } from './spec.ts';
 
@@ -176,7 +177,8 @@ export function namesOnlyWord(args: Args, command: ScanCommand): string | undefi
 }
 
 function handleScan(context: CommandContext): void {
-  const { args, reply, db, nowMs, keyspace } = context;
+  const { args, reply, db, keyspace } = context;
+  const nowMs = context.machineVersion >= IMPORT_SLOTS_SINCE ? context.overMs : context.nowMs;
   const cursor = parseCursor(args, 1);
   if (Number.isNaN(cursor)) return reply.error(invalidCursor);
   const options = parseScanOptions(args, 'SCAN', context.machineVersion);

@@ -1,21 +1,20 @@
 // The test of pairs: runs each "yes" of the table in docs/guarantees.md, and meets the refusal of each "no". Two
 // set-ups have many features at once, and check the promises of all after each kill.
 import fs from 'node:fs';
-import path from 'node:path';
 import { describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
 import { Cluster, startCluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { durable, during, type FeatureName, FEATURES } from './lib/pair-features.ts';
 import { addressOf, World } from './lib/pair-world.ts';
-import { keyOfShard, SHARD_SECRET } from './lib/shards.ts';
+import { SHARD_SECRET } from './lib/shards.ts';
 
 const NAMES = Object.keys(FEATURES) as FeatureName[];
 const without = (...left: FeatureName[]): FeatureName[] => NAMES.filter((name) => !left.includes(name));
 
 const SET_UPS = {
   'a primary and its standby': without('Shards'),
-  'two shards': without('Standby', 'Import', 'Memcached'),
+  'two shards': without('Standby', 'Memcached'),
 };
 
 const pairOf = (first: string, second: string): string => [first, second].sort().join(' and ');
@@ -79,11 +78,11 @@ async function expectRefusal(words: readonly string[], reason: string): Promise<
   expect([exit.code, output]).toEqual([1, expect.stringContaining(reason)]);
 }
 
-async function startSource(): Promise<{ source: Oracle; url: string; dump: string }> {
+async function startSource(): Promise<{ source: Oracle; url: string }> {
   const dir = tempDir();
   const source = await Oracle.start('--dir', dir, '--repl-diskless-sync-delay', '0');
   onTestFinished(() => source.stop().then(() => fs.rmSync(dir, { recursive: true, maxRetries: 10 })));
-  return { source, url: `redis://${addressOf(source)}`, dump: path.join(dir, 'dump.rdb') };
+  return { source, url: `redis://${addressOf(source)}` };
 }
 
 const REFUSALS: Readonly<Record<string, () => Promise<void>>> = {
@@ -101,16 +100,6 @@ const REFUSALS: Readonly<Record<string, () => Promise<void>>> = {
     const cluster = await Cluster.make({ nodes: 1, directives: [...AS_SHARD, '--memcached-port', '11211'] });
     onTestFinished(() => cluster.dispose());
     await expectRefusal(['init', ...cluster.node(0).directives], "memcached's clients cannot follow a slot");
-  },
-  async 'Import and Shards'() {
-    const [shard, { source, url, dump }] = await Promise.all([startNode(...AS_SHARD), startSource()]);
-    const [own, foreign, to] = [keyOfShard(0, 2), keyOfShard(1, 2), ['--to', addressOf(shard)]];
-    await source.wire([['MSET', own, 1, foreign, 2], ['SAVE']]);
-    await expectRefusal(['import', url, ...to], 'is a shard, which takes no live import');
-    await expectRefusal(['import', dump, ...to], 'which it does not have; nothing was sent');
-    expect(await shard.ask('DBSIZE')).toBe(0);
-    await source.wire([['DEL', foreign], ['SAVE']]);
-    expect((await runHoldfast(['import', dump, ...to])).output).toContain('imported 1 keys');
   },
   async 'Eviction and Import'() {
     const limit = ['--maxmemory', '1mb', '--maxmemory-policy', 'allkeys-random'];

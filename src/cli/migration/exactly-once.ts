@@ -11,13 +11,13 @@ import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
-import { type ImportPosition, positionOf, positionText } from './import-position.ts';
+import { type ImportPosition, positionOf, positionText, shortText } from './import-position.ts';
 
 /**
  * Errors that pass by themselves or once an operator has acted. Nothing was applied, or the position tells whether it
- * was.
+ * was. MOVED comes from a follower that forwards no writes; if slots have moved, the cut-over's watch ends the import.
  */
-const PASSING = /^(UNCERTAIN|CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|NOREPLICAS|MASTERDOWN) /;
+const PASSING = /^(MOVED|UNCERTAIN|CLUSTERDOWN|LOADING|MISCONF|TRYAGAIN|NOREPLICAS|MASTERDOWN) /;
 const RETRY_MS = 100;
 const CONNECT_MS_MAX = 3000;
 /** Longest wait for a reply: a suspended node accepts requests and never replies. */
@@ -29,9 +29,6 @@ const PRINTED_MAX = 120;
 const MULTI = commandFrame(['MULTI']);
 const EXEC = commandFrame(['EXEC']);
 const IMPORTED = commandFrame(['HOLDFAST', 'IMPORTED']);
-const WATCH = commandFrame(['WATCH', IMPORT_KEY]);
-const GET = commandFrame(['GET', IMPORT_KEY]);
-const DELETE = commandFrame(['DEL', IMPORT_KEY]);
 
 export interface TargetEvents {
   /** Called with the reason for each wait. */
@@ -40,6 +37,14 @@ export interface TargetEvents {
 
 export class ExactlyOnce {
   readonly #events: TargetEvents;
+  /**
+   * Key with the position. Any other than IMPORT_KEY lies in a slot of this cluster and has room for many places;
+   * IMPORT_KEY is then written too, since it keeps keys from expiring.
+   */
+  readonly #key: string;
+  #isClosed = false;
+  /** End of the last operation. They take turns, since `#seen` must have been read on the connection that watches it. */
+  #turn: Promise<unknown> = Promise.resolve();
   /** Named node, and other members that it knows. */
   #addresses: readonly RespAddress[];
   #client: RespClient | undefined;
@@ -48,23 +53,44 @@ export class ExactlyOnce {
   /** Position after the last step known to be applied. */
   position: ImportPosition | undefined;
 
-  private constructor(addresses: readonly RespAddress[], events: TargetEvents) {
+  private constructor(addresses: readonly RespAddress[], key: string, events: TargetEvents) {
+    this.#key = key;
     this.#addresses = addresses;
     this.#events = events;
   }
 
   /** `addresses` are members; the first must answer. */
-  static async open(addresses: readonly RespAddress[], events: TargetEvents): Promise<ExactlyOnce> {
-    const target = new ExactlyOnce(addresses, events);
+  static async open(addresses: readonly RespAddress[], key: string, events: TargetEvents): Promise<ExactlyOnce> {
+    const target = new ExactlyOnce(addresses, key, events);
     const client = await RespClient.connect(addresses[0]!);
-    await target.#look(client);
+    try {
+      await target.#look(client);
+    } catch (thrown) {
+      client.close();
+      throw thrown;
+    }
     target.#client = client;
     target.position = target.#seen;
     return target;
   }
 
+  /** Keys that the import keeps in database 0. */
+  get ownKeys(): readonly string[] {
+    return [...new Set([IMPORT_KEY, this.#key])];
+  }
+
   /** Applies RESP commands as one transaction. `to` is the position after them; undefined ends the import. */
-  async apply(commands: readonly Uint8Array[], to: ImportPosition | undefined): Promise<void> {
+  apply(commands: readonly Uint8Array[], to: ImportPosition | undefined): Promise<void> {
+    return this.#inTurn(() => this.#apply(commands, to));
+  }
+
+  #inTurn<Result>(operation: () => Promise<Result>): Promise<Result> {
+    const result = this.#turn.then(operation);
+    this.#turn = Promise.allSettled([result]);
+    return result;
+  }
+
+  async #apply(commands: readonly Uint8Array[], to: ImportPosition | undefined): Promise<void> {
     const next = to && positionText(to);
     for (;;) {
       const client = await this.#connected();
@@ -74,17 +100,17 @@ export class ExactlyOnce {
         throw new OperationalError(
           'CONFIG',
           `${client.address} is being imported into by another process, or was flushed during the import: its ` +
-            `key ${IMPORT_KEY} is ${seen ?? 'gone'}`,
+            `key ${this.#key} is ${seen ?? 'gone'}`,
         );
       }
       try {
         client.limitSilence(SILENCE_MS_MAX);
-        await this.#step(client, commands, next);
+        await this.#step(client, commands, to);
         client.limitSilence(0);
       } catch (thrown) {
-        this.#client = undefined;
-        client.close();
-        if (!(thrown instanceof Passing) && !client.closed) throw thrown;
+        const isLost = client.closed;
+        this.#leave(client);
+        if (this.#isClosed || !(thrown instanceof Passing || isLost)) throw thrown;
         this.#events.waits(errorText(thrown));
         await pause();
       }
@@ -94,46 +120,79 @@ export class ExactlyOnce {
 
   /** Sends a command that may be repeated, until its reply is no passing error. */
   async ask(words: readonly Word[]): Promise<RespValue> {
+    return (await this.#inTurn(() => this.#insist([words])))[0]!;
+  }
+
+  /** Runs a read in a database, as the import sees it: with the keys that have expired. */
+  read(db: number, words: readonly Word[]): Promise<RespValue> {
+    return this.#inTurn(() => this.#read(db, words));
+  }
+
+  async #read(db: number, words: readonly Word[]): Promise<RespValue> {
+    const all = [['MULTI'], ['HOLDFAST', 'IMPORTED'], ['SELECT', db], words, ['SELECT', 0], ['EXEC']];
+    const replies = await this.#insist(all);
+    const outcome = replies.at(-1)!;
+    const reply = outcome.kind === 'array' ? outcome.items[2] : undefined;
+    const error = [...replies, reply ?? outcome].map(errorOf).find((each) => each !== undefined);
+    // EXEC has ended the watch, so the next step must read the position again.
+    const client = this.#client!;
+    this.#client = undefined;
+    client.close();
+    if (reply !== undefined && error === undefined) return reply;
+    throw new OperationalError(
+      'PEER',
+      `${client.address} answered ${printed(commandFrame(words))} with: ${error ?? 'another process is importing'}`,
+    );
+  }
+
+  /** Returns each database's number of keys. INFO would be outdated on a node that has just come back. */
+  async sizes(databases: number): Promise<number[]> {
+    const asked = Array.from({ length: databases }, (_, db) => [['SELECT', db], ['DBSIZE']]).flat();
+    const replies = await this.#inTurn(() => this.#insist([...asked, ['SELECT', 0]]));
+    const error = replies.map(errorOf).find((each) => each !== undefined);
+    if (error !== undefined)
+      throw new OperationalError('PEER', `${this.#client!.address} answered DBSIZE with: ${error}`);
+    return Array.from({ length: databases }, (_, db) => Number(textOf(replies[2 * db + 1]!)));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#client?.close();
+  }
+
+  /** Sends commands that may be repeated, until no reply is a passing error. */
+  async #insist(commands: ReadonlyArray<readonly Word[]>): Promise<RespValue[]> {
     for (; ; await pause()) {
       const client = await this.#connected();
       try {
         client.limitSilence(SILENCE_MS_MAX);
-        const asked = client.send(words);
+        const asked = commands.map((words) => client.send(words));
         client.flush();
-        const reply = await asked;
+        const replies = await Promise.all(asked);
         client.limitSilence(0);
-        const error = errorOf(reply);
-        if (error === undefined || !PASSING.test(error)) return reply;
+        const error = replies.map(errorOf).find((each) => each !== undefined && PASSING.test(each));
+        if (error === undefined) return replies;
         this.#events.waits(`${client.address} answered: ${error}`);
+        this.#leave(client);
       } catch (thrown) {
-        if (!client.closed) throw thrown;
+        if (!client.closed || this.#isClosed) throw thrown;
         this.#events.waits(errorText(thrown));
       }
     }
   }
 
-  /** Returns each database's number of keys. INFO would be outdated on a node that has just come back. */
-  async sizes(databases: number): Promise<number[]> {
-    const client = await this.#connected();
-    const sizes: RespValue[] = [];
-    for (let db = 0; db < databases; db++) {
-      await client.ask('SELECT', db);
-      sizes.push(await client.ask('DBSIZE'));
-    }
-    await client.ask('SELECT', 0);
-    return sizes.map((size) => Number(textOf(size)));
-  }
-
-  close(): void {
-    this.#client?.close();
-  }
-
   /** Tries once, and reads the position afterwards. */
-  async #step(client: RespClient, commands: readonly Uint8Array[], next: string | undefined): Promise<void> {
-    const position =
-      next === undefined ? DELETE : commandFrame(['SET', IMPORT_KEY, next, 'PXAT', Date.now() + IMPORT_MS_MAX]);
-    // The key is deleted first, since SWAPDB among the commands would move it.
-    const all = [IMPORTED, DELETE, ...commands, commandFrame(['SELECT', 0]), position];
+  async #step(client: RespClient, commands: readonly Uint8Array[], to: ImportPosition | undefined): Promise<void> {
+    const deadline = ['PXAT', Date.now() + IMPORT_MS_MAX];
+    const remove = commandFrame(['DEL', ...this.ownKeys]);
+    const store =
+      to === undefined
+        ? [remove]
+        : this.ownKeys.map((key) =>
+            commandFrame(['SET', key, key === this.#key ? positionText(to) : shortText(to), ...deadline]),
+          );
+    // The keys are deleted first, since SWAPDB among the commands would move them.
+    const all = [IMPORTED, remove, ...commands, commandFrame(['SELECT', 0]), ...store];
     const began = client.sendParts([MULTI]);
     const queued = all.map((command) => client.sendParts([command]));
     const outcome = client.sendParts([EXEC]);
@@ -171,26 +230,35 @@ export class ExactlyOnce {
   }
 
   async #note(client: RespClient, position: ImportPosition): Promise<void> {
-    await client.ask('SET', IMPORT_KEY, positionText(position), 'PX', IMPORT_MS_MAX);
+    await client.ask('SET', this.#key, positionText(position), 'PX', IMPORT_MS_MAX);
   }
 
   /** Watches and reads the position. */
   async #look(client: RespClient): Promise<void> {
-    const watched = client.sendParts([WATCH]);
-    const value = client.sendParts([GET]);
+    const watch = commandFrame(['WATCH', this.#key]);
+    const watched = client.sendParts([watch]);
+    const value = client.send(['GET', this.#key]);
     client.flush();
     const replies: RespValue[] = await Promise.all([watched, value]);
     for (const reply of replies) {
       const error = errorOf(reply);
-      if (error !== undefined) throw fault(client, WATCH, error, 'nothing was applied');
+      if (error !== undefined) throw fault(client, watch, error, 'nothing was applied');
     }
     this.#seen = positionOf(replies[1]);
+  }
+
+  /** Closes the connection. The next one goes to another member first. */
+  #leave(client: RespClient): void {
+    this.#client = undefined;
+    client.close();
+    this.#addresses = [...this.#addresses.slice(1), this.#addresses[0]!];
   }
 
   async #connected(): Promise<RespClient> {
     if (this.#client !== undefined && !this.#client.closed) return this.#client;
     for (;;) {
       for (const address of this.#addresses) {
+        if (this.#isClosed) throw new OperationalError('PEER', 'the import has ended');
         let client: RespClient | undefined;
         try {
           client = await RespClient.connect(address, CONNECT_MS_MAX);
@@ -225,7 +293,7 @@ function fault(client: RespClient, command: Uint8Array, error: string, outcome: 
 }
 
 /** Returns the command's name and first arguments. */
-function printed(command: Uint8Array): string {
+export function printed(command: Uint8Array): string {
   const args = new Args();
   if (!parseRequestInto(args, command, 0, command.length)) return 'a command';
   let text = '';

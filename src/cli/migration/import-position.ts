@@ -1,6 +1,15 @@
-// Position of an import, which the cluster stores as the value of IMPORT_KEY.
+// Position of an import, which the cluster stores as the value of a key.
+//
+// Format: `phase history offset db step run`. An import from or into several servers adds `layout`, and then
+// `history offset db` for each further part of its source.
 import { textOf } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
+import type { StreamPlace } from './source-link.ts';
+
+export interface AppliedPlace extends StreamPlace {
+  /** Database of the stream at `offset`. */
+  readonly db: number;
+}
 
 export interface ImportPosition {
   /**
@@ -8,23 +17,33 @@ export interface ImportPosition {
    * source.
    */
   readonly phase: 'loading' | 'following' | 'broken';
-  /** Place in the source's history up to which everything is applied. */
-  readonly history: string;
-  readonly offset: number;
-  /** Database of the stream at `offset`. */
-  readonly db: number;
-  /** loading: number of transactions so far. following: 1 if the cluster has refused the next command, otherwise 0. */
+  /** Place in the history of each part of the source up to which everything is applied. */
+  readonly places: readonly AppliedPlace[];
+  /** loading: number of transactions so far. following: 1 if the next command was refused, otherwise 0. */
   readonly step: number;
   /** Id of the process that wrote it, by which two concurrent imports notice each other. */
   readonly run: string;
+  /** Digest of the slots of source and target. Empty from one server into one cluster. */
+  readonly layout: string;
 }
 
-export const positionText = ({ phase, history, offset, db, step, run }: ImportPosition): string =>
-  `${phase} ${history} ${offset} ${db} ${step} ${run}`;
+const placeText = ({ history, offset, db }: AppliedPlace): string => `${history} ${offset} ${db}`;
+
+/** Returns the part that a cluster recognizes in IMPORT_KEY. */
+export const shortText = ({ phase, places, step, run }: ImportPosition): string =>
+  `${phase} ${placeText(places[0]!)} ${step} ${run}`;
+
+export const positionText = (position: ImportPosition): string =>
+  position.layout === ''
+    ? shortText(position)
+    : [shortText(position), position.layout, ...position.places.slice(1).map(placeText)].join(' ');
 
 export function positionOf(reply: RespValue | undefined): ImportPosition | undefined {
   if (reply === undefined || reply.kind === 'null') return undefined;
-  const [phase, history = '', offset, db, step, run = ''] = textOf(reply).split(' ');
+  const [phase, history = '', offset, db, step, run = '', layout = '', ...more] = textOf(reply).split(' ');
   if (phase !== 'loading' && phase !== 'following' && phase !== 'broken') return undefined;
-  return { phase, history, offset: Number(offset), db: Number(db), step: Number(step), run };
+  const places = [{ history, offset: Number(offset), db: Number(db) }];
+  for (let i = 0; i < more.length; i += 3)
+    places.push({ history: more[i]!, offset: Number(more[i + 1]), db: Number(more[i + 2]) });
+  return { phase, places, step: Number(step), run, layout };
 }

@@ -1,4 +1,4 @@
-// Refuses, before anything is sent, an import that a shard could take only in part.
+// Refuses, before anything is sent, the import of a file that a shard could take only in part.
 import { OperationalError } from '../../base/errors.ts';
 import type { OwnershipRecord } from '../../commands/ownership/record.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
@@ -12,13 +12,8 @@ const isShard = async (target: RespClient): Promise<boolean> => (await infoOf(ta
 const refusal = ({ address }: RespClient, why: string): OperationalError =>
   new OperationalError(
     'CONFIG',
-    `${address} is a shard, ${why}; nothing was sent. Import into a cluster without shards, and shard it afterwards`,
+    `${address} is a shard, ${why}; nothing was sent. Start a redis-server on the file, and import from that live`,
   );
-
-/** A live import writes keys of many slots, and its position, in one transaction. */
-export async function demandNoShard(target: RespClient): Promise<void> {
-  if (await isShard(target)) throw refusal(target, 'which takes no live import');
-}
 
 export async function demandOwnSlots(target: RespClient, file: Keyspace): Promise<void> {
   if (!(await isShard(target))) return;

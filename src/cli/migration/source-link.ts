@@ -105,10 +105,13 @@ export class SourceLink {
     return this.#ended !== undefined;
   }
 
+  get lossText(): string {
+    return `the connection to ${this.address} is lost: ${this.#ended}`;
+  }
+
   async more(msMax: number): Promise<void> {
     if (this.#chunks.length > 0) return;
-    if (this.#ended !== undefined)
-      throw new OperationalError('PEER', `the connection to ${this.address} is lost: ${this.#ended}`);
+    if (this.#ended !== undefined) throw new OperationalError('PEER', this.lossText);
     this.#socket.resume();
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, msMax);

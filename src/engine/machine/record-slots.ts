@@ -3,10 +3,11 @@
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { SHARD_USER } from '../../commands/acl/users.ts';
 import type { CommandContext } from '../../commands/context.ts';
+import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../commands/importing.ts';
 import { CROSS_SLOT, slotOfKeys } from '../../commands/ownership/key-slots.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
-import { NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfName } from '../../commands/slots.ts';
-import type { CommandTable } from '../../commands/table.ts';
+import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfName } from '../../commands/slots.ts';
+import { type CommandTable, pushKeyPositions } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
 import { commandsAt, RecordKind, type RecordView } from './record-codec.ts';
@@ -19,6 +20,7 @@ import type { Waiter, Waiters, WaitingSink } from './waiters.ts';
 export type Redirect = (slot: number, session: number) => string;
 
 const OTHER_DATABASE = 'ERR a shard has only database 0: connect again';
+const MOVING = 'ERR a shard takes no import while its slots move';
 
 const args = new Args();
 const NO_BYTES = new Uint8Array(0);
@@ -26,10 +28,11 @@ const NO_BYTES = new Uint8Array(0);
 /** Sets `slot` and `isFromShard` of the context. Returns an error text if the record must not run. */
 export function recordSlotFault(
   context: CommandContext,
-  { bytes, db, end, kind, payload, user }: RecordView,
+  record: RecordView,
   table: CommandTable,
   redirect: Redirect,
 ): string | undefined {
+  const { bytes, db, end, kind, payload, user } = record;
   if (kind !== RecordKind.command && kind !== RecordKind.exec) return undefined;
   context.isFromShard = user === SHARD_USER.number;
   let fault = db === 0 ? undefined : OTHER_DATABASE;
@@ -45,8 +48,41 @@ export function recordSlotFault(
   args.reset(NO_BYTES);
   context.slot = slot;
   if (fault !== undefined || slot === NO_SLOT) return fault;
-  if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
+  if (slot === SEVERAL_SLOTS) return severalSlotsFault(context, record, table, redirect);
   return context.ownership.open.has(slot) ? undefined : redirect(slot, context.sessionId);
+}
+
+/**
+ * Allows several slots only to an import's transaction, which also writes the shard's own IMPORT_KEY. All must be open,
+ * and none may be moving: a move relies on records of one slot.
+ */
+function severalSlotsFault(
+  { machineVersion, ownership, sessionId }: CommandContext,
+  { bytes, end, hasId, kind, payload }: RecordView,
+  table: CommandTable,
+  redirect: Redirect,
+): string | undefined {
+  if (machineVersion < IMPORT_SLOTS_SINCE || kind !== RecordKind.exec || hasId) return CROSS_SLOT;
+  let fault: string | undefined;
+  for (
+    let at = commandsAt(kind, bytes, payload, end), isFirst = true;
+    at < end && fault === undefined;
+    isFirst = false
+  ) {
+    at = parseMultibulk(args, bytes, at, end, 0x7fff_ffff, RECORD_BYTES_MAX);
+    if (at < 0) break;
+    const spec = table.lookup(args);
+    if (isFirst && spec?.name !== 'imported') fault = CROSS_SLOT;
+    else if (ownership.giving !== undefined || ownership.hasForeignKeys) fault = MOVING;
+    else if (spec !== undefined && spec.keyFlags?.[0] !== 'not_key')
+      pushKeyPositions(spec, args, (position) => {
+        if (fault !== undefined || position >= args.count) return;
+        const slot = keySlot(bytes, args.start(position), args.end(position));
+        if (!ownership.open.has(slot) && args.latin1(position) !== IMPORT_KEY) fault = redirect(slot, sessionId);
+      });
+  }
+  args.reset(NO_BYTES);
+  return fault;
 }
 
 /** Returns the slot of a waiting command's keys, or SEVERAL_SLOTS for one that waited before there were shards. */

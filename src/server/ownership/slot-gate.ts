@@ -107,6 +107,7 @@ export class SlotGate implements SlotJudge {
 
 /** Returns the slot of a command, or for EXEC that of its transaction. */
 function slotOfCommand({ transaction }: SessionView, spec: CommandSpec, args: Args): number {
+  if (transaction.isImport) return NO_SLOT;
   if (spec.name !== 'exec') return slotOfKeys(spec, args);
   let slot = NO_SLOT;
   if (!transaction.aborted)

@@ -11,7 +11,10 @@ import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 type Words = readonly Word[];
 
 /** Returns commands that create the key as it is. */
-export function plainKey(keyspace: Keyspace, { name, handle: h }: ChangedKey): readonly Words[] {
+export function plainKey(
+  keyspace: Keyspace,
+  { name, handle: h }: Pick<ChangedKey, 'name' | 'handle'>,
+): readonly Words[] {
   if (h === 0) return [['DEL', name]];
   const deadlineMs = keyspace.expiryMs(h);
   if (!isDatedHash(keyspace, h))

@@ -89,6 +89,11 @@ export class Transaction {
     return this.#specs.some((spec) => spec.flags.includes('denyoom'));
   }
 
+  /** Returns whether the first command is HOLDFAST IMPORTED. Only apply judges the slots of such a transaction. */
+  get isImport(): boolean {
+    return this.#specs[0]?.name === 'imported';
+  }
+
   get watchedCount(): number {
     return this.#watched.length;
   }

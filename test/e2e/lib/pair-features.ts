@@ -264,7 +264,17 @@ function replica(world: World): Feature {
     async end() {
       const [target, node] = [await start(), world.cluster(0).node(0)];
       await world.run('export', `redis://${addressOf(target)}`, '--cut-over', ...world.to(node, '--from'));
-      await expectSame(target, node);
+      if (!node.directives.includes('--shard')) return void (await expectSame(target, node));
+      await until('the target to have the keys of all shards', async () => {
+        let count = 0;
+        for (const member of world.clusters.map((cluster) => cluster.node(0)))
+          for (const key of (await world.sendTo(member, ['KEYS', '*'], [PASSWORD])) as string[]) {
+            const digest = await world.sendTo(member, ['DEBUG', 'DIGEST-VALUE', key], [PASSWORD]);
+            expect(await target.one('DEBUG', 'DIGEST-VALUE', key)).toContain(String(digest as string[]));
+            count++;
+          }
+        return (await target.one('DBSIZE')) === `:${count}\r\n`;
+      });
     },
   };
 }

@@ -1,0 +1,342 @@
+// Runs a live copy to its end: shows its lag, watches the slots of both sides, and cuts over when told to.
+//
+// What must hold: a cut-over succeeds only if writes have been paused on every part of the source since its last offset
+// was read, and both sides have confirmed their slots and masters after that.
+import { errorText, OperationalError } from '../../base/errors.ts';
+import { RespClient, type RespAddress } from '../../node/resp-client.ts';
+import { bar, print, ProgressLine, rateText, sizeText } from '../../platform/terminal.ts';
+import { CutOverOrder } from '../cut-over.ts';
+import { infoOf, keysIn, keysOf } from '../live-server.ts';
+import { clientAddresses } from '../members-command.ts';
+import type { Destination } from './destination.ts';
+import { addressText, type Layout, SlotsMoved } from './layout.ts';
+import { type Libraries, librariesOf, libraryChanges } from './libraries.ts';
+import { type Feed, LiveCopy, type LiveCopyOptions, otherDatabase, sleep } from './live-copy.ts';
+
+const LOOK_MS = 500;
+const PAUSED_LOOK_MS = 5;
+/** Interval of questions for the slots. */
+const CHECK_MS = 1000;
+/** Longest wait for the last writes. After that the source goes on, and so does the copy. */
+const CUT_OVER_MS_MAX = 30_000;
+const ANSWER_MS_MAX = CUT_OVER_MS_MAX + 10_000;
+/** Time for which writes wait afterwards, so that clients can be pointed elsewhere. */
+const PAUSE_MS = 3_600_000;
+/** Largest lag at which a cut-over begins. */
+const NEAR_MS = 1000;
+/** Longest wait for the last confirmation of the slots. An election takes less. */
+const DOUBT_MS_MAX = 10_000;
+/** Longest wait for the copy to note why it ends. */
+const STOP_MS_MAX = 10_000;
+
+/** Operator's terminal: a line of progress, lasting lines, and the order to cut over. */
+export class Operator {
+  readonly line = new ProgressLine();
+  readonly order = new CutOverOrder();
+  #reason = '';
+
+  readonly says = (text: string): void => {
+    this.line.clear();
+    print(text);
+  };
+
+  /** Reports a reason when it changes. */
+  readonly waits = (reason: string): void => {
+    if (reason !== this.#reason) this.says(`waiting: ${reason}`);
+    this.#reason = reason;
+  };
+}
+
+export interface CopyPlan extends Pick<LiveCopyOptions, 'source' | 'check' | 'leavesOut'> {
+  readonly what: 'import' | 'export';
+  readonly target: Layout;
+  readonly destination: Destination;
+  readonly operator: Operator;
+  /** Needs no order: cuts over when the lag is small. */
+  readonly cutsOver: boolean;
+  /** Returns the line for the end of a full sync with so many keys, or for a resumed run. */
+  readonly copied: (keys: number | undefined) => string;
+}
+
+export async function copyAndCutOver(plan: CopyPlan): Promise<void> {
+  const { cutsOver, destination, operator, source, target } = plan;
+  const { line, order, says, waits } = operator;
+  const isPlain = source.kind === 'one' && target.kind === 'one';
+  const copy = new LiveCopy(destination, {
+    ...plan,
+    isPlain,
+    waits,
+    receives: (bytes, total) =>
+      line.show(() =>
+        total === 0 ? `receiving ${sizeText(bytes)}` : bar(bytes, total, `receiving ${sizeText(bytes)}`),
+      ),
+    writes: (keys, total) => line.show(() => bar(keys, total, `wrote ${keys} of ${total} keys`)),
+    follows: (keys) => {
+      watch.beginAnew();
+      says(`${plan.copied(keys)}${cutsOver ? '' : `. ${order.invite()}`}`);
+    },
+  });
+  const watch: CutOver = new CutOver(plan, copy, isPlain);
+  try {
+    await watch.demandCopyable();
+    const copying = copy.run();
+    const watchSource = watchSlots(source, copy).catch(async (thrown: unknown) => {
+      copy.stop(thrown as Error);
+      await Promise.race([copying, sleep(STOP_MS_MAX)]);
+      throw thrown;
+    });
+    // Only the first two end by succeeding.
+    await Promise.race([Promise.all([copying, watch.run()]), watchSource, watchSlots(target, copy)]);
+    says(await watch.finish());
+  } catch (thrown) {
+    await watch.callOff();
+    throw await causeOf(thrown, [source, target]);
+  } finally {
+    line.clear();
+    watch.close();
+    destination.close();
+  }
+}
+
+/** Rejects if slots move before the copy is over, and otherwise never settles. */
+async function watchSlots(layout: Layout, copy: LiveCopy): Promise<never> {
+  while (layout.kind !== 'one' && !copy.isOver) {
+    // The copy itself reports a part that does not answer.
+    await layout.check();
+    // The timer must not delay the exit, for which clients may wait.
+    await new Promise((resolve) => setTimeout(resolve, CHECK_MS).unref());
+  }
+  return new Promise(() => undefined);
+}
+
+/** Returns a move of slots in place of the error that it has caused. */
+async function causeOf(thrown: unknown, layouts: readonly Layout[]): Promise<unknown> {
+  if (!(thrown instanceof OperationalError) || thrown instanceof SlotsMoved) return thrown;
+  return Promise.all(layouts.map((layout) => layout.check())).then(
+    () => thrown,
+    (moved: unknown) => moved,
+  );
+}
+
+class CutOver {
+  readonly #plan: CopyPlan;
+  readonly #copy: LiveCopy;
+  readonly #isPlain: boolean;
+  /** Connections to the source by address, for questions. */
+  readonly #controls = new Map<string, RespClient>();
+  /** Sums of the source's offsets, and when it had them. */
+  #marks: { readonly atMs: number; readonly offset: number }[] = [];
+  /** Nodes that accept writes, during a cut-over. */
+  #writers: readonly RespClient[] = [];
+  #isPaused = false;
+  #isCalledOff = false;
+  /** Keys by database at the end of the copy. */
+  #keysAtEnd = new Map<number, number>();
+  /** Libraries that the destination has got. */
+  #libraries: Libraries = new Map();
+
+  constructor(plan: CopyPlan, copy: LiveCopy, isPlain: boolean) {
+    this.#plan = plan;
+    this.#copy = copy;
+    this.#isPlain = isPlain;
+  }
+
+  /** Refuses, before anything is copied, what would end the copy later. */
+  async demandCopyable(): Promise<void> {
+    const { destination, source } = this.#plan;
+    const controls = await this.#reach(source.parts);
+    for (const control of controls)
+      for (const db of (await keysOf(control)).keys())
+        if (db >= destination.databases) throw otherDatabase(control.address, db, destination.databases);
+    const libraries = this.#isPlain ? undefined : await librariesOf(controls);
+    if (typeof libraries === 'string') throw new OperationalError('CONFIG', `${libraries}; nothing was copied`);
+  }
+
+  /** Forgets what a full sync has outdated: offsets of another history, and the code of libraries that it has deleted. */
+  beginAnew(): void {
+    this.#marks = [];
+    this.#libraries = new Map(Array.from(this.#libraries.keys(), (name) => [name, Buffer.alloc(0)]));
+  }
+
+  /** Shows the lag. During a cut-over, makes writes wait until everything is copied. */
+  async run(): Promise<void> {
+    const { cutsOver, operator } = this.#plan;
+    const copy = this.#copy;
+    while (!copy.isOver && !this.#isCalledOff) {
+      await sleep(LOOK_MS);
+      const { feeds } = copy;
+      if (feeds.length === 0) continue;
+      let controls: RespClient[] | undefined;
+      try {
+        controls = await this.#reach(feeds);
+        const offsets = await Promise.all(controls.map(offsetOf));
+        if (copy.feeds !== feeds) continue;
+        const behindMs = this.#show(feeds, offsets);
+        if (!(cutsOver || operator.order.isGiven) || behindMs > NEAR_MS) continue;
+        const reason =
+          (await this.#doubt(feeds)) ??
+          (await this.#copyLibraries(controls)) ??
+          (await this.#reachWriters(feeds, controls)) ??
+          (await this.#pause(feeds, controls));
+        if (reason !== undefined) operator.waits(reason);
+      } catch (thrown) {
+        // The copy itself reports what it waits for.
+        const isLost = controls === undefined || [...controls, ...this.#writers].some(({ closed }) => closed);
+        if (!isLost || !(thrown instanceof OperationalError) || thrown instanceof SlotsMoved) throw thrown;
+      } finally {
+        if (!copy.isOver) await this.#release();
+      }
+    }
+  }
+
+  async #reach(nodes: ReadonlyArray<{ readonly address: RespAddress }>): Promise<RespClient[]> {
+    return Promise.all(
+      nodes.map(async ({ address }) => {
+        const known = this.#controls.get(addressText(address));
+        if (known?.closed === false) return known;
+        const client = await RespClient.connect(address);
+        client.limitSilence(ANSWER_MS_MAX);
+        this.#controls.set(addressText(address), client);
+        return client;
+      }),
+    );
+  }
+
+  /** Returns the age of the oldest change that is not copied. */
+  #show(feeds: readonly Feed[], offsets: readonly number[]): number {
+    const offset = offsets.reduce((sum, each) => sum + each, 0);
+    const here = feeds.reduce((sum, feed, part) => sum + Math.min(feed.offset, offsets[part]!), 0);
+    const nowMs = performance.now();
+    this.#marks.push({ atMs: nowMs, offset });
+    while (this.#marks.length > 1 && this.#marks[1]!.offset <= here) this.#marks.shift();
+    const first = this.#marks[0]!;
+    const behindMs = here >= offset ? 0 : nowMs - first.atMs;
+    const rate = rateText(Math.max(0, offset - first.offset), nowMs - first.atMs);
+    this.#plan.operator.line.show(
+      () =>
+        `following: ${sizeText(offset - here)} (${(behindMs / 1000).toFixed(1)} s) behind${here >= offset ? '' : `, the source writes ${rate}`}`,
+    );
+    return behindMs;
+  }
+
+  /** Returns a reason unless both sides confirm their slots, and the feeds come from the present masters. */
+  async #doubt(feeds: readonly Feed[]): Promise<string | undefined> {
+    const { source, target } = this.#plan;
+    const [ofSource, ofTarget] = await Promise.all([source.check(), target.check()]);
+    const old = feeds.find(
+      ({ address }, part) =>
+        source.kind === 'masters' && addressText(address) !== addressText(source.parts[part]!.address),
+    );
+    return ofSource ?? ofTarget ?? (old && `${old.link.address} is no longer a master`);
+  }
+
+  async #copyLibraries(controls: readonly RespClient[]): Promise<string | undefined> {
+    if (this.#isPlain) return undefined;
+    const libraries = await librariesOf(controls);
+    if (typeof libraries === 'string') return libraries;
+    for (const words of libraryChanges(this.#libraries, libraries)) await this.#plan.destination.changeLibraries(words);
+    this.#libraries = libraries;
+    return undefined;
+  }
+
+  /** Connects to every node that accepts writes, which all Holdfast nodes do. Returns the reason if that fails. */
+  async #reachWriters(feeds: readonly Feed[], controls: readonly RespClient[]): Promise<string | undefined> {
+    const isHoldfast = (await infoOf(controls[0]!, 'server')).has('holdfast_version');
+    const nodes = await Promise.all(
+      feeds.map(async ({ address }, part) => (isHoldfast ? clientAddresses(address, controls[part]!) : [address])),
+    );
+    const tries = await Promise.allSettled(nodes.flat().map((node) => RespClient.connect(node)));
+    this.#writers = tries.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
+    for (const writer of this.#writers) writer.limitSilence(ANSWER_MS_MAX);
+    const failed = tries.find((each) => each.status === 'rejected');
+    return failed && `writes cannot be paused on every node of the source: ${errorText(failed.reason)}`;
+  }
+
+  /** Pauses writes, and waits for the copy to end. Returns a reason if the cut-over could not begin. */
+  async #pause(feeds: readonly Feed[], controls: readonly RespClient[]): Promise<string | undefined> {
+    const { operator, source, what } = this.#plan;
+    const copy = this.#copy;
+    const untilMs = performance.now() + CUT_OVER_MS_MAX;
+    const goesOn = (): boolean => !copy.isOver && !this.#isCalledOff && copy.feeds === feeds;
+    if (!goesOn()) return undefined;
+    try {
+      await this.#pauseWriters(CUT_OVER_MS_MAX + 5000);
+      const reason = await this.#copyLibraries(controls);
+      if (reason !== undefined) return reason;
+      copy.isHeld = true;
+      const infos = await Promise.all(
+        controls.map(async (control) => {
+          // This read is linearizable: afterwards a Holdfast node has applied every acknowledged write.
+          await control.ask('DBSIZE');
+          return infoOf(control, 'replication', 'keyspace');
+        }),
+      );
+      this.#keysAtEnd = new Map();
+      for (const [part, info] of infos.entries()) {
+        for (const [db, keys] of keysIn(info)) this.#keysAtEnd.set(db, keys + (this.#keysAtEnd.get(db) ?? 0));
+        if (performance.now() < untilMs) feeds[part]!.endAt = Number(info.get('master_repl_offset'));
+      }
+      copy.isHeld = false;
+      while (goesOn() && performance.now() < untilMs) await sleep(PAUSED_LOOK_MS);
+    } finally {
+      copy.isHeld = false;
+      if (!copy.isOver) for (const feed of feeds) feed.endAt = Infinity;
+    }
+    if (goesOn())
+      operator.says(
+        `the ${what} did not catch up within ${CUT_OVER_MS_MAX / 1000} s: writes resume at ${source.name}, ` +
+          `and the ${what} continues. The cut-over will be retried`,
+      );
+    return undefined;
+  }
+
+  async #pauseWriters(ms: number): Promise<void> {
+    this.#isPaused = true;
+    await Promise.all(this.#writers.map((writer) => writer.ask('CLIENT', 'PAUSE', ms, 'WRITE')));
+  }
+
+  /** Ends the pause, if there is one, and closes the connections for it. */
+  async #release(): Promise<void> {
+    const writers = this.#writers;
+    if (this.#isPaused)
+      await Promise.all(
+        writers.map((writer) =>
+          writer
+            .ask('CLIENT', 'UNPAUSE')
+            .catch((fault: unknown) =>
+              this.#plan.operator.says(`writes may still be paused at ${writer.address}: ${errorText(fault)}`),
+            ),
+        ),
+      );
+    this.#isPaused = false;
+    this.#writers = [];
+    for (const writer of writers) writer.close();
+  }
+
+  /** Makes the pause last, and lets the destination compare the keys. Returns its report. */
+  async finish(): Promise<string> {
+    await this.#pauseWriters(PAUSE_MS);
+    const untilMs = performance.now() + DOUBT_MS_MAX;
+    let doubt: string | undefined;
+    while ((doubt = await this.#doubt(this.#copy.feeds)) !== undefined && performance.now() < untilMs)
+      await sleep(LOOK_MS);
+    if (doubt !== undefined)
+      throw new OperationalError(
+        'PEER',
+        `the cut-over was called off, and writes resume: ${doubt}. Run this command again${this.#plan.what === 'export' ? ' with --flush' : ''}`,
+      );
+    return this.#plan.destination.finish(this.#keysAtEnd);
+  }
+
+  async callOff(): Promise<void> {
+    this.#isCalledOff = true;
+    await this.#release();
+  }
+
+  close(): void {
+    for (const client of [...this.#controls.values(), ...this.#writers]) client.close();
+  }
+}
+
+const offsetOf = async (control: RespClient): Promise<number> =>
+  Number((await infoOf(control, 'replication')).get('master_repl_offset'));

@@ -1,0 +1,286 @@
+// Destination of an export that is written as a client writes: the masters of a Redis or Valkey Cluster, or one server
+// that gets the keys of several shards.
+//
+// A master deletes a key at its deadline, even if a command that extends it is on its way, and refuses commands across
+// slots. So this process keeps a mirror of the source. What must hold: after each step, every key that a command may
+// have met in another state than at the source, or that a refused command names, is sent whole from the mirror.
+//
+// No command is ever sent twice: a lost connection ends the export, since the server may have lost data too.
+import { randomBytes } from 'node:crypto';
+import { errorText, OperationalError } from '../../base/errors.ts';
+import { isDatedHash } from '../../commands/hash/values.ts';
+import { slotOfName } from '../../commands/slots.ts';
+import { errorOf, RespClient, textOf, type Word } from '../../node/resp-client.ts';
+import { tableText } from '../../platform/terminal.ts';
+import { commandFrame } from '../../resp/frame.ts';
+import { plainKey } from '../../server/replicas/plain-keys.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
+import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import type { Handle } from '../../store/keyspace/types.ts';
+import { leftOutText } from '../../store/rdb/left-out.ts';
+import { infoOf, keysOf } from '../live-server.ts';
+import type { Destination, PartCopy } from './destination.ts';
+import { printed } from './exactly-once.ts';
+import type { AppliedPlace } from './import-position.ts';
+import { addressText, type Layout, ownersOf } from './layout.ts';
+import { isGoneAlready } from './libraries.ts';
+import { Replay } from './replay.ts';
+import { keyNames, type RoutedCommand } from './routing.ts';
+
+export const NEEDS =
+  'Hashes with expiring fields need Redis 7.4 or Valkey 9, and Bloom filters Redis 8 with RedisBloom';
+const AGAIN = 'Nothing was cut over; run this command again with --flush';
+/** Longest wait for a reply. */
+const SILENCE_MS_MAX = 60_000;
+/** A changed hash is sent whole if one of its fields expires within this time. */
+const FIELDS_AHEAD_MS = 1000;
+
+/** Command of the present step. */
+export interface SentCommand {
+  /** Keys as latin1. */
+  readonly keys: readonly string[];
+  /** Earliest deadline of its keys and their fields before it ran at the source. */
+  readonly deadlineMs: number;
+  /** The target has refused it, or has not got it. */
+  isMissed: boolean;
+}
+
+/** Returns the keys that may differ at a target which has applied the commands by the time `nowMs`. */
+export function doubtedKeys(commands: readonly SentCommand[], nowMs: number): Set<string> {
+  const doubted = new Set<string>();
+  for (const { keys, deadlineMs, isMissed } of commands)
+    if (isMissed || deadlineMs <= nowMs || keys.some((key) => doubted.has(key)))
+      for (const key of keys) doubted.add(key);
+  return doubted;
+}
+
+export async function openExportTarget(source: Layout, target: Layout, flushes: boolean): Promise<ExportTarget> {
+  const servers = await Promise.all(target.parts.map(({ address }) => RespClient.connect(address)));
+  for (const server of servers) {
+    const info = await infoOf(server, 'replication');
+    if (info.get('role') !== 'master')
+      throw new OperationalError(
+        'CONFIG',
+        `${server.address} is a replica of ${info.get('master_host')}:${info.get('master_port')}; run REPLICAOF ` +
+          'NO ONE there first',
+      );
+    if (!flushes && (await keysOf(server)).size > 0)
+      throw new OperationalError('CONFIG', `${server.address} is not empty; --flush deletes its data`);
+  }
+  return new ExportTarget(servers, source, target);
+}
+
+export class ExportTarget implements Destination {
+  readonly databases = 1;
+  readonly #servers: readonly RespClient[];
+  readonly #target: Layout;
+  readonly #targetOwners: Uint16Array;
+  readonly #sourceOwners: Uint16Array;
+  /** Data of each part of the source, after all commands that were added. */
+  readonly #mirrors: Replay[] = [];
+  #places: AppliedPlace[] = [];
+  #step: SentCommand[] = [];
+  /** First refusal of a command that must succeed. */
+  #failure: OperationalError | undefined;
+
+  constructor(servers: readonly RespClient[], source: Layout, target: Layout) {
+    this.#servers = servers;
+    this.#target = target;
+    this.#targetOwners = ownersOf(target.parts);
+    this.#sourceOwners = ownersOf(source.parts);
+  }
+
+  places(part: number): readonly AppliedPlace[] {
+    return this.#places.slice(part, part + 1);
+  }
+
+  /** Allows it always: the target has only what this export has written, or what --flush deletes. */
+  allowFullSync(): void {}
+
+  newKeyspace(part: number): Keyspace {
+    this.#mirrors[part] = new Replay(this.databases, new Uint8Array(randomBytes(16)), Date.now());
+    return this.#mirrors[part].keyspace;
+  }
+
+  async load(copies: readonly PartCopy[], wrote: () => void): Promise<void> {
+    for (const server of this.#servers)
+      if ((await keysOf(server)).size > 0) this.#demand(server, commandFrame(['FLUSHALL']));
+    for (const { keyspace } of copies)
+      for (const key of namesIn(keyspace)) {
+        await this.#sendWhole(key);
+        wrote();
+      }
+    await this.#settle();
+    this.#places = copies.map(({ place }) => place);
+  }
+
+  async flush(part: number): Promise<void> {
+    for (const key of namesIn(this.#mirrors[part]!.keyspace)) {
+      const server = this.#serverOf(key);
+      this.#demand(server, commandFrame(['UNLINK', key]));
+      if (server.full) await this.#settle();
+    }
+    this.#mirror(part, commandFrame(['FLUSHALL']));
+  }
+
+  add(part: number, commands: readonly RoutedCommand[], after: AppliedPlace): void {
+    const { keyspace } = this.#mirrors[part]!;
+    for (const { name, bytes, slots } of commands) {
+      const keys = keyNames(bytes);
+      // Deleting a key has the same outcome whether or not it has expired.
+      const deadlineMs =
+        name === 'del' || name === 'unlink'
+          ? Infinity
+          : keys.reduce((least, key) => Math.min(least, firstDeadlineMs(keyspace, key)), Infinity);
+      this.#mirror(part, bytes);
+      if (keys.length === 0) {
+        for (const server of this.#servers) this.#demand(server, bytes);
+        continue;
+      }
+      const isMissed = this.#target.kind === 'masters' && slots.some((slot) => slot !== slots[0]);
+      const sent: SentCommand = { keys, deadlineMs, isMissed };
+      this.#step.push(sent);
+      if (!isMissed) this.#send(this.#serverOf(keys[0]!), bytes, () => (sent.isMissed = true));
+    }
+    this.#places[part] = after;
+  }
+
+  async commit(): Promise<void> {
+    const doubted = doubtedKeys(this.#step, await this.#settle());
+    this.#step = [];
+    for (const key of doubted) await this.#sendWhole(key);
+    if (doubted.size > 0) await this.#settle();
+  }
+
+  /** Has nothing to note: an export is never resumed. */
+  async giveUp(): Promise<void> {}
+
+  async changeLibraries(words: readonly Word[]): Promise<void> {
+    for (const server of this.#servers) this.#demand(server, commandFrame(words), isGoneAlready);
+    await this.#settle();
+  }
+
+  async finish(): Promise<string> {
+    const { name, parts } = this.#target;
+    const old = this.#servers.find(({ address }, part) => address !== addressText(parts[part]!.address));
+    if (old !== undefined) throw new OperationalError('PEER', `${old.address} is no longer a master. ${AGAIN}`);
+    const sizes = await Promise.all(this.#servers.map((server) => server.askText('DBSIZE')));
+    const there = sizes.reduce((sum, size) => sum + Number(size), 0);
+    const here = this.#mirrors.reduce((sum, { keyspace }) => sum + keyspace.database(0).size, 0);
+    const table = tableText([
+      ['database', 'keys here', 'keys there'],
+      ['0', String(here), String(there)],
+    ]);
+    if (there > here || (there < here && there < here - this.#expiredBy(await this.#settle())))
+      throw new OperationalError(
+        'PEER',
+        `the key counts differ; check whether another client wrote to ${name} during the export, or whether its ` +
+          `maxmemory evicted keys. ${AGAIN}\n${table}`,
+      );
+    return (
+      `cut over: ${name} has all data\n${table}\nWrites are paused here for an hour. Point the clients at the new ` +
+      'servers, then stop the nodes. To roll back, run CLIENT UNPAUSE on each node'
+    );
+  }
+
+  close(): void {
+    for (const server of this.#servers) server.close();
+  }
+
+  /** Returns the number of keys that the target may have deleted by itself. */
+  #expiredBy(nowMs: number): number {
+    let count = 0;
+    for (const { keyspace } of this.#mirrors) {
+      const db = keyspace.database(0);
+      for (let position = 0; position < db.size; position++) {
+        const h = db.at(position);
+        if (db.isExpired(h, nowMs) || (isDatedHash(keyspace, h) && keyspace.hasRunOut(h, nowMs))) count++;
+      }
+    }
+    return count;
+  }
+
+  #mirror(part: number, command: Uint8Array): void {
+    const mirror = this.#mirrors[part]!;
+    mirror.add(0, command);
+    mirror.flush();
+    const [refused] = mirror.refused.all;
+    if (refused !== undefined)
+      throw new OperationalError('PEER', `this process can't follow the source: ${leftOutText(refused)}. ${AGAIN}`);
+  }
+
+  #serverOf(key: string): RespClient {
+    return this.#servers[this.#targetOwners[slotOfName(key)]!]!;
+  }
+
+  async #sendWhole(key: string): Promise<void> {
+    const { keyspace } = this.#mirrors[this.#sourceOwners[slotOfName(key)]!]!;
+    const server = this.#serverOf(key);
+    for (const words of plainKey(keyspace, { name: key, handle: find(keyspace, key) }))
+      this.#demand(server, commandFrame(words));
+    if (server.full) await this.#settle();
+  }
+
+  #send(server: RespClient, command: Uint8Array, refused: (error: string) => void): void {
+    server.sendParts([command]).then(
+      (reply) => {
+        const error = errorOf(reply);
+        if (error !== undefined) refused(error);
+      },
+      (thrown: unknown) => (this.#failure ??= lost(thrown)),
+    );
+  }
+
+  /** Sends a command whose refusal ends the export. */
+  #demand(server: RespClient, command: Uint8Array, isHarmless?: (error: string) => boolean): void {
+    this.#send(server, command, (error) => {
+      if (isHarmless?.(error) === true) return;
+      const hint = error.startsWith('ERR ') ? `${NEEDS}. ` : '';
+      this.#failure ??= new OperationalError(
+        'PEER',
+        `${server.address} answered ${printed(command)} with: ${error}. ${hint}${AGAIN}`,
+      );
+    });
+  }
+
+  /** Waits for all replies. Returns the latest time of any server after them. */
+  async #settle(): Promise<number> {
+    const times = await Promise.all(
+      this.#servers.map(async (server) => {
+        server.limitSilence(SILENCE_MS_MAX);
+        const reply = await server.ask('TIME').catch((thrown: unknown) => Promise.reject(lost(thrown)));
+        server.limitSilence(0);
+        const [seconds = NaN, micros = NaN] = (reply.kind === 'array' ? reply.items : []).map(textOf).map(Number);
+        return seconds * 1000 + Math.ceil(micros / 1000);
+      }),
+    );
+    if (this.#failure !== undefined) throw this.#failure;
+    return times.reduce((latest, time) => Math.max(latest, time));
+  }
+}
+
+const lost = (thrown: unknown): OperationalError =>
+  new OperationalError('PEER', `${errorText(thrown)}. ${AGAIN}`, { cause: thrown });
+
+const find = (keyspace: Keyspace, key: string): Handle =>
+  keyspace.database(0).find(Buffer.from(key, 'latin1'), 0, key.length);
+
+function firstDeadlineMs(keyspace: Keyspace, key: string): number {
+  const h = find(keyspace, key);
+  if (h === 0) return Infinity;
+  const expiryMs = keyspace.expiryMs(h);
+  const ownMs = expiryMs === NO_EXPIRY ? Infinity : expiryMs;
+  if (!isDatedHash(keyspace, h)) return ownMs;
+  // A hash only tells whether a field has run out by a given time.
+  const soonMs = Date.now() + FIELDS_AHEAD_MS;
+  return keyspace.hasRunOut(h, soonMs) ? 0 : Math.min(ownMs, soonMs);
+}
+
+/** Yields the keys as latin1. The keyspace must not change meanwhile. */
+function* namesIn(keyspace: Keyspace): Generator<string> {
+  const db = keyspace.database(0);
+  for (let position = 0; position < db.size; position++) {
+    const { bytes, start, end } = keyspace.keySpan(db.at(position));
+    yield Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
+  }
+}

@@ -1,0 +1,209 @@
+// Finds from one address all parts of a source or target: a single server or cluster, the masters of a Redis or Valkey
+// Cluster, or Holdfast's shards. Notices when their slots or masters change.
+//
+// What must hold: every slot lies in exactly one part, and the parts' slots never change; `check` throws instead.
+import { errorText, OperationalError } from '../../base/errors.ts';
+import { SLOTS } from '../../base/slot-ranges.ts';
+import { type OwnershipRecord, parseOwnership } from '../../commands/ownership/record.ts';
+import { SlotSet } from '../../commands/ownership/slot-set.ts';
+import { RespClient, type RespAddress } from '../../node/resp-client.ts';
+import { leaderOf } from '../../server/shards/report.ts';
+import { infoOf } from '../live-server.ts';
+import { addressOfMember, askShards } from '../shards/reach.ts';
+import { type ClusterNode, mastersOf, parseNodes } from './cluster-nodes.ts';
+
+const ANSWER_MS_MAX = 10_000;
+
+export interface Part {
+  readonly slots: SlotSet;
+  /** Node to use. `check` changes it after a failover. */
+  address: RespAddress;
+}
+
+export interface Layout {
+  /** one: has all keys, whatever their slots. masters: Redis or Valkey Cluster. */
+  readonly kind: 'one' | 'masters' | 'shards';
+  /** Address that the operator has named. */
+  readonly name: string;
+  /** Ordered by their first slots. */
+  readonly parts: readonly Part[];
+  /** Text that is the same in a later run only if the parts have the same slots. */
+  readonly signature: string;
+  /** Throws SlotsMoved. Returns a reason if not every part has confirmed its slots. */
+  check(): Promise<string | undefined>;
+}
+
+/** Slots of a source or target have moved, or are moving. */
+export class SlotsMoved extends OperationalError {
+  constructor(what: string) {
+    super(
+      'PEER',
+      `${what}. Keys can't be followed while their slots move, so nothing was cut over. Let the resharding end, then ` +
+        'run this command again with --flush',
+    );
+  }
+}
+
+export const addressText = ({ host, port, path }: RespAddress): string => path ?? `${host}:${port}`;
+
+/** Returns a text such as "the 3 masters of 10.0.0.1:6379". */
+export const partsText = ({ kind, name, parts }: Layout): string =>
+  parts.length === 1 ? name : `the ${parts.length} ${kind} of ${name}`;
+
+/** Returns the place of each slot's part. */
+export function ownersOf(parts: ReadonlyArray<Pick<Part, 'slots'>>): Uint16Array {
+  const owners = new Uint16Array(SLOTS);
+  for (const [place, { slots }] of parts.entries())
+    for (const [first, last] of slots.ranges) owners.fill(place, first, last + 1);
+  return owners;
+}
+
+export async function readLayout(named: RespAddress): Promise<Layout> {
+  const name = addressText(named);
+  const kind = await RespClient.during(named, ANSWER_MS_MAX, async (client) => {
+    if ((await infoOf(client, 'server')).has('holdfast_version'))
+      return (await infoOf(client, 'shards')).has('shard_name') ? 'shards' : 'one';
+    return (await infoOf(client, 'cluster')).get('cluster_enabled') === '1' ? 'masters' : 'one';
+  });
+  if (kind === 'one') {
+    const parts = [{ slots: SlotSet.ALL, address: named }];
+    return { kind, name, parts, signature: '', check: () => Promise.resolve(undefined) };
+  }
+  const layout = await (kind === 'shards' ? readShards(named) : readMasters(named));
+  const doubt = await layout.check();
+  if (doubt !== undefined) throw new OperationalError('PEER', doubt);
+  const served = layout.parts.reduce((all, { slots }) => all.with(slots), SlotSet.NONE);
+  if (served.size < SLOTS)
+    throw new OperationalError(
+      'CONFIG',
+      `no ${kind === 'shards' ? 'shard' : 'master'} that ${name} knows has the slots ` +
+        `${SlotSet.ALL.without(served).text}; nothing was copied`,
+    );
+  if (layout.parts.reduce((sum, { slots }) => sum + slots.size, 0) > SLOTS)
+    throw new SlotsMoved(`two parts of ${name} claim the same slots`);
+  return layout;
+}
+
+/** Returns the answer, or the reason why a node has given none. */
+async function answerOf<Answer extends object>(asked: Promise<Answer>): Promise<Answer | string> {
+  try {
+    return await asked;
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown;
+    return errorText(thrown);
+  }
+}
+
+// --- Redis and Valkey Cluster
+
+/** Returns the node's view, with its own line at the address that has reached it. */
+async function askNodes(address: RespAddress): Promise<ClusterNode[]> {
+  const text = await RespClient.during(address, ANSWER_MS_MAX, (client) => client.askText('CLUSTER', 'NODES'));
+  return parseNodes(text, addressText(address)).map((node) => {
+    if (node.isSelf) return { ...node, host: address.host, port: address.port };
+    // Certificates name hosts.
+    return address.tls !== undefined && node.hostname !== '' ? { ...node, host: node.hostname } : node;
+  });
+}
+
+async function readMasters(named: RespAddress): Promise<Layout> {
+  const name = addressText(named);
+  const at = ({ host, port }: ClusterNode): RespAddress => ({ ...named, host, port });
+  const ask = async (addresses: readonly RespAddress[]): Promise<{ lines: ClusterNode[]; silences: string[] }> => {
+    const answers = await Promise.all(addresses.map((address) => answerOf(askNodes(address))));
+    return {
+      lines: answers.flatMap((each) => (typeof each === 'string' ? [] : each)),
+      silences: answers.filter((each) => typeof each === 'string'),
+    };
+  };
+  const first = await askNodes(named);
+  // Replicas and masters without slots are asked too: the named node may not have heard of a failover or a new master.
+  let known = first.filter(({ host }) => host !== '');
+  const parts = mastersOf([...first, ...(await ask(known.map(at))).lines]).map((master) => ({
+    slots: master.slots,
+    address: at(master),
+  }));
+  const check = async (): Promise<string | undefined> => {
+    const { lines: heard, silences } = await ask(parts.map(({ address }) => address));
+    const lines = heard.length > 0 ? heard : (await ask(known.map(at))).lines;
+    if (lines.length > 0)
+      known = [...new Map(lines.map((node) => [node.id, node])).values()].filter(({ host }) => host !== '');
+    const moving = lines.find(({ movingSlot }) => movingSlot !== undefined);
+    if (moving !== undefined)
+      throw new SlotsMoved(`slot ${moving.movingSlot} is migrating from or to ${addressText(at(moving))}`);
+    const masters = mastersOf(lines);
+    const other = masters.find(({ slots }) => !parts.some((part) => part.slots.text === slots.text));
+    // Only a master's own word counts: gossip may be older than the parts.
+    if (other?.isSelf === true) throw new SlotsMoved(`the slots of ${addressText(at(other))} have changed`);
+    let doubt = silences[0];
+    for (const part of parts) {
+      const master = masters.find(({ slots }) => slots.text === part.slots.text);
+      const isNew = master !== undefined && addressText(at(master)) !== addressText(part.address);
+      if (master?.isSelf !== true || isNew)
+        doubt ??= `no master has confirmed the slots that ${addressText(part.address)} had`;
+      if (isNew) part.address = at(master);
+    }
+    if (doubt === undefined || other === undefined) return doubt;
+    // A master that has given all its slots away says nothing of them: ask the one that has them now.
+    const own = (await ask([at(other)])).lines.find(({ isSelf }) => isSelf);
+    if (own?.slots.text === other.slots.text)
+      throw new SlotsMoved(`the slots of ${addressText(at(other))} have changed`);
+    return doubt;
+  };
+  return { kind: 'masters', name, parts, signature: parts.map(({ slots }) => slots.text).join(), check };
+}
+
+// --- Shards
+
+interface Shard extends Part {
+  readonly members: readonly RespAddress[];
+  readonly first: OwnershipRecord;
+}
+
+/** Asks the first member that answers. */
+async function askSlots(members: readonly RespAddress[]): Promise<{ record: OwnershipRecord; address: RespAddress }> {
+  let silence = '';
+  for (const address of members) {
+    const record = await answerOf(
+      RespClient.during(address, ANSWER_MS_MAX, async (client) => {
+        const parsed = parseOwnership(await client.askText('HOLDFAST', 'SLOTS'));
+        if (parsed === undefined) throw new OperationalError('PEER', `${client.address} is no shard yet`);
+        return parsed;
+      }),
+    );
+    if (typeof record !== 'string') return { record, address };
+    silence ||= record;
+  }
+  throw new OperationalError('PEER', silence);
+}
+
+async function readShards(named: RespAddress): Promise<Layout> {
+  const parts: Shard[] = [];
+  for (const report of await askShards(named)) {
+    if (report.slots.length === 0) continue;
+    const leader = leaderOf(report);
+    const members = [...(leader === undefined ? [] : [leader]), ...report.members.filter((each) => each !== leader)]
+      .map((member) => addressOfMember(named, member))
+      .filter(({ port }) => port !== 0);
+    const { record, address } = await askSlots(members);
+    const slots = SlotSet.ofText(record.owned);
+    if (!slots.isEmpty) parts.push({ slots, address, members, first: record });
+  }
+  parts.sort((a, b) => a.slots.ranges[0]![0] - b.slots.ranges[0]![0]);
+  const checkShard = async (shard: Shard): Promise<string | undefined> => {
+    const answer = await answerOf(askSlots([shard.address, ...shard.members]));
+    if (typeof answer === 'string') return answer;
+    const { name, changes, move, giving, taking, strays, open, owned } = answer.record;
+    if ((move ?? giving ?? taking ?? strays) !== undefined) throw new SlotsMoved(`slots of shard ${name} are moving`);
+    if (changes !== shard.first.changes) throw new SlotsMoved(`the slots of shard ${name} have changed`);
+    shard.address = answer.address;
+    return open === owned ? undefined : `shard ${name} has closed slots; holdfast shards says why`;
+  };
+  return {
+    kind: 'shards',
+    name: addressText(named),
+    parts,
+    signature: parts.map(({ first }) => `${first.name} ${first.changes} ${first.owned}`).join(),
+    check: async () => (await Promise.all(parts.map(checkShard))).find((doubt) => doubt !== undefined),
+  };
+}

@@ -1,0 +1,42 @@
+// Copies function libraries where source or target has several parts. Clients send FUNCTION LOAD to every master, so the
+// streams would bring each change several times and in no order: the libraries are compared at the cut-over instead.
+import { type RespClient, textOf, type Word } from '../../node/resp-client.ts';
+import type { RespValue } from '../../resp/reply-parser.ts';
+
+/** Code by name. */
+export type Libraries = ReadonlyMap<string, Buffer>;
+
+const itemsOf = (reply: RespValue): readonly RespValue[] => (reply.kind === 'array' ? reply.items : []);
+
+/** Returns whether an error of FUNCTION DELETE only says that another part has passed the deletion on. */
+export const isGoneAlready = (error: string): boolean => error.startsWith('ERR Library not found');
+
+/** Returns the libraries that any of the servers has, or a reason if two have different code for one. */
+export async function librariesOf(servers: readonly RespClient[]): Promise<Libraries | string> {
+  const lists = await Promise.all(servers.map((server) => server.ask('FUNCTION', 'LIST', 'WITHCODE')));
+  const all = new Map<string, Buffer>();
+  const holders = new Map<string, string>();
+  for (const [place, { address }] of servers.entries())
+    for (const library of itemsOf(lists[place]!)) {
+      const fields = itemsOf(library);
+      const field = (name: string): RespValue =>
+        fields[fields.findIndex((each, i) => i % 2 === 0 && textOf(each) === name) + 1]!;
+      const [name, value] = [textOf(field('library_name')), field('library_code')];
+      const code = Buffer.from(value.kind === 'bulk' ? value.bytes : []);
+      if (all.get(name)?.equals(code) === false)
+        return `${holders.get(name)} and ${address} have different code for the library ${name}: load the same on both`;
+      all.set(name, code);
+      holders.set(name, address);
+    }
+  return all;
+}
+
+/** Returns the commands that turn `before` into `after`. Deletions come first, since they free names of functions. */
+export function libraryChanges(before: Libraries, after: Libraries): Word[][] {
+  const isKept = ([name, code]: readonly [string, Buffer], other: Libraries): boolean =>
+    other.get(name)?.equals(code) === true;
+  return [
+    ...[...before].filter((each) => !isKept(each, after)).map(([name]) => ['FUNCTION', 'DELETE', name]),
+    ...[...after].filter((each) => !isKept(each, before)).map(([, code]) => ['FUNCTION', 'LOAD', 'REPLACE', code]),
+  ];
+}
