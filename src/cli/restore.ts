@@ -66,7 +66,7 @@ export async function restore(args: readonly string[], shards?: readonly string[
     out('dry run: nothing was written');
     return;
   }
-  beginNewCluster(beginning.machine, shards);
+  beginNewCluster(beginning.machine, { names: shards, of: beginning.clusterId });
   const newId = randomBytes(8).toString('hex');
   for (const text of makeDirectories(beginning, newMembers(order, beginning.members), order.dir, newId, line))
     out(text);

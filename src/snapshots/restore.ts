@@ -12,6 +12,7 @@ import { entryIndex, entryKind, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import type { Copy } from '../commands/ownership/record.ts';
 import { dropParts } from '../commands/parts/hidden.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
 import { noteUnsentIds } from '../engine/machine/follower-records.ts';
@@ -433,7 +434,7 @@ function oldestStart(segments: readonly StoredSegment[], sound: readonly SoundSn
  * record names an object of the old cluster, which the new one must neither hand to members nor keep. The new members
  * are in restore.json. It is a primary without followers.
  */
-export function beginNewCluster(machine: Machine, shards?: readonly string[]): void {
+export function beginNewCluster(machine: Machine, shardCopy?: Copy): void {
   const { role } = machine.following.state;
   if (role.kind === 'follower' && role.isPartial)
     throw new OperationalError(
@@ -450,7 +451,7 @@ export function beginNewCluster(machine: Machine, shards?: readonly string[]): v
   machine.configuration = undefined;
   machine.publishing.restore(undefined);
   machine.waiters.clear();
-  machine.ownership.restored(machine.timeMs, shards);
+  machine.ownership.restored(machine.timeMs, shardCopy);
   endTransfer(machine);
   dropParts(machine.keyspace, () => true);
 }

@@ -222,8 +222,6 @@ const facts = {
 };
 
 export class ManualNode {
-  /** Id of the cluster of the nodes that are made from now on. */
-  static clusterId = 'c';
   readonly clock = new ManualClock();
   readonly cell = new ManualCell();
   readonly machine: Machine;
@@ -272,7 +270,7 @@ export class ManualNode {
       clock: this.clock,
       logger: silent,
       entropy: { uint32: () => random.uint32() },
-      clusterId: ManualNode.clusterId,
+      clusterId: 'c',
       nodeId: 1,
       members: [1, 2, 3].map((id) => ({
         id,

@@ -24,6 +24,8 @@ interface Mark {
   readonly name: string;
   readonly clusterId: string;
   readonly index: number;
+  /** Set for a shard of one node, whose log may name no members. */
+  readonly isSingle?: boolean;
 }
 
 interface Backup {
@@ -50,7 +52,7 @@ async function markOnce(target: RespAddress, reports: readonly ShardReport[]): P
     const releases = leaders.map((leader) => leader.ask('HOLDFAST', 'SHARDMARK', 'RELEASE'));
     await allOf<unknown>([...holds, ...releases]);
     const indexes = await Promise.all(holds);
-    const shards = reports.map(({ name, clusterId }, i) => ({ name, clusterId, index: Number(indexes[i]) }));
+    const shards = reports.map(({ name, clusterId, members }, i) => ({ name, clusterId, index: Number(indexes[i]), ...(members.length === 1 && { isSingle: true }) }));
     return { time, shards, heldMs: performance.now() - startMs };
   } finally {
     for (const leader of leaders) leader.close();
@@ -120,6 +122,8 @@ export async function backUpShards(args: readonly string[]): Promise<void> {
   const target = await takeOnlyTarget(words, 'backup');
   if (out === undefined) throw wrongUse('shards backup needs --out FILE');
   const reports = await askShards(target);
+  const copy = reports.find(({ standing }) => standing !== undefined);
+  if (copy !== undefined) throw new OperationalError('PEER', `no backup was made: ${copy.waiting}`);
   const intervals = await Promise.all(reports.map((report) => settingOf(target, report, 'archive-interval-seconds')));
   const { heldMs, ...backup } = await mark(target);
   print(`marked ${backup.time} in ${backup.shards.length} logs; writes waited ${Math.ceil(heldMs)} ms at most`);
@@ -170,9 +174,10 @@ export async function restoreShards(args: readonly string[]): Promise<void> {
   const marks = all.filter(({ name }) => name === (only ?? name));
   if (marks.length === 0)
     throw wrongUse(`${file} has no shard '${only}'; it has ${all.map(({ name }) => name).join(', ')}`);
-  for (const { name, clusterId, index } of marks) {
+  for (const { name, clusterId, index, isSingle } of marks) {
     print(`shard ${name}:`);
     const moment = ['--cluster', clusterId, '--to-index', String(index)];
+    if (isSingle === true && !words.includes('--nodes')) moment.push('--nodes', '1');
     await restore(
       [...words, ...moment, '--dir', path.join(dir, name)],
       all.map((mark) => mark.name),

@@ -5,6 +5,7 @@ import { listShards } from './list.ts';
 import { moveCommand } from './move.ts';
 import { drainShards, rebalanceShards } from './rebalance.ts';
 import { spreadShards } from './spread.ts';
+import { forgetShard, removeShard, replaceShard } from './succession.ts';
 
 const SUBCOMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<void>>> = {
   list: listShards,
@@ -12,6 +13,9 @@ const SUBCOMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<
   rebalance: rebalanceShards,
   drain: drainShards,
   spread: spreadShards,
+  remove: removeShard,
+  forget: forgetShard,
+  replace: replaceShard,
   backup: backUpShards,
   restore: restoreShards,
 };

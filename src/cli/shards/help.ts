@@ -8,12 +8,15 @@ export const shardsHelp = (target: string) => ({
     'rebalance --to HOST:PORT [--by slots|memory] [--apply]',
     'drain SHARD ... --to HOST:PORT [--by slots|memory] [--apply]',
     'spread [HOST ...] --to HOST:PORT [--apply [--start COMMAND]]',
+    'remove NAME --to HOST:PORT [--wait-seconds N]',
+    'forget NAME --to HOST:PORT [--force] [--into SHARD] [--wait-seconds N]',
+    'replace --to HOST:PORT [--force] [--wait-seconds N]',
     'backup --out FILE --to HOST:PORT',
     'restore FILE --dir NEW [--shard NAME] [--nodes N] --from URL [--key-file FILE]',
   ],
   summary: 'show the shards, move slots or members, back up and restore all',
-  text: `list shows each shard with its slots, keys and members. It exits with 1 if a shard has no leader, or if a slot has no
-shard or two.
+  text: `list shows each shard with its slots, keys and members. It exits with 1 if a shard has no leader, or if a slot is
+closed, or has no shard or two.
 
 move gives slots, such as 0-99,200, to the shard that --into names, while clients go on. The shards do the work: a move
 goes on if this command or a leader ends, and the same command watches it again. --cancel ends all moves, and every
@@ -27,6 +30,14 @@ spread plans how members move, so that the machines in use and each new HOST hav
   --apply               carry the plan out, one member at a time: add its successor, wait until that votes, remove it
   --start COMMAND       a shell command that starts a successor; it gets SHARD, NODE, HOST, PORT, TLS_PORT, PEER_PORT and
                         JOIN, an address for holdfast init --join. Without it, spread says what to start, and waits
+
+remove takes a running shard without slots out for good. forget does so for one that is lost.
+  --force               needed if it had slots: their keys are given up, and it may take writes while it is cut off
+  --into SHARD          serves those slots, empty
+
+replace makes the restored copy at --to its shard, once the old cluster has logged its fence.
+  --force               do not wait for the fence; the old cluster may take writes until it hears of this
+  --wait-seconds N      longest wait for each step of remove, forget and replace (60)
 
 backup marks one moment in the logs of all shards, waits until it is archived, and writes the marks to FILE.
 restore makes the data directories NEW/SHARD/NODE for that moment. It takes the options of holdfast restore.

@@ -30,8 +30,16 @@ export function slotProblems(ranges: readonly SlotRange[]): string[] {
 
 const shardProblems = (reports: readonly ShardReport[]): string[] => [
   ...reports.filter(({ leader }) => leader === 0).map(({ name }) => `shard ${name} has no leader that answers`),
+  ...reports.flatMap(({ name, waiting }) => (waiting === undefined ? [] : `shard ${name}: ${waiting}`)),
   ...slotProblems(reports.flatMap(({ slots }) => slots)),
 ];
+
+const KINDS = { copy: 'a restored copy of', replaced: 'another cluster with the name of', removed: 'the removed' };
+
+function outsiderText({ name, clusterId, members, standing }: ShardReport): string {
+  const kind = standing === undefined ? 'a cluster of other shards, as' : KINDS[standing];
+  return `${kind} shard ${name} runs at ${endpointText(endpointOf(members[0]!, false))} (${clusterId}), and gets no clients from here`;
+}
 
 function memberText(member: ReportedMember, leader: number): string {
   const state =
@@ -58,4 +66,5 @@ export async function listShards(args: readonly string[]): Promise<void> {
   ]);
   print(tableText([['shard', 'slots', 'ranges', 'keys', 'memory', 'members'], ...rows]));
   for (const problem of problems) print(`problem: ${problem}`);
+  for (const outsider of shards.flatMap(({ outsiders = [] }) => outsiders)) print(`note: ${outsiderText(outsider)}`);
 }

@@ -17,11 +17,16 @@ export async function takeOnlyTarget(words: string[], verb: string): Promise<Res
   return target;
 }
 
+/** Returns the report of the node's own cluster, which may not serve as its shard, and then those of the others. */
+export async function askReports(target: RespAddress): Promise<ShardReport[]> {
+  const json = await RespClient.during(target, ANSWER_MS_MAX, (client) => client.askText('HOLDFAST', 'SHARDS'));
+  return parseReports(json, `${target.host}:${target.port}`).map((report) => seenAt(report, target.host));
+}
+
 /** Returns the reports of all shards, sorted by name. A shard that does not answer has no leader. */
 export async function askShards(target: RespAddress): Promise<ShardReport[]> {
-  const json = await RespClient.during(target, ANSWER_MS_MAX, (client) => client.askText('HOLDFAST', 'SHARDS'));
-  return parseReports(json, `${target.host}:${target.port}`)
-    .map((report) => seenAt(report, target.host))
+  return (await askReports(target))
+    .filter(({ standing }) => standing === undefined || standing === 'copy')
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 

@@ -58,7 +58,9 @@ export type Standing = 'copy' | 'replaced' | 'removed';
 
 export interface Copy {
   /** All shards of the backup, if it named them. */
-  readonly names?: readonly string[];
+  readonly names?: readonly string[] | undefined;
+  /** Id of the cluster that the backup is of. */
+  readonly of?: string | undefined;
 }
 
 /** Operator's order to take the place of the cluster `id`. */
@@ -147,7 +149,7 @@ const RECORD: Shape = {
   lines: maybe(areLines),
   absent: maybe(areNames),
   isNew: maybe(isFlag),
-  copy: optional({ names: maybe(areNames) }),
+  copy: optional({ names: maybe(areNames), of: maybe(isText) }),
   replacing: optional({ id: isHolder, isForced: isFlag }),
 };
 

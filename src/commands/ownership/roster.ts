@@ -71,10 +71,9 @@ export class Roster {
     this.absent = [...this.absent.filter((other) => other !== name), ...(isAbsent ? [name] : [])];
   }
 
-  /** `names`: all shards of the backup, if it names them. */
-  restored(names: readonly string[] | undefined): void {
+  restored({ names, of }: Copy): void {
     [this.id, this.isNew, this.replacing] = [undefined, false, undefined];
-    this.copy = names === undefined ? {} : { names };
+    this.copy = { names, of };
   }
 
   /** Has no field below machine version 8, so that the digest stays as it was. */

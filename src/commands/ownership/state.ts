@@ -10,7 +10,7 @@
 import { must } from '../../base/assert.ts';
 import { slotOfName } from '../slots.ts';
 import { type Line, lineOf, NOBODY } from './lines.ts';
-import type { Doubt, Giving, Move, OwnershipRecord, Standing, Strays, Taking, Verdict } from './record.ts';
+import type { Copy, Doubt, Giving, Move, OwnershipRecord, Standing, Strays, Taking, Verdict } from './record.ts';
 import { Roster } from './roster.ts';
 import { SlotSet } from './slot-set.ts';
 
@@ -282,10 +282,10 @@ export class Ownership {
     this.doubt = { slots: slots.with(this.doubt?.slots ?? SlotSet.NONE), sinceMs: this.doubt?.sinceMs ?? sinceMs };
   }
 
-  /** Makes a copy of a shard that was restored to this time. `names`: all shards of the backup, if it names them. */
-  restored(timeMs: number, names?: readonly string[]): void {
+  /** Makes a copy of a shard that was restored to this time. */
+  restored(timeMs: number, copy: Copy = {}): void {
     if (!this.isSharded) return;
-    this.roster.restored(names);
+    this.roster.restored(copy);
     this.#closeAll(timeMs);
   }
 

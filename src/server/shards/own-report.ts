@@ -57,8 +57,8 @@ export function ownReport(server: Host, members: readonly GroupMember[], ownPort
   };
 }
 
-function stateOf(server: Host): Pick<ShardReport, 'closed' | 'lines' | 'moves' | 'standing' | 'waiting'> {
-  const { doubt, orders, owned, roster, standing } = server.engine.machine.ownership;
+function stateOf(server: Host): Partial<ShardReport> {
+  const { doubt, orders, owned, roster, sinceMs, standing } = server.engine.machine.ownership;
   const closed = doubt?.slots.common(owned).ranges ?? [];
   const waiting = server.slotKeeper?.waitingReason;
   return {
@@ -66,6 +66,8 @@ function stateOf(server: Host): Pick<ShardReport, 'closed' | 'lines' | 'moves' |
     ...(closed.length > 0 && { closed }),
     ...(waiting !== undefined && { waiting }),
     ...(standing !== undefined && { standing }),
+    ...(roster.copy?.of !== undefined && { predecessor: roster.copy.of }),
+    ...(sinceMs > 0 && { sinceMs }),
     ...(roster.lines.length > 0 && { lines: roster.lines }),
   };
 }

@@ -45,6 +45,10 @@ export interface ShardReport {
   /** Why slots are closed, or why the cluster does not serve as its shard. */
   readonly waiting?: string;
   readonly standing?: Standing;
+  /** For a copy: the cluster that its backup is of. */
+  readonly predecessor?: string;
+  /** Log time at which the cluster became a shard. It tells apart clusters whose ids follow from the same peers. */
+  readonly sinceMs?: number;
   readonly lines?: readonly Line[];
   /** Only in the first report of HOLDFAST SHARDS: clusters that the node knows, and that are none of its shards. */
   readonly outsiders?: readonly ShardReport[];
@@ -75,11 +79,13 @@ const isMove = (value: unknown): boolean => isText(fieldsOf(value)['to']) && are
 
 function hasValidExtras(value: unknown): boolean {
   const { moves = [], closed = [], waiting = '', standing = '', lines = [], outsiders = [] } = fieldsOf(value);
+  const { predecessor = '', sinceMs = 0 } = fieldsOf(value);
   return (
     Array.isArray(moves) &&
     moves.every(isMove) &&
     areRanges(closed) &&
-    [waiting, standing].every(isText) &&
+    [waiting, standing, predecessor].every(isText) &&
+    isCount(sinceMs) &&
     areLines(lines) &&
     Array.isArray(outsiders) &&
     outsiders.every((one) => fieldsOf(one)['outsiders'] === undefined && isReport(one))

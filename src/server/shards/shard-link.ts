@@ -61,8 +61,9 @@ export class ShardLink {
     const known = this.#report;
     const isOfLeader = isDirect && report.reporter === report.leader && report.term >= known.term;
     const isLater = report.term > known.term || (report.term === known.term && report.index > known.index);
-    if (!isOfLeader && !isLater) return;
-    if (report.index < known.index) report = { ...report, slots: known.slots, index: known.index };
+    const youngerByMs = (report.sinceMs ?? 0) - (known.sinceMs ?? 0);
+    if (youngerByMs < 0 || (youngerByMs === 0 && !isOfLeader && !isLater)) return;
+    if (youngerByMs === 0 && report.index < known.index) report = { ...report, slots: known.slots, index: known.index };
     this.#report = report;
     this.reportedMs = this.#options.monotonicMs();
     if (report.leader !== known.leader) this.#passedOver = [];

@@ -12,7 +12,7 @@ const root = fileURLToPath(new URL('../../..', import.meta.url));
 /** The last commit that runs only machine version 1. */
 export const FIRST_VERSION_COMMIT = 'f45cf4e8';
 
-/** The last commit of the machine version before this build's. */
+/** The last commit of machine version 6, the first with shards and standbys. */
 export const PREVIOUS_VERSION_COMMIT = '44ac36f4';
 
 /**

@@ -5,7 +5,7 @@ import { INFLIGHT_BYTES_MAX, MiB } from '../../../src/base/limits.ts';
 import type { PeerAddress } from '../../../src/base/interfaces/transport.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { encodeMessage } from '../../../src/log/peers/peer-frame.ts';
-import { PENDING_MAX, clusterSecretWarning } from '../../../src/log/peers/tcp-peers.ts';
+import { clusterSecretWarning, PENDING_MAX, timingsFor } from '../../../src/log/peers/tcp-peers.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import {
   addressBook,
@@ -159,6 +159,10 @@ describe('two nodes', () => {
     await until(() => a.up.get(2)?.rejoining === false && b.up.has(1), 'the flag arrives');
     expect(a.asked.at(-1)?.rejoining).toBe(false);
     await getsThrough(b, a, 1, 'after');
+  });
+
+  test('a long election timeout makes a node more patient with its peers, and never less', () => {
+    expect([500, 1000, 10_000].map((ms) => timingsFor(ms).patience)).toEqual([1, 1, 10]);
   });
 
   test('a peer that has gone silent is taken for gone, and found again', async () => {

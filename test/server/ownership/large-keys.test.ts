@@ -1,7 +1,9 @@
 // Moves of slots with keys that are larger than a step.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
+import { ManualNode } from '../manual-node.ts';
 import { ManualShards, reloaded } from './manual-shards.ts';
 
 const STEP_BYTES = 4 * KiB;
@@ -110,6 +112,8 @@ test('the receiver waits while the giver cuts a large value', () => {
 });
 
 test('a receiver below machine version 7 gets values whole', () => {
+  ManualNode.othersVersion = 7;
+  onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
   const shards = moving();
   Object.defineProperty(shards.node('to').machine, 'version', { get: () => 6, set: () => undefined });
   const expected = readAll(shards, 'from');

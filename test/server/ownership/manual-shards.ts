@@ -1,6 +1,7 @@
 // Shards of one manual node each. A command from one to another waits until the test delivers it.
 import { expect } from 'vitest';
 import type { ShardId } from '../../../src/commands/ownership/lines.ts';
+import { ROSTER_SINCE } from '../../../src/commands/ownership/roster.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -57,7 +58,9 @@ export class ManualShards {
       this.nodes.set(name, node);
     }
     this.runUntil(() =>
-      [...this.nodes.values()].every(({ machine }) => machine.ownership.roster.lines.length === this.nodes.size),
+      [...this.nodes.values()].every(({ machine: { ownership, version } }) =>
+        version < ROSTER_SINCE ? ownership.isSharded : ownership.roster.lines.length === this.nodes.size,
+      ),
     );
   }
 
@@ -85,7 +88,9 @@ export class ManualShards {
       node.clock.pass(untilMs - node.clock.nowMs);
       node.commitAll();
     }
-    if (ms > 0) for (const { to, words, done } of this.#polls.splice(0)) done(String(this.ask(to, words, true)));
+    if (ms > 0)
+      for (const { to, words, done } of this.#polls.splice(0))
+        done(this.nodes.has(to) ? String(this.ask(to, words, true)) : '-IOERR no such shard');
   }
 
   /** Delivers commands until the condition holds, for at most a minute of the nodes' time. */

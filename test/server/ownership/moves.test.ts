@@ -154,8 +154,9 @@ describe('clocks', () => {
     shards.node(name).clock.wallErrorMs = 60_000;
     shards.ask('from', MOVE);
     const { ownership } = shards.node('from').machine;
+    const { changes } = ownership;
     shards.runUntil(() => ownership.fault !== undefined);
-    expect([ownership.fault, ownership.changes]).toEqual([expect.stringContaining('check the clocks'), 1]);
+    expect([ownership.fault, ownership.changes]).toEqual([expect.stringContaining('check the clocks'), changes]);
   });
 });
 
@@ -241,20 +242,22 @@ test('faulty orders and steps get errors', () => {
     ['TAKESLOTS 1', /has the slots 1 already/],
     ['HANDOVER CLOSE 1', /only a shard's leader/],
     ['HANDOVER REFUSE other to 1', /leads to shard from/],
-    ['HANDOVER OPEN from to 1 0 0 0', /^-STALE/],
-    ['HANDOVER TAKE from to x 1 1', /syntax/],
-    ['RECEIVE from to 1 1 KEYS 0 x', /^-STALE/],
+    ['HANDOVER OPEN from@c to@c 1 0 0 0', /^-STALE/],
+    ['HANDOVER REFUSE from to 1', /do not agree yet which clusters/],
+    ['HANDOVER REFUSE from@c to@copy 1', /do not agree yet which clusters/],
+    ['HANDOVER TAKE from@c to@c x 1 1', /syntax/],
+    ['RECEIVE from@c to@c 1 1 KEYS 0 x', /^-STALE/],
   ];
   for (const [command, error] of faults)
     expect(shards.ask('from', `HOLDFAST ${command}`, true), command).toMatch(error);
   for (const [i, step] of ['KEYS 0 damaged', 'KEYS 1 b x', 'KEYS 9 a', 'IDS 1 damaged', 'OTHER'].entries()) {
     shards.pass(1);
-    expect(shards.ask('from', `HOLDFAST HANDOVER TAKE from to ${i + 1} 9000-16383 1700000001000`, true)).toBe('OK');
-    expect(shards.ask('from', `HOLDFAST RECEIVE from to ${i + 1} 1 ${step}`, true), step).toMatch(/^-ERR/);
+    expect(shards.ask('from', `HOLDFAST HANDOVER TAKE from@c to@c ${i + 1} 9000-16383 1700000001000`, true)).toBe('OK');
+    expect(shards.ask('from', `HOLDFAST RECEIVE from@c to@c ${i + 1} 1 ${step}`, true), step).toMatch(/^-ERR/);
     expect(shards.node('from').machine.ownership.taking).toBeUndefined();
   }
   shards.ask('from', 'HOLDFAST MOVESLOTS nobody 1');
-  expect(shards.ask('from', MOVE)).toMatch(/^-BUSY/);
+  expect(shards.ask('from', 'HOLDFAST MOVESLOTS to 1')).toMatch(/^-BUSY/);
   shards.runToEnd();
   expect(shards.node('from').machine.ownership.fault).toBe('no shard is named nobody');
 });

@@ -123,7 +123,7 @@ export class SecondDay extends Client<ShardSimulator> {
   #copy({ record, timeMs }: Backup[number], seeds: readonly Shard[], names?: readonly string[]): Shard {
     const ownership = new Ownership();
     ownership.restore(record);
-    ownership.restored(timeMs, names);
+    ownership.restored(timeMs, { names });
     return this.world.start({ name: record.name, restored: ownership.record!, seeds });
   }
 

@@ -1,0 +1,168 @@
+// Shards that are restored, replaced, removed and lost, on real processes of one node each.
+import fs from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { Cluster } from './lib/cluster.ts';
+import { addressOf } from './lib/following.ts';
+import { runHoldfast, type TestNode } from './lib/node-process.ts';
+import { olderBuild, PREVIOUS_VERSION_COMMIT } from './lib/older-build.ts';
+import { ErrorReply } from './lib/resp.ts';
+import { keyOfShard, SHARD_SECRET, type Shards, slotOfKey, startShards } from './lib/shards.ts';
+import { until } from './lib/until.ts';
+
+const [KEY, OTHER_KEY] = [keyOfShard(0, 2), keyOfShard(1, 2)];
+const ARCHIVED = { ownStores: true, directives: ['--archive-interval-seconds', '1'] };
+
+/** Runs `holdfast shards`, and returns its exit code and output. */
+async function shardsAt(node: TestNode, ...words: string[]): Promise<string> {
+  const { exit, output } = await runHoldfast(['shards', ...words, '--to', addressOf(node)], 150_000);
+  return `${exit.code} ${output.trim()}`;
+}
+
+async function replyOf(node: TestNode, ...words: string[]): Promise<string> {
+  const reply = await node.withClient((client) => client.send(...words));
+  return reply instanceof ErrorReply ? reply.text : String(reply);
+}
+
+async function answers(node: TestNode, command: string, pattern: RegExp): Promise<void> {
+  let last = '';
+  await until(
+    () => `${command} at ${node.port} to match ${String(pattern)}, not ${last}`,
+    async () => pattern.test((last = await replyOf(node, ...command.split(' ')))),
+  );
+}
+
+const movedTo = (node: TestNode): RegExp => new RegExp(`^MOVED \\d+ ${addressOf(node)}$`);
+
+async function backUp(shards: Shards): Promise<string> {
+  const file = path.join(shards.shard(0).dir, 'backup.json');
+  expect(await shardsAt(shards.shard(0).node(0), 'backup', '--out', file)).toMatch(/^0 /);
+  return file;
+}
+
+/** Starts a copy of the shard at `place` on other ports. */
+async function startCopy(shards: Shards, file: string, place: number, ...seeds: TestNode[]): Promise<TestNode> {
+  const name = `s${place + 1}`;
+  const cluster = await Cluster.make({
+    nodes: 1,
+    nodeDir: (_, dir) => path.join(dir, 'new', name, 'n1'),
+    directives: [
+      ...['--shard', name, '--cluster-secret', SHARD_SECRET],
+      ...(seeds.length === 0 ? [] : ['--shard-seeds', seeds.map(addressOf).join()]),
+    ],
+  });
+  shards.clusters.push(cluster);
+  const store = path.join(shards.shard(place).node(0).dir, 'objects');
+  const words = [file, '--shard', name, '--from', store, '--dir', path.join(cluster.dir, 'new')];
+  const { exit, output } = await runHoldfast(['shards', 'restore', ...words]);
+  expect(exit.code, output).toBe(0);
+  await cluster.initAndStart();
+  return cluster.node(0);
+}
+
+const waitsBecause = (node: TestNode, reason: RegExp): Promise<void> => answers(node, 'INFO shards', reason);
+
+test('a restored copy serves nothing beside its shard, until an operator has it replace that shard', async () => {
+  const shards = await startShards({ nodes: [1, 1], ...ARCHIVED });
+  const [old, other] = [shards.shard(0).node(0), shards.shard(1).node(0)];
+  await old.ask('SET', KEY, 'backed up');
+  const file = await backUp(shards);
+  await old.ask('SET', KEY, 'later');
+  const copy = await startCopy(shards, file, 0, other);
+  await waitsBecause(copy, /restored copy of shard s1, and the original shards still run/);
+  await until('the note', async () => /^0 [^]*note: a restored copy of shard s1/.test(await shardsAt(other)));
+  expect(await replyOf(other, 'GET', KEY)).toMatch(movedTo(old));
+  expect(await replyOf(copy, 'SET', OTHER_KEY, 'of a trial')).toMatch(/^CLUSTERDOWN/);
+  expect(await replyOf(copy, 'CLUSTER', 'INFO')).toContain('cluster_state:fail');
+  expect(await shardsAt(copy)).toMatch(/^1 [^]*problem: shard s1: this is a restored copy/);
+
+  expect(await shardsAt(copy, 'replace')).toMatch(/^0 .* is now shard s1[^]*shard s1 serves its slots$/);
+  expect(await copy.ask('GET', KEY)).toBe('backed up');
+  expect(await replyOf(old, 'SET', KEY, 'lost')).toMatch(/^(MOVED|CLUSTERDOWN)/);
+  for (const node of [other, old]) await answers(node, `GET ${KEY}`, movedTo(copy));
+  await other.running.says(/another cluster has taken the place of a shard/);
+
+  // The replaced cluster has kept its data, and can have its place back.
+  expect(await shardsAt(old, 'replace')).toMatch(/^0 /);
+  expect(await old.ask('GET', KEY)).toBe('later');
+});
+
+test('the first shard, restored without seeds, stays closed; by force it takes only the slots that are left', async () => {
+  const shards = await startShards({ nodes: [1], ...ARCHIVED });
+  const second = await shards.add({ nodes: 1, ...ARCHIVED });
+  await second.initAndStart();
+  const [old, other] = [shards.shard(0).node(0), second.node(0)];
+  await answers(old, 'HOLDFAST SLOTS', /"name":"s2"/);
+  await old.ask('SET', OTHER_KEY, 'stays');
+  const file = await backUp(shards);
+  expect(await shardsAt(old, 'move', '--slots', String(slotOfKey(KEY)), '--into', 's2')).toMatch(/^0 /);
+  await other.ask('SET', KEY, 'new');
+  await old.kill9();
+  const copy = await startCopy(shards, file, 0);
+  await waitsBecause(copy, /neither shard s2 nor a copy of it answers/);
+  expect(JSON.parse(await replyOf(copy, 'HOLDFAST', 'SLOTS'))).toMatchObject({ open: '' });
+
+  await copy.stop();
+  copy.start('--shard-seeds', addressOf(other));
+  await waitsBecause(copy, /the original shards still run/);
+  expect(await shardsAt(copy, 'replace', '--wait-seconds', '1')).toMatch(/^1 .*withdrawn.*use --force/);
+  expect(await shardsAt(copy, 'replace', '--force')).toMatch(/^0 [^]*Keep clients away[^]*serves its slots$/);
+  await answers(copy, `GET ${KEY}`, movedTo(other));
+  expect([await copy.ask('GET', OTHER_KEY), await other.ask('GET', KEY)]).toEqual(['stays', 'new']);
+});
+
+test('a backup after a removal restores without the removed shard; a lost shard is forgotten', async () => {
+  const shards = await startShards({ nodes: [1, 1], ...ARCHIVED });
+  const third = await shards.add({ nodes: 1 });
+  await third.initAndStart();
+  const [first, second] = [shards.shard(0).node(0), shards.shard(1).node(0)];
+  await first.ask('SET', KEY, 'travels');
+  await answers(first, 'HOLDFAST SLOTS', /"name":"s3"/);
+  const move = ['move', '--slots', String(slotOfKey(KEY)), '--into'];
+  expect(await shardsAt(first, ...move, 's3')).toMatch(/^0 /);
+  expect(await shardsAt(first, 'remove', 's3')).toMatch(/^1 .*still has slots/);
+  expect(await shardsAt(first, 'forget', 's3')).toMatch(/^1 .*answers/);
+  expect(await shardsAt(first, ...move, 's2')).toMatch(/^0 /);
+  expect(await shardsAt(first, 'remove', 's3')).toMatch(/^0 shard s3 is removed/);
+
+  // The same configuration gives the same cluster id, whose terms begin anew.
+  await third.node(0).stop();
+  fs.rmSync(third.node(0).dir, { recursive: true });
+  await third.initAndStart();
+  await until('s3 to be back', async () => (await shardsAt(first, ...move, 's3')).startsWith('0 '));
+  await answers(first, `GET ${KEY}`, movedTo(third.node(0)));
+  expect(await shardsAt(first, ...move, 's2')).toMatch(/^0 /);
+  expect(await shardsAt(third.node(0), 'remove', 's3')).toMatch(/^0 /);
+
+  const file = await backUp(shards);
+  await Promise.all([first, second, third.node(0)].map((node) => node.kill9()));
+  const firstCopy = await startCopy(shards, file, 0);
+  const secondCopy = await startCopy(shards, file, 1, firstCopy);
+  await answers(secondCopy, `GET ${KEY}`, /^travels$/);
+  await until('all to be well', async () => (await shardsAt(firstCopy)).startsWith('0 '));
+
+  await secondCopy.kill9();
+  await until('the advice', async () => /^1 .*gives up all keys of the slots/.test(await shardsAt(firstCopy, 'forget', 's2')));
+  expect(await shardsAt(firstCopy, 'forget', 's2', '--force', '--into', 's1')).toMatch(/^0 .*s1 serves them, empty$/);
+  expect(await firstCopy.ask('SET', OTHER_KEY, 'anew')).toBe('OK');
+});
+
+test('slots move both ways between an upgraded shard and one that is not, and both get a roster', async (context) => {
+  const older = olderBuild(PREVIOUS_VERSION_COMMIT);
+  if (older === undefined) context.skip(`the git history has no ${PREVIOUS_VERSION_COMMIT}`);
+  const shards = await startShards({ nodes: [1] });
+  const second = await shards.add({ nodes: 1 });
+  const [own, other] = [shards.shard(0).node(0), second.node(0)];
+  other.main = older;
+  await second.initAndStart();
+  await own.ask('SET', KEY, 'v');
+  await answers(own, 'HOLDFAST SHARDS', /"name":"s2"/);
+  const move = ['move', '--slots', String(slotOfKey(KEY)), '--into'];
+  for (const into of ['s2', 's1', 's2']) expect(await shardsAt(own, ...move, into)).toMatch(/^0 /);
+  await other.stop();
+  other.main = undefined;
+  other.start();
+  await answers(own, 'HOLDFAST SLOTS', /"lines":.*"s2"/);
+  expect(await shardsAt(own, ...move, 's1')).toMatch(/^0 /);
+  expect(await own.ask('GET', KEY)).toBe('v');
+});
