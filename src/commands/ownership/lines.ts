@@ -1,8 +1,8 @@
 // Lines of succession. Each shard's name has one: the ids of the clusters that have held the name, in order. Shards copy
 // lines from each other, and a line only ever grows, so all come to agree without a coordinator.
 //
-// What must hold: a cluster loses its name only to a line that continues its own. Clusters whose lines have parted, such
-// as a trial restore and production, therefore never affect each other.
+// What must hold: a cluster loses its name only to a line that continues its own. Lines are copied only between related
+// lists, so a trial restore and production never affect each other.
 
 /** Stands in a line where the shard was removed. */
 export const NOBODY = '';
@@ -49,13 +49,13 @@ export function merged(own: readonly Line[], others: readonly Line[]): Line[] {
   );
 }
 
-/** Returns false if the two lists give one of these names to clusters of which neither succeeds the other. */
-export function areRelated(own: readonly Line[], others: readonly Line[], names: readonly string[]): boolean {
-  return names.every((name) => {
-    const [one, other] = [lineOf(own, name), lineOf(others, name)];
-    if (one === undefined || other === undefined || isEnded(one) || isEnded(other)) return true;
-    return continues(one, other) || continues(other, one);
-  });
+/**
+ * Returns false for the lists of two different sets of shards: they have names in common, and each of those began with
+ * another cluster. Lists without a common name are related, as those of shards that meet for the first time.
+ */
+export function areRelated(own: readonly Line[], others: readonly Line[]): boolean {
+  const common = own.filter(({ name }) => lineOf(others, name) !== undefined);
+  return common.length === 0 || common.some(({ name, ids }) => lineOf(others, name)!.ids[0] === ids[0]);
 }
 
 /** Returns a name on which the two lists do not agree yet. */

@@ -112,7 +112,7 @@ export class RosterKeeper {
     const related: OwnershipRecord[] = [];
     let lines = roster.lines;
     for (const record of all) {
-      if (!areRelated(lines, record.lines ?? [], [name, record.name])) continue;
+      if (!areRelated(lines, record.lines ?? [])) continue;
       related.push(record);
       lines = merged(lines, record.lines ?? []);
     }

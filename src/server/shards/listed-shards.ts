@@ -25,7 +25,7 @@ export function listedShards<Cluster extends Known>(
     const holder = roster.holderOf(name);
     const rival = listed.get(name);
     const isBetter = rival === undefined || (rival.lostMs !== undefined && cluster.lostMs === undefined);
-    const mayBe = name !== own && standing === undefined && areRelated(roster.lines, lines, [own, name]);
+    const mayBe = name !== own && standing === undefined && areRelated(roster.lines, lines);
     if (holder === undefined ? mayBe && isBetter : holder === clusterId) listed.set(name, cluster);
   }
   return listed;

@@ -204,8 +204,8 @@ export class OtherShards implements OtherShardsApi {
     return this.#listed.get(name) === link || this.#own.roster().holderOf(name) === link.report.clusterId;
   }
 
-  #isRelated({ name, lines = [] }: ShardReport): boolean {
-    return areRelated(this.#own.roster().lines, lines, [this.name, name]);
+  #isRelated({ lines = [] }: ShardReport): boolean {
+    return areRelated(this.#own.roster().lines, lines);
   }
 
   get #worthTelling(): ShardReport[] {

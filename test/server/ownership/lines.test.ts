@@ -24,8 +24,11 @@ test.each([
 
 test('a dispute about a third name keeps two shards related, but not in agreement', () => {
   const [one, other] = [linesOf('a:1 b:2 c:3'), linesOf('a:1 b:2 c:4')];
-  expect([areRelated(one, other, ['a', 'b']), disputedName(one, other)]).toEqual([true, 'c']);
-  expect(areRelated(one, other, ['a', 'c'])).toBe(false);
+  expect([areRelated(one, other), disputedName(one, other)]).toEqual([true, 'c']);
+});
+
+test('copies that went on together stay strangers to production, also once that has removed their shards', () => {
+  expect(areRelated(linesOf('a:1,- b:2,- e:5'), linesOf('a:8 b:9'))).toBe(false);
 });
 
 function listedFor(roster: Roster, ...clusters: ReadonlyArray<Partial<ShardReport> & { isLost?: boolean }>): string[] {

@@ -71,4 +71,24 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'if (closedMs > logTimeMs) {',
     'if (false) {',
   ),
+  {
+    name: 'shards: a copy takes its place without a fence',
+    edits: [
+      { file: 'src/server/ownership/roster-keeper.ts', from: "id === NOBODY ? '' : yield*", to: "true ? '' : yield*" },
+      { file: 'src/server/ownership/roster-keeper.ts', from: 'if (isForced || id === NOBODY)', to: 'if (true)' },
+      { file: 'src/commands/ownership/roster-steps.ts', from: '(replacing.isForced || holder === NOBODY)', to: 'true' },
+    ],
+    options: { shards: true, secondDay: true },
+    rules: ['one owner'],
+  },
+  {
+    ...bug(
+      'copies go on together while one is missing',
+      ['one owner'],
+      'server/ownership/regroup.ts',
+      'if (missing !== undefined)',
+      'if (false)',
+    ),
+    options: { shards: true, secondDay: true },
+  },
 ];

@@ -331,7 +331,7 @@ export class ShardSimulator extends Clusters {
 }
 
 const isRelated = (one: Shard, other: Shard): boolean =>
-  areRelated(one.log.ownership.roster.lines, other.log.ownership.roster.lines, [one.name, other.name]);
+  areRelated(one.log.ownership.roster.lines, other.log.ownership.roster.lines);
 
 function checkNoForeignKeys({ keyspace, ownership }: Machine): void {
   const db = keyspace.database(0);
