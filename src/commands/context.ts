@@ -122,6 +122,10 @@ export class CommandContext {
   ownership = new Ownership();
   /** Slot of the keys of the running command or transaction, in a shard. Scripts may use no other. */
   slot = NO_SLOT;
+  /** Returns the error for a slot that is not open here. Its text differs between nodes. Set only in a shard. */
+  redirect: ((slot: number, session: number) => string) | undefined = undefined;
+  /** Slot that a script without declared keys has asked for in vain, and that is or was this shard's. */
+  missedSlot = NO_SLOT;
   /** apply: another shard sent the record. Set only in a shard. */
   isFromShard = false;
   /** apply: empty keyspace that the keys of a move are read into first, kept for the next step. */

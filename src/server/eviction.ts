@@ -14,6 +14,7 @@ import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
 import { positionKeyOf } from '../commands/importing.ts';
 import { isFlushKey } from '../commands/memcached/items.ts';
+import { isClosedKey } from '../commands/ownership/closed-slots.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
@@ -259,6 +260,7 @@ export class Eviction {
         this.#leaving.has(key) ||
         isFlushKey(keyspace, db, key) ||
         key === position ||
+        isClosedKey(this.#engine.machine, key) ||
         candidates.some((candidate) => candidate.key === key)
       ) {
         misses++;

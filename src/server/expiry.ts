@@ -11,6 +11,7 @@ import { BATCH_TARGET_BYTES } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
 import { isImporting } from '../commands/importing.ts';
+import { isClosedKey } from '../commands/ownership/closed-slots.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
 import type { Handle } from '../store/keyspace/database.ts';
@@ -101,6 +102,10 @@ export class Expiry {
     return this.#engine.machine.following.writeRefusal !== undefined || isImporting(keyspace, nowMs);
   }
 
+  #skips(key: Handle): boolean {
+    return this.#leaving.has(key) || isClosedKey(this.#engine.machine, key);
+  }
+
   /** Returns true if it ended early although many keys had expired. */
   #slice(keyspace: Keyspace, nowMs: number, untilMs: number, handles: Handle[], keys: ExpiredKey[]): boolean {
     const { sampleKeys, stalePercentMax } = effortOf(this.#effort());
@@ -117,7 +122,7 @@ export class Expiry {
         for (let i = 0; i < sample; i++) {
           // Few keys are checked one by one. Of many, each is picked at random: neighbours were often written together.
           const key = db.volatileAt(sample === size ? i : this.#entropy.uint32() % size);
-          if (!db.isExpired(key, nowMs) || this.#leaving.has(key)) continue;
+          if (!db.isExpired(key, nowMs) || this.#skips(key)) continue;
           this.#leaving.add(key);
           handles.push(key);
           const expired = expiredKey(keyspace, number, key);
@@ -148,7 +153,7 @@ export class Expiry {
         const key = db.at(--walk.position);
         if (!keyspace.hasRunOut(key, Infinity)) continue;
         keyspace.mayHaveRunOut = true;
-        if (!keyspace.hasRunOut(key, nowMs) || this.#leaving.has(key)) continue;
+        if (!keyspace.hasRunOut(key, nowMs) || this.#skips(key)) continue;
         this.#leaving.add(key);
         handles.push(key);
         keys.push(expiredKey(keyspace, walk.database, key));
@@ -166,7 +171,7 @@ export class Expiry {
   /** Notes a key that a read found expired by the log's time. The leader deletes all of them at the end of the turn. */
   meet(keyspace: Keyspace, number: number, key: Handle): void {
     const engine = this.#engine;
-    if (this.#leaving.has(key) || this.#leaving.size >= LEAVING_MAX || this.#met.length >= SLICE_KEYS_MAX) return;
+    if (this.#skips(key) || this.#leaving.size >= LEAVING_MAX || this.#met.length >= SLICE_KEYS_MAX) return;
     if (
       !engine.isLeader ||
       engine.congested ||

@@ -161,7 +161,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.otherShards = makeOtherShards(this);
     const others = this.otherShards;
     const shard = options.shard ?? (others && shardOptionsOf(this, others));
-    this.slots = new SlotGate(this, shard !== undefined);
+    this.slots = new SlotGate(this, shard);
     this.slotKeeper = shard && new SlotKeeper(this, shard);
     if (others !== undefined) {
       this.slots.redirect = (slot, session) => redirectOf(this, others, slot, session);

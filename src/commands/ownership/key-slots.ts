@@ -7,6 +7,7 @@ import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS } from '../slots.ts';
 import { pushKeyPositions } from '../table.ts';
+import { flushFault } from './closed-slots.ts';
 
 export const CROSS_SLOT =
   "CROSSSLOT Keys in request don't hash to the same slot: give them one hash tag, such as {user1}:a and {user1}:b, or send them separately";
@@ -34,9 +35,22 @@ export function slotOfKeys(spec: CommandDeclaration, args: Args, earlier = NO_SL
 export function scriptSlotFault(context: CommandContext, spec: CommandDeclaration, args: Args): string | undefined {
   const slot = slotOfKeys(spec, args, context.slot);
   if (slot === SEVERAL_SLOTS) return SCRIPT_CROSS_SLOT;
-  if (slot !== NO_SLOT && !context.ownership.open.has(slot)) return SCRIPT_FOREIGN;
+  const { ownership } = context;
+  if (slot !== NO_SLOT && !ownership.open.has(slot)) {
+    if (ownership.owned.has(slot) || ownership.givenTo(slot) !== undefined) context.missedSlot = slot;
+    return SCRIPT_FOREIGN;
+  }
   context.slot = slot;
-  return otherDatabaseFault(spec, args);
+  return otherDatabaseFault(spec, args) ?? flushFault(context, spec);
+}
+
+/**
+ * Returns the reply for a script that has changed nothing and ended with this error. If its slot is closed or has moved,
+ * it is redirected like any command. A part of a transaction cannot be, nor a reply that HOLDFAST ONCE keeps.
+ */
+export function scriptRedirect({ mayWait, missedSlot, redirect, sessionId }: CommandContext, error: string): string {
+  const isRedirected = missedSlot !== NO_SLOT && mayWait && sessionId !== 0 && error.startsWith(SCRIPT_FOREIGN);
+  return isRedirected && redirect !== undefined ? redirect(missedSlot, sessionId) : error;
 }
 
 /** Returns whether the key is still arriving from another shard, or has left. Commands that list keys leave it out. */

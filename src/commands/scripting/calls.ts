@@ -14,6 +14,7 @@ import { NAN_TEXT } from '../lua/numbers.ts';
 import { LuaTable, type LuaValue } from '../lua/values.ts';
 import { scriptSlotFault } from '../ownership/key-slots.ts';
 import type { CallStats } from '../scripting.ts';
+import { NO_SLOT } from '../slots.ts';
 import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { type Callable, CallableCommands } from './callable.ts';
@@ -86,6 +87,7 @@ export class ScriptCalls {
     context.user = outer.user;
     context.ownership = outer.ownership;
     context.slot = outer.slot;
+    context.missedSlot = NO_SLOT;
     context.scripting = outer.scripting;
     context.expiredSeen = outer.expiredSeen;
     // Every node makes the reply of HOLDFAST ONCE.
@@ -108,6 +110,7 @@ export class ScriptCalls {
     outer.misses += context.misses;
     outer.expiredSeen = context.expiredSeen;
     outer.slot = context.slot;
+    outer.missedSlot = context.missedSlot;
     context.dirty = context.hits = context.misses = 0;
   }
 

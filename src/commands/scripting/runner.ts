@@ -10,6 +10,7 @@ import { Budget, BudgetError } from '../lua/budget.ts';
 import { numberToString } from '../lua/numbers.ts';
 import type { Library, LuaState } from '../lua/state.ts';
 import { LuaError, LuaTable, type LuaValue } from '../lua/values.ts';
+import { scriptRedirect } from '../ownership/key-slots.ts';
 import { PerRecord } from '../per-record.ts';
 import type { CommandTable } from '../table.ts';
 import { ScriptCalls } from './calls.ts';
@@ -85,7 +86,7 @@ export class ScriptRunner {
       this.#calls.end(context, value);
       context.hasScriptWritten ||= run.hasWritten;
     }
-    if (error !== undefined) reply.error(error);
+    if (error !== undefined) reply.error(run.hasWritten ? error : scriptRedirect(context, error));
     else this.#replier.reply(reply, value, run.protocol);
   }
 

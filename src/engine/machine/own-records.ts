@@ -4,11 +4,17 @@ import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-set
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/importing.ts';
+import { CLOSED_KEYS_STAY_SINCE, isClosedKey } from '../../commands/ownership/closed-slots.ts';
+import type { Handle } from '../../store/keyspace/database.ts';
 import { PayloadReader, type RecordView } from './record-codec.ts';
 
 /** Number of expired elements that one record deletes from keys that have not expired themselves. */
 const ELEMENTS_MAX = 4096;
 const NO_EXPIRY = -1;
+
+/** The slot may have closed since the leader chose the key. */
+const stays = (context: CommandContext, key: Handle): boolean =>
+  context.machineVersion >= CLOSED_KEYS_STAY_SINCE && isClosedKey(context, key);
 
 /** Deletes keys that were seen past their deadlines, and expired elements of others. */
 export function applyExpire(context: CommandContext, record: RecordView): void {
@@ -23,7 +29,7 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
     const length = reader.uint32();
     const start = reader.skip(length);
     const key = db.find(record.bytes, start, start + length);
-    if (key === 0) continue;
+    if (key === 0 || stays(context, key)) continue;
     const own = context.keyspace.expiryMs(key);
     if ((own === deadline || own === NO_EXPIRY) && db.isExpired(key, now)) {
       db.remove(key);
@@ -48,7 +54,7 @@ export function applyEvict(context: CommandContext, record: RecordView): void {
     const length = reader.uint32();
     const start = reader.skip(length);
     const key = db.find(record.bytes, start, start + length);
-    if (key === 0) continue;
+    if (key === 0 || stays(context, key)) continue;
     db.remove(key);
     context.keyspace.evictedKeys++;
     context.dirty++;

@@ -4,6 +4,7 @@ import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { SHARD_USER } from '../../commands/acl/users.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../commands/importing.ts';
+import { flushFault } from '../../commands/ownership/closed-slots.ts';
 import { CROSS_SLOT, slotOfKeys } from '../../commands/ownership/key-slots.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
 import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfName } from '../../commands/slots.ts';
@@ -25,7 +26,7 @@ const MOVING = 'ERR a shard takes no import while its slots move';
 const args = new Args();
 const NO_BYTES = new Uint8Array(0);
 
-/** Sets `slot` and `isFromShard` of the context. Returns an error text if the record must not run. */
+/** Sets `slot`, `redirect` and `isFromShard` of the context. Returns an error text if the record must not run. */
 export function recordSlotFault(
   context: CommandContext,
   record: RecordView,
@@ -35,6 +36,7 @@ export function recordSlotFault(
   const { bytes, db, end, kind, payload, user } = record;
   if (kind !== RecordKind.command && kind !== RecordKind.exec) return undefined;
   context.isFromShard = user === SHARD_USER.number;
+  context.redirect = redirect;
   let fault = db === 0 ? undefined : OTHER_DATABASE;
   let slot = NO_SLOT;
   for (let at = commandsAt(kind, bytes, payload, end); at < end;) {
@@ -42,7 +44,7 @@ export function recordSlotFault(
     if (at < 0) break;
     const spec = table.lookup(args);
     if (spec === undefined) continue;
-    fault ??= otherDatabaseFault(spec, args);
+    fault ??= otherDatabaseFault(spec, args) ?? flushFault(context, spec);
     slot = slotOfKeys(spec, args, slot);
   }
   args.reset(NO_BYTES);

@@ -1,21 +1,27 @@
-// Decides whether a command's slot is served here: refuses it, or lets it wait while the slot is closed. Apply judges
-// writes again, and reads are judged again when they run, so the gate decides nothing that safety depends on.
+// Decides whether a command's slot is served here: refuses it, or lets it wait while the slot is closed. A command that
+// may use any slot waits while any is closed. Apply judges writes again, and reads are judged again when they run, so
+// the gate decides nothing that safety depends on.
 //
 // What must hold: clients wait for at most SLOT_WAIT_MS_MAX in all for one closing, however many commands they send.
 import { SLOT_WAIT_MS_MAX } from '../../base/limits.ts';
+import { type Reach, reachOf } from '../../commands/ownership/closed-slots.ts';
 import { CROSS_SLOT, NOT_SERVED, slotOfKeys } from '../../commands/ownership/key-slots.ts';
-import type { SlotSet } from '../../commands/ownership/slot-set.ts';
+import { SlotSet } from '../../commands/ownership/slot-set.ts';
+import { strandedKeysFault } from '../../commands/ownership/steps.ts';
 import { NO_SLOT, SEVERAL_SLOTS } from '../../commands/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ServerHost, SessionView, SlotJudge } from '../host.ts';
+import type { ShardOptions } from './shard-options.ts';
 
 type Host = Pick<ServerHost, 'blocked' | 'engine' | 'monotonicMs' | 'resumeSoon' | 'sessions'>;
 
 const CLOSED = 'CLUSTERDOWN this slot is closed until the shards agree who has it; the command was not applied';
+const FLUSH_MISSED = 'TRYAGAIN slots have left this shard with their keys; nothing was flushed: flush all shards again';
 
 export class SlotGate implements SlotJudge {
   readonly #server: Host;
+  readonly #shard: ShardOptions | undefined;
   isActive: boolean;
   redirect: SlotJudge['redirect'] = () => NOT_SERVED;
   /** Called outside apply when the owned or the open slots have changed. */
@@ -28,20 +34,28 @@ export class SlotGate implements SlotJudge {
   #hasWaitedEnough = false;
   /** Clients whose next command waits. Some may be gone. */
   readonly #waiting = new Set<number>();
+  /** Slots that the shard had when a client's flush began to wait. */
+  readonly #flushing = new WeakMap<SessionView, SlotSet>();
 
-  /** `isShard`: the configuration names a shard, even if the log does not yet. */
-  constructor(server: Host, isShard: boolean) {
+  /** `shard`: the configuration names one, even if the log does not yet. */
+  constructor(server: Host, shard: ShardOptions | undefined) {
     this.#server = server;
-    this.isActive = isShard;
+    this.#shard = shard;
+    this.isActive = shard !== undefined;
   }
 
   refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
     const slot = slotOfCommand(session, spec, args);
-    if (slot === NO_SLOT) return undefined;
+    const meant = this.#flushing.get(session);
+    this.#flushing.delete(session);
     if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
     const { isSharded, owned } = this.#server.engine.machine.ownership;
-    if (isSharded && !owned.has(slot)) return this.redirect(slot, session);
-    return this.#hasWaitedEnough && this.#isClosed(slot) ? CLOSED : undefined;
+    if (meant?.without(owned).isEmpty === false) return FLUSH_MISSED;
+    if (slot !== NO_SLOT && isSharded && !owned.has(slot)) return this.redirect(slot, session);
+    if (!this.#hasWaitedEnough) return undefined;
+    const isClosed = slot !== NO_SLOT && this.#isClosed(slot);
+    // A script that has waited runs, since it may use no closed slot.
+    return isClosed || this.#reaches(session, spec, 'flush') || this.#reaches(session, spec, 'list') ? CLOSED : undefined;
   }
 
   holds(session: SessionView, spec: CommandSpec, args: Args): boolean {
@@ -49,14 +63,40 @@ export class SlotGate implements SlotJudge {
     if (isSharded && open.size === owned.size && this.#closing === undefined) return false;
     if (session.transaction.active && spec.name !== 'exec') return false;
     const slot = slotOfCommand(session, spec, args);
-    if (slot === NO_SLOT || !this.#isClosed(slot)) return false;
+    const isFlush = this.#reaches(session, spec, 'flush');
+    const isClosed =
+      slot === NO_SLOT ? !this.#hasWaitedEnough && this.#reaches(session, spec, 'script') : this.#isClosed(slot);
+    if (!isClosed && !isFlush && !this.#reaches(session, spec, 'list')) return false;
+    if (isFlush) this.#flushing.set(session, owned);
     this.#waitingSinceMs ??= this.#server.monotonicMs();
     this.#waiting.add(session.id);
     return true;
   }
 
   #isClosed(slot: number): boolean {
-    return !this.#server.engine.machine.ownership.open.has(slot) || this.#closing?.has(slot) === true;
+    const { isSharded, open } = this.#server.engine.machine.ownership;
+    return isSharded ? !open.has(slot) || this.#closing?.has(slot) === true : !this.#isConverting;
+  }
+
+  /**
+   * True if the cluster is to become a shard that keeps all keys, which its leader logs once that is configured too. A
+   * new shard takes no key before: with keys it would not ask the others for its slots.
+   */
+  get #isConverting(): boolean {
+    const { isLeader, machine } = this.#server.engine;
+    if (this.#shard?.firstSlots.size !== SlotSet.ALL.size || !machine.bootstrapped) return false;
+    const isNew = machine.keyspace.database(0).size === 0 && (this.#shard.hasSeeds === true || isLeader);
+    return !isNew && strandedKeysFault(machine, SlotSet.ALL) === undefined;
+  }
+
+  /** Returns whether the command, or the transaction that it runs, may use closed slots in this way. */
+  #reaches({ transaction }: SessionView, spec: CommandSpec, reach: Reach): boolean {
+    const { giving, open, owned } = this.#server.engine.machine.ownership;
+    // An operator may list the keys of a restored shard while it waits for the others.
+    const hasClosed = reach === 'list' ? giving?.isClosed === true : open.size < owned.size;
+    if (!hasClosed && this.#closing === undefined) return false;
+    if (spec.name !== 'exec') return !transaction.active && reachOf(spec) === reach;
+    return !transaction.aborted && transaction.some((queued) => reachOf(queued) === reach);
   }
 
   readFault(session: SessionView, slot: number): string | undefined {

@@ -183,6 +183,7 @@ export class LocalCommands {
       };
       context.onGone = (database, key) => this.#server.expiry.meet(keyspace, database.number, key);
       context.ownership = machine.ownership;
+      context.redirect = machine.redirect;
       this.#context = context;
     }
     context.mode = 'read';

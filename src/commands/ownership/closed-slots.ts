@@ -1,0 +1,40 @@
+// Keeps work that names no key away from closed slots. Another shard may serve such a slot already, so its keys here are
+// an old copy, or they are served here again and must be whole.
+//
+// What must hold: from version 8 on, no record changes a key of a closed slot.
+import type { Handle } from '../../store/keyspace/database.ts';
+import type { CommandContext } from '../context.ts';
+import type { CommandDeclaration } from '../declaration.ts';
+import { keySlot } from '../slots.ts';
+
+export const CLOSED_KEYS_STAY_SINCE = 8;
+
+const FLUSH_CLOSED = 'TRYAGAIN some slots of this shard are closed, and another may have their keys; nothing was flushed';
+
+/** flush: deletes the keys of all slots. list: names them. script: may use a key of any slot, if it declares none. */
+export type Reach = 'flush' | 'list' | 'script';
+
+const REACHES: ReadonlyMap<string, Reach> = new Map([
+  ...['flushall', 'flushdb'].map((name) => [name, 'flush'] as const),
+  ...['keys', 'scan', 'randomkey'].map((name) => [name, 'list'] as const),
+  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro', 'fcall', 'fcall_ro'].map((name) => [name, 'script'] as const),
+]);
+
+/** Returns how the command uses keys that it does not name; undefined if it uses none. */
+export const reachOf = ({ name }: CommandDeclaration): Reach | undefined => REACHES.get(name);
+
+/** Returns an error text if the command would flush keys that may live on in another shard. */
+export function flushFault({ machineVersion, ownership }: CommandContext, spec: CommandDeclaration): string | undefined {
+  const isClosed = ownership.open.size < ownership.owned.size && machineVersion >= CLOSED_KEYS_STAY_SINCE;
+  return isClosed && reachOf(spec) === 'flush' ? FLUSH_CLOSED : undefined;
+}
+
+/** Returns whether the key's slot is closed. Such a key neither expires nor is evicted. */
+export function isClosedKey(
+  { keyspace, ownership }: Pick<CommandContext, 'keyspace' | 'ownership'>,
+  key: Handle,
+): boolean {
+  if (!ownership.isSharded) return false;
+  const { bytes, start, end } = keyspace.keySpan(key);
+  return !ownership.open.has(keySlot(bytes, start, end)) && !ownership.isForeign(keyspace.keyText(key));
+}
