@@ -10,6 +10,7 @@ import { findSqlite, NO_SQLITE } from '../platform/sqlite.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
 import { FAULT_NAMES, type FaultName } from './chaos/faults.ts';
 import { type BeginLine, type EndLine, HistoryFile, readHistory } from './chaos/history-file.ts';
+import { isLinkFault, LINK_FAULT_NAMES } from './chaos/link-faults.ts';
 import { ChaosNodes } from './chaos/nodes.ts';
 import { reportPage } from './chaos/report-page.ts';
 import { RunDatabase } from './chaos/run-database.ts';
@@ -23,7 +24,7 @@ import {
   type WorkloadName,
 } from './chaos/run.ts';
 import { ChaosShards } from './chaos/shards.ts';
-import { ChaosPair, isLinkFault, LINK_FAULT_NAMES } from './chaos/standby.ts';
+import { ChaosPair } from './chaos/standby.ts';
 import { Target, type TargetCommands } from './chaos/target.ts';
 import { freePorts } from './embedded/free-ports.ts';
 import { LOCAL_SHARDS_MAX } from './embedded/local-shards.ts';
@@ -105,11 +106,11 @@ function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: bo
   return names.filter((name) => named !== undefined || name !== unfit);
 }
 
-function faultsOf(named: string | undefined, hasStandby: boolean): readonly AnyFaultName[] {
+function faultsOf(named: string | undefined, hasLinks: boolean): readonly AnyFaultName[] {
   if (named === 'none') return [];
   const linkFault = named?.split(',').find((word) => isLinkFault(word.trim().toLowerCase()));
-  if (linkFault !== undefined && !hasStandby) throw wrong(`the fault ${linkFault.trim()} needs --standby`);
-  return listOf<AnyFaultName>('faults', named, hasStandby ? [...FAULT_NAMES, ...LINK_FAULT_NAMES] : FAULT_NAMES);
+  if (linkFault !== undefined && !hasLinks) throw wrong(`the fault ${linkFault.trim()} needs --standby or --shards`);
+  return listOf<AnyFaultName>('faults', named, hasLinks ? [...FAULT_NAMES, ...LINK_FAULT_NAMES] : FAULT_NAMES);
 }
 
 async function startNodes(given: Omit<ClusterPlan, 'port'>, shards: number, hasStandby: boolean): Promise<Tested> {
@@ -143,7 +144,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const options: RunOptions = {
     seed,
     durationMs,
-    faults: target !== undefined ? target.faults : faultsOf(faults, hasStandby),
+    faults: target !== undefined ? target.faults : faultsOf(faults, hasStandby || shards > 0),
     workloads,
   };
   const folder = makeFolder(dir, seed);

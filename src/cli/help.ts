@@ -354,8 +354,8 @@ guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run
   --standby             a primary and a standby of N nodes each, which switch over all the time
   --seed N              selects the faults and commands (a random seed, which is printed)
   --faults LIST         any of kill, kill-leader, kill-all, pause, restart, transfer, isolate, one-way, ring, slow, lossy,
-                        replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; with --standby also link-cut,
-                        link-slow, link-lossy; none: no faults (all)
+                        replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; with --standby or --shards also
+                        link-cut, link-slow, link-narrow, link-lossy; none: no faults (all)
   --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry,
                         changes (all)
   --dir D               where to create the run's folder, with the history and the nodes' logs (./chaos)

@@ -9,6 +9,8 @@ const HOST = '127.0.0.1';
 /** Place of the dialer's raft id in its first message, a u32. */
 const DIALER_AT = 14;
 const STALL_MS_MAX = 2000;
+/** Bytes that pass at once on a narrow road. */
+const NARROW_PIECE_BYTES = 4096;
 /** Stands for the nodes of another cluster, in place of a node's number. */
 export const OUTSIDE = -1;
 
@@ -17,6 +19,8 @@ export interface Trouble {
   /** Holds all bytes until the fault is over: a network sends again what was lost. */
   readonly isCut?: boolean;
   readonly delayMs?: number;
+  /** Bandwidth of each connection. */
+  readonly bytesPerSecond?: number;
   /** Chance of each piece to stall or to break its connection. */
   readonly loss?: { readonly chance: number; readonly random: Prng };
 }
@@ -34,11 +38,16 @@ class Road {
     while (this.#trouble.isCut === true) await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }
 
+  get pieceBytesMax(): number {
+    return this.#trouble.bytesPerSecond === undefined ? Infinity : NARROW_PIECE_BYTES;
+  }
+
   /** Waits until a piece may pass. False: its connection breaks. */
-  async pass(): Promise<boolean> {
+  async pass(bytes: number): Promise<boolean> {
     await this.open();
-    const { delayMs, loss } = this.#trouble;
+    const { bytesPerSecond, delayMs, loss } = this.#trouble;
     if (delayMs !== undefined) await pause(delayMs);
+    if (bytesPerSecond !== undefined) await pause((1000 * bytes) / bytesPerSecond);
     if (loss === undefined || !loss.random.chance(loss.chance)) return true;
     if (loss.random.chance(0.5)) return false;
     await pause(loss.random.below(STALL_MS_MAX));
@@ -128,8 +137,12 @@ export class Network {
 async function carry(from: net.Socket, to: net.Socket, road: Road): Promise<void> {
   try {
     for await (const chunk of from as AsyncIterable<Buffer>) {
-      if (!(await road.pass())) throw new Error('the connection is lost');
-      await new Promise<void>((resolve) => to.write(chunk, () => resolve()));
+      for (let at = 0; at < chunk.length;) {
+        const piece = chunk.subarray(at, at + road.pieceBytesMax);
+        if (!(await road.pass(piece.length))) throw new Error('the connection is lost');
+        await new Promise<void>((resolve) => to.write(piece, () => resolve()));
+        at += piece.length;
+      }
     }
     await road.open();
     to.end();

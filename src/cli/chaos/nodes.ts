@@ -42,7 +42,7 @@ export class ChaosNodes implements Cluster {
   /** Addresses of the nodes for each other: host, peer port and client port. */
   readonly addresses: readonly string[];
   /** Client ports under which the members know each other. */
-  readonly #toldPorts: readonly number[];
+  readonly toldPorts: readonly number[];
   readonly #dir: string;
   readonly #plans: NodePlan[];
   readonly #running: RunningNode[] = [];
@@ -50,7 +50,7 @@ export class ChaosNodes implements Cluster {
   private constructor(dir: string, plans: NodePlan[], addresses: readonly string[], network: Network) {
     this.#dir = dir;
     this.addresses = addresses;
-    this.#toldPorts = addresses.map((address) => Number(address.slice(address.indexOf('/') + 1)));
+    this.toldPorts = addresses.map((address) => Number(address.slice(address.indexOf('/') + 1)));
     this.network = network;
     this.#plans = plans;
     this.members = plans.map(({ port }) => ({ host: HOST, port }));
@@ -109,7 +109,7 @@ export class ChaosNodes implements Cluster {
 
   /** Addresses of the members with data, for another cluster. */
   get outerAddresses(): string[] {
-    return this.serving.map((_, node) => `${HOST}:${this.#toldPorts[node]}`);
+    return this.serving.map((_, node) => `${HOST}:${this.toldPorts[node]}`);
   }
 
   get names(): string[] {
@@ -149,7 +149,7 @@ export class ChaosNodes implements Cluster {
   async leader(): Promise<number | undefined> {
     for (const member of this.members) {
       const port = await leaderPort(member);
-      const leader = this.#toldPorts.findIndex((each) => each === port);
+      const leader = this.toldPorts.findIndex((each) => each === port);
       if (leader >= 0) return leader;
     }
     return undefined;

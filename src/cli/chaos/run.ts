@@ -12,12 +12,13 @@ import { FAULTS, killLeader, type FaultName } from './faults.ts';
 import type { HistoryFile } from './history-file.ts';
 import { Inventory } from './inventory.ts';
 import { append, counter, hash, leaderboard, register, set, transactions } from './key-workloads.ts';
+import { disturbLinks, isLinkFault, type LinkFaultName } from './link-faults.ts';
 import { NotDone } from './member-faults.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
 import { Once } from './once.ts';
 import { Queue } from './queue.ts';
 import { ChaosShards } from './shards.ts';
-import { ChaosPair, isLinkFault, type LinkFaultName } from './standby.ts';
+import { ChaosPair } from './standby.ts';
 import type { Finding, Notes, Workload } from './workload.ts';
 
 export const WORKLOADS = {
@@ -183,12 +184,12 @@ export class ChaosRun implements Notes {
   async #aim(name: AnyFaultName, random: Prng): Promise<Strike> {
     const nodes = this.#nodes;
     if (isLinkFault(name)) {
-      assert(nodes instanceof ChaosPair, 'only a run with a standby has faults of the link');
+      assert('groups' in nodes, 'only a run with several clusters has faults of the link');
       const run: Strike['run'] = (begins) => {
         begins([...nodes.members.keys()]);
-        return nodes.disturbLink(name, random);
+        return disturbLinks(nodes.groups, name, random);
       };
-      return { shard: 0, leader: undefined, run };
+      return { shard: nodes instanceof ChaosShards ? random.below(nodes.groups.length) : 0, leader: undefined, run };
     }
     const groups = 'groups' in nodes ? nodes.groups : [nodes];
     const place = groups.length === 1 ? 0 : random.below(groups.length);

@@ -31,7 +31,11 @@ export class ChaosShards implements Pick<Cluster, 'members' | 'serving' | 'names
   private constructor(groups: readonly ChaosNodes[]) {
     this.groups = groups;
     this.members = groups.flatMap((group, shard) =>
-      group.members.map((member, node) => ({ ...member, shard: group.hasData(node) ? shard : -1 })),
+      group.members.map((member, node) => ({
+        ...member,
+        shard: group.hasData(node) ? shard : -1,
+        linkPort: must(group.toldPorts[node]),
+      })),
     );
     this.serving = this.members;
     this.names = groups.map((_, shard) => shardName(shard));
@@ -41,8 +45,12 @@ export class ChaosShards implements Pick<Cluster, 'members' | 'serving' | 'names
   static async start(all: ClusterPlan, shards: number): Promise<ChaosShards> {
     const groups: ChaosNodes[] = [];
     try {
-      for (let shard = 0; shard < shards; shard++)
-        groups.push(await ChaosNodes.start(shardPlan(all, { shard, shards, dealtTo: shards }, all.port)));
+      for (let shard = 0; shard < shards; shard++) {
+        // Seeds must lead through the proxies too, and only those of earlier shards exist yet.
+        const seeds = ['--shard-seeds', groups.flatMap((group) => group.outerAddresses).join()];
+        const plan = { ...all, directives: [...seeds, ...all.directives] };
+        groups.push(await ChaosNodes.start(shardPlan(plan, { shard, shards, dealtTo: shards }, all.port), true));
+      }
     } catch (thrown) {
       await new ChaosShards(groups).end();
       throw thrown;

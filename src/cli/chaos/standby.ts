@@ -8,9 +8,7 @@ import type { FollowReport } from '../../commands/following/state.ts';
 import { RespClient } from '../../node/resp-client.ts';
 import { type ClusterPlan, SECRET_FILE } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';
-import { DELAY_MS_MAX, LOSS_CHANCE, NETWORK_MS } from './faults.ts';
 import { NotDone, until } from './member-faults.ts';
-import { OUTSIDE, type Trouble } from './network.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
 
 const NAMES = ['east', 'west'] as const;
@@ -19,17 +17,6 @@ const BETWEEN_SWITCHOVERS_MS = { min: 1000, max: 10_000 };
 const PROMOTE_MS = 5000;
 const ANSWER_MS_MAX = 5000;
 const LOOK_MS = 100;
-
-/** Faults of the link. Each returns what happens to the bytes in one direction. */
-const LINK_FAULTS = {
-  'link-cut': () => ({ isCut: true }),
-  'link-slow': (random) => ({ delayMs: random.between(1, DELAY_MS_MAX) }),
-  'link-lossy': (random) => ({ loss: { chance: LOSS_CHANCE, random } }),
-} as const satisfies Readonly<Record<string, (random: Prng) => Trouble>>;
-
-export type LinkFaultName = keyof typeof LINK_FAULTS;
-export const LINK_FAULT_NAMES = Object.keys(LINK_FAULTS) as readonly LinkFaultName[];
-export const isLinkFault = (name: string): name is LinkFaultName => Object.hasOwn(LINK_FAULTS, name);
 
 /** The two clusters between switchovers. */
 interface Roles {
@@ -102,20 +89,6 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
 
   async end(): Promise<void> {
     await Promise.all(this.groups.map((group) => group.end()));
-  }
-
-  /** Disturbs the bytes from one cluster to the other, or in both directions. */
-  async disturbLink(name: LinkFaultName, random: Prng): Promise<void> {
-    const trouble = LINK_FAULTS[name](random);
-    for (const from of random.pick([[0], [1], [0, 1], [0, 1]])) {
-      const [sender, receiver] = [must(this.groups[from]), must(this.groups[1 - from])];
-      for (const node of sender.members.keys()) {
-        sender.network.trouble(node, OUTSIDE, trouble);
-        receiver.network.trouble(OUTSIDE, node, trouble);
-      }
-    }
-    await pause(random.between(NETWORK_MS.min, NETWORK_MS.max));
-    for (const { network } of this.groups) network.heal();
   }
 
   async #reportOf(cluster: number): Promise<FollowReport> {
