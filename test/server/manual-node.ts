@@ -32,7 +32,7 @@ import { MemoryFiles } from './memory-files.ts';
 
 export const BOOT = 7;
 
-class ManualClock implements Clock {
+export class ManualClock implements Clock {
   nowMs = 1000;
   /** How far the wall clock is from right. */
   wallErrorMs = 0;

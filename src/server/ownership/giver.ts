@@ -14,6 +14,7 @@ import type { Ownership } from '../../commands/ownership/state.ts';
 import { addressesOf, TIME_BEHIND } from '../../commands/ownership/steps.ts';
 import { PARTS_SINCE } from '../../commands/parts/part.ts';
 import type { EffectStream } from '../effects/effect-stream.ts';
+import type { ServerHost } from '../host.ts';
 import { type JobHost, REST_MS, sleep } from '../links/jobs.ts';
 import type { Errands } from './errands.ts';
 import type { Word } from './shard-options.ts';
@@ -26,7 +27,9 @@ const BATCH_BYTES = 64 * MiB;
 const BATCHES_MAX = 64;
 /** Steps after the pass within which the changes must have caught up. Those that gain on large keys do not count. */
 const CATCH_UP_STEPS_MAX = 64;
-/** Time for which a step is sent again. A failover of the receiver takes less. */
+/** Time of a step that is short enough for clients to wait for the changes made meanwhile. */
+const BRIEF_STEP_MS = 100;
+/** Time for which a step is sent again after its first failure. A failover of the receiver takes less. */
 const PATIENCE_MS = 3000;
 const RETRY_MS = 20;
 /** Errors that another attempt would get too. */
@@ -39,7 +42,8 @@ const INSTALL: CopyStep = { words: ['INSTALL'], isEmpty: false, isLast: true };
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
 
-export type GiverHost = JobHost & { readonly effects: EffectStream; readonly slots: SlotGate };
+export type GiverHost = JobHost &
+  Pick<ServerHost, 'sessions'> & { readonly effects: EffectStream; readonly slots: SlotGate };
 
 export class Giver {
   readonly #server: GiverHost;
@@ -139,14 +143,21 @@ export class Giver {
 
   /**
    * Sends the keys until one step holds all that is left. Empty steps are sent too: the last one shows that the
-   * receiver has a majority just before the slots close.
+   * receiver has a majority just before the slots close. On a slow link much changes during such a step, so more of
+   * them follow while they get shorter.
    */
   *#catchUp(slots: SlotSet, copy: SlotCopy, send: Send): Job<Failure | undefined> {
+    let lastMs = Infinity;
     for (let late = 0; late < CATCH_UP_STEPS_MAX;) {
       const step = copy.nextKeys(false);
       if (copy.hasPassed && step.isGaining !== true) late++;
+      const sentMs = this.#server.monotonicMs();
       const failure = yield* send(step);
-      if (failure !== undefined || step.isLast) return failure;
+      if (failure !== undefined) return failure;
+      if (!step.isLast) continue;
+      const tookMs = this.#server.monotonicMs() - sentMs;
+      if (step.isEmpty || tookMs <= BRIEF_STEP_MS || tookMs > 0.75 * lastMs) return undefined;
+      lastMs = tookMs;
     }
     // A single slot cannot be divided: its clients wait longer instead.
     return slots.size > 1 ? TOO_BUSY : undefined;
@@ -154,13 +165,13 @@ export class Giver {
 
   /** Sends a step until the receiver has acknowledged it. Steps are numbered, so one may arrive twice. */
   *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, words: () => readonly Word[]): Job<Failure | undefined> {
-    const untilMs = this.#server.monotonicMs() + PATIENCE_MS;
-    for (;;) {
+    for (let untilMs: number | undefined; ;) {
       const { giving, move } = this.#ownership;
       if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
       if (copy.failure !== undefined) return copy.failure;
       const reply = yield* this.#errands.ask(to, words());
       if (reply === 'OK') return undefined;
+      untilMs ??= this.#server.monotonicMs() + PATIENCE_MS;
       const isFinal = FINAL.test(reply);
       if (isFinal || !PASSING.test(reply) || this.#server.monotonicMs() >= untilMs)
         return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };

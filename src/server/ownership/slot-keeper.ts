@@ -117,7 +117,17 @@ export class SlotKeeper {
     if (attempt !== this.#taking.attempt || steps !== this.#taking.steps)
       this.#taking = { attempt, steps, seenMs: nowMs };
     const isPatient = nowMs - this.#taking.seenMs < TAKING_IDLE_MS + announcedSilenceMs;
-    return isPatient ? undefined : this.#errands.log('REFUSE', name, from, attempt);
+    return isPatient || this.#isStepArriving(nowMs) ? undefined : this.#errands.log('REFUSE', name, from, attempt);
+  }
+
+  /** Returns whether another shard is in the middle of a command: a step may take long on a slow link. */
+  #isStepArriving(nowMs: number): boolean {
+    for (const { decoder, isShard, lastActiveMs } of this.#server.sessions.values()) {
+      if (!isShard || decoder.bufferedBytes === 0 || nowMs - lastActiveMs >= TAKING_IDLE_MS) continue;
+      this.#taking.seenMs = lastActiveMs;
+      return true;
+    }
+    return false;
   }
 
   *#becomeShard(): Job {

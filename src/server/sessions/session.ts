@@ -9,6 +9,7 @@
 //   replies are missing.
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
+import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { User } from '../../commands/acl/user.ts';
 import { SHARD_USER } from '../../commands/acl/users.ts';
@@ -135,7 +136,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   data(chunk: Uint8Array): void {
     if (this.closing) return;
     this.lastActiveMs = this.#server.monotonicMs();
-    this.decoder.bulkBytesMax = this.#server.engine.machine.settings['proto-max-bulk-len'];
+    // A step of a move wraps values of the largest size in one argument.
+    const { settings } = this.#server.engine.machine;
+    this.decoder.bulkBytesMax = this.isShard ? RECORD_BYTES_MAX : settings['proto-max-bulk-len'];
     this.decoder.authenticated = this.authenticated || this.#server.accounts.isOpen;
     this.decoder.feed(chunk);
     this.#look(this.lastActiveMs);

@@ -1,6 +1,5 @@
 // Connects the slots in this shard's log to what is known of the other shards: redirects, and the way for moves.
 import { errorText } from '../../base/errors.ts';
-import { MiB } from '../../base/limits.ts';
 import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
 import type { ShardId } from '../../commands/ownership/lines.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
@@ -8,16 +7,14 @@ import type { RespValue } from '../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../announced.ts';
 import type { ServerHost, SessionView } from '../host.ts';
 import type { ShardOptions } from '../ownership/shard-options.ts';
-import { addressOf, askNow, type Word } from './connection.ts';
+import { addressOf, type Word } from './connection.ts';
 import type { OtherShards } from './other-shards.ts';
-
-/** Size of a command above which it gets a connection of its own, and the silence that is allowed there. */
-const SHARED_BYTES_MAX = 4 * MiB;
-const LARGE_SILENCE_MS = 60_000;
+import { StepSender } from './step-sender.ts';
 
 export function shardOptionsOf({ options }: ServerHost, others: OtherShards): ShardOptions {
+  const steps = new StepSender(others, options.clock);
   const ask = (shard: string | ShardId, words: readonly Word[], done: (reply: string) => void): void =>
-    void send(others, shard, words).then(
+    void steps.send(shard, words).then(
       (reply) => done(textOf(reply)),
       (thrown) => done(`-IOERR ${errorText(thrown)}`),
     );
@@ -33,18 +30,6 @@ export function shardOptionsOf({ options }: ServerHost, others: OtherShards): Sh
       hasAllSeeds: () => others.hasAllSeeds,
     },
   };
-}
-
-async function send(others: OtherShards, shard: string | ShardId, words: readonly Word[]): Promise<RespValue> {
-  const bytes = words.reduce((sum: number, word) => sum + (typeof word === 'number' ? 0 : word.length), 0);
-  if (bytes <= SHARED_BYTES_MAX) return others.ask(shard, words);
-  const connection = await others.connect(shard);
-  try {
-    connection.limitSilence(LARGE_SILENCE_MS);
-    return await askNow(connection, words);
-  } finally {
-    connection.close();
-  }
 }
 
 function textOf(reply: RespValue): string {

@@ -1,6 +1,8 @@
 // Work that names no key, while slots are closed: expiry, eviction, flushes, lists of keys and scripts.
 import { describe, expect, test } from 'vitest';
 import { SLOT_WAIT_MS_MAX } from '../../../src/base/limits.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { SHARDS_SINCE } from '../../../src/commands/ownership/commands.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
 import { slotOfName } from '../../../src/commands/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
@@ -16,6 +18,7 @@ const SET_B = "return(redis.call('SET','b','new'))";
 /** Returns shards that have closed the slot of b for a move. OPEN is on its way. */
 function closed(...writes: readonly string[]): ManualShards {
   const shards = new ManualShards({ from: '0-8191', to: '8192-16383' });
+  shards.node('from').server.expiry.active = true;
   for (const write of ['SET b old', 'SET c stays', ...writes]) shards.ask('from', write);
   shards.ask('from', `HOLDFAST MOVESLOTS to ${SLOT}`);
   shards.runToStep('OPEN');
@@ -71,7 +74,12 @@ describe('the giver deletes no key of a closed slot', () => {
     passSeconds(shards, 2);
     server.expiry.expire([expiredKey(machine.keyspace, 0, key)], machine.timeMs + 2000, () => undefined);
     const evict = Buffer.from([1, 0, 0, 0, 1, 0, 0, 0, 'b'.charCodeAt(0)]);
-    server.engine.submitInternal(RecordKind.evict, 0, (builder) => builder.put(evict, 0, evict.length), () => undefined);
+    server.engine.submitInternal(
+      RecordKind.evict,
+      0,
+      (builder) => builder.put(evict, 0, evict.length),
+      () => undefined,
+    );
     passSeconds(shards, 1);
     expect(eventsOf(listener)).toEqual([]);
     fail(shards);
@@ -88,26 +96,29 @@ describe('the giver deletes no key of a closed slot', () => {
   });
 });
 
-describe.each(['FLUSHALL', 'FLUSHDB', 'MULTI|FLUSHALL|EXEC', 'HOLDFAST ONCE 1700000001000-x FLUSHALL'])('%s', (flush) => {
-  test('is refused if the closed slots leave with their keys', () => {
-    const shards = closed();
-    const client = send(shards, flush);
-    shards.runToEnd();
-    expect(replies(client).at(-1)).toMatch(/^-.*nothing was flushed/);
-    expect([shards.ask('from', 'GET c'), shards.ask('to', 'GET b')]).toEqual(['stays', 'old']);
-    client.send('FLUSHALL');
-    shards.pass(1);
-    expect(replies(client)).toEqual(['OK']);
-  });
+describe.each(['FLUSHALL', 'FLUSHDB', 'MULTI|FLUSHALL|EXEC', 'HOLDFAST ONCE 1700000001000-x FLUSHALL'])(
+  '%s',
+  (flush) => {
+    test('is refused if the closed slots leave with their keys', () => {
+      const shards = closed();
+      const client = send(shards, flush);
+      shards.runToEnd();
+      expect(replies(client).at(-1)).toMatch(/^-.*nothing was flushed/);
+      expect([shards.ask('from', 'GET c'), shards.ask('to', 'GET b')]).toEqual(['stays', 'old']);
+      client.send('FLUSHALL');
+      shards.pass(1);
+      expect(replies(client)).toEqual(['OK']);
+    });
 
-  test('waits, and runs if they stay', () => {
-    const shards = closed();
-    const client = send(shards, flush);
-    expect(shards.ask('from', 'DBSIZE')).toBe(2);
-    fail(shards);
-    expect([String(replies(client).at(-1)), shards.ask('from', 'DBSIZE')]).toEqual(['OK', 0]);
-  });
-});
+    test('waits, and runs if they stay', () => {
+      const shards = closed();
+      const client = send(shards, flush);
+      expect(shards.ask('from', 'DBSIZE')).toBe(2);
+      fail(shards);
+      expect([String(replies(client).at(-1)), shards.ask('from', 'DBSIZE')]).toEqual(['OK', 0]);
+    });
+  },
+);
 
 test.each([
   ['KEYS *', ['c']],
@@ -169,7 +180,12 @@ test.each([
   node.state('follower', 2, 2);
   node.noop();
   const close = commandFrame(['HOLDFAST', 'HANDOVER', 'CLOSE', node.machine.ownership.giving!.attempt]);
-  node.engine.submitInternal(RecordKind.command, 0, (builder) => builder.put(close, 0, close.length), () => undefined);
+  node.engine.submitInternal(
+    RecordKind.command,
+    0,
+    (builder) => builder.put(close, 0, close.length),
+    () => undefined,
+  );
   node.clock.endTurn();
   const client = node.connect();
   client.send(...commands.split('|')); // at most 4: the commands above
@@ -187,15 +203,23 @@ test.each([
 ])('a follower that is configured as a shard before its leader: %j', ({ slots, hasSeeds, hasKeys, serves }) => {
   const link = { names: () => undefined, ask: () => undefined };
   ManualNode.shard = { name: 'a', firstSlots: SlotSet.ofText(slots), hasSeeds, link };
+  // At this version the node logs no slots while it leads at first.
+  ManualNode.othersVersion = SHARDS_SINCE - 1;
   const node = ManualNode.follower();
+  ManualNode.othersVersion = MACHINE_VERSION;
   ManualNode.shard = undefined;
   const set = commandFrame(['SET', 'c', 1]);
-  if (hasKeys) node.engine.submitInternal(RecordKind.command, 0, (builder) => builder.put(set, 0, set.length), () => undefined);
+  if (hasKeys)
+    node.engine.submitInternal(
+      RecordKind.command,
+      0,
+      (builder) => builder.put(set, 0, set.length),
+      () => undefined,
+    );
   const client = node.connect();
   node.clock.endTurn();
   for (const forward of node.forwards) node.commitForward(forward);
-  const sent = node.forwards.length;
   client.send('SET b 1');
-  for (const forward of node.forwards.slice(sent)) node.commitForward(forward);
+  for (const forward of node.forwards) node.commitForward(forward);
   expect(replies(client)).toEqual(serves ? ['OK'] : []);
 });

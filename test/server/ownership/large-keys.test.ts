@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { Prng } from '../../../src/base/prng.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ManualNode } from '../manual-node.ts';
 import { ManualShards, reloaded } from './manual-shards.ts';
@@ -119,4 +120,56 @@ test('a receiver below machine version 7 gets values whole', () => {
   const expected = readAll(shards, 'from');
   shards.runToEnd();
   expect(readAll(shards, 'to')).toEqual(expected);
+});
+
+test('a step that takes half a minute to arrive, and whose reply is lost, does not end its attempt', () => {
+  const shards = moving();
+  shards.runToStep('RECEIVE');
+  const { attempt } = shards.node('from').machine.ownership.giving!;
+  const step = shards.sent.shift()!;
+  const node = shards.node('to');
+  const socket = node.connect();
+  node.server.accounts.logInShard([...node.server.sessions.values()].at(-1)!, true);
+  const frame = commandFrame(step.words);
+  for (let second = 0; second < 30; second++) {
+    socket.sendBytes(frame.subarray(second, second + 1));
+    shards.pass(1000);
+  }
+  socket.sendBytes(frame.subarray(30));
+  step.done('-IOERR the connection is lost');
+  shards.runToEnd();
+  expect(shards.node('from').machine.ownership.lastAttempt).toBe(attempt);
+});
+
+test('on a slow link the slots close only once few changes are left', () => {
+  const shards = new ManualShards({ from: '0-16383', to: '' });
+  const random = new Prng(1);
+  // RDB would compress a plainer value.
+  const value = Array.from({ length: 1000 }, () => random.below(36).toString(36)).join('');
+  let written = 0;
+  const write = (count: number): void => {
+    for (let i = 0; i < count; i++) shards.ask('from', `SET ${written++} ${value}`);
+  };
+  write(100);
+  shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
+  const { ownership } = shards.node('from').machine;
+  let closedMs = 0;
+  shards.runUntil(() => {
+    // The link carries 20 keys a second, and clients write 8.
+    const transferMs = Math.floor(commandFrame(shards.sent[0]?.words ?? []).length / 20);
+    if (ownership.giving?.isClosed === true) closedMs += transferMs;
+    else if (shards.sent.length > 0) write(Math.floor(transferMs / 125));
+    shards.pass(transferMs);
+    return ownership.move === undefined;
+  });
+  expect([closedMs < 300, shards.ask('to', 'DBSIZE')]).toEqual([true, written]);
+});
+
+test('an element of the largest size moves', () => {
+  const shards = new ManualShards({ from: '0-16383', to: '' });
+  for (const name of ['from', 'to']) shards.ask(name, `CONFIG SET proto-max-bulk-len ${MiB}`);
+  shards.ask('from', ['RPUSH', 'list', 'x'.repeat(MiB)]);
+  shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
+  shards.runToEnd();
+  expect(shards.ask('to', 'LLEN list')).toBe(1);
 });

@@ -1,0 +1,30 @@
+// A move between real shards whose link is so slow that one step takes longer than any time limit.
+import { randomBytes } from 'node:crypto';
+import { expect, onTestFinished, test } from 'vitest';
+import { KiB } from '../../src/base/limits.ts';
+import { OUTSIDE } from '../../src/cli/chaos/network.ts';
+import type { ChaosNodes } from '../../src/cli/chaos/nodes.ts';
+import { ChaosShards } from '../../src/cli/chaos/shards.ts';
+import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { tempDir } from './lib/cluster.ts';
+import { freePorts } from './lib/ports.ts';
+import { keyOfShard, slotOfKey } from './lib/shards.ts';
+import { until } from './lib/until.ts';
+
+test('a key moves although its step takes twelve seconds to arrive', async () => {
+  const dir = tempDir();
+  onTestFinished(() => removeWhole(dir));
+  const plan = { dir, nodes: 1, port: await freePorts(2), snapshots: false, directives: [] };
+  const shards = await ChaosShards.start(plan, 2);
+  onTestFinished(() => shards.end());
+  const [giver, receiver] = shards.groups as [ChaosNodes, ChaosNodes];
+  await shards.settle();
+  const [key, value] = [keyOfShard(0, 2), randomBytes(270 * KiB).toString('base64')];
+  await giver.askLeader('SET', key, value);
+  await until('the giver to know the receiver', async () =>
+    (await giver.askLeader('HOLDFAST', 'SHARDS')).includes('"s2"'),
+  );
+  receiver.network.trouble(OUTSIDE, 0, { bytesPerSecond: 30 * KiB });
+  await giver.askLeader('HOLDFAST', 'MOVESLOTS', 's2', String(slotOfKey(key)));
+  expect(await until('the key to arrive', () => receiver.askLeader('GET', key))).toBe(value);
+});
