@@ -1,5 +1,7 @@
 // Items that all shards have in common: users, libraries of functions and replicated settings. Reads them as text, and
-// applies HOLDFAST SHARDTAKE, by which a leader logs another shard's later version of one.
+// applies HOLDFAST SHARDTAKE, by which a leader logs another shard's later version of one:
+//   SHARDTAKE user|library|setting name replaced-time time [text]   without a text, the item is deleted
+//   SHARDTAKE origin shard 0 time [TAKEN]                           the seeds here are that shard's (stamps.ts)
 import { must } from '../base/assert.ts';
 import {
   isReplicatedSettingValue,
@@ -17,7 +19,7 @@ import type { Scripting } from './scripting.ts';
 import { LibraryFault } from './scripting/functions.ts';
 import { functionsOf } from './scripting/scripts.ts';
 import { family, type CommandSpec } from './spec.ts';
-import { ITEM_KINDS, type ItemKind, STAMPS_SINCE } from './stamps.ts';
+import { ITEM_KINDS, type ItemKind, ORIGINS_SINCE, STAMPS_SINCE } from './stamps.ts';
 
 export interface ItemState {
   readonly users: Users;
@@ -97,9 +99,17 @@ function put(
   }
 }
 
+function takeOrigin({ args, reply, stamps }: CommandContext): void {
+  const timeMs = args.integer(5);
+  if (!(timeMs > 0)) return reply.error(Errors.notInteger);
+  stamps.offerOrigin({ name: args.latin1(3), timeMs }, args.count > 6);
+  reply.ok();
+}
+
 /** Takes the other shard's version, unless the item has changed here since the leader compared the two. */
 function take(context: CommandContext): void {
   const { args, reply, settings, stamps } = context;
+  if (context.machineVersion >= ORIGINS_SINCE && args.latin1(2) === 'origin') return takeOrigin(context);
   const kind = ITEM_KINDS.find((known) => known === args.latin1(2));
   if (kind === undefined || args.count < 6 || args.count > 7) return reply.error(Errors.syntax);
   const [name, replacedMs, timeMs] = [args.latin1(3), args.integer(4), args.integer(5)];

@@ -6,9 +6,11 @@
 // - An item's time only rises, so a change wins over what it replaced, however the shards' clocks differ.
 // - A deleted item keeps its time, so that a shard that was down does not bring it back. Each kind keeps its newest
 //   deletions within DELETED_BYTES_MAX, so no flood of libraries makes the machine forget a deleted user.
+// - There is at most one origin, and it gives way only to an earlier one.
 import { MiB } from '../base/limits.ts';
 
 export const STAMPS_SINCE = 6;
+export const ORIGINS_SINCE = 8;
 export const DELETED_BYTES_MAX = 2 * MiB;
 /** Memory of a stamp without its name. */
 const STAMP_BYTES = 200;
@@ -16,8 +18,21 @@ const STAMP_BYTES = 200;
 export const ITEM_KINDS = ['user', 'library', 'setting'] as const;
 export type ItemKind = (typeof ITEM_KINDS)[number];
 
+/**
+ * origin: the shard whose files gave this one the items that no command has changed, and the time at which that shard
+ * began to serve.
+ */
+const STAMP_KINDS = [...ITEM_KINDS, 'origin'] as const;
+type StampKind = (typeof STAMP_KINDS)[number];
+
+/** Shard that began to serve at this time. */
+export type Origin = Pick<Stamp, 'name' | 'timeMs'>;
+
+export const isEarlier = (origin: Origin, other: Origin | undefined): boolean =>
+  other === undefined || origin.timeMs < other.timeMs || (origin.timeMs === other.timeMs && origin.name < other.name);
+
 export interface Stamp {
-  readonly kind: ItemKind;
+  readonly kind: StampKind;
   /** Bytes as latin1. */
   readonly name: string;
   readonly timeMs: number;
@@ -50,10 +65,11 @@ class KindStamps {
   }
 }
 
-const noStamps = (): Record<ItemKind, KindStamps> => ({
+const noStamps = (): Record<StampKind, KindStamps> => ({
   user: new KindStamps(),
   library: new KindStamps(),
   setting: new KindStamps(),
+  origin: new KindStamps(),
 });
 
 export class Stamps implements Iterable<Stamp> {
@@ -62,7 +78,7 @@ export class Stamps implements Iterable<Stamp> {
   changes = 0;
 
   *[Symbol.iterator](): Iterator<Stamp> {
-    for (const kind of ITEM_KINDS) {
+    for (const kind of STAMP_KINDS) {
       yield* this.#kinds[kind].live.values();
       yield* this.#kinds[kind].deleted.values();
     }
@@ -71,6 +87,17 @@ export class Stamps implements Iterable<Stamp> {
   find(kind: ItemKind, name: string): Stamp | undefined {
     const { live, deleted } = this.#kinds[kind];
     return live.get(name) ?? deleted.get(name);
+  }
+
+  get origin(): Stamp | undefined {
+    const [origin] = this.#kinds.origin.live.values();
+    return origin;
+  }
+
+  offerOrigin(origin: Origin, isTaken: boolean): void {
+    if (!isEarlier(origin, this.origin)) return;
+    this.#kinds.origin = new KindStamps();
+    this.put({ kind: 'origin', name: origin.name, timeMs: origin.timeMs, isDeleted: false, isTaken });
   }
 
   /** Notes a change by a client of this shard. */
@@ -108,7 +135,7 @@ export class Stamps implements Iterable<Stamp> {
 export function isStamp(value: unknown): value is Stamp {
   const { kind, name, timeMs, isDeleted, isTaken } = Object(value) as Record<string, unknown>;
   return (
-    ITEM_KINDS.some((known) => known === kind) &&
+    STAMP_KINDS.some((known) => known === kind) &&
     typeof name === 'string' &&
     Number.isSafeInteger(timeMs) &&
     typeof isDeleted === 'boolean' &&
