@@ -11,6 +11,7 @@ import { bar, ProgressLine } from '../platform/terminal.ts';
 import { FAULT_NAMES, type FaultName } from './chaos/faults.ts';
 import { type BeginLine, type EndLine, HistoryFile, readHistory } from './chaos/history-file.ts';
 import { isLinkFault, LINK_FAULT_NAMES } from './chaos/link-faults.ts';
+import { hasSecondHost, SECOND_HOST } from './chaos/network.ts';
 import { ChaosNodes } from './chaos/nodes.ts';
 import { reportPage } from './chaos/report-page.ts';
 import { RunDatabase } from './chaos/run-database.ts';
@@ -109,14 +110,16 @@ function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: bo
 function faultsOf(named: string | undefined, hasLinks: boolean): readonly AnyFaultName[] {
   if (named === 'none') return [];
   const linkFault = named?.split(',').find((word) => isLinkFault(word.trim().toLowerCase()));
-  if (linkFault !== undefined && !hasLinks) throw wrong(`the fault ${linkFault.trim()} needs --standby or --shards`);
+  if (linkFault !== undefined && !hasLinks)
+    throw wrong(`the fault ${linkFault.trim()} needs --standby, or --shards and the local address ${SECOND_HOST}`);
   return listOf<AnyFaultName>('faults', named, hasLinks ? [...FAULT_NAMES, ...LINK_FAULT_NAMES] : FAULT_NAMES);
 }
 
-async function startNodes(given: Omit<ClusterPlan, 'port'>, shards: number, hasStandby: boolean): Promise<Tested> {
+async function startNodes(given: Omit<ClusterPlan, 'port'>, shards: number, hasLinks: boolean): Promise<Tested> {
+  const hasStandby = hasLinks && shards === 0;
   const plan = { ...given, port: await freePorts(given.nodes * (hasStandby ? 2 : Math.max(shards, 1))) };
   if (hasStandby) return ChaosPair.start(plan);
-  return shards > 0 ? ChaosShards.start(plan, shards) : ChaosNodes.start(plan);
+  return shards > 0 ? ChaosShards.start(plan, shards, hasLinks) : ChaosNodes.start(plan);
 }
 
 /** Returns whether nothing was violated. */
@@ -140,11 +143,12 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const shards = givenShards === undefined ? 0 : numberOf('shards', givenShards, 2, LOCAL_SHARDS_MAX);
   const hasStandby = takeFlag(args, 'standby');
   if (hasStandby && shards > 0) throw wrong('--standby cannot be used with --shards: a shard cannot be followed');
+  const hasLinks = hasStandby || (shards > 0 && (await hasSecondHost()));
   const workloads = workloadsOf(named, target !== undefined, shards > 0);
   const options: RunOptions = {
     seed,
     durationMs,
-    faults: target !== undefined ? target.faults : faultsOf(faults, hasStandby || shards > 0),
+    faults: target !== undefined ? target.faults : faultsOf(faults, hasLinks),
     workloads,
   };
   const folder = makeFolder(dir, seed);
@@ -153,7 +157,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
       ? await startNodes(
           { dir: folder, nodes: nodeCount, logOnly, snapshots: false, directives: args },
           shards,
-          hasStandby,
+          hasLinks,
         )
       : await Target.of(target.addresses, target.commands);
   const stop = (): void => void nodes.end().then(() => process.exit(1));

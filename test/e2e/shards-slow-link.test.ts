@@ -11,11 +11,11 @@ import { freePorts } from './lib/ports.ts';
 import { keyOfShard, slotOfKey } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
-test('a key moves although its step takes twelve seconds to arrive', async () => {
+test.skipIf(process.platform !== 'linux')('a key moves although its step takes twelve seconds to arrive', async () => {
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
   const plan = { dir, nodes: 1, port: await freePorts(2), snapshots: false, directives: [] };
-  const shards = await ChaosShards.start(plan, 2);
+  const shards = await ChaosShards.start(plan, 2, true);
   onTestFinished(() => shards.end());
   const [giver, receiver] = shards.groups as [ChaosNodes, ChaosNodes];
   await shards.settle();
@@ -25,6 +25,9 @@ test('a key moves although its step takes twelve seconds to arrive', async () =>
     (await giver.askLeader('HOLDFAST', 'SHARDS')).includes('"s2"'),
   );
   receiver.network.trouble(OUTSIDE, 0, { bytesPerSecond: 30 * KiB });
+  const orderedMs = performance.now();
   await giver.askLeader('HOLDFAST', 'MOVESLOTS', 's2', String(slotOfKey(key)));
   expect(await until('the key to arrive', () => receiver.askLeader('GET', key))).toBe(value);
+  // Otherwise the step has gone around the proxy.
+  expect(performance.now() - orderedMs).toBeGreaterThan(10_000);
 });

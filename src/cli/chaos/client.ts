@@ -65,8 +65,6 @@ export interface Member {
   readonly takesReplicas?: boolean;
   /** Place of its shard, if there are shards. */
   readonly shard?: number;
-  /** Port of the proxy by which other shards reach it, and which they name in MOVED. */
-  readonly linkPort?: number;
   /** True if its cluster may be a standby, or become one at any time. */
   readonly mayBeStandby?: boolean;
 }
@@ -146,8 +144,7 @@ export class ChaosClient implements Caller {
       // Another node may already serve.
       if (AWAY.test(error)) this.#drop(connection);
       const named = Number(MOVED.exec(error)?.[1]);
-      this.#shard =
-        this.#members.find(({ port, linkPort }) => port === named || linkPort === named)?.shard ?? this.#shard;
+      this.#shard = this.#members.find(({ port }) => port === named)?.shard ?? this.#shard;
       return ended(REFUSALS.test(error) ? 'refused' : UNKNOWN.test(error) ? 'unknown' : 'wrong', undefined, error);
     } catch (thrown) {
       return ended('unknown', undefined, errorText(thrown));

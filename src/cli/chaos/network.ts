@@ -5,7 +5,9 @@ import net from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Prng } from '../../base/prng.ts';
 
-const HOST = '127.0.0.1';
+export const HOST = '127.0.0.1';
+/** Address at which a proxy can have the port of its node. Linux has it, and macOS only as an alias. */
+export const SECOND_HOST = '127.0.0.2';
 /** Place of the dialer's raft id in its first message, a u32. */
 const DIALER_AT = 14;
 const STALL_MS_MAX = 2000;
@@ -23,6 +25,13 @@ export interface Trouble {
   readonly bytesPerSecond?: number;
   /** Chance of each piece to stall or to break its connection. */
   readonly loss?: { readonly chance: number; readonly random: Prng };
+}
+
+export function hasSecondHost(): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = net.createServer().once('error', () => resolve(false));
+    server.listen(0, SECOND_HOST, () => server.close(() => resolve(true)));
+  });
 }
 
 class Road {
@@ -56,12 +65,18 @@ class Road {
 }
 
 export class Network {
+  readonly #host: string;
   readonly #servers: net.Server[] = [];
   readonly #sockets = new Set<net.Socket>();
   /** Ways by sender and receiver. */
   readonly #roads = new Map<string, Road>();
   /** Node of each raft id. */
   readonly #nodeOf = new Map<number, number>();
+
+  /** `host`: the address of the proxies. */
+  constructor(host = HOST) {
+    this.#host = host;
+  }
 
   /** Ids are never reused: a node that returns as a new member has another one. */
   identify(node: number, raftId: number): void {
@@ -75,15 +90,15 @@ export class Network {
 
   /** Opens a proxy to this node's client port, for another cluster, and returns its port. */
   leadFromOutside(node: number, port: number): Promise<number> {
-    return this.#listen((socket) => this.#join(socket, OUTSIDE, node, port));
+    return this.#listen((socket) => this.#join(socket, OUTSIDE, node, port), this.#host === HOST ? 0 : port);
   }
 
-  async #listen(serve: (socket: net.Socket) => Promise<void>): Promise<number> {
+  async #listen(serve: (socket: net.Socket) => Promise<void>, port = 0): Promise<number> {
     const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) => void serve(this.#keep(socket)));
     this.#servers.push(server);
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      server.listen(0, HOST, resolve);
+      server.listen(port, this.#host, resolve);
     });
     return (server.address() as net.AddressInfo).port;
   }

@@ -6,9 +6,8 @@ import { RespClient } from '../../node/resp-client.ts';
 import { PEER_PORT_OFFSET } from '../embedded/free-ports.ts';
 import { planNodes, startNode, type ClusterPlan, type NodePlan, type RunningNode } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';
-import { Network } from './network.ts';
+import { HOST, Network } from './network.ts';
 
-const HOST = '127.0.0.1';
 const LEADER_MS_MAX = 500;
 const ANSWER_MS_MAX = 5000;
 
@@ -42,7 +41,7 @@ export class ChaosNodes implements Cluster {
   /** Addresses of the nodes for each other: host, peer port and client port. */
   readonly addresses: readonly string[];
   /** Client ports under which the members know each other. */
-  readonly toldPorts: readonly number[];
+  readonly #toldPorts: readonly number[];
   readonly #dir: string;
   readonly #plans: NodePlan[];
   readonly #running: RunningNode[] = [];
@@ -50,24 +49,25 @@ export class ChaosNodes implements Cluster {
   private constructor(dir: string, plans: NodePlan[], addresses: readonly string[], network: Network) {
     this.#dir = dir;
     this.addresses = addresses;
-    this.toldPorts = addresses.map((address) => Number(address.slice(address.indexOf('/') + 1)));
+    this.#toldPorts = addresses.map((address) => Number(address.slice(address.indexOf('/') + 1)));
     this.network = network;
     this.#plans = plans;
     this.members = plans.map(({ port }) => ({ host: HOST, port }));
     this.serving = this.members.filter((_, node) => this.hasData(node));
   }
 
-  /** Resolves when all nodes serve. With `isLinked`, other clusters reach the client ports through the network too. */
-  static async start(plan: ClusterPlan, isLinked = false): Promise<ChaosNodes> {
+  /** Resolves when all nodes serve. With `linkHost`, other clusters reach the client ports by proxies there. */
+  static async start(plan: ClusterPlan, linkHost?: string): Promise<ChaosNodes> {
     const { dir, nodes: count, port, directives } = plan;
     fs.mkdirSync(dir, { recursive: true, mode: 0o700 });
-    const network = new Network();
+    const [host, isLinked] = [linkHost ?? HOST, linkHost !== undefined];
+    const network = new Network(host);
     const addresses: string[] = [];
     for (let i = 0; i < count; i++) {
       // Raft ids start at 1, in the order of the names.
       network.identify(i, i + 1);
       const toldPort = isLinked ? await network.leadFromOutside(i, port + i) : port + i;
-      addresses.push(`${HOST}:${await network.lead(i, port + i + PEER_PORT_OFFSET)}/${toldPort}`);
+      addresses.push(`${host}:${await network.lead(i, port + i + PEER_PORT_OFFSET)}/${toldPort}`);
     }
     const peers = addresses.map((address, i) => `n${i + 1}=${address}`).join(',');
     const plans = planNodes({
@@ -78,6 +78,7 @@ export class ChaosNodes implements Cluster {
         '--object-store',
         '',
         ...(isLinked && count === 1 ? ['--peers', peers] : []),
+        ...(host === HOST ? [] : ['--peer-bind', HOST]),
         ...FATAL_COMMANDS,
         ...directives,
       ],
@@ -109,7 +110,7 @@ export class ChaosNodes implements Cluster {
 
   /** Addresses of the members with data, for another cluster. */
   get outerAddresses(): string[] {
-    return this.serving.map((_, node) => `${HOST}:${this.toldPorts[node]}`);
+    return this.serving.map((_, node) => `${HOST}:${this.#toldPorts[node]}`);
   }
 
   get names(): string[] {
@@ -149,7 +150,8 @@ export class ChaosNodes implements Cluster {
   async leader(): Promise<number | undefined> {
     for (const member of this.members) {
       const port = await leaderPort(member);
-      const leader = this.toldPorts.findIndex((each) => each === port);
+      // A leader names itself by its own port.
+      const leader = this.#toldPorts.findIndex((told, node) => told === port || this.members[node]?.port === port);
       if (leader >= 0) return leader;
     }
     return undefined;

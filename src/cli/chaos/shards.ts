@@ -11,6 +11,7 @@ import type { ClusterPlan } from '../embedded/nodes.ts';
 import { slotProblems } from '../shards/list.ts';
 import type { Member } from './client.ts';
 import { until } from './member-faults.ts';
+import { HOST, SECOND_HOST } from './network.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
 
 const LOOK_MS = 50;
@@ -31,25 +32,22 @@ export class ChaosShards implements Pick<Cluster, 'members' | 'serving' | 'names
   private constructor(groups: readonly ChaosNodes[]) {
     this.groups = groups;
     this.members = groups.flatMap((group, shard) =>
-      group.members.map((member, node) => ({
-        ...member,
-        shard: group.hasData(node) ? shard : -1,
-        linkPort: must(group.toldPorts[node]),
-      })),
+      group.members.map((member, node) => ({ ...member, shard: group.hasData(node) ? shard : -1 })),
     );
     this.serving = this.members;
     this.names = groups.map((_, shard) => shardName(shard));
   }
 
-  /** Resolves when all nodes serve. */
-  static async start(all: ClusterPlan, shards: number): Promise<ChaosShards> {
+  /**
+   * Resolves when all nodes serve. With `isLinked` the shards reach each other through proxies. A node tells other shards
+   * its real port, so the proxies need an address of their own.
+   */
+  static async start(all: ClusterPlan, shards: number, isLinked: boolean): Promise<ChaosShards> {
     const groups: ChaosNodes[] = [];
     try {
       for (let shard = 0; shard < shards; shard++) {
-        // Seeds must lead through the proxies too, and only those of earlier shards exist yet.
-        const seeds = ['--shard-seeds', groups.flatMap((group) => group.outerAddresses).join()];
-        const plan = { ...all, directives: [...seeds, ...all.directives] };
-        groups.push(await ChaosNodes.start(shardPlan(plan, { shard, shards, dealtTo: shards }, all.port), true));
+        const plan = shardPlan(all, { shard, shards, dealtTo: shards }, all.port, isLinked ? SECOND_HOST : HOST);
+        groups.push(await ChaosNodes.start(plan, isLinked ? SECOND_HOST : undefined));
       }
     } catch (thrown) {
       await new ChaosShards(groups).end();

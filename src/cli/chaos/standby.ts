@@ -9,6 +9,7 @@ import { RespClient } from '../../node/resp-client.ts';
 import { type ClusterPlan, SECRET_FILE } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';
 import { NotDone, until } from './member-faults.ts';
+import { HOST } from './network.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
 
 const NAMES = ['east', 'west'] as const;
@@ -54,7 +55,7 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
     try {
       for (const [i, name] of NAMES.entries()) {
         const plan = { ...all, dir: path.join(all.dir, name), port: all.port + i * all.nodes };
-        groups.push(await ChaosNodes.start(plan, true));
+        groups.push(await ChaosNodes.start(plan, HOST));
       }
       const pair = new ChaosPair(groups);
       const [primary, standby] = groups as [ChaosNodes, ChaosNodes];

@@ -43,10 +43,11 @@ export function shardPlan(
   all: ClusterPlan,
   { shard, shards, dealtTo }: { readonly shard: number; readonly shards: number; readonly dealtTo: number },
   seedPort: number,
+  seedHost = '127.0.0.1',
 ): ClusterPlan {
   const { dir, nodes, port, snapshots, directives } = all;
   const places = Array.from({ length: shards * nodes }, (_, i) => i).filter((i) => Math.floor(i / nodes) !== shard);
-  const seeds = places.map((i) => `127.0.0.1:${seedPort + i}`);
+  const seeds = places.map((i) => `${seedHost}:${seedPort + i}`);
   const slots = shard < dealtTo ? slotRangesText([shareOfSlots(shard, dealtTo)]) : '';
   return {
     ...all,

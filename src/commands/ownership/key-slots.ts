@@ -49,7 +49,7 @@ export function scriptSlotFault(context: CommandContext, spec: CommandDeclaratio
  * it is redirected like any command. A part of a transaction cannot be, nor a reply that HOLDFAST ONCE keeps.
  */
 export function scriptRedirect({ mayWait, missedSlot, redirect, sessionId }: CommandContext, error: string): string {
-  const isRedirected = missedSlot !== NO_SLOT && mayWait && sessionId !== 0 && error.startsWith(SCRIPT_FOREIGN);
+  const isRedirected = missedSlot !== NO_SLOT && mayWait && error.startsWith(SCRIPT_FOREIGN);
   return isRedirected && redirect !== undefined ? redirect(missedSlot, sessionId) : error;
 }
 

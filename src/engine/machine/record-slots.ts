@@ -33,10 +33,11 @@ export function recordSlotFault(
   table: CommandTable,
   redirect: Redirect,
 ): string | undefined {
-  const { bytes, db, end, kind, payload, user } = record;
+  const { bytes, db, end, hasId, kind, payload, user } = record;
   if (kind !== RecordKind.command && kind !== RecordKind.exec) return undefined;
   context.isFromShard = user === SHARD_USER.number;
-  context.redirect = redirect;
+  // The reply to a record with an id is kept, so it must be the same on every node.
+  context.redirect = hasId ? undefined : redirect;
   let fault = db === 0 ? undefined : OTHER_DATABASE;
   let slot = NO_SLOT;
   for (let at = commandsAt(kind, bytes, payload, end); at < end;) {

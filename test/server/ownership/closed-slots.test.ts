@@ -9,7 +9,7 @@ import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { expiredKey } from '../../../src/server/expiry.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
-import { ManualShards, replies } from './manual-shards.ts';
+import { ManualShards, NO_LINK, replies } from './manual-shards.ts';
 
 const SLOT = slotOfName('b');
 const GET_B = "return(redis.call('GET','b'))";
@@ -46,7 +46,9 @@ function passSeconds(shards: ManualShards, seconds: number): void {
 
 describe('the giver deletes no key of a closed slot', () => {
   const eventsOf = (listener: ManualSocket): string[] =>
-    replies(listener).flatMap((message) => (message as string[]).slice(2).join(' ').split('__:').slice(1));
+    replies(listener).flatMap((message) =>
+      String(message).startsWith('pmessage') ? (message as string[]).slice(2).join(' ').split('__:')[1]! : [],
+    );
   const listen = (shards: ManualShards): ManualSocket =>
     send(shards, 'CONFIG SET notify-keyspace-events EA|PSUBSCRIBE __keyevent@0__:*');
   const EXPIRING = ['PEXPIRE b 1000', 'PEXPIRE c 1000', 'HSETEX {b}hash PX 1000 FIELDS 1 f v'];
@@ -155,7 +157,8 @@ describe('a script without declared keys', () => {
       `EVAL redis.call('PUBLISH','x','y');${SET_B} 0`,
       `HOLDFAST ONCE 1700000001000-x EVAL ${SET_B} 0`,
     ];
-    for (const command of commands) expect(String(replies(send(shards, command)).at(-1))).toMatch(/^-ERR/);
+    for (const command of commands)
+      expect(String(replies(send(shards, command)).at(-1))).toMatch(/^-ERR Script attempted/);
   });
 });
 
@@ -201,8 +204,7 @@ test.each([
   { slots: '0-16383', hasSeeds: true, hasKeys: false, serves: false },
   { slots: '0-8191', hasSeeds: false, hasKeys: false, serves: false },
 ])('a follower that is configured as a shard before its leader: %j', ({ slots, hasSeeds, hasKeys, serves }) => {
-  const link = { names: () => undefined, ask: () => undefined };
-  ManualNode.shard = { name: 'a', firstSlots: SlotSet.ofText(slots), hasSeeds, link };
+  ManualNode.shard = { name: 'a', firstSlots: SlotSet.ofText(slots), hasSeeds, link: NO_LINK };
   // At this version the node logs no slots while it leads at first.
   ManualNode.othersVersion = SHARDS_SINCE - 1;
   const node = ManualNode.follower();

@@ -6,7 +6,7 @@ import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
-import type { Word } from '../../../src/server/ownership/shard-options.ts';
+import type { ShardLink, Word } from '../../../src/server/ownership/shard-options.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
 import { ManualNode, type ManualSocket } from '../manual-node.ts';
 
@@ -30,6 +30,15 @@ export function reloaded(machine: Machine): Machine {
   for (const chunk of chunks) restore.feed(chunk);
   return restore.end();
 }
+
+/** Link of a shard that knows no other. */
+export const NO_LINK: ShardLink = {
+  names: () => [],
+  clusters: () => [],
+  hasAllSeeds: () => true,
+  ask: () => undefined,
+  askCluster: () => undefined,
+};
 
 export class ManualShards {
   readonly nodes = new Map<string, ManualNode>();

@@ -8,11 +8,13 @@ import { ORIGINS_SINCE } from '../../../src/commands/stamps.ts';
 import { CommonItems } from '../../../src/server/shards/common-items.ts';
 import type { ShardAnswer } from '../../../src/server/shards/other-shards.ts';
 import { ManualNode } from '../manual-node.ts';
-import { reloaded, replies } from '../ownership/manual-shards.ts';
+import { NO_LINK, reloaded, replies } from '../ownership/manual-shards.ts';
 
-const NO_PASSWORD = ['--user', 'default on nopass ~* &* +@all'];
+const user = (line: string): string[] => ['--user', ...line.split(' ')];
+
+const NO_PASSWORD = user('default on nopass ~* &* +@all');
 const RUNNING = ['--requirepass', 'secret', '--maxmemory', '2000000'];
-const JOINING = [...NO_PASSWORD, '--user', 'eve on nopass', '--requirepass', 'secret', '--maxmemory', '9000'];
+const JOINING = [...NO_PASSWORD, ...user('eve on nopass'), '--requirepass', 'secret', '--maxmemory', '9000'];
 const ITEMS = [
   ['user', 'default'],
   ['user', 'eve'],
@@ -42,9 +44,9 @@ class Sharing {
 
   start(name: string, directives: readonly string[], start: Start = {}): ManualNode {
     const { slots = '', hasSeeds = true, version = MACHINE_VERSION, clockErrorMs = 0 } = start;
-    ManualNode.shard = { name, firstSlots: SlotSet.ofText(slots), link: { names: () => [], ask: () => undefined } };
+    ManualNode.shard = { name, firstSlots: SlotSet.ofText(slots), link: NO_LINK };
     ManualNode.othersVersion = version;
-    const node = ManualNode.leader(...directives); // at most 8: the lists above
+    const node = ManualNode.leader(...directives); // at most 20: the lists above
     [ManualNode.shard, ManualNode.othersVersion] = [undefined, MACHINE_VERSION];
     node.clock.wallErrorMs = clockErrorMs;
     const topics = new Map<string, ShardAnswer>();
@@ -63,7 +65,7 @@ class Sharing {
       announce: () => undefined,
       answerWith: (topic, answer) => void topics.set(topic, answer),
       ask: async (other, [, , topic, ...words]) => {
-        const answer = this.#shards.get(other)!.topics.get(String(topic))!;
+        const answer = this.#shards.get(other as string)!.topics.get(String(topic))!;
         return {
           kind: 'bulk',
           bytes: Buffer.from(
@@ -119,7 +121,7 @@ test.each(
   NEWCOMERS.flatMap((start) => [ORIGINS_SINCE - 1, MACHINE_VERSION].map((version) => [start, version] as const)),
 )('a newcomer with %j takes what a running shard of version %i has, set or unset', async (start, version) => {
   const [sharing, a] = await Sharing.running({ version });
-  // Its clock makes it the older one.
+  // Its clock starts anew, and makes it the older one.
   const b = sharing.start('b', JOINING, start);
   await sharing.settle();
   expect([itemsOf(a), itemsOf(b), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
@@ -195,7 +197,7 @@ test.each([ORIGINS_SINCE - 1, MACHINE_VERSION])(
 test('a newcomer without requirepass keeps the password of its files, and an upgrade gives it to nobody', async () => {
   const [sharing, a] = await Sharing.running({ version: ORIGINS_SINCE - 1 });
   const late = sharing.start('late', RUNNING, { slots: '9000', version: ORIGINS_SINCE - 1 });
-  const b = sharing.start('b', ['--user', 'default on >other ~* &* +@all'], { slots: '9001' });
+  const b = sharing.start('b', user('default on >other ~* &* +@all'), { slots: '9001' });
   for (const upgraded of [undefined, a, late]) {
     upgraded?.othersRun(MACHINE_VERSION);
     await sharing.settle();
@@ -206,7 +208,7 @@ test('a newcomer without requirepass keeps the password of its files, and an upg
 
 test('a newcomer below version 8 takes the seeds of the running shard, and gives it none', async () => {
   const sharing = new Sharing();
-  const a = sharing.start('a', [...RUNNING, '--user', 'ann on'], { slots: '0-8191', hasSeeds: false });
+  const a = sharing.start('a', [...RUNNING, ...user('ann on')], { slots: '0-8191', hasSeeds: false });
   await sharing.settle();
   const b = sharing.start('b', JOINING, { slots: '9000', version: ORIGINS_SINCE - 1 });
   await sharing.settle();
