@@ -75,11 +75,11 @@ describe.skipIf(oracleMissing !== undefined)('a live import', () => {
       const writer = await RespClient.connect(port);
       writer.send('FLUSHALL').catch(() => 'the connection is closed below');
       await until('a write to wait', async () =>
-        String(await client.ask('INFO', 'clients')).includes('blocked_clients:1'),
+        ((await client.ask('INFO', 'clients')) as string).includes('blocked_clients:1'),
       );
       writer.close();
       await until('it to be gone', async () =>
-        String(await client.ask('INFO', 'clients')).includes('blocked_clients:0'),
+        ((await client.ask('INFO', 'clients')) as string).includes('blocked_clients:0'),
       );
     }
     await source.onAll('CLIENT', 'UNPAUSE');

@@ -73,7 +73,7 @@ export class RedisCluster {
     await whole(node);
     await node.client.ask('CLUSTER', 'REPLICATE', master.id);
     await until('the replica to follow', async () =>
-      String(await node.client.ask('INFO', 'replication')).includes('master_link_status:up'),
+      ((await node.client.ask('INFO', 'replication')) as string).includes('master_link_status:up'),
     );
     return node;
   }
@@ -104,7 +104,9 @@ export class RedisCluster {
 
 const whole = ({ client }: RedisNode): Promise<boolean> =>
   until('the Redis Cluster to be whole', async () =>
-    new RegExp(`cluster_state:ok\\s+cluster_slots_assigned:${SLOTS}`).test(String(await client.ask('CLUSTER', 'INFO'))),
+    new RegExp(`cluster_state:ok\\s+cluster_slots_assigned:${SLOTS}`).test(
+      (await client.ask('CLUSTER', 'INFO')) as string,
+    ),
   );
 
 export async function startRedisCluster(count: number, program?: string): Promise<RedisCluster> {
