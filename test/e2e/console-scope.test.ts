@@ -33,6 +33,20 @@ async function logIn(node: TestNode): Promise<void> {
   await browser.click('form.login button');
 }
 
+/** Has the page find these fields in its own shard's report, for states that are costly to bring about. */
+function pretend(fields: object): Promise<void> {
+  return browser.eval(`(() => {
+    const real = (window.realFetch ??= window.fetch);
+    window.fetch = async (url, options) => {
+      const response = await real(url, options);
+      if (!options.body?.includes('"SHARDS"')) return response;
+      const [own, ...others] = JSON.parse((await response.json()).replies[0]);
+      const fields = ${JSON.stringify(fields)};
+      return Response.json({ replies: [JSON.stringify([{ ...own, ...fields }, ...(fields.standing ? [] : others)])] });
+    };
+  })()`);
+}
+
 test('the console of a shard shows all shards and their moves, and says which pages cover only its own', async () => {
   const shards = await startShards({ nodes: [1, 1, 1], nodeDirectives });
   const [s1, s2, s3] = [shards.shard(0).node(0), shards.shard(1).node(0), shards.shard(2).node(0)];
@@ -84,6 +98,20 @@ test('the console of a shard shows all shards and their moves, and says which pa
   s3.start();
   await browser.sees('7,461', '#shards');
   await browser.sees('No slots are moving', '#moves');
+
+  const [report] = JSON.parse(String(await s1.ask('HOLDFAST', 'SHARDS'))) as object[];
+  await pretend({
+    closed: [[5461, 6460]],
+    waiting: 'shard s4 does not answer',
+    outsiders: [{ ...report, standing: 'copy' }],
+  });
+  await browser.sees('Shard s2 keeps 1,000 slots closed: shard s4 does not answer', '.health');
+  await browser.sees('is a restored copy', 'td');
+  await picture('shards-closed');
+  await pretend({ standing: 'copy', outsiders: [report] });
+  await browser.sees('This cluster of shard s2 is a restored copy', '.health');
+  await browser.sees('runs beside this copy', 'td');
+  await picture('shards-copy');
   expect(browser.complaints).toEqual([]);
 });
 
