@@ -25,16 +25,12 @@ export type Ask = (shard: string, ...words: string[]) => Promise<string>;
 /** Hears how many slots of an order have left, and what holds up the rest. */
 export type Progress = (order: Order, moved: number, hindrance: string | undefined) => void;
 
-/** Returns the reports of all shards. Refuses a target that only has a shard's name, and so does not know the others. */
+/** Returns the reports of all shards. Refuses a restored copy as the target, since it lists no other shard. */
 export async function shardsInService(target: RespAddress): Promise<ShardReport[]> {
   const reports = await askShards(target);
-  const { name, standing } = reports.find((report) => report.standing !== undefined) ?? {};
-  if (standing === undefined) return reports;
-  const what = standing === 'copy' ? 'is a restored copy' : `was ${standing}`;
-  throw new OperationalError(
-    'PEER',
-    `this cluster of shard ${name} ${what}; give --to a member of a shard that serves`,
-  );
+  const copy = reports.find(({ standing }) => standing === 'copy');
+  if (copy === undefined) return reports;
+  throw new OperationalError('PEER', `--to names a restored copy of shard ${copy.name}; name a shard that serves`);
 }
 
 /** Asks the members of a shard in turn, until one answers. */
