@@ -21,10 +21,11 @@ function upgrade(before: object | undefined, after: object, down = 'none', shard
   const dir = tempDir();
   const calls = path.join(dir, 'calls');
   fs.writeFileSync(calls, '');
+  // The list comes late, as a real one does: its reader must wait for it.
   const list = Object.entries(shards).map(([name, slots]) => ({ name, slots: parseSlotRanges(slots) }));
   fs.writeFileSync(
     path.join(dir, 'holdfast'),
-    `echo "$*" >> ${calls}; case "$*" in *${down}*) exit 1;; *--json*) echo '${JSON.stringify({ shards: list })}';; esac`,
+    `echo "$*" >> ${calls}; case "$*" in *${down}*) exit 1;; *--json*) sleep 0.3; echo '${JSON.stringify({ shards: list })}';; esac`,
   );
   const hook = new Release(after).resizeHook;
   const variables = new Release(before).variablesOf(hook);

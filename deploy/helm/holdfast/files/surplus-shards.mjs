@@ -1,9 +1,9 @@
 // Reads the output of `holdfast shards --json`, and prints the names of the shards beyond the first SHARDS. Those that
 // were removed already, or have never joined, are not in that list.
-import fs from 'node:fs';
 import process from 'node:process';
+import { text } from 'node:stream/consumers';
 
-const input = fs.readFileSync(0, 'utf8');
+const input = await text(process.stdin);
 // The command has said why it has no list.
 if (input === '') process.exit(1);
 const shards = JSON.parse(input).shards.filter(({ standing }) => standing === undefined);
