@@ -142,7 +142,9 @@ test('a backup after a removal restores without the removed shard; a lost shard 
   await until('all to be well', async () => (await shardsAt(firstCopy)).startsWith('0 '));
 
   await secondCopy.kill9();
-  await until('the advice', async () => /^1 .*gives up all keys of the slots/.test(await shardsAt(firstCopy, 'forget', 's2')));
+  await until('the advice', async () =>
+    /^1 .*gives up its keys in the slots/.test(await shardsAt(firstCopy, 'forget', 's2')),
+  );
   expect(await shardsAt(firstCopy, 'forget', 's2', '--force', '--into', 's1')).toMatch(/^0 .*s1 serves them, empty$/);
   expect(await firstCopy.ask('SET', OTHER_KEY, 'anew')).toBe('OK');
 });

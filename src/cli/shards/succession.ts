@@ -2,13 +2,13 @@
 // one order, and returns once all shards have logged the change. All may be repeated.
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../base/errors.ts';
-import { disputedName, holderOf, NOBODY } from '../../commands/ownership/lines.ts';
+import { holderOf, NOBODY } from '../../commands/ownership/lines.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { RespAddress } from '../../node/resp-client.ts';
 import { takeFlag, takeOption } from '../../platform/options.ts';
 import { print } from '../../platform/terminal.ts';
-import type { ShardReport } from '../../server/shards/report.ts';
-import { askingMembers, refusal } from './orders.ts';
+import { idOf, type ShardReport } from '../../server/shards/report.ts';
+import { askingMembers, ownershipOf, refusal } from './orders.ts';
 import { askReports, askShards, takeOnlyTarget, wrongUse } from './reach.ts';
 
 const LOOK_MS = 100;
@@ -45,8 +45,9 @@ async function predecessorOf(target: RespAddress, waitMs: number): Promise<strin
     const [own, ...listed] = await askReports(target);
     const { name, lines = [], outsiders = [] } = own!;
     const running = [...listed, ...outsiders].filter(({ leader, standing }) => leader !== 0 && standing === undefined);
-    id = holderOf(lines, name) ?? running.find((other) => other.name === name)?.clusterId ?? own!.predecessor;
-    const behind = running.find((other) => other.lines !== undefined && disputedName(lines, other.lines) === name);
+    const namesake = running.find((other) => other.name === name);
+    id = holderOf(lines, name) ?? (namesake && idOf(namesake)) ?? own!.predecessor;
+    const behind = running.find((other) => (holderOf(other.lines ?? [], name) ?? id) !== id);
     if (behind !== undefined) return `shard ${behind.name} names another cluster as shard ${name}`;
     return id === undefined ? `this cluster has reached no shard that knows ${name}; check shard-seeds` : undefined;
   });
@@ -60,7 +61,7 @@ export async function replaceShard(args: readonly string[]): Promise<void> {
   const target = await takeOnlyTarget(words, 'replace');
   const ownReport = async (): Promise<ShardReport> => (await askReports(target))[0]!;
   const own = await ownReport();
-  const { name, clusterId } = own;
+  const { name } = own;
   if (own.standing !== undefined) {
     const old = await predecessorOf(target, waitMs);
     await order(target, own, 'REPLACESHARD', old === NOBODY ? 'none' : old, ...(isForced ? ['FORCE'] : []));
@@ -72,7 +73,7 @@ export async function replaceShard(args: readonly string[]): Promise<void> {
       await order(target, own, 'REPLACESHARD', 'CANCEL');
       throw failure(`the order was withdrawn: ${unfenced}. If that cluster is lost, use --force`);
     }
-    print(`the cluster ${clusterId} is now shard ${name}. Writes that its backup lacks are not served any more.`);
+    print(`the cluster ${idOf(own)} is now shard ${name}. Writes that its backup lacks are not served any more.`);
     if (old !== NOBODY) print(await oldClusterText(target, old));
   }
   const closed = await lastObstacle(waitMs, async () => (await ownReport()).waiting);
@@ -85,7 +86,7 @@ export async function replaceShard(args: readonly string[]): Promise<void> {
 
 async function oldClusterText(target: RespAddress, id: string): Promise<string> {
   const isFenced = async (): Promise<boolean> =>
-    (await askReports(target))[0]!.outsiders?.some((one) => one.clusterId === id && one.standing !== undefined) === true;
+    (await askReports(target))[0]!.outsiders?.some((one) => idOf(one) === id && one.standing !== undefined) === true;
   const unfenced = await lastObstacle(2000, async () => ((await isFenced()) ? undefined : ''));
   return unfenced === undefined
     ? `the cluster ${id} is fenced, and keeps its data; stop it when you no longer need them`
@@ -131,6 +132,15 @@ export async function removeShard(args: readonly string[]): Promise<void> {
   print(`shard ${name} is removed; stop its nodes, and delete their directories before the name is used again`);
 }
 
+/** Returns the slots that none of these shards is known to serve. */
+async function notOpenIn(target: RespAddress, shards: readonly ShardReport[]): Promise<SlotSet> {
+  const ask = askingMembers(target, shards);
+  const records = await Promise.all(
+    shards.filter(({ leader }) => leader !== 0).map(({ name }) => ownershipOf(ask, name)),
+  );
+  return records.reduce((left, { open }) => left.without(SlotSet.ofText(open)), SlotSet.ALL);
+}
+
 export async function forgetShard(args: readonly string[]): Promise<void> {
   const [name, words] = takeName(args, 'forget');
   const [isForced, into, waitMs] = [takeFlag(words, 'force'), takeOption(words, 'into'), takeWaitMs(words)];
@@ -142,13 +152,15 @@ export async function forgetShard(args: readonly string[]): Promise<void> {
   const heir = others.find((each) => each.name === (into ?? each.name) && each.leader !== 0);
   if (heir === undefined) throw failure(`no other shard${into === undefined ? '' : ` named '${into}'`} answers`);
   const orphans = orphansOf(others);
+  // The lost shard may have opened slots that their giver still counts as its own.
+  const unsure = await notOpenIn(target, others);
   const fate =
     into === undefined
       ? `no shard serves them until a restore of ${name} takes its place, or --into SHARD takes them, empty`
       : `shard ${into} serves them, empty`;
-  if (!orphans.isEmpty && !isForced)
+  if (!unsure.isEmpty && !isForced)
     throw failure(
-      `nothing was changed. Forgetting ${name} gives up all keys of the slots ${orphans.text}: ${fate}. If ${name} ` +
+      `nothing was changed. Forgetting ${name} gives up its keys in the slots ${unsure.text}. Where no other shard has them, ${fate}. If ${name} ` +
         'still runs, it takes writes until it hears of this, and those are lost. Add --force to go on, or restore it ' +
         'and run holdfast shards replace',
     );
@@ -160,7 +172,8 @@ export async function forgetShard(args: readonly string[]): Promise<void> {
       const now = (await askShards(target)).find((each) => each.name === into);
       return orphans.without(SlotSet.of(now?.slots ?? [])).isEmpty ? now?.waiting : 'another shard has some of them';
     });
-    if (closed !== undefined) throw failure(`shard ${name} is forgotten, but ${into} has not opened its slots: ${closed}`);
+    if (closed !== undefined)
+      throw failure(`shard ${name} is forgotten, but ${into} has not opened its slots: ${closed}`);
   }
   print(`shard ${name} is forgotten${orphans.isEmpty ? '' : `. It had the slots ${orphans.text}: ${fate}`}`);
 }

@@ -9,7 +9,8 @@ import { keySlot } from '../slots.ts';
 
 export const CLOSED_KEYS_STAY_SINCE = 8;
 
-const FLUSH_CLOSED = 'TRYAGAIN some slots of this shard are closed, and another may have their keys; nothing was flushed';
+const FLUSH_CLOSED =
+  'TRYAGAIN some slots of this shard are closed, and another may have their keys; nothing was flushed';
 
 /** flush: deletes the keys of all slots. list: names them. script: may use a key of any slot, if it declares none. */
 export type Reach = 'flush' | 'list' | 'script';
@@ -24,8 +25,13 @@ const REACHES: ReadonlyMap<string, Reach> = new Map([
 export const reachOf = ({ name }: CommandDeclaration): Reach | undefined => REACHES.get(name);
 
 /** Returns an error text if the command would flush keys that may live on in another shard. */
-export function flushFault({ machineVersion, ownership }: CommandContext, spec: CommandDeclaration): string | undefined {
-  const isClosed = ownership.open.size < ownership.owned.size && machineVersion >= CLOSED_KEYS_STAY_SINCE;
+export function flushFault(
+  { machineVersion, ownership }: CommandContext,
+  spec: CommandDeclaration,
+): string | undefined {
+  const isClosed =
+    (ownership.open.size < ownership.owned.size || ownership.standing !== undefined) &&
+    machineVersion >= CLOSED_KEYS_STAY_SINCE;
   return isClosed && reachOf(spec) === 'flush' ? FLUSH_CLOSED : undefined;
 }
 

@@ -4,7 +4,7 @@ import { type Line, NOBODY } from './lines.ts';
 import { SlotSet } from './slot-set.ts';
 
 export const SHARD_NAME = /^[A-Za-z0-9_-]{1,32}$/;
-export const CLUSTER_ID = /^[A-Za-z0-9_-]{1,64}$/;
+export const CLUSTER_ID = /^[A-Za-z0-9_-]{1,80}$/;
 
 /** Operator's order to give slots away. */
 export interface Move<Slots> {

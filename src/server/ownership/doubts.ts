@@ -4,7 +4,6 @@
 // for a move, and all agreed which clusters are the shards. Every shard is asked twice; equal answers show that all of
 // them held at one moment. Of two shards that doubt the same slot, one gives it up, and the other opens it only after that.
 import type { Job } from '../../base/job.ts';
-import { SLOTS } from '../../base/slot-ranges.ts';
 import { disputedName, holderOf, NOBODY } from '../../commands/ownership/lines.ts';
 import { type OwnershipRecord, parseOwnership } from '../../commands/ownership/record.ts';
 import { presentIn, standingIn } from '../../commands/ownership/roster.ts';
@@ -17,7 +16,7 @@ export function* askOthers(ownership: Ownership, errands: Errands): Job<string |
   const { changes, doubt, name, roster } = ownership;
   const known = errands.link.names();
   if (doubt === undefined) return undefined;
-  if (known === undefined || roster.isNew) return 'the other shards are not known yet';
+  if (known === undefined || roster.isNew) return 'the other shards are not known yet; check shard-seeds';
   const own = ownership.record!;
   const names = new Set([...known.filter((other) => !roster.absent.includes(other)), ...presentIn(own)]);
   for (const other of names) if (other === name || roster.holderOf(other) === NOBODY) names.delete(other);
@@ -27,8 +26,6 @@ export function* askOthers(ownership: Ownership, errands: Errands): Job<string |
   if (typeof second === 'string') return second;
   const moving = second.find((other, i) => other.changes !== first[i]?.changes || other.giving?.isClosed === true);
   if (moving !== undefined) return `shard ${moving.name} is moving slots`;
-  if (doubt.sinceMs === 0 && areAllNew([own, ...second]) && !errands.link.hasAllSeeds())
-    return 'only new shards have answered, and not all of shard-seeds';
 
   let lost = SlotSet.NONE;
   let rival: string | undefined;
@@ -47,10 +44,6 @@ export function* askOthers(ownership: Ownership, errands: Errands): Job<string |
 
 const ownedByAny = (records: readonly OwnershipRecord[]): SlotSet =>
   records.reduce((all, record) => all.with(SlotSet.ofText(record.owned)), SlotSet.NONE);
-
-/** Shards that are added together may meet each other before those that have the slots. */
-const areAllNew = (records: readonly OwnershipRecord[]): boolean =>
-  records.every(({ open, given }) => open === '' && given.length === 0) && ownedByAny(records).size < SLOTS;
 
 /** Asks each shard in `names`, to which it adds those that the answers name. Returns errors as text. */
 function* collect(errands: Errands, own: OwnershipRecord, names: Set<string>): Job<OwnershipRecord[] | string> {

@@ -7,15 +7,21 @@ import type { OwnershipRecord } from '../../commands/ownership/record.ts';
 import { presentIn, standingIn } from '../../commands/ownership/roster.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 
-/**
- * Returns the lines of the new set, or why there is none yet. `all`: the clusters that answer; `related`: those of them
- * that descend from the same shards as `own`. `isAnyHeardOf`: one of those shards may still run.
- */
+/** What a copy knows of other clusters. */
+export interface Surroundings {
+  /** States of the clusters that answer, and of those among them that descend from the same shards as the copy. */
+  readonly all: readonly OwnershipRecord[];
+  readonly related: readonly OwnershipRecord[];
+  /** One of those shards may still run. */
+  readonly isAnyHeardOf: boolean;
+  /** Names of known clusters that do not answer, and are not on the copy's roster. */
+  readonly later: readonly string[];
+}
+
+/** Returns the lines of the new set, or why there is none yet. */
 export function regrouped(
   own: OwnershipRecord,
-  all: readonly OwnershipRecord[],
-  related: readonly OwnershipRecord[],
-  isAnyHeardOf: boolean,
+  { all, related, isAnyHeardOf, later }: Surroundings,
 ): readonly Line[] | string {
   const first = all.find(({ lines = [] }) => holderOf(lines, own.name) === own.id);
   if (first !== undefined) return first.lines!;
@@ -29,6 +35,7 @@ export function regrouped(
   const kept = copies.reduce((slots, { owned }) => slots.with(SlotSet.ofText(owned)), SlotSet.NONE);
   const missing = copies
     .flatMap((copy) => namesKnownTo(copy, kept))
+    .concat(later)
     .find((name) => !copies.some((copy) => copy.name === name));
   if (missing !== undefined) return `neither shard ${missing} nor a copy of it answers`;
   return copies.map(({ name, id }) => ({ name, ids: [id!] }));

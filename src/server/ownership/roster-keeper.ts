@@ -50,13 +50,15 @@ const isEager = (record: OwnershipRecord): boolean =>
 export class RosterKeeper {
   readonly #server: JobHost;
   readonly #errands: Errands;
+  readonly #ownId: () => string;
   readonly #contacts = new Map<string, Contact>();
   /** Term in which this node leads, and since when. */
   #leads = { term: 0, sinceMs: 0 };
   /** Why a copy, or a cluster with an order to replace another, does not serve yet. */
   obstacle: string | undefined;
 
-  constructor(server: JobHost, errands: Errands) {
+  constructor(server: JobHost, errands: Errands, ownId: () => string) {
+    this.#ownId = ownId;
     this.#server = server;
     this.#errands = errands;
   }
@@ -67,12 +69,12 @@ export class RosterKeeper {
 
   /** Takes one step, or waits a moment. */
   *tick(): Job {
-    const { engine, options } = this.#server;
+    const { engine } = this.#server;
     if (engine.term !== this.#leads.term) this.#leads = { term: engine.term, sinceMs: this.#server.monotonicMs() };
-    if (this.#ownership.roster.id === undefined) return yield* this.#errands.log('IDENTIFY', options.clusterId);
+    if (this.#ownership.roster.id === undefined) return yield* this.#errands.log('IDENTIFY', this.#ownId());
     const clusters = this.#errands.link.clusters();
     this.#poll(clusters ?? []);
-    if (clusters !== undefined) yield* this.#act(clusters.length === 0);
+    if (clusters !== undefined) yield* this.#act(clusters);
     yield* sleep(this.#server, TICK_MS);
   }
 
@@ -105,7 +107,7 @@ export class RosterKeeper {
     }
   }
 
-  *#act(isAlone: boolean): Job {
+  *#act(clusters: readonly ShardId[]): Job {
     const { name, roster } = this.#ownership;
     const sinceMs = this.#server.monotonicMs() - FRESH_MS;
     const all = [...this.#contacts.values()].flatMap(({ heardMs, record }) => (heardMs > sinceMs && record) || []);
@@ -117,12 +119,22 @@ export class RosterKeeper {
       lines = merged(lines, record.lines ?? []);
     }
     const news = newsIn(lines, roster.lines);
-    const mayEnter = roster.isNew && (roster.holderOf(name) ?? NOBODY) === NOBODY && (isAlone || related.length > 0);
+    const mayEnter = roster.isNew && (roster.holderOf(name) ?? NOBODY) === NOBODY && this.#knowsShards(clusters, all);
     if (news.length > 0 || mayEnter) return yield* this.#learn(news);
     if (roster.replacing !== undefined) return yield* this.#replace(roster.replacing.id, roster.replacing.isForced);
-    if (roster.copy !== undefined) return yield* this.#regroup(all, related);
+    if (roster.copy !== undefined) return yield* this.#regroup(clusters, all, related);
     this.obstacle = undefined;
     if (this.#ownership.standing === undefined) yield* this.#noteAbsence(related);
+  }
+
+  /** Shards that are added together may meet each other first. Entering then would begin a set of their own. */
+  #knowsShards(clusters: readonly ShardId[], answers: readonly OwnershipRecord[]): boolean {
+    if (answers.some(({ isNew }) => isNew !== true)) return true;
+    const claimed = answers.reduce((slots, { owned }) => slots.with(SlotSet.ofText(owned)), this.#ownership.owned);
+    return (
+      clusters.every(({ name }) => answers.some((answer) => answer.name === name)) &&
+      (this.#errands.link.hasAllSeeds() || (answers.length > 0 && claimed.size === SLOTS))
+    );
   }
 
   *#learn(news: readonly Line[]): Job {
@@ -147,13 +159,16 @@ export class RosterKeeper {
     else yield* sleep(this.#server, EAGER_MS);
   }
 
-  *#regroup(all: readonly OwnershipRecord[], related: readonly OwnershipRecord[]): Job {
+  *#regroup(clusters: readonly ShardId[], all: readonly OwnershipRecord[], related: readonly OwnershipRecord[]): Job {
     const sinceMs = this.#server.monotonicMs() - GONE_MS;
     const isAnyHeardOf = holdersOf(this.#ownership.roster.lines).some((holder) => {
       const contact = this.#contacts.get(keyOf(holder));
       return contact !== undefined && Math.max(contact.knownSinceMs, contact.heardMs) > sinceMs;
     });
-    const lines = regrouped(this.#ownership.record!, all, related, isAnyHeardOf);
+    // A shard that joined after the backup is on no copy's roster.
+    const silent = clusters.filter(({ id }) => !all.some((record) => record.id === id));
+    const later = silent.flatMap(({ name }) => (this.#ownership.roster.holderOf(name) === undefined ? name : []));
+    const lines = regrouped(this.#ownership.record!, { all, related, isAnyHeardOf, later });
     this.obstacle = typeof lines === 'string' ? lines : undefined;
     if (typeof lines === 'string') return;
     if (lines.length === 1 && this.#server.monotonicMs() - this.#leads.sinceMs < ALONE_MS) return;

@@ -28,4 +28,6 @@ export interface ShardOptions {
   /** True if it has addresses of other shards, which it then asks before it opens its first slots. */
   readonly hasSeeds?: boolean;
   readonly link: ShardLink;
+  /** Returns the id of this cluster for the roster; the cluster id if absent. */
+  readonly ownId?: () => string;
 }

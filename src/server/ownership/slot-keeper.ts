@@ -46,7 +46,7 @@ export class SlotKeeper {
       new LeaderJobs(server, { next: () => this.#inwardJob() }),
       new LeaderJobs(server, { next: () => this.#rosterJob() }),
     ];
-    this.#roster = new RosterKeeper(server, this.#errands);
+    this.#roster = new RosterKeeper(server, this.#errands, shard.ownId ?? (() => server.options.clusterId));
     this.giver = new Giver(server, this.#errands);
   }
 
@@ -71,6 +71,8 @@ export class SlotKeeper {
     const { isLeader, machine } = this.#server.engine;
     const { doubt, name, roster, standing } = machine.ownership;
     const obstacle = isLeader ? this.#roster.obstacle : undefined;
+    if (standing === 'copy' && machine.version < ROSTER_SINCE)
+      return `this is a restored copy of shard ${name}, which must first reach machine version ${ROSTER_SINCE}: start all its members`;
     if (roster.replacing !== undefined) return obstacle ?? `this cluster is taking the place of shard ${name}`;
     switch (standing) {
       case 'copy':

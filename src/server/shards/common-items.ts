@@ -46,6 +46,8 @@ const HIDDEN = 'hidden ';
 const SEED_MS = 1;
 /** Origin of shards that served below version 8. They have exchanged their seeds one by one. */
 const OLDER_SHARDS: Origin = { name: '', timeMs: 1 };
+/** Marks the list of such a shard until it has an origin: a newer shard must not get ahead of it. */
+const WAS_OLDER = 'older';
 const RETRY_MS = 1000;
 
 const keyOf = ([kind, name]: Line): string => `${kind} ${name}`;
@@ -66,7 +68,7 @@ export class CommonItems {
   readonly #server: Host;
   readonly #others: ItemSources;
   #list: (List & { readonly of: string }) | undefined;
-  /** Each shard's list that was last taken in whole. `isOlder`: that shard is below version 8. */
+  /** Each shard's list that was last taken in whole. `isOlder`: that shard began below version 8, and has no origin. */
   readonly #taken = new Map<string, { readonly digest: string; readonly isOlder: boolean }>();
   /** Hashes of users' rules, so that a change of one user does not write out all. */
   readonly #hashes = new WeakMap<UserState, string>();
@@ -117,7 +119,13 @@ export class CommonItems {
   get #current(): List {
     const { machine } = this.#server.engine;
     const { stamps } = machine;
-    const of = [stamps.changes, machine.users.isSet, machine.version, machine.bootstrapped].join();
+    const of = [
+      stamps.changes,
+      machine.users.isSet,
+      machine.version,
+      machine.bootstrapped,
+      machine.ownership.isSharded,
+    ].join();
     if (this.#list?.of === of) return this.#list;
     const { origin } = stamps;
     const hidesSeeds = this.#hasOrigins && origin?.isTaken !== false;
@@ -128,7 +136,8 @@ export class CommonItems {
     const lines = ITEM_KINDS.flatMap((kind) => itemNames(machine, kind).map((name) => lineOf(kind, name)));
     for (const { kind, name, timeMs, isDeleted } of stamps)
       if (isDeleted && kind !== 'origin' && timeMs > SEED_MS) lines.push(lineOf(kind, name));
-    if (this.#hasOrigins) lines.push(['origin', origin?.name ?? '', origin?.timeMs ?? 0, '']);
+    const isOlder = origin === undefined && machine.ownership.isSharded && machine.ownership.sinceMs === 0;
+    if (this.#hasOrigins) lines.push(['origin', origin?.name ?? '', origin?.timeMs ?? 0, isOlder ? WAS_OLDER : '']);
     lines.sort((a, b) => a[2] - b[2] || (keyOf(a) < keyOf(b) ? -1 : 1));
     this.#list = { of, lines, digest: digestOf(lines) };
     return this.#list;
@@ -159,12 +168,12 @@ export class CommonItems {
     const { logClock, machine } = this.#server.engine;
     const { name, open, owned, sinceMs } = machine.ownership;
     if (!this.#hasOrigins || machine.stamps.origin !== undefined || owned.isEmpty) return undefined;
+    const isRead = (report: Report): boolean => this.#others.isLed(report.name) && !this.#isNews(report);
+    if (this.#others.names() === undefined || !this.#others.reports.every(isRead)) return undefined;
     if (sinceMs === 0) return OLDER_SHARDS;
-    const hasNone = (report: Report): boolean =>
-      this.#others.isLed(report.name) &&
-      !this.#isNews(report) &&
-      (report.slots.length === 0 || this.#taken.get(report.name)?.isOlder !== true);
-    const isFirst = !open.isEmpty && this.#others.names() !== undefined && this.#others.reports.every(hasNone);
+    const isOlder = ({ name: other, slots }: Report): boolean =>
+      slots.length > 0 && this.#taken.get(other)?.isOlder === true;
+    const isFirst = !open.isEmpty && !this.#others.reports.some(isOlder);
     return isFirst ? { name, timeMs: logClock.nowMs() } : undefined;
   }
 
@@ -222,7 +231,8 @@ export class CommonItems {
     }
     if (isWhole && adopts && origin !== undefined)
       isWhole = (await this.#log('origin', origin.name, 0, origin.timeMs, 'TAKEN')) === undefined;
-    if (isWhole) this.#taken.set(shard, { digest: digestOf(lines), isOlder: told === undefined });
+    if (isWhole)
+      this.#taken.set(shard, { digest: digestOf(lines), isOlder: told === undefined || told[3] === WAS_OLDER });
     return isWhole;
   }
 

@@ -1,7 +1,7 @@
 // Chooses, among the clusters that a node has heard of, those that are the other shards of its own.
 import { areRelated } from '../../commands/ownership/lines.ts';
 import type { Roster } from '../../commands/ownership/roster.ts';
-import type { ShardReport } from './report.ts';
+import { idOf, type ShardReport } from './report.ts';
 
 interface Known {
   readonly report: ShardReport;
@@ -21,12 +21,12 @@ export function listedShards<Cluster extends Known>(
   const listed = new Map<string, Cluster>();
   if (roster.copy !== undefined) return listed;
   for (const cluster of known) {
-    const { name, clusterId, lines = [], standing } = cluster.report;
+    const { name, lines = [], standing } = cluster.report;
     const holder = roster.holderOf(name);
     const rival = listed.get(name);
     const isBetter = rival === undefined || (rival.lostMs !== undefined && cluster.lostMs === undefined);
     const mayBe = name !== own && standing === undefined && areRelated(roster.lines, lines);
-    if (holder === undefined ? mayBe && isBetter : holder === clusterId) listed.set(name, cluster);
+    if (holder === undefined ? mayBe && isBetter : holder === idOf(cluster.report)) listed.set(name, cluster);
   }
   return listed;
 }

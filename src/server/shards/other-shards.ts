@@ -22,7 +22,7 @@ import { type Endpoint, endpointText } from '../config/shard-directives.ts';
 import { addressOf, askNow, bulkTextOf, type DialShard, type ShardConnection, type Word } from './connection.ts';
 import { listedShards } from './listed-shards.ts';
 import { ShardLogins } from './login.ts';
-import { parseReports, seenAt, type ShardReport } from './report.ts';
+import { idOf, parseReports, seenAt, type ShardReport } from './report.ts';
 import { type Opened, ShardLink } from './shard-link.ts';
 import { ShardsFile } from './shards-file.ts';
 import { SlotMap } from './slot-map.ts';
@@ -43,6 +43,7 @@ export interface OwnShard {
   report(): Promise<ShardReport>;
   slots(): readonly SlotRange[];
   roster(): Roster;
+  id(): string;
   /** Asks the other members what they `tell`. */
   askMembers(): Promise<Iterable<string>>;
   /** Returns the host of a client. */
@@ -66,7 +67,7 @@ const SEEKING_ELECTIONS = 4;
 /** Silence after which a shard without slots is forgotten. It is known again once it calls. */
 const FORGET_MS = 60_000;
 
-const keyOf = (name: string, clusterId: string): string => `${name}@${clusterId}`;
+const keyOf = (name: string, id: string): string => `${name}@${id}`;
 
 export class OtherShards implements OtherShardsApi {
   readonly #options: OtherShardsOptions;
@@ -107,7 +108,7 @@ export class OtherShards implements OtherShardsApi {
         this.#take(seenAt(report, from), true);
       return JSON.stringify([await this.#own.report(), ...this.#worthTelling]);
     });
-    this.answerWith('cluster', () => options.clusterId);
+    this.answerWith('cluster', () => own.id());
   }
 
   // --- what is known
@@ -138,7 +139,7 @@ export class OtherShards implements OtherShardsApi {
   }
 
   clusters(): ShardId[] | undefined {
-    const all = Array.from(this.#links.values(), ({ report }) => ({ name: report.name, id: report.clusterId }));
+    const all = Array.from(this.#links.values(), ({ report }) => ({ name: report.name, id: idOf(report) }));
     return this.#hasLooked || all.length > 0 ? all : undefined;
   }
 
@@ -201,7 +202,7 @@ export class OtherShards implements OtherShardsApi {
   /** A copy lists no shard, but must not forget them. */
   #isListed(link: ShardLink): boolean {
     const { name } = link.report;
-    return this.#listed.get(name) === link || this.#own.roster().holderOf(name) === link.report.clusterId;
+    return this.#listed.get(name) === link || this.#own.roster().holderOf(name) === idOf(link.report);
   }
 
   #isRelated({ lines = [] }: ShardReport): boolean {
@@ -219,17 +220,18 @@ export class OtherShards implements OtherShardsApi {
   }
 
   #take(report: ShardReport, isDirect: boolean): void {
-    const { name, clusterId } = report;
-    if (name === this.name && clusterId === this.#options.clusterId) return;
+    const [name, id] = [report.name, idOf(report)];
+    // Others may still tell of this cluster as it was before it became a shard.
+    if (name === this.name && (id === this.#options.clusterId || id === this.#own.id())) return;
     this.#listing = undefined;
-    let link = this.#links.get(keyOf(name, clusterId));
+    let link = this.#links.get(keyOf(name, id));
     if (link === undefined) {
       link = new ShardLink(report, {
         isTls: shardsUseTls(this.#options.config.values),
         open: (at) => this.#open(at),
         monotonicMs: () => this.#options.clock.monotonicMs(),
       });
-      this.#links.set(keyOf(name, clusterId), link);
+      this.#links.set(keyOf(name, id), link);
     }
     link.take(report, isDirect);
   }
@@ -266,7 +268,7 @@ export class OtherShards implements OtherShardsApi {
       const shard = await this.logins.logIn(connection);
       const reply = await askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);
       const isOlder = reply.kind === 'error' && reply.text.startsWith('ERR unknown topic');
-      return { connection, at, shard, clusterId: isOlder ? undefined : bulkTextOf(reply, connection.address) };
+      return { connection, at, shard, id: isOlder ? undefined : bulkTextOf(reply, connection.address) };
     } catch (thrown) {
       connection.close();
       throw thrown;
@@ -322,7 +324,7 @@ export class OtherShards implements OtherShardsApi {
 
   async #refresh(links: readonly ShardLink[]): Promise<void> {
     await Promise.all(
-      links.map((link) => this.#inTurn(keyOf(link.report.name, link.report.clusterId), () => this.#exchange(link))),
+      links.map((link) => this.#inTurn(keyOf(link.report.name, idOf(link.report)), () => this.#exchange(link))),
     );
   }
 
@@ -382,7 +384,7 @@ export class OtherShards implements OtherShardsApi {
     try {
       const { reply, at } = await link.ask(await this.#question());
       const report = this.#takeAnswer(reply, at);
-      if (report?.reporter === report?.leader) {
+      if (report !== undefined && report.reporter === report.leader && idOf(report) === idOf(link.report)) {
         link.find();
         if (this.#listed.get(name) === link && this.#warned.delete(name))
           this.#options.logger.info({ shard: name }, 'the shard answers again');

@@ -15,6 +15,15 @@ export function ownSlots({ engine, options }: Host): readonly SlotRange[] {
   return values.shard === '' ? ALL_SLOTS : values['shard-slots'];
 }
 
+/**
+ * Returns the id by which other shards know this cluster. The same configuration gives the same cluster id, so the time
+ * at which it became a shard is added.
+ */
+export function ownRosterId({ engine, options }: Pick<Host, 'engine' | 'options'>): string {
+  const { roster, sinceMs } = engine.machine.ownership;
+  return roster.id ?? (sinceMs === 0 ? options.clusterId : `${options.clusterId}-${sinceMs.toString(36)}`);
+}
+
 /** Leaves out members with the log only, which take no clients. `ownPort` stands for a client port that the system chose. */
 export function ownReport(server: Host, members: readonly GroupMember[], ownPort = 0): ShardReport {
   const { engine, options } = server;
@@ -58,7 +67,7 @@ export function ownReport(server: Host, members: readonly GroupMember[], ownPort
 }
 
 function stateOf(server: Host): Partial<ShardReport> {
-  const { doubt, orders, owned, roster, sinceMs, standing } = server.engine.machine.ownership;
+  const { doubt, orders, owned, roster, standing } = server.engine.machine.ownership;
   const closed = doubt?.slots.common(owned).ranges ?? [];
   const waiting = server.slotKeeper?.waitingReason;
   return {
@@ -67,7 +76,7 @@ function stateOf(server: Host): Partial<ShardReport> {
     ...(waiting !== undefined && { waiting }),
     ...(standing !== undefined && { standing }),
     ...(roster.copy?.of !== undefined && { predecessor: roster.copy.of }),
-    ...(sinceMs > 0 && { sinceMs }),
+    rosterId: ownRosterId(server),
     ...(roster.lines.length > 0 && { lines: roster.lines }),
   };
 }

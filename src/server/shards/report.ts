@@ -47,8 +47,8 @@ export interface ShardReport {
   readonly standing?: Standing;
   /** For a copy: the cluster that its backup is of. */
   readonly predecessor?: string;
-  /** Log time at which the cluster became a shard. It tells apart clusters whose ids follow from the same peers. */
-  readonly sinceMs?: number;
+  /** Id of the cluster on rosters; see `idOf`. */
+  readonly rosterId?: string;
   readonly lines?: readonly Line[];
   /** Only in the first report of HOLDFAST SHARDS: clusters that the node knows, and that are none of its shards. */
   readonly outsiders?: readonly ShardReport[];
@@ -79,13 +79,12 @@ const isMove = (value: unknown): boolean => isText(fieldsOf(value)['to']) && are
 
 function hasValidExtras(value: unknown): boolean {
   const { moves = [], closed = [], waiting = '', standing = '', lines = [], outsiders = [] } = fieldsOf(value);
-  const { predecessor = '', sinceMs = 0 } = fieldsOf(value);
+  const { predecessor = '', rosterId = '' } = fieldsOf(value);
   return (
     Array.isArray(moves) &&
     moves.every(isMove) &&
     areRanges(closed) &&
-    [waiting, standing, predecessor].every(isText) &&
-    isCount(sinceMs) &&
+    [waiting, standing, predecessor, rosterId].every(isText) &&
     areLines(lines) &&
     Array.isArray(outsiders) &&
     outsiders.every((one) => fieldsOf(one)['outsiders'] === undefined && isReport(one))
@@ -132,3 +131,7 @@ export function seenAt(report: ShardReport, host: string): ShardReport {
 
 export const leaderOf = ({ leader, members }: ShardReport): ReportedMember | undefined =>
   members.find(({ id }) => id === leader);
+
+/** Returns the id by which shards tell clusters of the same name apart. */
+export const idOf = ({ clusterId, rosterId }: Pick<ShardReport, 'clusterId' | 'rosterId'>): string =>
+  rosterId ?? clusterId;

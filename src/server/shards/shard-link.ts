@@ -7,14 +7,14 @@ import type { RespValue } from '../../resp/reply-parser.ts';
 import { type Endpoint, endpointText } from '../config/shard-directives.ts';
 import { askNow, type ShardConnection, type Word } from './connection.ts';
 import { endpointOf } from '../announced.ts';
-import { leaderOf, type ShardReport } from './report.ts';
+import { idOf, leaderOf, type ShardReport } from './report.ts';
 
 export interface Opened {
   readonly connection: ShardConnection;
   /** Shard that the server belongs to. */
   readonly shard: string;
-  /** Undefined: an older release, which does not say. */
-  readonly clusterId?: string | undefined;
+  /** Id of its cluster; undefined: an older release, which does not say. */
+  readonly id?: string | undefined;
   readonly at: Endpoint;
 }
 
@@ -61,9 +61,8 @@ export class ShardLink {
     const known = this.#report;
     const isOfLeader = isDirect && report.reporter === report.leader && report.term >= known.term;
     const isLater = report.term > known.term || (report.term === known.term && report.index > known.index);
-    const youngerByMs = (report.sinceMs ?? 0) - (known.sinceMs ?? 0);
-    if (youngerByMs < 0 || (youngerByMs === 0 && !isOfLeader && !isLater)) return;
-    if (youngerByMs === 0 && report.index < known.index) report = { ...report, slots: known.slots, index: known.index };
+    if (!isOfLeader && !isLater) return;
+    if (report.index < known.index) report = { ...report, slots: known.slots, index: known.index };
     this.#report = report;
     this.reportedMs = this.#options.monotonicMs();
     if (report.leader !== known.leader) this.#passedOver = [];
@@ -88,7 +87,8 @@ export class ShardLink {
 
   /** Opens a connection to the leader, else to any member. */
   async connect(): Promise<Opened> {
-    const { name, clusterId, leader, members } = this.#report;
+    const { name, leader, members } = this.#report;
+    const wanted = idOf(this.#report);
     const rank = (at: Endpoint, id: number): number =>
       2 * this.#passedOver.indexOf(endpointText(at)) + Number(id !== leader);
     const candidates = members
@@ -98,7 +98,7 @@ export class ShardLink {
     for (const { at } of candidates) {
       try {
         const opened = await this.#options.open(at);
-        if (opened.shard === name && (opened.clusterId ?? clusterId) === clusterId) return opened;
+        if (opened.shard === name && (opened.id ?? wanted) === wanted) return opened;
         opened.connection.close();
         faults.push(
           `${endpointText(at)} belongs to ${opened.shard === name ? 'another cluster of that name' : `shard ${opened.shard}`}`,

@@ -15,8 +15,8 @@ interface Options {
 /** Returns the part of the reports whose change is worth a write. */
 const addressesOf = (reports: readonly ShardReport[]): string =>
   reports
-    .map(({ name, clusterId, members, slots }) => [
-      [name, clusterId, slots.length > 0],
+    .map(({ name, clusterId, rosterId, members, slots }) => [
+      [name, clusterId, rosterId, slots.length > 0],
       members.map(({ host, plainPort, tlsPort, announced }) => [host, plainPort, tlsPort, JSON.stringify(announced)]),
     ])
     .join(';');

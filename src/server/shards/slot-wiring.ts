@@ -9,9 +9,11 @@ import type { ServerHost, SessionView } from '../host.ts';
 import type { ShardOptions } from '../ownership/shard-options.ts';
 import { addressOf, type Word } from './connection.ts';
 import type { OtherShards } from './other-shards.ts';
+import { ownRosterId } from './own-report.ts';
 import { StepSender } from './step-sender.ts';
 
-export function shardOptionsOf({ options }: ServerHost, others: OtherShards): ShardOptions {
+export function shardOptionsOf(server: ServerHost, others: OtherShards): ShardOptions {
+  const { options } = server;
   const steps = new StepSender(others, options.clock);
   const ask = (shard: string | ShardId, words: readonly Word[], done: (reply: string) => void): void =>
     void steps.send(shard, words).then(
@@ -22,6 +24,7 @@ export function shardOptionsOf({ options }: ServerHost, others: OtherShards): Sh
     name: others.name,
     firstSlots: SlotSet.of(options.config.values['shard-slots']),
     hasSeeds: options.config.values['shard-seeds'].length > 0,
+    ownId: () => ownRosterId(server),
     link: {
       names: () => others.names(),
       ask,

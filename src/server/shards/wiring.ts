@@ -4,7 +4,7 @@ import { CommonItems } from './common-items.ts';
 import { addressOf } from './connection.ts';
 import { BackupMark } from './mark.ts';
 import { OtherShards } from './other-shards.ts';
-import { ownReport, ownSlots } from './own-report.ts';
+import { ownReport, ownRosterId, ownSlots } from './own-report.ts';
 import { ShardPublications } from './publications.ts';
 
 /** Returns undefined unless this cluster is a shard. */
@@ -14,6 +14,7 @@ export function makeOtherShards(server: ServerHost): OtherShards | undefined {
     state: () => (server.engine.loading ? 'loading' : server.engine.isLeader ? 'leader' : 'follower'),
     report: () => new Promise((resolve) => server.group.members((members) => resolve(ownReport(server, members)))),
     slots: () => ownSlots(server),
+    id: () => ownRosterId(server),
     roster: () => server.engine.machine.ownership.roster,
     askMembers: async () => (await server.questions.ask('shards', '')).values(),
     hostOf: (session) => addressOf(server.sessions.get(session)?.socket.remoteAddr ?? '').host,

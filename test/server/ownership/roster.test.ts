@@ -10,12 +10,17 @@ const stateOf = (shards: ManualShards, name: string) => shards.node(name).machin
 
 test('orders to several shards are all taken at once, and survive a snapshot', () => {
   const shards = three();
-  for (const order of ['b 0-9', 'c 10-19', 'b 20', 'c 10-19']) expect(shards.ask('a', `HOLDFAST MOVESLOTS ${order}`)).toBe('OK');
+  for (const order of ['b 0-9', 'c 10-19', 'b 20', 'c 10-19'])
+    expect(shards.ask('a', `HOLDFAST MOVESLOTS ${order}`)).toBe('OK');
   expect(shards.ask('a', 'HOLDFAST MOVESLOTS b 15')).toMatch(/^-BUSY .* to shard c/);
   const { machine } = shards.node('a');
   expect(digestText(reloaded(machine).digest())).toBe(digestText(machine.digest()));
   shards.runToEnd();
-  expect(['a', 'b', 'c'].map((name) => stateOf(shards, name).open.text)).toEqual(['21-8191', '0-9 20 8192-16383', '10-19']);
+  expect(['a', 'b', 'c'].map((name) => stateOf(shards, name).open.text)).toEqual([
+    '21-8191',
+    '0-9 20 8192-16383',
+    '10-19',
+  ]);
 });
 
 test('a fence closes all slots, ends the waits of clients, keeps the keys, and names one successor', () => {
@@ -28,6 +33,7 @@ test('a fence closes all slots, ends the waits of clients, keeps the keys, and n
   expect(shards.ask('a', 'HOLDFAST HANDOVER FENCE a other next', true)).toMatch(/^-TRYAGAIN/);
   const fence = (successor: string): unknown => shards.ask('a', `HOLDFAST HANDOVER FENCE a c ${successor}`, true);
   expect([fence('next'), fence('next'), fence('rival')]).toEqual(['OK', 'OK', expect.stringMatching(/^-ERR/)]);
+  expect(shards.ask('a', 'FLUSHALL')).toMatch(/^-TRYAGAIN/);
   const moved = expect.stringMatching(/^-MOVED/) as unknown;
   expect([...replies(waiting), shards.ask('a', 'GET b'), shards.ask('a', 'DBSIZE')]).toEqual([moved, moved, 1]);
   shards.runUntil(() => stateOf(shards, 'b').roster.holderOf('a') === 'next');

@@ -39,7 +39,6 @@ test.each<[string, Partial<ShardReport>, isDirect: boolean, isTaken: boolean]>([
   ["a follower's that is ahead", { reporter: 2, index: 101 }, true, true],
   ["the leader's, told by a third shard", {}, false, false],
   ['a later one, told by a third shard', { term: 6 }, false, true],
-  ['that of a cluster which has begun anew under the same id', { sinceMs: 5, term: 1, index: 1 }, true, true],
 ])('a report: %s', (_, changes, isDirect, isTaken) => {
   const link = linkOf();
   link.take({ ...FIRST, ...changes, keys: 7 }, isDirect);

@@ -213,4 +213,7 @@ test('a newcomer below version 8 takes the seeds of the running shard, and gives
   const b = sharing.start('b', JOINING, { slots: '9000', version: ORIGINS_SINCE - 1 });
   await sharing.settle();
   expect([itemsOf(a), b.machine.users.setNames.includes('ann')]).toEqual([AS_RUNNING, true]);
+  b.othersRun(MACHINE_VERSION);
+  await sharing.settle();
+  expect(itemsOf(a)).toEqual(AS_RUNNING);
 });

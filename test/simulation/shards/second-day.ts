@@ -96,10 +96,16 @@ export class SecondDay extends Client<ShardSimulator> {
 
   /** Its name may be taken, or may have been removed; it may claim slots that others have. */
   *#join(): Steps {
-    const name = this.prng.pick(['A', 'D', 'D', 'E']);
+    const name = this.prng.pick(['A', 'C', 'D', 'E']);
     const firstSlots = this.prng.chance(0.5) ? SlotSet.NONE : SlotSet.ofText('0-9000');
     const shard = this.world.start({ name, firstSlots, seeds: [this.prng.pick(this.#shards)] });
     this.counts.joins++;
+    if (!this.world.production.has('F') && this.prng.chance(0.3)) {
+      // A second newcomer, which the first may hear of before any other shard.
+      const second = this.world.start({ name: 'F', firstSlots, seeds: [shard, this.prng.pick(this.#shards)] });
+      shard.known.add(second);
+      this.world.promote(second);
+    }
     if (!this.world.production.has(name)) return this.world.promote(shard);
     yield* this.#until(() => shard.log.ownership.standing === 'replaced');
     this.world.destroy(shard);
