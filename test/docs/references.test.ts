@@ -140,6 +140,7 @@ describe('what the documentation names is there', () => {
       'replace',
       'ttl',
       'db',
+      'by',
       'escaped',
       'log-only',
       'audit',
