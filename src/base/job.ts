@@ -1,7 +1,6 @@
 // Jobs: work that waits, written as generators. Promises would not do, since the simulation must decide when each job
 // goes on.
 import { OperationalError } from './errors.ts';
-import type { Clock } from './interfaces/clock.ts';
 
 /** Pause of a job, which goes on after `wake` is called. */
 type Wait = (wake: () => void) => void;
@@ -27,6 +26,6 @@ export function begun<Result>(start: (done: (outcome: Result | OperationalError)
   })();
 }
 
-export function* sleepOn(clock: Clock, delayMs: number): Job {
+export function* sleepOn(clock: { after(delayMs: number, callback: () => void): unknown }, delayMs: number): Job {
   yield (wake) => clock.after(delayMs, wake);
 }
