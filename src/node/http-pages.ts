@@ -24,6 +24,7 @@ function probesOf(server: Server, clock: Clock, phase: () => Phase): Probes {
   const { engine, group } = server;
   const catchUp = new CatchUp({
     clock,
+    electionMs: server.options.config.values['election-timeout-ms'],
     // The ticket has the index; a failed read leaves it at −1.
     ask: () => (engine.leader === 0 ? undefined : engine.reads.take({ kind: 'linearizable' }, () => undefined)),
     reached: () => engine.machine.appliedIndex,

@@ -83,7 +83,7 @@ test('a member has caught up while it has what the leader had committed a moment
   const clock = new StepClock();
   let committed = -1;
   let reached = 10;
-  const catchUp = new CatchUp({ clock, ask: () => ({ index: committed }), reached: () => reached });
+  const catchUp = new CatchUp({ clock, electionMs: 500, ask: () => ({ index: committed }), reached: () => reached });
   expect(catchUp.whyBehind).toMatch(/not confirmed/);
   committed = 20;
   clock.pass(1000);
@@ -94,4 +94,15 @@ test('a member has caught up while it has what the leader had committed a moment
   expect(catchUp.whyBehind).toBeUndefined();
   clock.pass(LAG_MS_MAX);
   expect(catchUp.whyBehind).toMatch(/20 of 30/);
+});
+
+test('with a long election timeout, a slow answer of the leader counts', () => {
+  const clock = new StepClock();
+  const first = { index: -1 };
+  const questions = [first];
+  const ask = (): { index: number } => questions.pop() ?? { index: -1 };
+  const catchUp = new CatchUp({ clock, electionMs: 10_000, ask, reached: () => 10 });
+  clock.pass(2 * LAG_MS_MAX);
+  first.index = 10;
+  expect(catchUp.whyBehind).toBeUndefined();
 });

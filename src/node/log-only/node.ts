@@ -89,7 +89,7 @@ export async function serveLogOnly(
     await openHttpPort(
       values,
       state,
-      probesOf(engine, clock, state, () => isStopping),
+      probesOf(engine, clock, state, () => isStopping, values['election-timeout-ms']),
     );
   logger.info(
     { port: listener.port ?? 'none', cluster: facts.clusterId, lastIndex: facts.lastIndex, pid: process.pid },
@@ -104,9 +104,11 @@ function probesOf(
   clock: NodeClock,
   state: () => LogOnlyState,
   isStopping: () => boolean,
+  electionMs: number,
 ): Probes {
   const catchUp = new CatchUp({
     clock,
+    electionMs,
     ask: () => (engine.state.leader === 0 ? undefined : engine.readIndex()),
     reached: () => state().status.syncedIndex,
   });
