@@ -22,6 +22,7 @@ import { seenAt, type ShardReport } from './shards/report.ts';
 
 type Host = Pick<
   ServerHost,
+  | 'accounts'
   | 'engine'
   | 'group'
   | 'monotonicMs'

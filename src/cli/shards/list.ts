@@ -28,9 +28,18 @@ export function slotProblems(ranges: readonly SlotRange[]): string[] {
   ];
 }
 
+/** Users and settings can be changed on any shard, so one without a password opens all. */
+const loginProblems = (reports: readonly ShardReport[]): string[] =>
+  reports.some(({ isOpen }) => isOpen === false)
+    ? reports.flatMap(({ name, isOpen }) =>
+        isOpen === true ? `shard ${name} needs no login, unlike others; set requirepass there` : [],
+      )
+    : [];
+
 const shardProblems = (reports: readonly ShardReport[]): string[] => [
   ...reports.filter(({ leader }) => leader === 0).map(({ name }) => `shard ${name} has no leader that answers`),
   ...reports.flatMap(({ name, waiting }) => (waiting === undefined ? [] : `shard ${name}: ${waiting}`)),
+  ...loginProblems(reports),
   ...slotProblems(reports.flatMap(({ slots }) => slots)),
 ];
 

@@ -2,7 +2,7 @@
 // one order, and returns once all shards have logged the change. All may be repeated.
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../base/errors.ts';
-import { holderOf, NOBODY } from '../../commands/ownership/lines.ts';
+import { areRelated, holderOf, NOBODY } from '../../commands/ownership/lines.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { RespAddress } from '../../node/resp-client.ts';
 import { takeFlag, takeOption } from '../../platform/options.ts';
@@ -62,6 +62,11 @@ export async function replaceShard(args: readonly string[]): Promise<void> {
   const ownReport = async (): Promise<ShardReport> => (await askReports(target))[0]!;
   const own = await ownReport();
   const { name } = own;
+  const rival = own.outsiders?.find((other) => other.name === name && other.standing === undefined);
+  if (own.standing === undefined && rival !== undefined && !areRelated(own.lines ?? [], rival.lines ?? []))
+    throw failure(
+      `nothing was replaced: this cluster serves in another set of shards than the cluster ${idOf(rival)}; restore it anew`,
+    );
   if (own.standing !== undefined) {
     const old = await predecessorOf(target, waitMs);
     await order(target, own, 'REPLACESHARD', old === NOBODY ? 'none' : old, ...(isForced ? ['FORCE'] : []));
@@ -76,6 +81,7 @@ export async function replaceShard(args: readonly string[]): Promise<void> {
     print(`the cluster ${idOf(own)} is now shard ${name}. Writes that its backup lacks are not served any more.`);
     if (old !== NOBODY) print(await oldClusterText(target, old));
   }
+  if (own.standing === undefined) print(`this cluster is shard ${name} already, so nothing was replaced`);
   const closed = await lastObstacle(waitMs, async () => (await ownReport()).waiting);
   if (closed !== undefined) throw failure(`the slots of ${name} are still closed: ${closed}. They open by themselves`);
   print(`shard ${name} serves its slots`);

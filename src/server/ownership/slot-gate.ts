@@ -4,6 +4,7 @@
 //
 // What must hold: clients wait for at most SLOT_WAIT_MS_MAX in all for one closing, however many commands they send.
 import { SLOT_WAIT_MS_MAX } from '../../base/limits.ts';
+import { replicatedSettingOf } from '../../base/replicated-settings.ts';
 import { type Reach, reachOf } from '../../commands/ownership/closed-slots.ts';
 import { CROSS_SLOT, NOT_SERVED, slotOfKeys } from '../../commands/ownership/key-slots.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
@@ -18,6 +19,17 @@ type Host = Pick<ServerHost, 'blocked' | 'engine' | 'monotonicMs' | 'resumeSoon'
 
 const CLOSED = 'CLUSTERDOWN this slot is closed until the shards agree who has it; the command was not applied';
 const FLUSH_MISSED = 'TRYAGAIN slots have left this shard with their keys; nothing was flushed: flush all shards again';
+const NOT_A_SHARD =
+  'ERR this cluster does not serve as its shard, so it takes no change of users, functions or replicated settings';
+const SHARED_CHANGES = /^(?:acl\|(?:setuser|deluser|load)|function\|(?:load|delete|flush|restore))$/;
+
+/** Such a change on a trial copy would reach production once the copy takes its place; on a removed shard it is lost. */
+function changesAllShards(fullName: string, args: Args): boolean {
+  if (fullName !== 'config|set') return SHARED_CHANGES.test(fullName);
+  for (let i = 2; i < args.count; i += 2)
+    if (replicatedSettingOf(args.latin1(i).toLowerCase()) !== undefined) return true;
+  return false;
+}
 
 export class SlotGate implements SlotJudge {
   readonly #server: Host;
@@ -49,13 +61,22 @@ export class SlotGate implements SlotJudge {
     const meant = this.#flushing.get(session);
     this.#flushing.delete(session);
     if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
-    const { isSharded, owned } = this.#server.engine.machine.ownership;
+    const { ownership } = this.#server.engine.machine;
+    const { isSharded, owned } = ownership;
+    if (
+      slot === NO_SLOT &&
+      ownership.standing !== undefined &&
+      changesAllShards(this.#server.engine.machine.table.fullName(spec), args)
+    )
+      return NOT_A_SHARD;
     if (meant?.without(owned).isEmpty === false) return FLUSH_MISSED;
     if (slot !== NO_SLOT && isSharded && !owned.has(slot)) return this.redirect(slot, session);
     if (!this.#hasWaitedEnough) return undefined;
     const isClosed = slot !== NO_SLOT && this.#isClosed(slot);
     // A script that has waited runs, since it may use no closed slot.
-    return isClosed || this.#reaches(session, spec, 'flush') || this.#reaches(session, spec, 'list') ? CLOSED : undefined;
+    return isClosed || this.#reaches(session, spec, 'flush') || this.#reaches(session, spec, 'list')
+      ? CLOSED
+      : undefined;
   }
 
   holds(session: SessionView, spec: CommandSpec, args: Args): boolean {

@@ -5,7 +5,7 @@ import { clientAddressOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
 import type { ShardReport } from './report.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'options' | 'profiles' | 'sharing' | 'slotKeeper'>;
+type Host = Pick<ServerHost, 'accounts' | 'engine' | 'options' | 'profiles' | 'sharing' | 'slotKeeper'>;
 
 /** Returns the slots whose clients belong here. */
 export function ownSlots({ engine, options }: Host): readonly SlotRange[] {
@@ -76,6 +76,7 @@ function stateOf(server: Host): Partial<ShardReport> {
     ...(waiting !== undefined && { waiting }),
     ...(standing !== undefined && { standing }),
     ...(roster.copy?.of !== undefined && { predecessor: roster.copy.of }),
+    isOpen: server.accounts.isOpen,
     rosterId: ownRosterId(server),
     ...(roster.lines.length > 0 && { lines: roster.lines }),
   };

@@ -49,6 +49,8 @@ export interface ShardReport {
   readonly predecessor?: string;
   /** Id of the cluster on rosters; see `idOf`. */
   readonly rosterId?: string;
+  /** The reporter serves clients without a login. */
+  readonly isOpen?: boolean;
   readonly lines?: readonly Line[];
   /** Only in the first report of HOLDFAST SHARDS: clusters that the node knows, and that are none of its shards. */
   readonly outsiders?: readonly ShardReport[];

@@ -34,6 +34,9 @@ test('a fence closes all slots, ends the waits of clients, keeps the keys, and n
   const fence = (successor: string): unknown => shards.ask('a', `HOLDFAST HANDOVER FENCE a c ${successor}`, true);
   expect([fence('next'), fence('next'), fence('rival')]).toEqual(['OK', 'OK', expect.stringMatching(/^-ERR/)]);
   expect(shards.ask('a', 'FLUSHALL')).toMatch(/^-TRYAGAIN/);
+  for (const change of ['ACL SETUSER trial on', 'FUNCTION FLUSH', 'CONFIG SET hz 5 MAXMEMORY 1'])
+    expect(shards.ask('a', change), change).toMatch(/^-ERR this cluster does not serve as its shard/);
+  expect(shards.ask('a', 'CONFIG SET hz 5')).toBe('OK');
   const moved = expect.stringMatching(/^-MOVED/) as unknown;
   expect([...replies(waiting), shards.ask('a', 'GET b'), shards.ask('a', 'DBSIZE')]).toEqual([moved, moved, 1]);
   shards.runUntil(() => stateOf(shards, 'b').roster.holderOf('a') === 'next');
