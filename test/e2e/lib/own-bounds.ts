@@ -205,7 +205,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   ...unmeasured(
     OF_SHARDS,
     'holdfast',
-    'shardask shardmark shardtake shards slots moveslots takeslots handover receive',
+    'shardask shardmark shardtake shards slots moveslots takeslots replaceshard removeshard handover receive',
   ),
   ...unmeasured(OF_SNAPSHOTS, 'holdfast', 'publish snapshotter'),
   ...unmeasured(

@@ -757,8 +757,11 @@ describe.each<[string, ListenerWays]>([
       await new Promise((resolve) => setTimeout(resolve, 300));
       expect(events.connectedCount).toBeLessThan(60);
       // Starting prlimit needs descriptors too.
-      for (const socket of events.open.keys()) socket.destroy();
-      await until(() => events.open.size === 0, 'made room');
+      await until(() => {
+        // On a busy machine clients are still arriving.
+        for (const socket of events.open.keys()) socket.destroy();
+        return events.open.size === 0;
+      }, 'made room');
       for (const limit of oldLimits.splice(0))
         execFileSync('prlimit', ['--pid', String(process.pid), `--nofile=${limit}:`]);
       expect(events.troubles.join()).toContain('out of file descriptors');
