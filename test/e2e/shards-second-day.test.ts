@@ -21,7 +21,7 @@ async function shardsAt(node: TestNode, ...words: string[]): Promise<string> {
 
 async function replyOf(node: TestNode, ...words: string[]): Promise<string> {
   const reply = await node.withClient((client) => client.send(...words));
-  return reply instanceof ErrorReply ? reply.text : String(reply);
+  return reply instanceof ErrorReply ? reply.text : typeof reply === 'string' ? reply : JSON.stringify(reply);
 }
 
 async function answers(node: TestNode, command: string, pattern: RegExp): Promise<void> {

@@ -7,12 +7,12 @@ import type { OwnershipRecord } from '../../commands/ownership/record.ts';
 import { presentIn, standingIn } from '../../commands/ownership/roster.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 
-/** What a copy knows of other clusters. */
+/** Knowledge that a copy has of other clusters. */
 export interface Surroundings {
   /** States of the clusters that answer, and of those among them that descend from the same shards as the copy. */
   readonly all: readonly OwnershipRecord[];
   readonly related: readonly OwnershipRecord[];
-  /** One of those shards may still run. */
+  /** True if a shard that the copies descend from may still run. */
   readonly isAnyHeardOf: boolean;
   /** Names of known clusters that do not answer, and are not on the copy's roster. */
   readonly later: readonly string[];

@@ -76,7 +76,7 @@ export class OtherShards implements OtherShardsApi {
   readonly logins: ShardLogins;
   /** Links to all known clusters, by `keyOf`. */
   readonly #links = new Map<string, ShardLink>();
-  /** Those of them that are shards, by name, and the roster's lines by which they were chosen. */
+  /** Links to the clusters that are shards, by name, and the roster's lines by which they were chosen. */
   #listing: { readonly lines: unknown; readonly links: ReadonlyMap<string, ShardLink> } | undefined;
   readonly #map = new SlotMap();
   readonly #file: ShardsFile;
