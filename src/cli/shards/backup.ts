@@ -52,7 +52,12 @@ async function markOnce(target: RespAddress, reports: readonly ShardReport[]): P
     const releases = leaders.map((leader) => leader.ask('HOLDFAST', 'SHARDMARK', 'RELEASE'));
     await allOf<unknown>([...holds, ...releases]);
     const indexes = await Promise.all(holds);
-    const shards = reports.map(({ name, clusterId, members }, i) => ({ name, clusterId, index: Number(indexes[i]), ...(members.length === 1 && { isSingle: true }) }));
+    const shards = reports.map(({ name, clusterId, members }, i) => ({
+      name,
+      clusterId,
+      index: Number(indexes[i]),
+      ...(members.length === 1 && { isSingle: true }),
+    }));
     return { time, shards, heldMs: performance.now() - startMs };
   } finally {
     for (const leader of leaders) leader.close();
