@@ -1,8 +1,9 @@
 // Shards that are restored, replaced, removed and lost, on real processes of one node each.
 import fs from 'node:fs';
 import path from 'node:path';
-import { expect, test } from 'vitest';
-import { Cluster } from './lib/cluster.ts';
+import { beforeEach, expect, test } from 'vitest';
+import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { Cluster, tempDir } from './lib/cluster.ts';
 import { addressOf } from './lib/following.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { olderBuild, PREVIOUS_VERSION_COMMIT } from './lib/older-build.ts';
@@ -11,7 +12,14 @@ import { keyOfShard, SHARD_SECRET, type Shards, slotOfKey, startShards } from '.
 import { until } from './lib/until.ts';
 
 const [KEY, OTHER_KEY] = [keyOfShard(0, 2), keyOfShard(1, 2)];
-const ARCHIVED = { ownStores: true, directives: ['--archive-interval-seconds', '1'] };
+const STORE = tempDir();
+const ARCHIVED = { directives: ['--object-store', STORE, '--archive-interval-seconds', '1'] };
+
+// Clusters on the same ports have the same id, so each test needs an empty store.
+beforeEach(({ onTestFinished }) => {
+  fs.mkdirSync(STORE, { recursive: true });
+  onTestFinished(() => removeWhole(STORE));
+});
 
 /** Runs `holdfast shards`, and returns its exit code and output. */
 async function shardsAt(node: TestNode, ...words: string[]): Promise<string> {
@@ -52,8 +60,7 @@ async function startCopy(shards: Shards, file: string, place: number, ...seeds: 
     ],
   });
   shards.clusters.push(cluster);
-  const store = path.join(shards.shard(place).node(0).dir, 'objects');
-  const words = [file, '--shard', name, '--from', store, '--dir', path.join(cluster.dir, 'new')];
+  const words = [file, '--shard', name, '--from', STORE, '--dir', path.join(cluster.dir, 'new')];
   const { exit, output } = await runHoldfast(['shards', 'restore', ...words]);
   expect(exit.code, output).toBe(0);
   await cluster.initAndStart();
