@@ -300,6 +300,8 @@ export class ShardSimulator extends Clusters {
     while (this.scheduler.step(chaosMs ?? (secondDay === undefined ? lastsMs : 2 * lastsMs)));
 
     this.heal();
+    // Healing starts every node that is down.
+    for (const shard of this.all.values()) if (shard.isDestroyed) this.destroy(shard);
     this.await('the clients have their answers', () => [...clients, secondDay].every((one) => one?.isBusy !== true));
     this.await('every move has ended', () => this.#isQuiet(false));
     secondDay?.start(secondDay.takeOrphans());
