@@ -1,7 +1,7 @@
 // Simulated cluster clients, and the operator who orders moves. Each asks the shard that it takes for the slot's, and
 // learns from MOVED.
 import { slotOfName } from '../../../src/commands/slots.ts';
-import { Client, type Steps, type World } from '../clusters/client.ts';
+import { Client, type Commands, type Outcome, type Steps, type World } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 
 export interface ShardWorld extends World {
@@ -31,6 +31,13 @@ export class ShardClient extends Client<ShardWorld> {
     const [code, , goneTo = ''] = error.split(' ');
     if (code === '-MOVED' && this.world.clusters.has(goneTo)) this.#map.set(tag, goneTo);
     else if (code === '-MOVED') this.#map.delete(tag);
+  }
+
+  /** Cluster clients look for a slot anew when no node of its shard takes a connection: the shard may be gone. */
+  protected override *ask(tag: string, commands: Commands, goesOn = false): Steps<Outcome> {
+    const outcome = yield* super.ask(tag, commands, goesOn);
+    if (outcome.fate === 'refused' && outcome.error === undefined) this.#map.delete(tag);
+    return outcome;
   }
 
   /** Orders moves of one or two tags, whatever is under way, and cancels some. */
