@@ -79,6 +79,13 @@ function secretValues(args: Args, push: (position: number) => void, isSecret: (d
       if (args.length(i) > NAME_BYTES_MAX || isSecret(args.latin1(i))) push(i + 1);
 }
 
+function namesReplicatedSetting(args: Args): boolean {
+  for (let i = 2; i < args.count; i += 2)
+    if (args.length(i) <= NAME_BYTES_MAX && replicatedSettingOf(args.latin1(i).toLowerCase()) !== undefined)
+      return true;
+  return false;
+}
+
 function rewrite({ reply, server }: CommandContext): void {
   replyOutcome(reply, server.config.rewrite());
 }
@@ -127,6 +134,7 @@ export const configCommands: readonly CommandSpec[] = [
       command('set', {
         usage: '(parameter value)...',
         arity: -4,
+        sharedWhen: namesReplicatedSetting,
         summary: 'Changes directives: all of them, or none',
         complexity: perDirective,
         secretsFrom: secretValues,

@@ -71,6 +71,12 @@ export type ActsAs = Readonly<Record<string, (args: Args) => boolean>>;
 
 export const always = (): boolean => true;
 
+/**
+ * How a command uses keys that it does not name. flush: deletes the keys of all slots. list: names them. script: may use
+ * a key of any slot, if it declares none.
+ */
+export type Reach = 'flush' | 'list' | 'script';
+
 /** Type with every field of T present: an optional one may be undefined. */
 export type Complete<T> = {
   readonly [K in keyof Required<T>]: Required<T>[K] | (undefined extends T[K] ? undefined : never);
@@ -102,6 +108,10 @@ interface CommandTraits {
   readonly keyFlags?: readonly string[];
   /** Returns a key's flags if they depend on the arguments (Redis's variable_flags). */
   readonly keyFlagsFrom?: (args: Args, ordinal: number) => readonly string[];
+  /** Use of keys beyond those in the arguments. A shard keeps such work away from its closed slots. */
+  readonly reach?: Reach;
+  /** Returns whether the command changes what all shards share: users, functions or replicated settings. */
+  readonly sharedWhen?: (args: Args) => boolean;
   /** ACL categories without @. table.ts adds those that follow from flags. */
   readonly categories: readonly string[];
   /** Commands whose work this one does under a name of its own. ACL rules about them hold for it too (acl/rights.ts). */

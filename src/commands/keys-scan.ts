@@ -236,7 +236,7 @@ function randomKey(context: CommandContext): Handle {
   return 0;
 }
 
-const command = family({ group: 'generic', flags: ['readonly'] });
+const command = family({ group: 'generic', flags: ['readonly'], reach: 'list' });
 
 export const scanCommands: readonly CommandSpec[] = [
   command('keys', {

@@ -78,6 +78,8 @@ function specOf(
     keysBehind: fields.keysBehind,
     keyFlags: fields.keyFlags,
     keyFlagsFrom: fields.keyFlagsFrom,
+    reach: fields.reach,
+    sharedWhen: fields.sharedWhen,
     validate: fields.validate,
     propagates: fields.propagates,
     events: fields.events,

@@ -5,6 +5,7 @@ import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { always } from '../declaration.ts';
 import { noEvents } from '../effects/events.ts';
 import { changesNoKey } from '../effects/propagation.ts';
 import { unknownSubcommand, wrongArity } from '../errors.ts';
@@ -324,6 +325,7 @@ export const aclCommand: CommandSpec = command('acl', {
       arity: -3,
       class: 'write',
       machineVersion: 3,
+      sharedWhen: always,
       summary: 'Deletes users, and ends their connections',
       complexity: 'O(1) amortized time considering the typical user.',
       forLog: (args) => argumentsFrom(args, 0),
@@ -373,6 +375,7 @@ export const aclCommand: CommandSpec = command('acl', {
       arity: 2,
       class: 'write',
       machineVersion: 3,
+      sharedWhen: always,
       summary: "Puts the users of this node's aclfile in the place of all",
       complexity: 'O(N). Where N is the number of configured users.',
       forLog: loadForLog,
@@ -399,6 +402,7 @@ export const aclCommand: CommandSpec = command('acl', {
       arity: -3,
       class: 'write',
       machineVersion: 3,
+      sharedWhen: always,
       summary: 'Makes or changes a user, on all nodes',
       complexity: 'O(N). Where N is the number of rules provided.',
       laterOptions: {

@@ -12,27 +12,13 @@ export const CLOSED_KEYS_STAY_SINCE = 8;
 const FLUSH_CLOSED =
   'TRYAGAIN some slots of this shard are closed, and another may have their keys; nothing was flushed';
 
-/** flush: deletes the keys of all slots. list: names them. script: may use a key of any slot, if it declares none. */
-export type Reach = 'flush' | 'list' | 'script';
-
-const REACHES: ReadonlyMap<string, Reach> = new Map([
-  ...['flushall', 'flushdb'].map((name) => [name, 'flush'] as const),
-  ...['keys', 'scan', 'randomkey'].map((name) => [name, 'list'] as const),
-  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro', 'fcall', 'fcall_ro'].map((name) => [name, 'script'] as const),
-]);
-
-/** Returns how the command uses keys that it does not name; undefined if it uses none. */
-export const reachOf = ({ name }: CommandDeclaration): Reach | undefined => REACHES.get(name);
-
 /** Returns an error text if the command would flush keys that may live on in another shard. */
 export function flushFault(
   { machineVersion, ownership }: CommandContext,
   spec: CommandDeclaration,
 ): string | undefined {
-  const isClosed =
-    (ownership.open.size < ownership.owned.size || ownership.standing !== undefined) &&
-    machineVersion >= CLOSED_KEYS_STAY_SINCE;
-  return isClosed && reachOf(spec) === 'flush' ? FLUSH_CLOSED : undefined;
+  if (spec.reach !== 'flush' || machineVersion < CLOSED_KEYS_STAY_SINCE) return undefined;
+  return ownership.open.size < ownership.owned.size || ownership.standing !== undefined ? FLUSH_CLOSED : undefined;
 }
 
 /** Returns whether the key's slot is closed. Such a key neither expires nor is evicted. */

@@ -11,6 +11,7 @@ import { endPayload, FOOTER_BYTES, footerFault } from '../../store/rdb/payload-f
 import { printed } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
 import type { CommandContext } from '../context.ts';
+import { always } from '../declaration.ts';
 import { noEvents } from '../effects/events.ts';
 import { byHandler, changesNoKey, wordsOf } from '../effects/propagation.ts';
 import type { FunctionLibraries, FunctionLibrary } from '../function-libraries.ts';
@@ -252,6 +253,7 @@ const subcommands: readonly CommandSpec[] = [
     arity: 3,
     flags: ['write', 'noscript'],
     machineVersion: 3,
+    sharedWhen: always,
     summary: 'Deletes a library and its functions',
     propagates: byHandler,
     events: noEvents,
@@ -269,6 +271,7 @@ const subcommands: readonly CommandSpec[] = [
     usage: '[ASYNC|SYNC]',
     arity: -2,
     flags: ['write', 'noscript'],
+    sharedWhen: always,
     summary: 'Deletes all libraries',
     complexity: 'O(N) with N functions',
     propagates: byHandler,
@@ -301,6 +304,7 @@ const subcommands: readonly CommandSpec[] = [
     arity: -3,
     flags: ['write', 'denyoom', 'noscript'],
     machineVersion: 3,
+    sharedWhen: always,
     summary: 'Makes a library',
     complexity: 'O(1), and the time that it takes to compile',
     propagates: byHandler,
@@ -312,6 +316,7 @@ const subcommands: readonly CommandSpec[] = [
     arity: -3,
     flags: ['write', 'denyoom', 'noscript'],
     machineVersion: 3,
+    sharedWhen: always,
     summary: 'Adds the libraries that FUNCTION DUMP has given',
     complexity: 'O(N) with N functions',
     propagates: byHandler,
@@ -336,6 +341,7 @@ export const functionCommands: readonly CommandSpec[] = [
     keysCountedAt: 2,
     keyFlags: ['RW', 'access', 'update'],
     machineVersion: 3,
+    reach: 'script',
     summary: 'Calls a function',
     complexity: 'Depends on the function',
     writesWhen: (args, known) =>
@@ -350,6 +356,7 @@ export const functionCommands: readonly CommandSpec[] = [
     flags: ['readonly', ...callFlags],
     keysCountedAt: 2,
     keyFlags: ['RO', 'access'],
+    reach: 'script',
     summary: 'Calls a function that only reads, on this node',
     complexity: 'Depends on the function',
     handler: (context) => functionsOf(context).call(context, true),

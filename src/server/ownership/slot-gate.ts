@@ -4,8 +4,7 @@
 //
 // What must hold: clients wait for at most SLOT_WAIT_MS_MAX in all for one closing, however many commands they send.
 import { SLOT_WAIT_MS_MAX } from '../../base/limits.ts';
-import { replicatedSettingOf } from '../../base/replicated-settings.ts';
-import { type Reach, reachOf } from '../../commands/ownership/closed-slots.ts';
+import type { Reach } from '../../commands/declaration.ts';
 import { CROSS_SLOT, NOT_SERVED, slotOfKeys } from '../../commands/ownership/key-slots.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import { strandedKeysFault } from '../../commands/ownership/steps.ts';
@@ -19,17 +18,9 @@ type Host = Pick<ServerHost, 'blocked' | 'engine' | 'monotonicMs' | 'resumeSoon'
 
 const CLOSED = 'CLUSTERDOWN this slot is closed until the shards agree who has it; the command was not applied';
 const FLUSH_MISSED = 'TRYAGAIN slots have left this shard with their keys; nothing was flushed: flush all shards again';
+/** Such a change on a trial copy would reach production once the copy takes its place; on a removed shard it is lost. */
 const NOT_A_SHARD =
   'ERR this cluster does not serve as its shard, so it takes no change of users, functions or replicated settings';
-const SHARED_CHANGES = /^(?:acl\|(?:setuser|deluser|load)|function\|(?:load|delete|flush|restore))$/;
-
-/** Such a change on a trial copy would reach production once the copy takes its place; on a removed shard it is lost. */
-function changesAllShards(fullName: string, args: Args): boolean {
-  if (fullName !== 'config|set') return SHARED_CHANGES.test(fullName);
-  for (let i = 2; i < args.count; i += 2)
-    if (replicatedSettingOf(args.latin1(i).toLowerCase()) !== undefined) return true;
-  return false;
-}
 
 export class SlotGate implements SlotJudge {
   readonly #server: Host;
@@ -58,17 +49,11 @@ export class SlotGate implements SlotJudge {
 
   refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
     const slot = slotOfCommand(session, spec, args);
-    const meant = this.#flushing.get(session);
-    this.#flushing.delete(session);
+    const meant = spec.reach === 'flush' || spec.name === 'exec' ? this.#takeFlushing(session) : undefined;
     if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
     const { ownership } = this.#server.engine.machine;
     const { isSharded, owned } = ownership;
-    if (
-      slot === NO_SLOT &&
-      ownership.standing !== undefined &&
-      changesAllShards(this.#server.engine.machine.table.fullName(spec), args)
-    )
-      return NOT_A_SHARD;
+    if (spec.sharedWhen?.(args) === true && ownership.standing !== undefined) return NOT_A_SHARD;
     if (meant?.without(owned).isEmpty === false) return FLUSH_MISSED;
     if (slot !== NO_SLOT && isSharded && !owned.has(slot)) return this.redirect(slot, session);
     if (!this.#hasWaitedEnough) return undefined;
@@ -77,6 +62,12 @@ export class SlotGate implements SlotJudge {
     return isClosed || this.#reaches(session, spec, 'flush') || this.#reaches(session, spec, 'list')
       ? CLOSED
       : undefined;
+  }
+
+  #takeFlushing(session: SessionView): SlotSet | undefined {
+    const slots = this.#flushing.get(session);
+    this.#flushing.delete(session);
+    return slots;
   }
 
   holds(session: SessionView, spec: CommandSpec, args: Args): boolean {
@@ -116,8 +107,8 @@ export class SlotGate implements SlotJudge {
     // An operator may list the keys of a restored shard while it waits for the others.
     const hasClosed = reach === 'list' ? giving?.isClosed === true : open.size < owned.size;
     if (!hasClosed && this.#closing === undefined) return false;
-    if (spec.name !== 'exec') return !transaction.active && reachOf(spec) === reach;
-    return !transaction.aborted && transaction.some((queued) => reachOf(queued) === reach);
+    if (spec.name !== 'exec') return !transaction.active && spec.reach === reach;
+    return !transaction.aborted && transaction.some((queued) => queued.reach === reach);
   }
 
   readFault(session: SessionView, slot: number): string | undefined {
