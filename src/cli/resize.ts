@@ -3,12 +3,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.ts';
 import type { RespAddress } from '../node/resp-client.ts';
-import { takeOption } from '../platform/options.ts';
+import { takeWaitMs } from '../platform/options.ts';
 import { print } from '../platform/terminal.ts';
 import { leaderAt, membersAt } from './members-command.ts';
 import { takeTarget } from './target.ts';
 
-const WAIT_SECONDS_DEFAULT = '120';
+const WAIT_SECONDS_DEFAULT = 120;
 const PAUSE_MS = 250;
 /** Errors that no second try would change. */
 const FINAL = /\b(NOAUTH|WRONGPASS|NOPERM|DENIED|unknown subcommand|the size must)\b/;
@@ -35,13 +35,12 @@ async function resized(target: RespAddress, size: number): Promise<string[]> {
 export async function resize(args: readonly string[]): Promise<void> {
   const [sizeText = '', ...words] = args;
   if (!/^[1-9]\d?$/.test(sizeText)) throw wrong('resize needs the number of members: resize 5 --to host:port');
-  const seconds = takeOption(words, 'wait-seconds') ?? WAIT_SECONDS_DEFAULT;
-  if (!/^\d{1,6}$/.test(seconds)) throw wrong(`--wait-seconds must be a whole number, not '${seconds}'`);
+  const waitMs = takeWaitMs(words, WAIT_SECONDS_DEFAULT);
   const target = await takeTarget(words);
   if (target === undefined) throw wrong('resize needs --to host:port, a member of the cluster');
   if (words.length > 0) throw wrong(`resize does not take '${words[0]}'`);
   const size = Number(sizeText);
-  for (const untilMs = performance.now() + Number(seconds) * 1000; ; await pause(PAUSE_MS)) {
+  for (const untilMs = performance.now() + waitMs; ; await pause(PAUSE_MS)) {
     try {
       const names = await resized(target, size);
       const room = names.length < size ? `; ${size - names.length} more may join by holdfast start` : '';

@@ -20,6 +20,14 @@ export function takeOption(args: string[], name: string): string | undefined {
   return value;
 }
 
+/** Takes `--wait-seconds N` out of the words, and returns milliseconds. */
+export function takeWaitMs(args: string[], defaultSeconds: number): number {
+  const seconds = takeOption(args, 'wait-seconds') ?? String(defaultSeconds);
+  if (!/^\d{1,6}$/.test(seconds))
+    throw new OperationalError('CONFIG', `command line: --wait-seconds must be a whole number, not '${seconds}'`);
+  return Number(seconds) * 1000;
+}
+
 /** Takes `--name`, without a value, out of the words. */
 export function takeFlag(args: string[], name: string): boolean {
   const at = args.indexOf(`--${name}`);

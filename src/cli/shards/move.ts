@@ -6,7 +6,7 @@ import { takeFlag, takeOption } from '../../platform/options.ts';
 import { print } from '../../platform/terminal.ts';
 import { progressLines, showingProgress } from './move-progress.ts';
 import { type Ask, askingMembers, carryOut, ordersOf, ownershipOf, refusal, shardsInService } from './orders.ts';
-import { askShards, takeOnlyTarget, wrongUse } from './reach.ts';
+import { askShards, takeOnlyTarget, unknownShard, wrongUse } from './reach.ts';
 import type { Order } from './rebalance-plan.ts';
 
 /** Looks at the slots before one counts as nobody's: reports are of different moments, so a moving slot may be in none. */
@@ -16,8 +16,7 @@ const LOOKS = 3;
 async function ordersFor(target: RespAddress, into: string, slots: SlotSet): Promise<{ ask: Ask; orders: Order[] }> {
   for (let look = 1; ; look++) {
     const shards = await shardsInService(target);
-    if (!shards.some(({ name }) => name === into))
-      throw wrongUse(`no shard is named '${into}'; the shards are ${shards.map(({ name }) => name).join(', ')}`);
+    if (!shards.some(({ name }) => name === into)) throw unknownShard(into, shards);
     const parts = shards.map((shard) => ({ from: shard.name, to: into, slots: slots.common(SlotSet.of(shard.slots)) }));
     const nobodys = parts.reduce((left, part) => left.without(part.slots), slots);
     const orders = parts.filter((part) => part.from !== into && !part.slots.isEmpty);

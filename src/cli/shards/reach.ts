@@ -9,6 +9,9 @@ const ANSWER_MS_MAX = 10_000;
 
 export const wrongUse = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
+export const unknownShard = (name: string, shards: readonly ShardReport[]): OperationalError =>
+  wrongUse(`no shard is named '${name}'; the shards are ${shards.map((shard) => shard.name).join(', ')}`);
+
 /** Reads the options that name a node. Call it last: it refuses any other option. */
 export async function takeOnlyTarget(words: string[], verb: string): Promise<RespAddress> {
   const target = await takeTarget(words);

@@ -12,7 +12,7 @@ import { fieldsOf } from '../members-command.ts';
 import { briefly, slotProblems } from './list.ts';
 import { showingProgress } from './move-progress.ts';
 import { type Ask, askingMembers, carryOut, ordersOf, ownershipOf, shardsInService, waitFor } from './orders.ts';
-import { takeOnlyTarget, wrongUse } from './reach.ts';
+import { takeOnlyTarget, unknownShard, wrongUse } from './reach.ts';
 import { type Holding, type Order, planByMemory, planBySlots, planDrain, weightOf } from './rebalance-plan.ts';
 import { estimateSlots, measureSlots, type Owner } from './slot-memory.ts';
 
@@ -38,8 +38,7 @@ interface Survey {
 /** Returns the shards that take part. A drain does not need those that have neither slots nor a leader. */
 function takingPart(reports: readonly ShardReport[], leaving: readonly string[]): ShardReport[] {
   const unknown = leaving.find((name) => !reports.some((report) => report.name === name));
-  if (unknown !== undefined)
-    throw wrongUse(`no shard is named '${unknown}'; the shards are ${reports.map(({ name }) => name).join(', ')}`);
+  if (unknown !== undefined) throw unknownShard(unknown, reports);
   return reports.filter(({ leader, slots }) => leader !== 0 || slots.length > 0 || leaving.length === 0);
 }
 

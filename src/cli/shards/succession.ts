@@ -5,26 +5,20 @@ import { OperationalError } from '../../base/errors.ts';
 import { areRelated, holderOf, NOBODY } from '../../commands/ownership/lines.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { RespAddress } from '../../node/resp-client.ts';
-import { takeFlag, takeOption } from '../../platform/options.ts';
+import { takeFlag, takeOption, takeWaitMs } from '../../platform/options.ts';
 import { print } from '../../platform/terminal.ts';
 import { idOf, type ShardReport } from '../../server/shards/report.ts';
 import { askingMembers, ownershipOf, refusal } from './orders.ts';
-import { askReports, askShards, takeOnlyTarget, wrongUse } from './reach.ts';
+import { askReports, askShards, takeOnlyTarget, unknownShard, wrongUse } from './reach.ts';
 
 const LOOK_MS = 100;
-const WAIT_SECONDS_DEFAULT = '60';
+const WAIT_SECONDS_DEFAULT = 60;
 
 const failure = (text: string): OperationalError => new OperationalError('PEER', text);
 
 async function order(target: RespAddress, shard: ShardReport, ...words: string[]): Promise<void> {
   const reply = await askingMembers(target, [shard])(shard.name, ...words);
   if (reply !== 'OK') throw refusal(shard.name, reply);
-}
-
-function takeWaitMs(words: string[]): number {
-  const seconds = takeOption(words, 'wait-seconds') ?? WAIT_SECONDS_DEFAULT;
-  if (!/^\d{1,6}$/.test(seconds)) throw wrongUse(`--wait-seconds must be a whole number, not '${seconds}'`);
-  return Number(seconds) * 1000;
 }
 
 /** Asks until `obstacle` returns undefined. Returns the last obstacle if the time is up. */
@@ -57,7 +51,7 @@ async function predecessorOf(target: RespAddress, waitMs: number): Promise<strin
 
 export async function replaceShard(args: readonly string[]): Promise<void> {
   const words = [...args];
-  const [isForced, waitMs] = [takeFlag(words, 'force'), takeWaitMs(words)];
+  const [isForced, waitMs] = [takeFlag(words, 'force'), takeWaitMs(words, WAIT_SECONDS_DEFAULT)];
   const target = await takeOnlyTarget(words, 'replace');
   const ownReport = async (): Promise<ShardReport> => (await askReports(target))[0]!;
   const own = await ownReport();
@@ -111,7 +105,7 @@ const isRemovedIn = ({ lines = [] }: ShardReport, name: string): boolean => hold
 function shardNamed(shards: readonly ShardReport[], name: string): ShardReport | undefined {
   const shard = shards.find((each) => each.name === name);
   if (shard !== undefined || shards.some(({ lines = [] }) => holderOf(lines, name) !== undefined)) return shard;
-  throw wrongUse(`no shard is named '${name}'; the shards are ${shards.map((each) => each.name).join(', ')}`);
+  throw unknownShard(name, shards);
 }
 
 async function untilAllKnow(target: RespAddress, name: string, waitMs: number): Promise<void> {
@@ -124,7 +118,7 @@ async function untilAllKnow(target: RespAddress, name: string, waitMs: number): 
 
 export async function removeShard(args: readonly string[]): Promise<void> {
   const [name, words] = takeName(args, 'remove');
-  const waitMs = takeWaitMs(words);
+  const waitMs = takeWaitMs(words, WAIT_SECONDS_DEFAULT);
   const target = await takeOnlyTarget(words, 'remove');
   const shards = await askShards(target);
   const shard = shardNamed(shards, name);
@@ -149,7 +143,11 @@ async function notOpenIn(target: RespAddress, shards: readonly ShardReport[]): P
 
 export async function forgetShard(args: readonly string[]): Promise<void> {
   const [name, words] = takeName(args, 'forget');
-  const [isForced, into, waitMs] = [takeFlag(words, 'force'), takeOption(words, 'into'), takeWaitMs(words)];
+  const [isForced, into, waitMs] = [
+    takeFlag(words, 'force'),
+    takeOption(words, 'into'),
+    takeWaitMs(words, WAIT_SECONDS_DEFAULT),
+  ];
   const target = await takeOnlyTarget(words, 'forget');
   const shards = await askShards(target);
   if ((shardNamed(shards, name)?.leader ?? 0) !== 0)

@@ -18,6 +18,8 @@ export interface ShardId {
   readonly id: string;
 }
 
+export const clusterKey = ({ name, id }: ShardId): string => `${name}@${id}`;
+
 export const lineOf = (lines: readonly Line[], name: string): Line | undefined =>
   lines.find((line) => line.name === name);
 

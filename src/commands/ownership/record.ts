@@ -105,6 +105,13 @@ export interface OwnershipRecord extends RosterRecord {
   readonly sinceMs?: number | undefined;
 }
 
+export const ownedByAny = (records: readonly OwnershipRecord[]): SlotSet =>
+  records.reduce((all, { owned }) => all.with(SlotSet.ofText(owned)), SlotSet.NONE);
+
+/** Returns the shards that got slots from this one which are not all in `known`. */
+export const receiversBeyond = ({ given }: OwnershipRecord, known: SlotSet): string[] =>
+  given.flatMap(({ to, slots }) => (SlotSet.ofText(slots).without(known).isEmpty ? [] : to));
+
 type Shape = Readonly<Record<string, (value: unknown) => boolean>>;
 
 const isName = (value: unknown): boolean => typeof value === 'string' && SHARD_NAME.test(value);
@@ -117,10 +124,10 @@ const fits = (value: unknown, shape: Shape): boolean =>
   typeof value === 'object' &&
   value !== null &&
   Object.entries(shape).every(([field, isValid]) => isValid((value as Record<string, unknown>)[field]));
-const optional = (shape: Shape) => (value: unknown) => value === undefined || fits(value, shape);
+const maybe = (isValid: (value: unknown) => boolean) => (value: unknown) => value === undefined || isValid(value);
+const optional = (shape: Shape) => maybe((value) => fits(value, shape));
 const listOf = (shape: Shape) => (value: unknown) => Array.isArray(value) && value.every((one) => fits(one, shape));
 
-const maybe = (isValid: (value: unknown) => boolean) => (value: unknown) => value === undefined || isValid(value);
 const areNames = (value: unknown): boolean => Array.isArray(value) && value.every(isName);
 const isHolder = (value: unknown): boolean => value === NOBODY || (typeof value === 'string' && CLUSTER_ID.test(value));
 

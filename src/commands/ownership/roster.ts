@@ -76,7 +76,7 @@ export class Roster {
     this.copy = { names, of };
   }
 
-  /** Has no field below machine version 8, so that the digest stays as it was. */
+  /** Leaves out empty fields, so that a state without a roster keeps the digest that older releases give it. */
   get record(): RosterRecord {
     const { id, lines, absent, isNew, copy, replacing } = this;
     return {

@@ -5,7 +5,7 @@
 // them held at one moment. Of two shards that doubt the same slot, one gives it up, and the other opens it only after that.
 import type { Job } from '../../base/job.ts';
 import { disputedName, holderOf, NOBODY } from '../../commands/ownership/lines.ts';
-import { type OwnershipRecord, parseOwnership } from '../../commands/ownership/record.ts';
+import { ownedByAny, type OwnershipRecord, parseOwnership, receiversBeyond } from '../../commands/ownership/record.ts';
 import { presentIn, standingIn } from '../../commands/ownership/roster.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
@@ -42,9 +42,6 @@ export function* askOthers(ownership: Ownership, errands: Errands): Job<string |
   return undefined;
 }
 
-const ownedByAny = (records: readonly OwnershipRecord[]): SlotSet =>
-  records.reduce((all, record) => all.with(SlotSet.ofText(record.owned)), SlotSet.NONE);
-
 /** Asks each shard in `names`, to which it adds those that the answers name. Returns errors as text. */
 function* collect(errands: Errands, own: OwnershipRecord, names: Set<string>): Job<OwnershipRecord[] | string> {
   const records: OwnershipRecord[] = [];
@@ -73,7 +70,5 @@ function disagreement(own: OwnershipRecord, other: OwnershipRecord): string | un
 /** Shards of older releases have no roster. Returns the shards that they gave slots to which no answer has. */
 function lastReceivers(records: readonly OwnershipRecord[]): string[] {
   const owned = ownedByAny(records);
-  return records
-    .flatMap(({ given, id }) => (id === undefined ? given : []))
-    .flatMap(({ to, slots }) => (SlotSet.ofText(slots).without(owned).isEmpty ? [] : to));
+  return records.flatMap((record) => (record.id === undefined ? receiversBeyond(record, owned) : []));
 }

@@ -3,9 +3,9 @@
 // What must hold: they do so only if every shard has a copy among them, and no cluster answers that still serves as one
 // of the shards.
 import { holderOf, type Line } from '../../commands/ownership/lines.ts';
-import type { OwnershipRecord } from '../../commands/ownership/record.ts';
+import { ownedByAny, type OwnershipRecord, receiversBeyond } from '../../commands/ownership/record.ts';
 import { presentIn, standingIn } from '../../commands/ownership/roster.ts';
-import { SlotSet } from '../../commands/ownership/slot-set.ts';
+import type { SlotSet } from '../../commands/ownership/slot-set.ts';
 
 /** Knowledge that a copy has of other clusters. */
 export interface Surroundings {
@@ -32,7 +32,7 @@ export function regrouped(
   if (twice !== undefined) return `there are two copies of shard ${twice.name}`;
   const ordered = copies.find(({ replacing }) => replacing !== undefined);
   if (ordered !== undefined) return `the copy of shard ${ordered.name} is replacing its original`;
-  const kept = copies.reduce((slots, { owned }) => slots.with(SlotSet.ofText(owned)), SlotSet.NONE);
+  const kept = ownedByAny(copies);
   const missing = copies
     .flatMap((copy) => namesKnownTo(copy, kept))
     .concat(later)
@@ -43,9 +43,9 @@ export function regrouped(
 
 /** Returns the shards that there were at the moment of a copy. `kept`: the slots that any of the copies has. */
 function namesKnownTo(record: OwnershipRecord, kept: SlotSet): readonly string[] {
-  const { copy, given, lines } = record;
+  const { copy, lines } = record;
   if (copy?.names !== undefined) return copy.names;
   if (lines !== undefined) return presentIn(record);
   // The state of an older release names only the shards that it gave slots to.
-  return given.flatMap(({ to, slots }) => (SlotSet.ofText(slots).without(kept).isEmpty ? [] : to));
+  return receiversBeyond(record, kept);
 }

@@ -4,6 +4,7 @@ import type { Job } from '../../base/job.ts';
 import { SLOTS } from '../../base/slot-ranges.ts';
 import {
   areRelated,
+  clusterKey,
   holdersOf,
   type Line,
   merged,
@@ -11,7 +12,12 @@ import {
   NOBODY,
   type ShardId,
 } from '../../commands/ownership/lines.ts';
-import { type OwnershipRecord, parseOwnership } from '../../commands/ownership/record.ts';
+import {
+  ownedByAny,
+  type OwnershipRecord,
+  parseOwnership,
+  type RosterRecord,
+} from '../../commands/ownership/record.ts';
 import { standingIn } from '../../commands/ownership/roster.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
@@ -41,10 +47,8 @@ interface Contact {
   record?: OwnershipRecord;
 }
 
-const keyOf = ({ name, id }: ShardId): string => `${name}@${id}`;
-
 /** Returns true if the cluster waits for others to learn of it, or for their answers. */
-const isEager = (record: OwnershipRecord): boolean =>
+const isEager = (record: RosterRecord & { readonly name: string; readonly doubt?: object | undefined }): boolean =>
   record.replacing !== undefined || (standingIn(record) === undefined && (record.isNew ?? record.doubt) !== undefined);
 
 export class RosterKeeper {
@@ -80,19 +84,19 @@ export class RosterKeeper {
 
   #poll(clusters: readonly ShardId[]): void {
     const nowMs = this.#server.monotonicMs();
-    const { doubt, roster, standing } = this.#ownership;
-    const waits = roster.replacing !== undefined || (standing === undefined && (roster.isNew || doubt !== undefined));
-    const known = new Set(clusters.map(keyOf));
+    const { doubt, name, roster } = this.#ownership;
+    const waits = isEager({ ...roster.record, name, doubt });
+    const known = new Set(clusters.map(clusterKey));
     for (const [key, { heardMs }] of this.#contacts)
       if (!known.has(key) && nowMs - heardMs > ABSENT_MS) this.#contacts.delete(key);
     for (const cluster of clusters) {
-      const contact = this.#contacts.get(keyOf(cluster)) ?? {
+      const contact = this.#contacts.get(clusterKey(cluster)) ?? {
         knownSinceMs: nowMs,
         isAsked: false,
         askedMs: -Infinity,
         heardMs: -Infinity,
       };
-      this.#contacts.set(keyOf(cluster), contact);
+      this.#contacts.set(clusterKey(cluster), contact);
       const { record } = contact;
       const isStarting = nowMs - this.#leads.sinceMs < POLL_MS;
       const isUrgent = waits || isStarting || (record !== undefined && isEager(record));
@@ -130,7 +134,7 @@ export class RosterKeeper {
   /** Shards that are added together may meet each other first. Entering then would begin a set of their own. */
   #knowsShards(clusters: readonly ShardId[], answers: readonly OwnershipRecord[]): boolean {
     if (answers.some(({ isNew }) => isNew !== true)) return true;
-    const claimed = answers.reduce((slots, { owned }) => slots.with(SlotSet.ofText(owned)), this.#ownership.owned);
+    const claimed = ownedByAny(answers).with(this.#ownership.owned);
     return (
       clusters.every(({ name }) => answers.some((answer) => answer.name === name)) &&
       (this.#errands.link.hasAllSeeds() || (answers.length > 0 && claimed.size === SLOTS))
@@ -162,7 +166,7 @@ export class RosterKeeper {
   *#regroup(clusters: readonly ShardId[], all: readonly OwnershipRecord[], related: readonly OwnershipRecord[]): Job {
     const sinceMs = this.#server.monotonicMs() - GONE_MS;
     const isAnyHeardOf = holdersOf(this.#ownership.roster.lines).some((holder) => {
-      const contact = this.#contacts.get(keyOf(holder));
+      const contact = this.#contacts.get(clusterKey(holder));
       return contact !== undefined && Math.max(contact.knownSinceMs, contact.heardMs) > sinceMs;
     });
     // A shard that joined after the backup is on no copy's roster.
@@ -189,7 +193,7 @@ export class RosterKeeper {
       const isAbsent = roster.absent.includes(name);
       if (isAbsent && records.some(({ id }) => id === holder.id))
         return yield* this.#errands.log('ABSENT', changes, name, 0);
-      const heardMs = Math.max(this.#leads.sinceMs, this.#contacts.get(keyOf(holder))?.heardMs ?? -Infinity);
+      const heardMs = Math.max(this.#leads.sinceMs, this.#contacts.get(clusterKey(holder))?.heardMs ?? -Infinity);
       if (isAbsent || name === own || heardMs > sinceMs) continue;
       if (records.reduce((slots, record) => slots.with(SlotSet.ofText(record.open)), open).size === SLOTS)
         return yield* this.#errands.log('ABSENT', changes, name, 1);

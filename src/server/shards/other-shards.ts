@@ -11,7 +11,7 @@ import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { SlotRange } from '../../base/slot-ranges.ts';
-import { areRelated, holdersOf, type ShardId } from '../../commands/ownership/lines.ts';
+import { areRelated, clusterKey, holdersOf, type ShardId } from '../../commands/ownership/lines.ts';
 import type { Roster } from '../../commands/ownership/roster.ts';
 import type { OtherShardsApi, TextOrError } from '../../commands/shard.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
@@ -67,14 +67,12 @@ const SEEKING_ELECTIONS = 4;
 /** Silence after which a shard without slots is forgotten. It is known again once it calls. */
 const FORGET_MS = 60_000;
 
-const keyOf = (name: string, id: string): string => `${name}@${id}`;
-
 export class OtherShards implements OtherShardsApi {
   readonly #options: OtherShardsOptions;
   readonly #own: OwnShard;
   readonly name: string;
   readonly logins: ShardLogins;
-  /** Links to all known clusters, by `keyOf`. */
+  /** Links to all known clusters, by `clusterKey`. */
   readonly #links = new Map<string, ShardLink>();
   /** Links to the clusters that are shards, by name, and the roster's lines by which they were chosen. */
   #listing: { readonly lines: unknown; readonly links: ReadonlyMap<string, ShardLink> } | undefined;
@@ -224,14 +222,14 @@ export class OtherShards implements OtherShardsApi {
     // Others may still tell of this cluster as it was before it became a shard.
     if (name === this.name && (id === this.#options.clusterId || id === this.#own.id())) return;
     this.#listing = undefined;
-    let link = this.#links.get(keyOf(name, id));
+    let link = this.#links.get(clusterKey({ name, id }));
     if (link === undefined) {
       link = new ShardLink(report, {
         isTls: shardsUseTls(this.#options.config.values),
         open: (at) => this.#open(at),
         monotonicMs: () => this.#options.clock.monotonicMs(),
       });
-      this.#links.set(keyOf(name, id), link);
+      this.#links.set(clusterKey({ name, id }), link);
     }
     link.take(report, isDirect);
   }
@@ -253,7 +251,7 @@ export class OtherShards implements OtherShardsApi {
   }
 
   #link(shard: string | ShardId): ShardLink {
-    const link = typeof shard === 'string' ? this.#listed.get(shard) : this.#links.get(keyOf(shard.name, shard.id));
+    const link = typeof shard === 'string' ? this.#listed.get(shard) : this.#links.get(clusterKey(shard));
     if (link !== undefined) return link;
     const what = typeof shard === 'string' ? `a shard named '${shard.slice(0, 128)}'` : `the cluster ${shard.id}`;
     throw new OperationalError('PEER', `shard ${this.name} knows no address of ${what}; check shard-seeds`);
@@ -324,7 +322,9 @@ export class OtherShards implements OtherShardsApi {
 
   async #refresh(links: readonly ShardLink[]): Promise<void> {
     await Promise.all(
-      links.map((link) => this.#inTurn(keyOf(link.report.name, idOf(link.report)), () => this.#exchange(link))),
+      links.map((link) =>
+        this.#inTurn(clusterKey({ name: link.report.name, id: idOf(link.report) }), () => this.#exchange(link)),
+      ),
     );
   }
 
