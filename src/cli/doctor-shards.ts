@@ -14,6 +14,8 @@ export interface ShardFacts {
   readonly known: number;
   /** Names of the other shards that do not answer, between commas. */
   readonly silent: string;
+  /** Names of the shards that need no login while others do, between commas. */
+  readonly withoutLogin?: string;
   /** Why slots are closed, or the cluster does not serve as its shard. */
   readonly waiting?: string;
   readonly crossSlot: ReadonlyArray<readonly [name: string, calls: number]>;
@@ -29,6 +31,7 @@ export function shardFactsOf(info: ReadonlyMap<string, string>): ShardFacts {
     name: info.get('shard_name') ?? '',
     known: Number(info.get('shards_known') ?? 1),
     silent: info.get('shards_silent') ?? '',
+    withoutLogin: info.get('shards_without_login') ?? '',
     waiting: info.get('shard_waiting_reason') ?? '',
     crossSlot: named(/^crossslot_/).map(([name, value]) => [name, Number(value.replace('calls=', ''))]),
     databases: named(/^db(?=[1-9])/).map(([number]) => Number(number)),
@@ -64,6 +67,12 @@ export function shardFindings(own: ShardFacts, others: readonly ShardFacts[]): F
       ? []
       : finding('problem', `this node has shard ${own.name}, but a member has '${otherName}'; set the same on all`)),
     ...(own.silent === '' ? [] : finding('problem', `no leader answers in shard ${own.silent}; see holdfast shards`)),
+    ...(own.withoutLogin
+      ? finding(
+          'problem',
+          `shard ${own.withoutLogin} needs no login, so anybody can change the users of all; set requirepass there`,
+        )
+      : []),
     ...(own.waiting ? finding('problem', `this node does not serve all its slots: ${own.waiting}`) : []),
     ...(own.known > 1 ? [] : finding('note', `shard ${own.name} knows no other; check shard-seeds and cluster-secret`)),
     ...(crossing === ''

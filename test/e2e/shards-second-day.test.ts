@@ -175,3 +175,17 @@ test('slots move both ways between an upgraded shard and one that is not, and bo
   expect(await shardsAt(own, ...move, 's1')).toMatch(/^0 /);
   expect(await own.ask('GET', KEY)).toBe('v');
 });
+
+test('a shard that joins without the password of the others is reported by its log, by shards and by doctor', async () => {
+  const shards = await startShards({ nodes: [1], directives: ['--requirepass', 'pw'] });
+  const first = shards.shard(0).node(0);
+  const joining = await shards.add({ nodes: 1, directives: ['--user', 'default', 'on', 'nopass', '~*', '+@all'] });
+  await joining.initAndStart();
+  const { running } = joining.node(0);
+  await running.says(/the other shards leave the default user to requirepass/);
+  await answers(first, 'INFO shards', /shards_without_login:s2\r/);
+  expect(await shardsAt(first, '--password', 'pw')).toMatch(/^1 [^]*problem: shard s2 needs no login/);
+  const { output } = await runHoldfast(['doctor', ...first.directives]);
+  expect(output).toContain('shard s2 needs no login');
+  expect(running.output).not.toContain('theirs counts');
+});

@@ -4,7 +4,7 @@ import { takeFlag } from '../../platform/options.ts';
 import { print, sizeText, tableText } from '../../platform/terminal.ts';
 import { endpointText } from '../../server/config/shard-directives.ts';
 import { endpointOf } from '../../server/announced.ts';
-import { type ReportedMember, type ShardReport } from '../../server/shards/report.ts';
+import { loginGaps, type ReportedMember, type ShardReport } from '../../server/shards/report.ts';
 import { askShards, takeOnlyTarget } from './reach.ts';
 
 const RANGES_SHOWN = 4;
@@ -28,18 +28,10 @@ export function slotProblems(ranges: readonly SlotRange[]): string[] {
   ];
 }
 
-/** Users and settings can be changed on any shard, so one without a password opens all. */
-const loginProblems = (reports: readonly ShardReport[]): string[] =>
-  reports.some(({ isOpen }) => isOpen === false)
-    ? reports.flatMap(({ name, isOpen }) =>
-        isOpen === true ? `shard ${name} needs no login, unlike others; set requirepass there` : [],
-      )
-    : [];
-
 const shardProblems = (reports: readonly ShardReport[]): string[] => [
   ...reports.filter(({ leader }) => leader === 0).map(({ name }) => `shard ${name} has no leader that answers`),
   ...reports.flatMap(({ name, waiting }) => (waiting === undefined ? [] : `shard ${name}: ${waiting}`)),
-  ...loginProblems(reports),
+  ...loginGaps(reports).map((name) => `shard ${name} needs no login, unlike others; set requirepass there`),
   ...slotProblems(reports.flatMap(({ slots }) => slots)),
 ];
 

@@ -2,6 +2,7 @@
 import { slotCount } from '../../base/slot-ranges.ts';
 import type { ServerHost } from '../host.ts';
 import { ownSlots } from '../shards/own-report.ts';
+import { loginGaps } from '../shards/report.ts';
 import type { MetricsText } from './metrics-text.ts';
 
 export interface InfoShards {
@@ -14,6 +15,8 @@ export interface InfoShards {
         readonly waitingReason: string;
         /** Other shards, and whether a leader of each answers. */
         readonly others: ReadonlyArray<readonly [name: string, isLed: boolean]>;
+        /** Shards that need no login while others do. */
+        readonly loginGaps: readonly string[];
         readonly publicationsLost: number;
       }
     | undefined;
@@ -31,6 +34,7 @@ export function shardsOf(server: ServerHost): InfoShards {
       closedSlots: doubt?.slots.common(owned).size ?? 0,
       waitingReason: server.slotKeeper?.waitingReason ?? '',
       others: otherShards.reports.map(({ name }) => [name, otherShards.isLed(name)]),
+      loginGaps: loginGaps([{ name: otherShards.name, isOpen: server.accounts.isOpen }, ...otherShards.reports]),
       publicationsLost: sharing?.publications.lost ?? 0,
     },
     crossSlot: [...stats.crossSlot.counts].sort((a, b) => b[1] - a[1]),
@@ -45,6 +49,7 @@ export function shardsFields({ own, crossSlot }: InfoShards): (readonly [string,
     shard_waiting_reason: own.waitingReason.replace(/[\x00-\x1f\x7f]+/g, ' '),
     shards_known: 1 + own.others.length,
     shards_silent: own.others.flatMap(([name, isLed]) => (isLed ? [] : [name])).join(','),
+    shards_without_login: own.loginGaps.join(','),
     shard_publications_lost: own.publicationsLost,
   };
   return [

@@ -262,26 +262,26 @@ export class CommonItems {
   /** Returns an error text if the item was not taken although it should be. */
   async #takeItem(shard: string, kind: ItemKind, name: string, adopts: boolean): Promise<string | undefined> {
     const [version, text] = (await this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
-    const { engine, log } = this.#server;
+    const { accounts, engine, log } = this.#server;
     const stamp = engine.machine.stamps.find(kind, name);
     const own = this.#versionOf(kind, name);
     if (!this.#replaces(version, stamp === undefined && own[3] === '' ? undefined : own, adopts)) return undefined;
     const isAdopted = adopts && isSeed(version);
-    if (isAdopted && text === null && this.#isOnlyLock(kind, name)) {
+    const lacksPassword = isAdopted && text === null && this.#needsRequirepass(kind, name);
+    if (lacksPassword)
       log.warn({ shard }, 'the other shards leave the default user to requirepass, which is not set here');
-      return undefined;
-    }
+    // Without its own default user, this shard would lose its password.
+    if (lacksPassword && !accounts.isOpen) return undefined;
     const timeMs = isAdopted ? SEED_MS : version[2];
     const error = await this.#log(kind, name, stamp?.timeMs ?? 0, timeMs, ...(text === null ? [] : [text]));
-    if (error === undefined && isAdopted && own[3] !== '' && own[3] !== version[3])
+    if (error === undefined && isAdopted && !lacksPassword && own[3] !== '' && own[3] !== version[3])
       log.warn({ shard, kind, name }, "the running shards differ from this shard's files; theirs counts");
     return error;
   }
 
-  /** Returns whether the item is the default user, and this shard would need no password without it. */
-  #isOnlyLock(kind: ItemKind, name: string): boolean {
-    const { accounts, options } = this.#server;
-    return kind === 'user' && name === DEFAULT_USER && !accounts.isOpen && options.config.values.requirepass === '';
+  /** Returns whether the item is the default user, and this node would need no password without it. */
+  #needsRequirepass(kind: ItemKind, name: string): boolean {
+    return kind === 'user' && name === DEFAULT_USER && this.#server.options.config.values.requirepass === '';
   }
 
   /** Logs HOLDFAST SHARDTAKE. Returns its error text, if any. */

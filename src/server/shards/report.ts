@@ -56,6 +56,12 @@ export interface ShardReport {
   readonly outsiders?: readonly ShardReport[];
 }
 
+/** Returns the shards that need no login while others do. Users can be changed on any shard, so one opens all. */
+export const loginGaps = (reports: readonly Pick<ShardReport, 'isOpen' | 'name'>[]): string[] =>
+  reports.some(({ isOpen }) => isOpen === false)
+    ? reports.flatMap(({ name, isOpen }) => (isOpen === true ? name : []))
+    : [];
+
 const LOOPBACK = /^(127\.|::1$|localhost$)/;
 
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
