@@ -10,7 +10,8 @@ import { PATIENCE_MS, pause, until, within } from './until.ts';
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 /** Further directives for every node of the build under test. */
 const DIRECTIVES = (process.env['DIRECTIVES'] ?? '').split(' ').filter((word) => word !== '');
-export const MAIN = path.resolve(root, process.env['HOLDFAST_DIST'] ?? 'dist', 'cli/main.js');
+const OTHER_DIST = process.env['HOLDFAST_DIST'];
+export const MAIN = path.resolve(root, OTHER_DIST ?? 'dist', 'cli/main.js');
 
 const running = new Set<ChildProcess>();
 process.on('exit', () => {
@@ -140,7 +141,7 @@ export class TestNode {
    * third of a node's start in CPU.
    */
   async init(...more: readonly string[]): Promise<void> {
-    if (more.length === 0 && this.main === undefined) {
+    if (more.length === 0 && this.main === undefined && OTHER_DIST === undefined) {
       init(undefined, this.#spec.directives, false);
       return;
     }
