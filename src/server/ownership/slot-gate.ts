@@ -49,7 +49,7 @@ export class SlotGate implements SlotJudge {
 
   refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
     const slot = slotOfCommand(session, spec, args);
-    const meant = spec.reach === 'flush' || spec.name === 'exec' ? this.#takeFlushing(session) : undefined;
+    const meant = hasReach(session, spec, 'flush') ? this.#takeFlushing(session) : undefined;
     if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
     const { ownership } = this.#server.engine.machine;
     const { isSharded, owned } = ownership;
@@ -102,13 +102,11 @@ export class SlotGate implements SlotJudge {
   }
 
   /** Returns whether the command, or the transaction that it runs, may use closed slots in this way. */
-  #reaches({ transaction }: SessionView, spec: CommandSpec, reach: Reach): boolean {
+  #reaches(session: SessionView, spec: CommandSpec, reach: Reach): boolean {
     const { giving, open, owned } = this.#server.engine.machine.ownership;
     // An operator may list the keys of a restored shard while it waits for the others.
     const hasClosed = reach === 'list' ? giving?.isClosed === true : open.size < owned.size;
-    if (!hasClosed && this.#closing === undefined) return false;
-    if (spec.name !== 'exec') return !transaction.active && spec.reach === reach;
-    return !transaction.aborted && transaction.some((queued) => queued.reach === reach);
+    return (hasClosed || this.#closing !== undefined) && hasReach(session, spec, reach);
   }
 
   readFault(session: SessionView, slot: number): string | undefined {
@@ -155,6 +153,12 @@ export class SlotGate implements SlotJudge {
     }
     this.#waiting.clear();
   }
+}
+
+/** Returns whether the command, or for EXEC one of its transaction, runs now and has this reach. */
+function hasReach({ transaction }: SessionView, spec: CommandSpec, reach: Reach): boolean {
+  if (spec.name !== 'exec') return spec.reach === reach && !transaction.active;
+  return !transaction.aborted && transaction.some((queued) => queued.reach === reach);
 }
 
 /** Returns the slot of a command, or for EXEC that of its transaction. */

@@ -122,6 +122,17 @@ describe.each(['FLUSHALL', 'FLUSHDB', 'MULTI|FLUSHALL|EXEC', 'HOLDFAST ONCE 1700
   },
 );
 
+test('a flush that has waited, and is refused for another reason, leaves no mark on later transactions', () => {
+  const shards = closed();
+  const client = send(shards, 'FLUSHALL');
+  expect(shards.ask('from', 'ACL SETUSER default -flushall')).toBe('OK');
+  shards.runToEnd();
+  expect(replies(client).at(-1)).toMatch(/^-NOPERM/);
+  client.send('MULTI', 'GET c', 'EXEC');
+  shards.pass(1);
+  expect(replies(client).at(-1)).toEqual(['stays']);
+});
+
 test.each([
   ['KEYS *', ['c']],
   ['SCAN 0', ['0', ['c']]],
