@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
 import { addressOf, holdfast } from './lib/following.ts';
-import { HoldfastProcess, type TestNode } from './lib/node-process.ts';
+import { HoldfastProcess, runHoldfast, type TestNode } from './lib/node-process.ts';
 import { keyOfShard, slotOfKey, startShards } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
@@ -49,4 +49,20 @@ test("a claim of a dead shard's slots can be cancelled, and blocks no later move
   expect(await claimant.ask('HOLDFAST', 'TAKESLOTS', 'CANCEL')).toBe('OK');
   expect(await claimant.ask('HOLDFAST', 'MOVESLOTS', 's3', slotOfKey(key))).toBe('OK');
   expect(await until('the key to arrive', () => receiver.ask('GET', key))).toBe('moved');
+});
+
+test('neither a move back nor --cancel reports success while the slots are still to leave', async () => {
+  const shards = await startShards({ nodes: [1, 1, 1] });
+  const [giver, other, receiver] = [shards.shard(0).node(0), shards.shard(1).node(0), shards.shard(2).node(0)];
+  const move = async (...words: string[]): Promise<string> => {
+    const { exit, output } = await runHoldfast(['shards', 'move', ...words, '--to', addressOf(other)]);
+    return `${exit.code} ${output}`;
+  };
+  await receiver.kill9();
+  await giver.ask('HOLDFAST', 'MOVESLOTS', 's3', '0-9');
+  await until('the report', async () => String(await other.ask('HOLDFAST', 'SHARDS')).includes('"to":"s3"'));
+  expect(await move('--slots', '5-20', '--into', 's1')).toMatch(/^[1-9].*is moving the slots 5-9 to shard s3/);
+  await giver.kill9();
+  await until('the silence', async () => (await other.info('shards')).get('shards_silent')?.includes('s1'));
+  expect(await move('--cancel')).toMatch(/^[1-9][^]*shard s1 goes on with its moves/);
 });

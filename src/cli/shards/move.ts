@@ -4,6 +4,7 @@ import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import type { RespAddress } from '../../node/resp-client.ts';
 import { takeFlag, takeOption } from '../../platform/options.ts';
 import { print } from '../../platform/terminal.ts';
+import type { ShardReport } from '../../server/shards/report.ts';
 import { progressLines, showingProgress } from './move-progress.ts';
 import { type Ask, askingMembers, carryOut, ordersOf, ownershipOf, refusal, shardsInService } from './orders.ts';
 import { askShards, takeOnlyTarget, unknownShard, wrongUse } from './reach.ts';
@@ -12,11 +13,25 @@ import type { Order } from './rebalance-plan.ts';
 /** Looks at the slots before one counts as nobody's: reports are of different moments, so a moving slot may be in none. */
 const LOOKS = 3;
 
+/** Slots that the receiver still has get no order, so an earlier order would take them away unnoticed. */
+function demandNoneLeaving({ moves = [], name }: ShardReport, slots: SlotSet): void {
+  for (const move of moves) {
+    const leaving = slots.common(SlotSet.of(move.slots));
+    if (!leaving.isEmpty)
+      throw new OperationalError(
+        'PEER',
+        `shard ${name} is moving the slots ${leaving.text} to shard ${move.to}; run holdfast shards move --cancel first`,
+      );
+  }
+}
+
 /** Finds the shards that have the slots, and returns an order for each. */
 async function ordersFor(target: RespAddress, into: string, slots: SlotSet): Promise<{ ask: Ask; orders: Order[] }> {
   for (let look = 1; ; look++) {
     const shards = await shardsInService(target);
-    if (!shards.some(({ name }) => name === into)) throw unknownShard(into, shards);
+    const receiver = shards.find(({ name }) => name === into);
+    if (receiver === undefined) throw unknownShard(into, shards);
+    demandNoneLeaving(receiver, slots);
     const parts = shards.map((shard) => ({ from: shard.name, to: into, slots: slots.common(SlotSet.of(shard.slots)) }));
     const nobodys = parts.reduce((left, part) => left.without(part.slots), slots);
     const orders = parts.filter((part) => part.from !== into && !part.slots.isEmpty);
@@ -58,8 +73,8 @@ export async function cancelAt(ask: Ask, shard: string): Promise<string[]> {
 
 async function cancelMoves(target: RespAddress): Promise<void> {
   const shards = await askShards(target);
-  for (const { name, leader } of shards)
-    if (leader === 0) print(`shard ${name} has no leader that answers, and was not asked`);
+  const silent = shards.filter(({ leader }) => leader === 0);
+  for (const { name } of silent) print(`shard ${name} has no leader that answers, and was not asked`);
   const ask = askingMembers(target, shards);
   // A shard that refuses must not keep the others moving.
   const outcomes = await Promise.allSettled(
@@ -69,6 +84,12 @@ async function cancelMoves(target: RespAddress): Promise<void> {
   for (const line of lines) print(line);
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   if (lines.length === 0) print('no move was cancelled');
+  const givers = silent.flatMap(({ moves = [], name }) => (moves.length > 0 ? name : []));
+  if (givers.length > 0)
+    throw new OperationalError(
+      'PEER',
+      `shard ${givers.join(', ')} goes on with its moves when it has a leader; cancel again then`,
+    );
 }
 
 export async function moveCommand(args: readonly string[]): Promise<void> {
