@@ -15,14 +15,22 @@ const DOMAIN = '.db-holdfast-nodes.shop.svc.cluster.local:6379';
 
 /**
  * Runs the hook of `after` while `before` is installed. `holdfast` fails if its arguments contain the glob `down`.
- * `shards` has the slots of each shard that it lists.
+ * `shards` has the slots of each shard that it lists: one with `silent` has no leader, and one with `gone` or `removed`
+ * is only on the roster.
  */
 function upgrade(before: object | undefined, after: object, down = 'none', shards: Record<string, string> = {}) {
   const dir = tempDir();
   const calls = path.join(dir, 'calls');
   fs.writeFileSync(calls, '');
   // The list comes late, as a real one does: its reader must wait for it.
-  const list = Object.entries(shards).map(([name, slots]) => ({ name, slots: parseSlotRanges(slots) }));
+  const lines = Object.entries(shards).map(([name, slots]) => ({ name, ids: slots === 'removed' ? ['x', ''] : ['x'] }));
+  const list = Object.entries(shards)
+    .filter(([, slots]) => slots !== 'gone' && slots !== 'removed')
+    .map(([name, slots]) =>
+      slots === 'silent'
+        ? { name, lines, leader: 0, slots: [] }
+        : { name, lines, leader: 1, slots: parseSlotRanges(slots) },
+    );
   fs.writeFileSync(
     path.join(dir, 'holdfast'),
     `echo "$*" >> ${calls}; case "$*" in *${down}*) exit 1;; *--json*) sleep 0.3; echo '${JSON.stringify({ shards: list })}';; esac`,
@@ -84,8 +92,20 @@ describe('the hook before an upgrade', () => {
   });
 
   test('passes over shards that were removed already, or have never joined', () => {
-    const { status, calls } = upgrade({ shards: 2 }, { shards: 1 }, 'none', { s1: '0-16383' });
+    const { status, calls } = upgrade({ shards: 3 }, { shards: 1 }, 'none', { s1: '0-16383', s2: 'removed' });
     expect([status, calls.map((call) => call.split(' --')[0])]).toEqual([0, ['shards list', 'resize 3']]);
+  });
+
+  test('forgets surplus shards that have no slots and do not answer, without force', () => {
+    const { status, calls } = upgrade({ shards: 3 }, { shards: 1 }, 'none', {
+      s1: '0-16383',
+      s2: 'silent',
+      s3: 'gone',
+    });
+    expect([status, calls.slice(1, -1)]).toEqual([
+      0,
+      ['shards forget s2 --to db-holdfast-s1-0', 'shards forget s3 --to db-holdfast-s1-0'],
+    ]);
   });
 
   test.for([

@@ -25,12 +25,12 @@ fi
 [ "$SHARDS" -gt 0 ] || [ "$OLD_SHARDS" -eq 0 ] ||
   refuse 'shards cannot be lowered to 0, only to 1. Install a second release, and move the data there.'
 
-# Asks the pods of the first shard, which stays, until one answers. Sets `to` and `surplus`.
+# Asks the pods of the first shard, which stays, until one answers. Sets `to` and `found`.
 find_surplus() {
   pod=0
   while [ "$pod" -lt "$OLD_REPLICAS" ]; do
     to="${STATEFUL_SETS%% *}-$pod.$DOMAIN:6379"
-    surplus=$(holdfast shards list --to "$to" --json "$@" | node --input-type=module --eval "$SURPLUS_SHARDS") && return 0
+    found=$(holdfast shards list --to "$to" --json "$@" | node --input-type=module --eval "$SURPLUS_SHARDS") && return 0
     pod=$((pod + 1))
   done
   return 1
@@ -39,6 +39,11 @@ find_surplus() {
 # Every step may be repeated, so an upgrade that has failed or timed out goes on where it was.
 if [ "$SHARDS" -lt "$OLD_SHARDS" ]; then
   find_surplus "$@" || refuse 'The shards that have the slots could not be found. No pod was changed.'
+  surplus=${found%:*}
+  # Otherwise its name stays taken, and a later shard of that name never joins. Without --force this gives up no key.
+  for shard in ${found#*:}; do
+    holdfast shards forget "$shard" --to "$to" "$@" || refuse "Shard $shard could not be forgotten. No pod was changed."
+  done
   # One drain for all, so that no slot moves to a shard that leaves too.
   [ -z "$surplus" ] || holdfast shards drain $surplus --to "$to" --apply "$@" ||
     refuse "The slots of $surplus could not be moved. No pod was changed."

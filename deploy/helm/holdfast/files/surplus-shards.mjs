@@ -1,5 +1,5 @@
-// Reads the output of `holdfast shards --json`, and prints the names of the shards beyond the first SHARDS. Those that
-// were removed already, or have never joined, are not in that list.
+// Reads the output of `holdfast shards --json`, and prints the names of the shards beyond the first SHARDS: those to drain,
+// a colon, and those that have no slots and do not answer. Shards that were removed, or have never joined, are left out.
 import process from 'node:process';
 import { text } from 'node:stream/consumers';
 
@@ -13,9 +13,11 @@ if (slots < 16384) {
   process.exit(1);
 }
 const isSurplus = (name) => /^s\d+$/.test(name) && Number(name.slice(1)) > Number(process.env.SHARDS);
-console.log(
-  shards
-    .map(({ name }) => name)
-    .filter(isSurplus)
-    .join(' '),
+const drained = shards.filter(({ leader, slots }) => leader !== 0 || slots.length > 0).map(({ name }) => name);
+// A shard that has long been silent is only on the rosters, where an empty id marks a removal.
+const lines = shards.flatMap((shard) => shard.lines ?? []);
+const isRemoved = (name) => lines.some((line) => line.name === name && line.ids.at(-1) === '');
+const silent = [...new Set([...shards, ...lines].map(({ name }) => name))].filter(
+  (name) => !drained.includes(name) && !isRemoved(name),
 );
+console.log([drained, silent].map((names) => names.filter(isSurplus).join(' ')).join(':'));
