@@ -65,7 +65,7 @@ class Road {
 }
 
 export class Network {
-  readonly #host: string;
+  readonly host: string;
   readonly #servers: net.Server[] = [];
   readonly #sockets = new Set<net.Socket>();
   /** Ways by sender and receiver. */
@@ -75,7 +75,7 @@ export class Network {
 
   /** `host`: the address of the proxies. */
   constructor(host = HOST) {
-    this.#host = host;
+    this.host = host;
   }
 
   /** Ids are never reused: a node that returns as a new member has another one. */
@@ -90,7 +90,7 @@ export class Network {
 
   /** Opens a proxy to this node's client port, for another cluster, and returns its port. */
   leadFromOutside(node: number, port: number): Promise<number> {
-    return this.#listen((socket) => this.#join(socket, OUTSIDE, node, port), this.#host === HOST ? 0 : port);
+    return this.#listen((socket) => this.#join(socket, OUTSIDE, node, port), this.host === HOST ? 0 : port);
   }
 
   async #listen(serve: (socket: net.Socket) => Promise<void>, port = 0): Promise<number> {
@@ -98,7 +98,7 @@ export class Network {
     this.#servers.push(server);
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      server.listen(port, this.#host, resolve);
+      server.listen(port, this.host, resolve);
     });
     return (server.address() as net.AddressInfo).port;
   }

@@ -110,7 +110,7 @@ export class ChaosNodes implements Cluster {
 
   /** Addresses of the members with data, for another cluster. */
   get outerAddresses(): string[] {
-    return this.serving.map((_, node) => `${HOST}:${this.#toldPorts[node]}`);
+    return this.serving.map((_, node) => `${this.network.host}:${this.#toldPorts[node]}`);
   }
 
   get names(): string[] {

@@ -9,7 +9,7 @@ import { RespClient } from '../../node/resp-client.ts';
 import { type ClusterPlan, SECRET_FILE } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';
 import { NotDone, until } from './member-faults.ts';
-import { HOST } from './network.ts';
+import { hasSecondHost, HOST, SECOND_HOST } from './network.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
 
 const NAMES = ['east', 'west'] as const;
@@ -52,10 +52,12 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
   /** Resolves when the second cluster has a copy of the first. */
   static async start(all: ClusterPlan): Promise<ChaosPair> {
     const groups: ChaosNodes[] = [];
+    // A node tells the other cluster its own port, which leads to its proxy only if that has the same port.
+    const linkHost = (await hasSecondHost()) ? SECOND_HOST : HOST;
     try {
       for (const [i, name] of NAMES.entries()) {
         const plan = { ...all, dir: path.join(all.dir, name), port: all.port + i * all.nodes };
-        groups.push(await ChaosNodes.start(plan, HOST));
+        groups.push(await ChaosNodes.start(plan, linkHost));
       }
       const pair = new ChaosPair(groups);
       const [primary, standby] = groups as [ChaosNodes, ChaosNodes];
