@@ -38,6 +38,7 @@ export class CachedLog implements RaftStorage {
   #persistedIndex = 0;
   /** Index up to which others may hold entries. */
   #sharedIndex = 0;
+  #resetsInFlight = 0;
 
   /**
    * Calls `company` at each append. `discard` recycles an entry's memory at once. `leadsRarely`: the cache is small, since
@@ -153,7 +154,17 @@ export class CachedLog implements RaftStorage {
     this.#cache = [];
     this.#head = 0;
     this.#cacheBytes = 0;
-    this.#store.reset(base, hardState, done, meta);
+    this.#resetsInFlight++;
+    const written = (error?: Error): void => {
+      if (error === undefined) this.#resetsInFlight--;
+      done(error);
+    };
+    this.#store.reset(base, hardState, written, meta);
+  }
+
+  /** True while the disk may still have the log from before a reset. */
+  get isResetting(): boolean {
+    return this.#resetsInFlight > 0;
   }
 
   cutKeeping(bytes: number): number {

@@ -93,9 +93,15 @@ export class LogMaintenance {
     const { raft } = this.#host;
     const own = this.#own;
     // After a crash this node asks for the entries that its disk lacks, even if it had applied them.
-    if (own === undefined || own.index > raft.persistedIndex) return;
+    if (own === undefined || !this.#diskReaches(own)) return;
     for (const { id } of raft.configuration.members)
       if (!raft.hasData(id)) this.#transport.send(id, encodeSnapshotHead(own), [own.reference]);
+  }
+
+  /** The core counts a reset to a snapshot as persisted at once, before the store has even heard of it. */
+  #diskReaches({ index, term }: SnapshotOffer): boolean {
+    const { log, raft } = this.#host;
+    return index <= raft.persistedIndex && !log.isResetting && (index <= log.base.index || log.term(index) === term);
   }
 
   /** Handles a snapshot that this node has loaded. */
