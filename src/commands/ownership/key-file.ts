@@ -114,7 +114,8 @@ export function loadKeyFile(context: CommandContext, first: number, slots: SlotS
     setTrailer(keyspace, db, key, readTrailer(field, 0));
   }
   if (from.usedBytes <= KEPT_BYTES_MAX) {
-    from.flushAll();
+    // A flush would release the segment, and a new one for each step costs a garbage collection.
+    while (source.size > 0) source.remove(source.at(source.size - 1));
     context.spareKeyspace = from;
   }
   return undefined;

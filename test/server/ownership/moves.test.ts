@@ -1,5 +1,5 @@
 // Moves of slots between shards, step by step. test/simulation/shards has the crashes.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { RECORD_HEADER_BYTES, describeRecord } from '../../../src/base/record-envelope.ts';
 import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
@@ -7,6 +7,7 @@ import { slotOfName } from '../../../src/commands/slots.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
+import { Segments } from '../../../src/store/memory/segments.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { WRITES } from '../../snapshots/any-command.ts';
 import { ManualShards, reloaded, replies } from './manual-shards.ts';
@@ -380,4 +381,17 @@ test.each([
     return a.doubt === undefined && b.doubt === undefined;
   });
   expect([a.open.text, b.open.text]).toEqual(expected);
+});
+
+test('the receiver allocates no new segment for each step', () => {
+  const shards = pair();
+  for (const command of [...VALUES, 'SET c stays']) shards.ask('from', command);
+  shards.node('from').server.slotKeeper!.giver.stepSize = { bytes: 1_000_000, keys: 1, looks: 1000 };
+  const added = vi.spyOn(Segments.prototype, 'add');
+  onTestFinished(() => added.mockRestore());
+  shards.ask('from', MOVE);
+  shards.runToEnd();
+  expect(ownerships(shards)).toEqual(MOVED);
+  // One is for the data, and one for reading the steps.
+  expect(added).toHaveBeenCalledTimes(2);
 });
