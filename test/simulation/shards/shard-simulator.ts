@@ -161,9 +161,15 @@ export class ShardSimulator extends Clusters {
         // Without the search, expired keys are still there when their slot moves.
         server.expiry.active = searchesExpired;
         server.slotKeeper!.giver.stepSize = stepSize;
-        server.slots.redirect = (slot) => `MOVED ${slot} ${ownership.owned.has(slot) ? name : ownership.givenTo(slot)}`;
+        server.slots.redirect = (slot) =>
+          `MOVED ${slot} ${ownership.owned.has(slot) ? name : (this.#reportedOwner(slot) ?? ownership.givenTo(slot))}`;
       },
     };
+  }
+
+  /** Once the faults stop, reports tell every shard the owner. After a restore, `givenTo` alone can lead in a circle. */
+  #reportedOwner(slot: number): string | undefined {
+    return this.isCalm ? this.#states.find(({ owned }) => owned.has(slot))?.name : undefined;
   }
 
   /** Addresses spread as reports do: to whoever is called, and from a related cluster to its caller. */
