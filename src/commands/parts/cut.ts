@@ -7,6 +7,7 @@ import { hashesOf } from '../hash/values.ts';
 import { streamParts } from '../stream/parts.ts';
 import { streamsOf } from '../stream/values.ts';
 import { stringsOf } from '../string/values.ts';
+import { zsetsOf } from '../zset/values.ts';
 import { copyOf, type Part, partsFrom } from './part.ts';
 
 type Cutter = (keyspace: Keyspace, h: Handle, partBytes: number) => Iterable<Part>;
@@ -44,6 +45,17 @@ function* hashParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator
   yield* partsFrom(['DEADLINES'], deadlinesOf(keyspace, h), partBytes);
 }
 
+/** ZADD takes −0 for no change of 0, so each member gets another score first. */
+function* minusZerosOf(keyspace: Keyspace, h: Handle): Generator<Part> {
+  for (const member of zsetsOf(keyspace).minusZeros(h)) yield [1, copyOf(member), '-0', copyOf(member)];
+}
+
+/** The first members arrive in a listpack, which turns −0 into 0. Such scores are set again once the value is a tree. */
+function* zsetParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator<Part> {
+  yield* addedBy('ZADD')(keyspace, h, partBytes);
+  yield* partsFrom(['ZADD'], minusZerosOf(keyspace, h), partBytes);
+}
+
 /** Yields what BF.SCANDUMP replies, in smaller chunks. A chunk's cursor is 1 + the position of its end. */
 function* filterParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator<Part> {
   const filters = keyspace.values(ValueType.bloom) as BloomFilters;
@@ -60,7 +72,7 @@ const CUTTERS: Readonly<Record<ValueType, Cutter>> = {
   [ValueType.string]: stringParts,
   [ValueType.list]: addedBy('RPUSH'),
   [ValueType.set]: addedBy('SADD'),
-  [ValueType.zset]: addedBy('ZADD'),
+  [ValueType.zset]: zsetParts,
   [ValueType.hash]: hashParts,
   [ValueType.stream]: (keyspace, h, partBytes) => streamParts(streamsOf(keyspace), h, partBytes),
   [ValueType.bloom]: filterParts,

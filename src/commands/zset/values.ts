@@ -20,6 +20,10 @@ export function zsetsOf(keyspace: Keyspace): Zsets {
   return keyspace.values(ValueType.zset) as Zsets;
 }
 
+/** Returns whether the value, of any type, is a sorted set with a score of −0. */
+export const hasMinusZero = (keyspace: Keyspace, h: Handle): boolean =>
+  keyspace.type(h) === ValueType.zset && zsetsOf(keyspace).minusZeros(h).next().done !== true;
+
 /** Replies WRONGTYPE if the key holds another type. */
 export function isZset(context: CommandContext, key: Handle): boolean {
   if (context.keyspace.type(key) === ValueType.zset) return true;

@@ -100,6 +100,18 @@ export class Zsets implements TypeValues {
     return 0;
   }
 
+  /** Yields the members with the score −0. A listpack makes it 0, and `adopt` and ZADD begin a value as one. */
+  *minusZeros(h: Handle): Generator<ByteSpan, void, void> {
+    if (this.#internals.records.encoding(h) === Encoding.listpack) return;
+    const view = this.newView();
+    view.open(h);
+    for (view.seek(view.countBelowScore(0, false)); view.valid && view.score === 0; view.next()) {
+      if (!Object.is(view.score, -0)) continue;
+      view.load();
+      yield { bytes: view.memberBytes, start: view.memberStart, end: view.memberEnd };
+    }
+  }
+
   isEnlarged(): boolean {
     return false;
   }

@@ -9,6 +9,7 @@ import { BULK_BYTES_DEFAULT, KiB, MiB } from '../../base/limits.ts';
 import { KeyFileWriter } from '../../commands/ownership/key-file.ts';
 import type { SlotSet } from '../../commands/ownership/slot-set.ts';
 import { keySlot } from '../../commands/slots.ts';
+import { hasMinusZero } from '../../commands/zset/values.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
@@ -155,8 +156,9 @@ export class SlotCopy implements KeyChanges {
     };
   }
 
+  /** A small value counts too if a file of keys would change it: large keys keep their form. */
   #isLarge(key: Handle): boolean {
-    return this.#keyspace.memoryUsage(key) > this.#size.bytes;
+    return this.#keyspace.memoryUsage(key) > this.#size.bytes || hasMinusZero(this.#keyspace, key);
   }
 
   #add(file: KeyFileWriter, key: Handle): void {

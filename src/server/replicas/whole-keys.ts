@@ -6,6 +6,7 @@ import { isItem, trailerOf } from '../../commands/memcached/items.ts';
 import { trailerCommand } from '../../commands/memcached/propagation.ts';
 import { partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PARTS_SINCE } from '../../commands/parts/part.ts';
+import { hasMinusZero } from '../../commands/zset/values.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ItemMark } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
@@ -36,7 +37,7 @@ export function* wholeKeyCommands(
   id: string | number,
   partBytes = PART_BYTES,
 ): Generator<readonly Word[]> {
-  if (isLarge(keyspace, h, partBytes)) yield* commandsInParts(keyspace, h, id, partBytes);
+  if (isLarge(keyspace, h, partBytes) && !needsPayload(keyspace, h)) yield* commandsInParts(keyspace, h, id, partBytes);
   else if (keyspace.values(keyspace.type(h)).isSetWhole === true) yield* commandsOfKey(keyspace, h);
   else {
     // RESTORE reads the deadline 0 as none.
@@ -68,6 +69,15 @@ export const isPart = (words: readonly Word[]): boolean => words[0] === 'HOLDFAS
 /** Returns whether the value travels in parts. A long key is in every part, so it raises the limit. */
 export const isLarge = (keyspace: Keyspace, h: Handle, partBytes = PART_BYTES): boolean =>
   keyspace.memoryUsage(h) > partBytes + 2 * keyspace.keyLength(h);
+
+/** A tree of few members would stay a listpack if it came in parts, and lose a score of −0. RESTORE keeps its form. */
+function needsPayload(keyspace: Keyspace, h: Handle): boolean {
+  if (!hasMinusZero(keyspace, h)) return false;
+  let bytes = 0;
+  for (const { start, end } of keyspace.values(keyspace.type(h)).elements(h))
+    if ((bytes += end - start) > PART_BYTES) return false;
+  return true;
+}
 
 function* commandsInParts(
   keyspace: Keyspace,

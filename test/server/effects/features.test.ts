@@ -169,6 +169,16 @@ test('a sorted set keeps its form on a standby, since only a tree keeps a score 
   expect(difference(a, b)).toBeUndefined();
 });
 
+test('a sorted set that reaches a standby in parts keeps a score of -0', async () => {
+  const { regions, a, b } = await pair();
+  a.ask(['ZADD', 'large', ...Array.from({ length: 50_000 }, (_, i) => [5, `member ${i}`]).flat()]);
+  a.ask('ZADD large -0 zero');
+  expect(await regions.ask(b, 'HOLDFAST FOLLOW a:6379 FLUSH')).toBe('OK');
+  await regions.until('the new copy', () => b.info('follow_copies') === '2');
+  await regions.caughtUp(b, a);
+  expect([b.ask('ZSCORE large zero'), b.ask('ZCARD large')]).toEqual(['-0', 50_001]);
+});
+
 test('FOLLOW with FLUSH gives a standby of that primary one new copy', async () => {
   const { regions, a, b } = await pair();
   const stray = Buffer.from('stray');

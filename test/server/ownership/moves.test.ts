@@ -395,3 +395,14 @@ test('the receiver allocates no new segment for each step', () => {
   // One is for the data, and one for reading the steps.
   expect(added).toHaveBeenCalledTimes(2);
 });
+
+test.each([0, 200, 50_000])('a sorted set with %i more members keeps a score of -0', (count) => {
+  const shards = pair();
+  const long = 'm'.repeat(100);
+  const more = Array.from({ length: count }, (_, i) => ` 5 m${i}`).join('');
+  const writes = [`ZADD b 1 ${long} -1 less 0 a -0 zero${more}`, `ZREM b ${long}`, `ZADD {b}negative -1 ${long}`];
+  for (const write of [...writes, MOVE]) shards.ask('from', write);
+  shards.runToEnd();
+  expect(shards.ask('to', 'ZRANGE b 0 2 WITHSCORES')).toEqual(['less', '-1', 'a', '0', 'zero', '-0']);
+  expect(shards.ask('to', 'ZCARD {b}negative')).toBe(1);
+});
