@@ -85,7 +85,8 @@ export class LargeKeys implements EffectHearer {
   choose(name: string, bytes: number): void {
     this.#chosen.add(name);
     this.#chosenBytes += bytes;
-    this.isGaining = true;
+    // Clients can create small keys without end, so those must count as steps that are late.
+    if (bytes > this.#stepBytes) this.isGaining = true;
   }
 
   /** Returns the commands for the next step, which may be none. */

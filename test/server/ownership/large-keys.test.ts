@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { slotOfName } from '../../../src/commands/slots.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ManualNode } from '../manual-node.ts';
 import { ManualShards, reloaded } from './manual-shards.ts';
@@ -172,4 +173,17 @@ test('an element of the largest size moves', () => {
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
   shards.runToEnd();
   expect(shards.ask('to', 'LLEN list')).toBe(1);
+});
+
+test('a move ends although every step finds a new small set with a score of -0', () => {
+  const shards = new ManualShards({ from: '0-16383', to: '' });
+  shards.ask('from', `HOLDFAST MOVESLOTS to ${slotOfName('a')}`);
+  const { ownership } = shards.node('from').machine;
+  let written = 0;
+  shards.runUntil(() => {
+    if (shards.sent.length > 0 && ownership.giving?.isClosed === false)
+      shards.ask('from', `ZADD {a}${written++} -0 ${TEXT}`);
+    return ownership.move === undefined;
+  });
+  expect([shards.ask('to', 'DBSIZE'), shards.ask('to', `ZSCORE {a}${written - 1} ${TEXT}`)]).toEqual([written, '-0']);
 });
