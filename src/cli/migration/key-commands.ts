@@ -5,7 +5,7 @@ import { PARTS_MISSING } from '../../commands/parts/commands.ts';
 import { copyOf } from '../../commands/parts/part.ts';
 import { errorOf, type Word } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
-import { commandsOfKey, isLarge, wholeKeyCommands } from '../../server/replicas/whole-keys.ts';
+import { commandsInParts, commandsOfKey, isLarge } from '../../server/replicas/whole-keys.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 
@@ -30,7 +30,7 @@ export class KeyCommands {
     if (errorOf(await this.#installNothing(key, `${this.#id}-probe`)) !== PARTS_MISSING)
       return commandsOfKey(keyspace, h);
     this.#key = key;
-    return wholeKeyCommands(keyspace, h, this.#id);
+    return commandsInParts(keyspace, h, this.#id);
   }
 
   /** Frees the parts of a value that the target has refused half-way, so that another try has room. */

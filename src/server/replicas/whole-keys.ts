@@ -79,11 +79,12 @@ function needsPayload(keyspace: Keyspace, h: Handle): boolean {
   return true;
 }
 
-function* commandsInParts(
+/** Yields HOLDFAST PART and INSTALL, whatever the value's size. They need no right to RESTORE. */
+export function* commandsInParts(
   keyspace: Keyspace,
   h: Handle,
   id: string | number,
-  partBytes: number,
+  partBytes = PART_BYTES,
 ): Generator<readonly Word[]> {
   const key = copyOf(keyspace.keySpan(h));
   let count = 0;
