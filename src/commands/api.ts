@@ -6,14 +6,13 @@ import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { AccountApi } from './acl/api.ts';
 import type { ChangesApi } from './changes.ts';
-import type { FollowApi } from './following/api.ts';
+import type { OtherShardsApi, RoleApi, ShardApi, SharingApi } from './cluster/topology.ts';
 import type { CommandDeclaration } from './declaration.ts';
-import type { MemoryFigures } from './memory.ts';
-import type { Migration } from './migrate.ts';
-import type { PublishedRecord } from './publishing.ts';
-import type { ReplicaApi } from './replication.ts';
-import type { OtherShardsApi, RoleApi, ShardApi, SharingApi } from './shard.ts';
-import type { CommandTable } from './table.ts';
+import type { FollowApi } from './following/api.ts';
+import type { PublishedRecord } from './holdfast/publishing.ts';
+import type { Migration } from './keys/migrate.ts';
+import type { MemoryFigures } from './server/memory.ts';
+import type { ReplicaApi } from './server/replication.ts';
 import type {
   CommandHistogram,
   CommandLogApi,
@@ -21,7 +20,8 @@ import type {
   HotKeysApi,
   LatencyApi,
   SlotUsageApi,
-} from './watching.ts';
+} from './server/watching.ts';
+import type { CommandTable } from './table.ts';
 
 export type ReadConsistency =
   | { readonly kind: 'linearizable' }

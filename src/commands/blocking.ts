@@ -3,9 +3,9 @@
 import type { Args } from '../resp/args.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { ValueType } from '../store/keyspace/types.ts';
+import { formatLongDouble, parseLongDouble } from './common/float.ts';
 import type { CommandContext } from './context.ts';
 import { Errors } from './errors.ts';
-import { formatLongDouble, parseLongDouble } from './float.ts';
 
 const INT64_MAX = 2 ** 63;
 const timeoutNoFloat = 'ERR timeout is not a float or out of range';

@@ -10,14 +10,14 @@ import {
   settingNamesAt,
 } from '../base/replicated-settings.ts';
 import { splitRules, type Users } from './acl/users.ts';
+import { replyOutcome } from './common/reply-forms.ts';
 import type { CommandContext } from './context.ts';
 import { noEvents } from './effects/events.ts';
 import { byHandler } from './effects/propagation.ts';
 import { Errors } from './errors.ts';
-import { replyOutcome } from './reply-forms.ts';
-import type { Scripting } from './scripting.ts';
 import { LibraryFault } from './scripting/functions.ts';
 import { functionsOf } from './scripting/scripts.ts';
+import type { Scripting } from './scripting/state.ts';
 import { family, type CommandSpec } from './spec.ts';
 import { ITEM_KINDS, type ItemKind, ORIGINS_SINCE, STAMPS_SINCE } from './stamps.ts';
 

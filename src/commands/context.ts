@@ -14,16 +14,16 @@ import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { ValueType } from '../store/keyspace/types.ts';
 import type { User } from './acl/user.ts';
 import type { Users } from './acl/users.ts';
-import { ProbeBudget } from './bloom/probe-budget.ts';
-import type { CommandDeclaration } from './declaration.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
+import { ProbeBudget } from './bloom/probe-budget.ts';
+import { NO_SLOT } from './cluster/slots.ts';
+import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
-import { Ownership } from './ownership/state.ts';
 import type { Following } from './following/following.ts';
 import type { FollowedIds } from './following/ids.ts';
-import { Publishing } from './publishing.ts';
-import type { Scripting } from './scripting.ts';
-import { NO_SLOT } from './slots.ts';
+import { Publishing } from './holdfast/publishing.ts';
+import { Ownership } from './ownership/state.ts';
+import type { Scripting } from './scripting/state.ts';
 import { Stamps } from './stamps.ts';
 
 /**

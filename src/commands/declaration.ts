@@ -2,8 +2,8 @@
 // (spec.ts) adds the handler.
 import type { Args } from '../resp/args.ts';
 import type { EventRule, Propagation } from './effects/effects.ts';
-import type { FunctionLibraries } from './function-libraries.ts';
-import type { KnownScripts } from './known-scripts.ts';
+import type { FunctionLibraries } from './scripting/function-libraries.ts';
+import type { KnownScripts } from './scripting/known-scripts.ts';
 
 /**
  * write: replicated; runs in apply on every node, and nowhere else.

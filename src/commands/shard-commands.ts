@@ -1,8 +1,8 @@
 // HOLDFAST SHARDS for operators; SHARDLOGIN and SHARDASK, by which the nodes of different shards talk.
+import type { TextOrError } from './cluster/topology.ts';
 import { takeSubcommand } from './common-items.ts';
 import type { CommandContext } from './context.ts';
 import { Errors, wrongArity } from './errors.ts';
-import type { TextOrError } from './shard.ts';
 import { family, type CommandSpec, type Handler } from './spec.ts';
 
 export const SHARDS_HELP = [

@@ -4,7 +4,7 @@
 import { isCount } from '../base/checks.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { SnapshotReference } from '../base/interfaces/link.ts';
-import type { PublishedRecord } from '../commands/publishing.ts';
+import type { PublishedRecord } from '../commands/holdfast/publishing.ts';
 
 export interface ManifestReference {
   readonly key: string;

@@ -16,7 +16,7 @@
 // - All clients that came by one address go to one member, because a pool of redis-py keeps one host.
 // - The stop waits only for clients that will leave, and never beyond its deadline.
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
-import type { Shard, ShardNode } from '../commands/shard.ts';
+import type { Shard, ShardNode } from '../commands/cluster/topology.ts';
 import type { CommandSpec } from '../commands/spec.ts';
 import type { ServerHost, SessionView } from './host.ts';
 import { ANSWER_MS_MAX } from './peer-questions.ts';

@@ -9,10 +9,10 @@
 // - A limit far below the memory in use stops no client: memory then may not rise, and falls as fast as possible.
 // - A write is refused only where Redis refuses it: above the limit, if the policy finds no key to evict.
 import { copyBytes } from '../base/bytes.ts';
-import { BATCH_TARGET_BYTES, KiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
-import { positionKeyOf } from '../commands/importing.ts';
+import { BATCH_TARGET_BYTES, KiB } from '../base/limits.ts';
+import { positionKeyOf } from '../commands/keys/importing.ts';
 import { isFlushKey } from '../commands/memcached/items.ts';
 import { isClosedKey } from '../commands/ownership/closed-slots.ts';
 import type { Engine } from '../engine/engine.ts';

@@ -7,10 +7,10 @@
 // - The search continues while samples are rich in expired keys, and takes the share of the leader's time that `effort`
 //   sets.
 import { copyBytes } from '../base/bytes.ts';
-import { BATCH_TARGET_BYTES } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
-import { isImporting } from '../commands/importing.ts';
+import { BATCH_TARGET_BYTES } from '../base/limits.ts';
+import { isImporting } from '../commands/keys/importing.ts';
 import { isClosedKey } from '../commands/ownership/closed-slots.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';

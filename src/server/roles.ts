@@ -5,7 +5,7 @@
 // libraries connect again, and ask. What must hold:
 // - A connection that has not asked stays: its writes are forwarded wherever the leader is.
 // - None is closed that waits for a reply, or is within a command or a transaction.
-import type { RoleApi, ServerMode } from '../commands/shard.ts';
+import type { RoleApi, ServerMode } from '../commands/cluster/topology.ts';
 import type { SessionView, ServerHost } from './host.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'options' | 'sessions'>;

@@ -13,7 +13,7 @@ import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import { sha1Hex } from '../base/sha.ts';
 import { slotCount } from '../base/slot-ranges.ts';
 import type { SessionApi } from '../commands/api.ts';
-import type { Shard, ShardNode, ShardApi } from '../commands/shard.ts';
+import type { Shard, ShardNode, ShardApi } from '../commands/cluster/topology.ts';
 import { type Audience, endpointOf, shownAddress } from './announced.ts';
 import type { ServerHost } from './host.ts';
 import { addressOf } from './shards/connection.ts';

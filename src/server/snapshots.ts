@@ -5,8 +5,8 @@
 // made.
 import type { SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import type { SnapshotApi } from '../commands/api.ts';
-import type { PublishedRecord } from '../commands/publishing.ts';
-import { saveInProgress } from '../commands/snapshots.ts';
+import type { PublishedRecord } from '../commands/holdfast/publishing.ts';
+import { saveInProgress } from '../commands/holdfast/snapshots.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 
 /** Silence after which a snapshotter counts as gone. */

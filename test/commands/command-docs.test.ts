@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { type NewerServer, REDIS_8, VALKEY_9, whyMissing } from '../../scripts/newer-servers.mjs';
 import { allCommands } from '../../src/commands/all.ts';
-import { REDIS_VERSION } from '../../src/commands/redis-version.ts';
+import { REDIS_VERSION } from '../../src/commands/server/redis-version.ts';
 import { Oracle } from './oracle.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 import { SessionHarness } from './session-harness.ts';

@@ -2,7 +2,7 @@
 // live redis-server: the same replies, and the same data by DEBUG DIGEST. COMMANDS=2000000 makes it longer.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { READS, WRITES, type Make, type Situation, type Word } from '../snapshots/any-command.ts';
 import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
 import { Harness } from './harness.ts';

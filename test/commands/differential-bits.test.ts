@@ -1,7 +1,7 @@
 // A seeded random stream of bitmap commands against this node and a live redis-server: the same replies, byte for byte.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';

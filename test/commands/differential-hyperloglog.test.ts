@@ -3,7 +3,7 @@
 // asked of a copy.
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';

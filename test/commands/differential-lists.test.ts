@@ -2,7 +2,7 @@
 // and in the end the same DEBUG DIGEST. Blocks are small, so that they fill, split and go all the time.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';

@@ -5,7 +5,7 @@
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { NEWER_COMMANDS_SINCE } from '../../src/commands/arguments.ts';
-import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
 import { Harness } from './harness.ts';

@@ -2,7 +2,7 @@
 // nothing of how hashes are kept.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { contents, load, write } from '../snapshots/files.ts';
 import { type Argument, Harness } from './harness.ts';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { addLongDoubles, formatLongDouble, parseLongDouble } from '../../src/commands/float.ts';
+import { addLongDoubles, formatLongDouble, parseLongDouble } from '../../src/commands/common/float.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 import { parseReply } from './recorded-reply.ts';

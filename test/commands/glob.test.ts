@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { globMatch, globMatchText } from '../../src/commands/glob.ts';
+import { globMatch, globMatchText } from '../../src/commands/common/glob.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 import { parseReply } from './recorded-reply.ts';

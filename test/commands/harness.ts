@@ -8,7 +8,7 @@ import { Users } from '../../src/commands/acl/users.ts';
 import { allCommands, valueTypes } from '../../src/commands/all.ts';
 import { CommandContext } from '../../src/commands/context.ts';
 import { Following } from '../../src/commands/following/following.ts';
-import { Scripting } from '../../src/commands/scripting.ts';
+import { Scripting } from '../../src/commands/scripting/state.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';

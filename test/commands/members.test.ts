@@ -1,6 +1,6 @@
 // HOLDFAST ADDNODE, REMOVENODE, MEMBERS: what is asked of the node, and what is no question.
 import { describe, expect, test } from 'vitest';
-import { addressFrom } from '../../src/commands/members.ts';
+import { addressFrom } from '../../src/commands/holdfast/members.ts';
 
 describe('an address of a node', () => {
   test.each([

@@ -6,18 +6,6 @@ import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import type { AccountApi } from '../../src/commands/acl/api.ts';
 import { User, UserState } from '../../src/commands/acl/user.ts';
 import { Users } from '../../src/commands/acl/users.ts';
-import { clientCommands } from '../../src/commands/client.ts';
-import { commandInfoCommands } from '../../src/commands/command-info.ts';
-import { configCommands } from '../../src/commands/config-command.ts';
-import { connectionCommands } from '../../src/commands/connection.ts';
-import { CommandContext } from '../../src/commands/context.ts';
-import { debugCommands } from '../../src/commands/debug.ts';
-import { Errors } from '../../src/commands/errors.ts';
-import { holdfastCommands } from '../../src/commands/holdfast.ts';
-import { memoryCommands } from '../../src/commands/memory.ts';
-import type { MemoryFigures } from '../../src/commands/memory.ts';
-import type { Migration } from '../../src/commands/migrate.ts';
-import { moduleCommands } from '../../src/commands/modules.ts';
 import type { WatchApi } from '../../src/commands/api.ts';
 import type {
   ClientFilter,
@@ -30,13 +18,25 @@ import type {
   SessionApi,
   GroupMember,
 } from '../../src/commands/api.ts';
-import type { ReplicaApi } from '../../src/commands/replication.ts';
-import { serverAdminCommands } from '../../src/commands/server-admin.ts';
-import type { RoleApi, Shard, ShardNode } from '../../src/commands/shard.ts';
-import type { CommandSpec } from '../../src/commands/spec.ts';
+import type { RoleApi, Shard, ShardNode } from '../../src/commands/cluster/topology.ts';
+import { clientCommands } from '../../src/commands/connection/client.ts';
+import { connectionCommands } from '../../src/commands/connection/commands.ts';
+import { transactionCommands } from '../../src/commands/connection/transactions.ts';
+import { CommandContext } from '../../src/commands/context.ts';
+import { Errors } from '../../src/commands/errors.ts';
 import { ALONE } from '../../src/commands/following/state.ts';
+import { holdfastCommands } from '../../src/commands/holdfast/commands.ts';
+import type { Migration } from '../../src/commands/keys/migrate.ts';
+import { serverAdminCommands } from '../../src/commands/server/admin.ts';
+import { commandInfoCommands } from '../../src/commands/server/command-info.ts';
+import { configCommands } from '../../src/commands/server/config.ts';
+import { debugCommands } from '../../src/commands/server/debug.ts';
+import { memoryCommands } from '../../src/commands/server/memory.ts';
+import type { MemoryFigures } from '../../src/commands/server/memory.ts';
+import { moduleCommands } from '../../src/commands/server/modules.ts';
+import type { ReplicaApi } from '../../src/commands/server/replication.ts';
+import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
-import { transactionCommands } from '../../src/commands/transactions.ts';
 import { Args } from '../../src/resp/args.ts';
 import { CommandLog } from '../../src/server/info/command-log.ts';
 import { LatencyEvents } from '../../src/server/info/latency-events.ts';

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
 import { allCommands } from '../../src/commands/all.ts';
-import { SAMPLE_SIZE_MAX } from '../../src/commands/random-sample.ts';
+import { SAMPLE_SIZE_MAX } from '../../src/commands/common/random-sample.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { MEMBER_BYTES_MAX } from '../../src/commands/zset/values.ts';
 import { DIRECTIVE_NAMES, directive } from '../../src/server/config/directives.ts';

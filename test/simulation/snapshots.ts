@@ -4,10 +4,10 @@
 //
 // Invariant, so that a fault found is the product's: a stored snapshot is of a state that the log has had.
 import { must } from '../../src/base/assert.ts';
-import type { LogBase } from '../../src/base/log-base.ts';
 import type { SnapshotReference } from '../../src/base/interfaces/link.ts';
+import type { LogBase } from '../../src/base/log-base.ts';
 import type { Prng } from '../../src/base/prng.ts';
-import { publishedText, type PublishedRecord } from '../../src/commands/publishing.ts';
+import { publishedText, type PublishedRecord } from '../../src/commands/holdfast/publishing.ts';
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';

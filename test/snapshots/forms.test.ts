@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
-import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { RdbError } from '../../src/store/rdb/error.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
 import { Harness } from '../commands/harness.ts';

@@ -8,7 +8,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
-import { DatasetDigest } from '../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import type { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import { Harness } from '../commands/harness.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';

@@ -1,5 +1,5 @@
 // Finds and describes keys in a copy of past data, and decides with which deadline they come back.
-import { globMatch } from '../../commands/glob.ts';
+import { globMatch } from '../../commands/common/glob.ts';
 import { IdText } from '../../commands/stream/ids.ts';
 import { stringsOf } from '../../commands/string/values.ts';
 import { timeText } from '../../platform/terminal.ts';

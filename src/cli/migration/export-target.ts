@@ -8,8 +8,8 @@
 // No command is ever sent twice: a lost connection ends the export, since the server may have lost data too.
 import { randomBytes } from 'node:crypto';
 import { errorText, OperationalError } from '../../base/errors.ts';
+import { slotOfName } from '../../commands/cluster/slots.ts';
 import { isDatedHash } from '../../commands/hash/values.ts';
-import { slotOfName } from '../../commands/slots.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../node/resp-client.ts';
 import { tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';

@@ -5,7 +5,7 @@
 // ends at the first key that lies outside the slots of its part.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
-import { keySlot } from '../../commands/slots.ts';
+import { keySlot } from '../../commands/cluster/slots.ts';
 import type { RespAddress } from '../../node/resp-client.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import type { RdbReport } from '../../store/rdb/report.ts';

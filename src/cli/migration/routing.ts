@@ -1,7 +1,7 @@
 // Finds what the commands of a replication stream touch, where source or target has several parts, and divides a command
 // among the parts of a target.
 import { allCommands } from '../../commands/all.ts';
-import { keySlot } from '../../commands/slots.ts';
+import { keySlot } from '../../commands/cluster/slots.ts';
 import { CommandTable, pushKeyPositions } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';

@@ -6,9 +6,9 @@
 // So `+memcached` alone still serves a cache, and gives no way to empty it.
 import { must } from '../../base/assert.ts';
 import type { Args } from '../../resp/args.ts';
+import { globMatchText } from '../common/glob.ts';
 import type { CommandDeclaration } from '../declaration.ts';
-import { globMatchText } from '../glob.ts';
-import { IMPORT_KEY } from '../importing.ts';
+import { IMPORT_KEY } from '../keys/importing.ts';
 import { type CommandTable, keyFlagsOf, pushKeyPositions } from '../table.ts';
 import { CommandNames } from './command-names.ts';
 import { type DatabaseScope, forbiddenDatabaseAt } from './databases.ts';

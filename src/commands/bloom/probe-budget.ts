@@ -2,7 +2,7 @@
 // megabytes of items would take longer than record-seconds-max on every node. Work is counted in probes, never timed,
 // and the commands of one record share one budget: a transaction or a script gets no more than a single command.
 import { BLOOM_PROBES_MAX } from '../../base/limits.ts';
-import { PerRecord, type RunningCommand } from '../per-record.ts';
+import { PerRecord, type RunningCommand } from '../common/per-record.ts';
 
 const LIMITED_SINCE = 7;
 

@@ -1,5 +1,5 @@
 // Check behind DEBUG RELOAD and LOADAOF: every value must survive being written as in a snapshot and read back.
-import { DatasetDigest } from '../debug-digest.ts';
+import { DatasetDigest } from '../server/debug-digest.ts';
 import { payloadOf, PayloadReader, type PayloadSurroundings } from './payload.ts';
 
 /** Describes the first value that changed. */

@@ -9,10 +9,10 @@
 import { ITEM_MARKS_MAX } from '../../store/keyspace/item.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { spanAt } from '../arguments.ts';
+import { replyOutcome } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { fitsItem, setTrailer } from '../memcached/items.ts';
-import { replyOutcome } from '../reply-forms.ts';
 import { type CommandSpec, family } from '../spec.ts';
 import { findGroup, noSuchGroup } from '../stream/groups.ts';
 import { addReceipt, forgetReceipts } from '../stream/idempotence.ts';

@@ -2,11 +2,11 @@
 // in Redis. Random samples use the order of fields, whatever the hash's form.
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, newerOptions } from '../arguments.ts';
+import { globMatch } from '../common/glob.ts';
+import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-sample.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { globMatch } from '../glob.ts';
-import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
-import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../random-sample.ts';
+import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { countFields, hashesOf, isHash, lookupHash, nextField, replyEmpty, replyNull } from './values.ts';
 

@@ -9,7 +9,7 @@ import { ITEM_BYTES_MAX, ItemMark, type ItemTrailer } from '../../store/keyspace
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import type { ServerApi, SessionApi } from '../api.ts';
-import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
+import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { noEvents, removeItemEvents, storeItemEvents, touchItemEvents, vivifyItemEvents } from '../effects/events.ts';
 import { Errors } from '../errors.ts';

@@ -3,9 +3,9 @@
 //
 // What must hold: from version 8 on, no record changes a key of a closed slot.
 import type { Handle } from '../../store/keyspace/database.ts';
+import { keySlot } from '../cluster/slots.ts';
 import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration } from '../declaration.ts';
-import { keySlot } from '../slots.ts';
 
 export const CLOSED_KEYS_STAY_SINCE = 8;
 

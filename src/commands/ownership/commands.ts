@@ -1,9 +1,9 @@
 // Subcommands of HOLDFAST about the slots of a shard.
+import { replyOutcome } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { always } from '../declaration.ts';
 import { noEvents } from '../effects/events.ts';
 import { changesNoKey, wholeKeys } from '../effects/propagation.ts';
-import { replyOutcome } from '../reply-forms.ts';
 import { NO_SHARDS } from '../shard-commands.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { removeShard, replaceShard } from './roster-steps.ts';

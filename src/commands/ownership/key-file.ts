@@ -11,10 +11,10 @@ import { RdbOutput } from '../../store/rdb/output.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
 import { putHead, putKey } from '../../store/rdb/writer.ts';
+import { keySlot } from '../cluster/slots.ts';
 import type { CommandContext } from '../context.ts';
 import { EFFECTS_SINCE } from '../effects/effects.ts';
 import { fitsItem, isItem, setTrailer, trailerOf } from '../memcached/items.ts';
-import { keySlot } from '../slots.ts';
 import type { SlotSet } from './slot-set.ts';
 
 export const FOREIGN_KEY = 'ERR a key does not belong to the slots that move';

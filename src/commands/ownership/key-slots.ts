@@ -3,9 +3,9 @@
 // What must hold: all keys of a record lie in one slot, so a record runs wholly before its slot closes or not at all.
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
+import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS } from '../cluster/slots.ts';
 import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration } from '../declaration.ts';
-import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS } from '../slots.ts';
 import { pushKeyPositions } from '../table.ts';
 import { flushFault } from './closed-slots.ts';
 

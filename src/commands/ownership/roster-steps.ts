@@ -8,9 +8,9 @@
 //   HANDOVER REGROUP lines               restored copies begin a new set of shards
 // A successor sends this to the cluster that it replaces:
 //   HANDOVER FENCE name id successor
+import { replyOutcome } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { replyOutcome } from '../reply-forms.ts';
 import { NO_SHARDS, SHARDS_ONLY } from '../shard-commands.ts';
 import { holderOf, NOBODY } from './lines.ts';
 import { CLUSTER_ID, parseLines, SHARD_NAME } from './record.ts';

@@ -21,13 +21,13 @@
 //   HANDOVER REFUSE to from attempt                            replies the verdict
 import { CLOCK_AHEAD_MS_MAX } from '../../base/log-clock.ts';
 import type { Args } from '../../resp/args.ts';
+import { keySlot } from '../cluster/slots.ts';
+import { replyOutcome } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { runStaged } from '../parts/hidden.ts';
 import { PARTS_SINCE } from '../parts/part.ts';
-import { replyOutcome } from '../reply-forms.ts';
 import { SHARDS_ONLY } from '../shard-commands.ts';
-import { keySlot } from '../slots.ts';
 import { FOREIGN_KEY, loadKeyFile } from './key-file.ts';
 import { SHARD_NAME } from './record.ts';
 import { fence, ROSTER_STEPS, type Step } from './roster-steps.ts';

@@ -5,12 +5,12 @@
 import { Args } from '../../resp/args.ts';
 import { KEY_BYTES_MAX, NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
+import { replyOutcome } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { always } from '../declaration.ts';
 import { noEvents, restoreEvents } from '../effects/events.ts';
 import { changesNoKey, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
-import { replyOutcome } from '../reply-forms.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { STREAM_VERBS } from '../stream/parts.ts';
 import { stringsOf } from '../string/values.ts';

@@ -1,12 +1,12 @@
 // Commands that scripts may call. Scripts run on every node, so replies must follow from the machine's state and the
 // record alone. All writes qualify; reads are listed here. Commands about the node itself reply a constant or are
 // refused.
-import { withoutEntries } from '../command-log.ts';
-import { pong } from '../connection.ts';
+import { pong } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
-import { debugProtocol } from '../debug.ts';
-import { redisVersionInScripts } from '../redis-version.ts';
-import { waitAofInScript } from '../server-admin.ts';
+import { waitAofInScript } from '../server/admin.ts';
+import { withoutEntries } from '../server/command-log.ts';
+import { debugProtocol } from '../server/debug.ts';
+import { redisVersionInScripts } from '../server/redis-version.ts';
 import type { CommandSpec, Handler } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { goesThroughWhole, padsString, runPadding } from './whole-values.ts';

@@ -7,7 +7,7 @@ import { baseFunctions } from '../lua/libraries/base.ts';
 import { numberToString } from '../lua/numbers.ts';
 import type { Library } from '../lua/state.ts';
 import { type LuaFunction, LuaTable } from '../lua/values.ts';
-import { redisVersionInScripts } from '../redis-version.ts';
+import { redisVersionInScripts } from '../server/redis-version.ts';
 import { scriptLibraries } from './libraries/all.ts';
 import { functionTable, loadingTable, scriptTable } from './redis-table.ts';
 

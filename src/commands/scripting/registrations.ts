@@ -1,7 +1,7 @@
 // Function redis.register_function, with arguments by position or by name, and Redis's error texts.
-import type { LibraryFunction } from '../function-libraries.ts';
 import { numberToString } from '../lua/numbers.ts';
 import { type LuaFunction, LuaTable, type LuaValue, NOTHING } from '../lua/values.ts';
+import type { LibraryFunction } from './function-libraries.ts';
 import { raised } from './raised.ts';
 import { ScriptRun } from './run.ts';
 import { isScriptFlag, SCRIPT_FLAGS } from './shebang.ts';

@@ -1,11 +1,11 @@
 // Commands EVAL, EVALSHA, EVAL_RO, EVALSHA_RO and SCRIPT. A script is a log record and runs on every node; read-only
 // ones run only on the client's node, without the log.
-import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
+import { replyLatin1 } from '../common/reply-forms.ts';
+import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience } from '../effects/effects.ts';
 import { noEvents } from '../effects/events.ts';
 import { byHandler, changesNoKey } from '../effects/propagation.ts';
-import { replyLatin1 } from '../reply-forms.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { scriptsOf } from './scripts.ts';
 import { scriptHead } from './shebang.ts';

@@ -1,23 +1,23 @@
 // Commands EVAL, EVALSHA and SCRIPT LOAD. Owns compiled code, which derives from the sources and is no state of the
 // machine.
 import { must } from '../../base/assert.ts';
-import { sha1Hex } from '../../base/sha.ts';
 import { MiB } from '../../base/limits.ts';
+import { sha1Hex } from '../../base/sha.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience, EFFECTS_SINCE } from '../effects/effects.ts';
+import { type Budget, BudgetError } from '../lua/budget.ts';
+import { compile, type LuaChunk, LuaSyntaxError } from '../lua/compile.ts';
+import { Functions } from './functions.ts';
 import {
   type KnownScript,
   type KnownScripts,
   LOADED_SCRIPT_BYTES_MAX,
   SOURCE_BYTES_MAX,
   sourceTooLong,
-} from '../known-scripts.ts';
-import { type Budget, BudgetError } from '../lua/budget.ts';
-import { compile, type LuaChunk, LuaSyntaxError } from '../lua/compile.ts';
-import type { Scripting } from '../scripting.ts';
-import { Functions } from './functions.ts';
+} from './known-scripts.ts';
 import { hasExactBudgets, keyCount, type Runnable, ScriptRunner } from './runner.ts';
 import { scriptHead } from './shebang.ts';
+import type { Scripting } from './state.ts';
 
 const CHUNK_NAME = '@user_script';
 const SHA_DIGITS = 40;

@@ -3,14 +3,14 @@
 import { copyBytes } from '../../base/bytes.ts';
 import { Encoding } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
+import { globMatch } from '../common/glob.ts';
+import { drawDistinct, SAMPLE_SIZE_MAX, selectInOrder } from '../common/random-sample.ts';
 import type { CommandContext } from '../context.ts';
 import type { Word } from '../effects/effects.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
-import { globMatch } from '../glob.ts';
-import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys-scan.ts';
-import { drawDistinct, SAMPLE_SIZE_MAX, selectInOrder } from '../random-sample.ts';
+import { invalidCursor, parseCursor, parseScanOptions, replyElements } from '../keys/scan.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { isSet, lookupSet, replyEmptyArray, replyMember, replyMemberAt, replyNull, setsOf } from './values.ts';
 

@@ -1,9 +1,9 @@
 // Patterns of SORT's BY and GET: each names a key, or a field of a hash, with the element in place of the first `*`.
 import type { Args } from '../../resp/args.ts';
 import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
+import { keySlot } from '../cluster/slots.ts';
 import type { CommandContext } from '../context.ts';
 import { hashesOf } from '../hash/values.ts';
-import { keySlot } from '../slots.ts';
 import { stringsOf } from '../string/values.ts';
 
 const STAR = '*';

@@ -3,7 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { integerClamped, printed } from '../arguments.ts';
-import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
+import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, noEvents } from '../effects/events.ts';
 import { asSent, byHandler } from '../effects/propagation.ts';

@@ -3,7 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
-import { replyHelp, replyUnknownSubcommand } from '../connection.ts';
+import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, NO_KEYS, type CommandSpec } from '../spec.ts';

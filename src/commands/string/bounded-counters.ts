@@ -10,9 +10,6 @@ import {
   timeOption,
   type TimeOption,
 } from '../arguments.ts';
-import type { CommandContext } from '../context.ts';
-import { eventOrDel, hasWord } from '../effects/events.ts';
-import { Errors } from '../errors.ts';
 import {
   addLongDoubles,
   formatLongDouble,
@@ -22,7 +19,10 @@ import {
   longDoubleZero,
   negated,
   parseLongDouble,
-} from '../float.ts';
+} from '../common/float.ts';
+import type { CommandContext } from '../context.ts';
+import { eventOrDel, hasWord } from '../effects/events.ts';
+import { Errors } from '../errors.ts';
 import { type CommandSpec, family, ONE_KEY } from '../spec.ts';
 import { asString } from './propagation.ts';
 import { isString, stringsOf } from './values.ts';

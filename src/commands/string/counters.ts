@@ -3,11 +3,11 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { isInteger64 } from '../arguments.ts';
+import { addLongDoubles, formatLongDouble, longDoubleZero, parseLongDouble, type LongDouble } from '../common/float.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
-import { addLongDoubles, formatLongDouble, longDoubleZero, parseLongDouble, type LongDouble } from '../float.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { asStringKeepingDeadline } from './propagation.ts';
 import { isString, stringsOf } from './values.ts';

@@ -2,11 +2,11 @@
 // a packed set comes whole.
 import { formatDouble17 } from '../../base/double.ts';
 import { integerClamped, newerOptions } from '../arguments.ts';
+import { globMatch } from '../common/glob.ts';
+import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-sample.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { globMatch } from '../glob.ts';
-import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions } from '../keys-scan.ts';
-import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../random-sample.ts';
+import { invalidCursor, namesOnlyWord, parseCursor, parseScanOptions } from '../keys/scan.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { ScoreText } from './score.ts';
 import { readZset, replyMember, replyPair, replyPairsHead } from './values.ts';

@@ -3,7 +3,7 @@
 import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-settings.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
-import { isImporting } from '../../commands/importing.ts';
+import { isImporting } from '../../commands/keys/importing.ts';
 import { CLOSED_KEYS_STAY_SINCE, isClosedKey } from '../../commands/ownership/closed-slots.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { PayloadReader, type RecordView } from './record-codec.ts';

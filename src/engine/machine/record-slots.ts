@@ -2,12 +2,12 @@
 // closed while the record was on its way.
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { SHARD_USER } from '../../commands/acl/users.ts';
+import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfName } from '../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../commands/context.ts';
-import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../commands/importing.ts';
+import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../commands/keys/importing.ts';
 import { flushFault } from '../../commands/ownership/closed-slots.ts';
 import { CROSS_SLOT, slotOfKeys } from '../../commands/ownership/key-slots.ts';
 import type { Ownership } from '../../commands/ownership/state.ts';
-import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfName } from '../../commands/slots.ts';
 import { type CommandTable, pushKeyPositions } from '../../commands/table.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';

@@ -3,7 +3,7 @@ import { MiB } from '../../base/limits.ts';
 import type { LogPlace } from '../../base/log-place.ts';
 import type { Selector } from '../../commands/acl/selector.ts';
 import type { ChangesQuery } from '../../commands/changes.ts';
-import { globMatch, isMatchAll } from '../../commands/glob.ts';
+import { globMatch, isMatchAll } from '../../commands/common/glob.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { At, commandAt, Has, type Page, placeAt, viewOf } from './change-buffer.ts';
 import type { ChangeWriter } from './change-writer.ts';

@@ -10,7 +10,7 @@
 // command line starts anew.
 import { unreachable } from '../../base/assert.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
-import { globMatchText } from '../../commands/glob.ts';
+import { globMatchText } from '../../commands/common/glob.ts';
 import { byteAsText, bytesOf, fileText, joined, LINE_END, strayByte } from './config-text.ts';
 import {
   DIRECTIVE_NAMES,

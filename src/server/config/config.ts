@@ -14,7 +14,7 @@ import {
   type MaxmemoryPolicy,
   type ReplicatedSettingName,
 } from '../../base/replicated-settings.ts';
-import { globMatchText } from '../../commands/glob.ts';
+import { globMatchText } from '../../commands/common/glob.ts';
 import { hasOwnStore, rewriteFile, type ConfigFiles, type LoadedConfig } from './config-file.ts';
 import type { Parsed } from './config-kinds.ts';
 import {

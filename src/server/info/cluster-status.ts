@@ -5,7 +5,7 @@ import type { HeldState, LogState, MemberChange, MemberState } from '../../base/
 import type { LogPlace } from '../../base/log-place.ts';
 import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
-import { acknowledged, isOnOwnDisk } from '../../commands/server-admin.ts';
+import { acknowledged, isOnOwnDisk } from '../../commands/server/admin.ts';
 import type { ServerHost } from '../host.ts';
 import { whyNoMajority } from './waiting.ts';
 

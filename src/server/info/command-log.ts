@@ -1,5 +1,5 @@
 // Keeps one log of COMMANDLOG: the newest slow or large commands of this node's clients, each limited in size.
-import type { CommandLogApi, CommandLogEntry } from '../../commands/watching.ts';
+import type { CommandLogApi, CommandLogEntry } from '../../commands/server/watching.ts';
 import type { Args } from '../../resp/args.ts';
 
 /** Limits as in Redis. */

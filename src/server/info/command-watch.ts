@@ -7,7 +7,7 @@ import { assert } from '../../base/assert.ts';
 import type { SessionApi, WatchApi } from '../../commands/api.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
-import type { CommandHistogram, CommandLogType } from '../../commands/watching.ts';
+import type { CommandHistogram, CommandLogType } from '../../commands/server/watching.ts';
 import type { Args } from '../../resp/args.ts';
 import { secretsOf } from '../config/secrets.ts';
 import type { CommandWatcher, ServerHost } from '../host.ts';

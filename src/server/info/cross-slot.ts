@@ -2,10 +2,10 @@
 // operator must know of them before choosing shards.
 //
 // What must hold: a command with one key, outside transactions and scripts, is not looked at.
+import { NO_SLOT, SEVERAL_SLOTS } from '../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
 import { slotOfKeys } from '../../commands/ownership/key-slots.ts';
-import { NO_SLOT, SEVERAL_SLOTS } from '../../commands/slots.ts';
 import { Pattern } from '../../commands/sort/pattern.ts';
 import type { Args } from '../../resp/args.ts';
 

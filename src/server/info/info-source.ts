@@ -2,14 +2,14 @@
 import type { HeldState } from '../../base/interfaces/link.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
-import type { MemoryFigures } from '../../commands/memory.ts';
-import type { StockReplica } from '../../commands/replication.ts';
-import { masterOf } from '../../commands/server-admin.ts';
-import type { ServerMode } from '../../commands/shard.ts';
+import type { ServerMode } from '../../commands/cluster/topology.ts';
+import { masterOf } from '../../commands/server/admin.ts';
+import type { MemoryFigures } from '../../commands/server/memory.ts';
+import type { StockReplica } from '../../commands/server/replication.ts';
 import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
-import type { FollowInfo } from './follow-info.ts';
 import type { SnapshotInfo } from '../snapshots.ts';
+import type { FollowInfo } from './follow-info.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
 import { type InfoShards, shardsOf } from './shards-info.ts';
 

@@ -1,8 +1,8 @@
 // Writes INFO with the names and order of Redis 7.0. Programs read these fields by name, so they exist even for things
 // that Holdfast lacks (fork, AOF rewrite, replication backlog), with the value that Redis gives if there was none.
 // Fields not measured here are left out: docs/compatibility.md, info-fields.
-import { REDIS_VERSION } from '../../commands/redis-version.ts';
-import { offsetOf } from '../../commands/server-admin.ts';
+import { offsetOf } from '../../commands/server/admin.ts';
+import { REDIS_VERSION } from '../../commands/server/redis-version.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
 import { followFields } from './follow-info.ts';
 import type { InfoSource } from './info-source.ts';

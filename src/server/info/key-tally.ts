@@ -3,7 +3,7 @@
 // still gets in.
 //
 // What must hold: a reported weight is never too high. It is exact while at most TALLY_KEYS_MAX keys have been seen.
-import type { WeightedKey } from '../../commands/watching.ts';
+import type { WeightedKey } from '../../commands/server/watching.ts';
 import type { Args } from '../../resp/args.ts';
 
 export const TALLY_KEYS_MAX = 4096;

@@ -1,5 +1,5 @@
 // Keeps the latency monitor's samples: events longer than latency-monitor-threshold, one a second of each kind.
-import type { LatencyEvent, LatencyApi, LatencySample } from '../../commands/watching.ts';
+import type { LatencyEvent, LatencyApi, LatencySample } from '../../commands/server/watching.ts';
 
 /** Samples of a kind, as in Redis. */
 const SAMPLES_MAX = 160;

@@ -1,6 +1,6 @@
 // Adds up time and bytes by slot for CLUSTER SLOT-STATS. A command over several slots counts for that of its first key.
-import { SLOTS } from '../../commands/slots.ts';
-import type { SlotUsageApi } from '../../commands/watching.ts';
+import { SLOTS } from '../../commands/cluster/slots.ts';
+import type { SlotUsageApi } from '../../commands/server/watching.ts';
 import { type CommandUse, slotOfUse, type Usage } from './usage.ts';
 
 /** `word` enables the metric in cluster-slot-stats-enabled. */

@@ -1,8 +1,8 @@
 // Tells observers what each command of this node's clients has cost: HOTKEYS, CLUSTER SLOT-STATS and the console.
 //
 // What must hold: without an observer no command is timed or measured for this.
+import { keySlot } from '../../commands/cluster/slots.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
-import { keySlot } from '../../commands/slots.ts';
 import { pushKeyPositions } from '../../commands/table.ts';
 import type { Args } from '../../resp/args.ts';
 

@@ -6,9 +6,9 @@
 // The pass goes from the end of the order of keys to its start: a removal moves the last key into the hole, so a key
 // that exists all the time is met, and every other key is noted as changed.
 import { BULK_BYTES_DEFAULT, KiB, MiB } from '../../base/limits.ts';
+import { keySlot } from '../../commands/cluster/slots.ts';
 import { KeyFileWriter } from '../../commands/ownership/key-file.ts';
 import type { SlotSet } from '../../commands/ownership/slot-set.ts';
-import { keySlot } from '../../commands/slots.ts';
 import { hasMinusZero } from '../../commands/zset/values.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
 import type { Handle } from '../../store/keyspace/database.ts';

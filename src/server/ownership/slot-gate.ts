@@ -4,11 +4,11 @@
 //
 // What must hold: clients wait for at most SLOT_WAIT_MS_MAX in all for one closing, however many commands they send.
 import { SLOT_WAIT_MS_MAX } from '../../base/limits.ts';
+import { NO_SLOT, SEVERAL_SLOTS } from '../../commands/cluster/slots.ts';
 import type { Reach } from '../../commands/declaration.ts';
 import { CROSS_SLOT, NOT_SERVED, slotOfKeys } from '../../commands/ownership/key-slots.ts';
 import { SlotSet } from '../../commands/ownership/slot-set.ts';
 import { strandedKeysFault } from '../../commands/ownership/steps.ts';
-import { NO_SLOT, SEVERAL_SLOTS } from '../../commands/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ServerHost, SessionView, SlotJudge } from '../host.ts';

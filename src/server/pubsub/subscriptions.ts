@@ -3,7 +3,7 @@
 //
 // What must hold: both tables agree; neither has names without clients or clients without names.
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../../commands/api.ts';
-import { globMatch } from '../../commands/glob.ts';
+import { globMatch } from '../../commands/common/glob.ts';
 import { SessionMode, type HasModes } from '../sessions/session-modes.ts';
 import { messageFrames } from './frames.ts';
 

@@ -16,7 +16,7 @@ import { allowsChannel } from '../../commands/acl/rights.ts';
 import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
 import { SHARD_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
-import { clientLine } from '../../commands/client.ts';
+import { clientLine } from '../../commands/connection/client.ts';
 import { Errors } from '../../commands/errors.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import type { Args } from '../../resp/args.ts';

@@ -5,9 +5,9 @@
 // or the reason why the wait ended.
 import { LocalFault } from '../../base/assert.ts';
 import type { Timer } from '../../base/interfaces/clock.ts';
+import { slotOfName } from '../../commands/cluster/slots.ts';
 import type { CommandContext, LocalWait } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
-import { slotOfName } from '../../commands/slots.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';

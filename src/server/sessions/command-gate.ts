@@ -1,8 +1,8 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
 import { refusalOf } from '../../commands/acl/refusals.ts';
+import { otherDatabaseFault, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
 import { idTimeMs, INVALID_ID, ONCE_IN_MULTI, onceFault } from '../../commands/once.ts';
-import { otherDatabaseFault, slotOf } from '../../commands/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import { clientAddressOf, endpointOf } from '../announced.ts';

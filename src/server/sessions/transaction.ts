@@ -5,7 +5,7 @@ import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { RECORD_HEADER_BYTES } from '../../base/record-envelope.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { ServerApi, SessionApi } from '../../commands/api.ts';
-import { NO_SLOT } from '../../commands/slots.ts';
+import { NO_SLOT } from '../../commands/cluster/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { NO_WATCH, type RecordBuilder, type WatchedKey } from '../../engine/machine/record-codec.ts';
 import { Args } from '../../resp/args.ts';

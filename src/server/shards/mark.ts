@@ -4,7 +4,7 @@
 // What must hold: a release succeeds only if no write was committed behind the mark until then. If all succeed, there
 // was a moment at which every log ended at its mark, so the marks together are a state that the cluster really had.
 import type { Timer } from '../../base/interfaces/clock.ts';
-import type { TextOrError } from '../../commands/shard.ts';
+import type { TextOrError } from '../../commands/cluster/topology.ts';
 import { putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
 import { LINEARIZABLE } from '../sessions/waiting-reads.ts';

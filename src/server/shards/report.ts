@@ -3,9 +3,9 @@
 import { OperationalError } from '../../base/errors.ts';
 import { SLOTS, type SlotRange } from '../../base/slot-ranges.ts';
 import type { MemberRole } from '../../commands/api.ts';
+import type { ShardNode } from '../../commands/cluster/topology.ts';
 import type { Line } from '../../commands/ownership/lines.ts';
 import { areLines, SHARD_NAME, type Standing } from '../../commands/ownership/record.ts';
-import type { ShardNode } from '../../commands/shard.ts';
 import { type Announced, isAnnounced } from '../announced.ts';
 
 export interface ReportedMember extends Pick<

@@ -1,6 +1,6 @@
 // Keeps each shard channel (SSUBSCRIBE, SPUBLISH) in the shard that has its slot, as Redis Cluster does.
+import { keySlot } from '../../commands/cluster/slots.ts';
 import { CROSS_SLOT } from '../../commands/ownership/key-slots.ts';
-import { keySlot } from '../../commands/slots.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ServerHost, SessionView } from '../host.ts';

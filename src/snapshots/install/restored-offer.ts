@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import path from 'node:path';
 import type { SnapshotReference } from '../../base/interfaces/link.ts';
-import type { PublishedRecord } from '../../commands/publishing.ts';
+import type { PublishedRecord } from '../../commands/holdfast/publishing.ts';
 import { encodeReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { manifestKey, snapshotFolder } from '../catalog.ts';

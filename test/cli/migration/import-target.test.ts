@@ -5,8 +5,8 @@ import { type ImportPosition, positionOf, positionText } from '../../../src/cli/
 import { ImportTarget, type Lane } from '../../../src/cli/migration/import-target.ts';
 import type { Layout } from '../../../src/cli/migration/layout.ts';
 import { routed } from '../../../src/cli/migration/routing.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
-import { slotOfName } from '../../../src/commands/slots.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { commandOf, textOfCommand } from './commands.ts';

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { type LoadedFile, loadFile } from '../../../src/cli/migration/load-file.ts';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { leftOutText } from '../../../src/store/rdb/left-out.ts';
 import { Oracle, oracleMissing } from '../../commands/oracle.ts';
 import { settledWrites } from '../../e2e/lib/any-writes.ts';

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { contents, load } from '../../snapshots/files.ts';
 import { expectSame } from '../beside-redis.ts';
 import { Harness } from '../harness.ts';

@@ -1,7 +1,7 @@
 // Several shards of real processes, each a Cluster.
 import { afterAll, beforeAll, beforeEach, onTestFailed, onTestFinished } from 'vitest';
 import { shareOfSlots, slotRangesText } from '../../../src/base/slot-ranges.ts';
-import { keySlot } from '../../../src/commands/slots.ts';
+import { keySlot } from '../../../src/commands/cluster/slots.ts';
 import { Cluster, type ClusterOptions } from './cluster.ts';
 import type { TestNode } from './node-process.ts';
 import { until } from './until.ts';

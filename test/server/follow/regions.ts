@@ -1,8 +1,8 @@
 // Clusters of one manual node each, joined by a network in memory. Time passes only in `pass` and `until`.
 import { expect } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
 import type { FollowState } from '../../../src/commands/following/state.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain, type RespValue } from '../../../src/resp/reply-parser.ts';
 import type { Remote } from '../../../src/server/follow/dial.ts';

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
 import { WRITES } from '../../snapshots/any-command.ts';

@@ -1,7 +1,7 @@
 // Pages of a copy, applied as steps by another node while the first takes random writes.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { KeyCopy } from '../../../src/server/links/key-copy.ts';
 import { logStep } from '../../../src/server/links/steps.ts';

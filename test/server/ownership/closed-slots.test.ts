@@ -2,9 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { SLOT_WAIT_MS_MAX } from '../../../src/base/limits.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { SHARDS_SINCE } from '../../../src/commands/ownership/commands.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
-import { slotOfName } from '../../../src/commands/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { expiredKey } from '../../../src/server/expiry.ts';

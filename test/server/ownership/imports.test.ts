@@ -1,8 +1,8 @@
 // An import's transaction may use all open slots of a shard, and no other.
 import { expect, test } from 'vitest';
-import { IMPORT_KEY } from '../../../src/commands/importing.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
+import { IMPORT_KEY } from '../../../src/commands/keys/importing.ts';
 import { CROSS_SLOT } from '../../../src/commands/ownership/key-slots.ts';
-import { slotOfName } from '../../../src/commands/slots.ts';
 import type { ManualNode } from '../manual-node.ts';
 import { ManualShards, replies } from './manual-shards.ts';
 

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
-import { slotOfName } from '../../../src/commands/slots.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ManualNode } from '../manual-node.ts';
 import { ManualShards, reloaded } from './manual-shards.ts';

@@ -2,8 +2,8 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { RECORD_HEADER_BYTES, describeRecord } from '../../../src/base/record-envelope.ts';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
-import { slotOfName } from '../../../src/commands/slots.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';

@@ -1,7 +1,7 @@
 // A move as those see it who follow the changes of a shard: replicas, the feed, notifications and caching clients.
 import { expect, test } from 'vitest';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
-import { slotOfName } from '../../../src/commands/slots.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
 import { KeyChangeListener } from '../../../src/server/replicas/key-changes.ts';
 import { Harness } from '../../commands/harness.ts';

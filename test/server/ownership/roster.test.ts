@@ -1,6 +1,6 @@
 // Orders that depend on the roster, step by step. test/simulation/shards/second-day.ts has restores and faults.
 import { expect, test } from 'vitest';
-import { slotOfName } from '../../../src/commands/slots.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { ABSENT_MS } from '../../../src/server/ownership/roster-keeper.ts';
 import { ManualShards, reloaded, replies } from './manual-shards.ts';

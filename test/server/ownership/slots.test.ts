@@ -1,9 +1,9 @@
 // A shard serves only its own slots: at the gate, at apply, in scripts, and in reads after their barrier.
 import { describe, expect, test } from 'vitest';
 import { SLOT_WAIT_MS_MAX } from '../../../src/base/limits.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { CROSS_SLOT } from '../../../src/commands/ownership/key-slots.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
-import { slotOfName } from '../../../src/commands/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ManualNode } from '../manual-node.ts';

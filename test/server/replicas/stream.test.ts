@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { NEWER_COMMANDS_SINCE } from '../../../src/commands/arguments.ts';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { EffectStream } from '../../../src/server/effects/effect-stream.ts';

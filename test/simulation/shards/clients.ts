@@ -1,6 +1,6 @@
 // Simulated cluster clients, and the operator who orders moves. Each asks the shard that it takes for the slot's, and
 // learns from MOVED.
-import { slotOfName } from '../../../src/commands/slots.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { Client, type Commands, type Outcome, type Steps, type World } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 

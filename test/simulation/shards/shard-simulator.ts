@@ -8,11 +8,11 @@
 import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { shareOfSlots, SLOTS } from '../../../src/base/slot-ranges.ts';
+import { keySlot } from '../../../src/commands/cluster/slots.ts';
 import { areRelated } from '../../../src/commands/ownership/lines.ts';
 import type { OwnershipRecord } from '../../../src/commands/ownership/record.ts';
 import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
 import type { Ownership } from '../../../src/commands/ownership/state.ts';
-import { keySlot } from '../../../src/commands/slots.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import type { ShardLink, Word } from '../../../src/server/ownership/shard-options.ts';

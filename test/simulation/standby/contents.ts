@@ -1,8 +1,8 @@
 // Digests what clients can see of a keyspace: values, and the deadlines of keys and fields. The keyspace's own digest
 // would not do between clusters, since it also covers how a value is laid out.
 import { createHash } from 'node:crypto';
-import { DatasetDigest } from '../../../src/commands/debug-digest.ts';
 import { hashesOf } from '../../../src/commands/hash/values.ts';
+import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import type { Handle } from '../../../src/store/keyspace/database.ts';
 import type { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { type ByteSpan, ValueType } from '../../../src/store/keyspace/types.ts';

@@ -1,0 +1,416 @@
+// CLIENT, for the connections of this node only. CLIENT TRACKING is in tracking.ts.
+import type { Args } from '../../resp/args.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { ENDPOINT_TYPES, type ClientFilter, type ClientInfo, type SessionApi } from '../api.ts';
+import type { CommandContext } from '../context.ts';
+import { Errors } from '../errors.ts';
+import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
+import { CAPA_REDIRECT, isFilterName, parseClientFilters } from './client-filters.ts';
+import {
+  CLIENT_NAME_BYTES_MAX,
+  integerOrReply,
+  replyHelp,
+  replyUnknownSubcommand,
+  replyWrongForm,
+  setClientName,
+} from './commands.ts';
+import { trackingCommands } from './tracking.ts';
+
+const HELP = [
+  'CACHING (YES|NO)',
+  '    Whether the reads of the next command are tracked.',
+  'CAPA <capability> [<capability> ...]',
+  '    Note what this client can do, for the filter CAPA. No node redirects a client because of it.',
+  'GETNAME',
+  "    This connection's name.",
+  'GETREDIR',
+  '    The connection that invalidation messages go to.',
+  'ID',
+  "    This connection's number.",
+  'INFO',
+  "    This connection's line of CLIENT LIST.",
+  'KILL <ip:port>',
+  '    Close the connection from that address.',
+  'KILL <option> <value> [<option> <value> [...]]',
+  '    Close the connections of this node that match all options:',
+  '    ID <id> [<id> ...], ADDR <ip:port>, LADDR <ip:port>, IP <ip>, USER <name>, NAME <name>,',
+  '    TYPE (NORMAL|MASTER|REPLICA|PUBSUB), DB <number>, FLAGS <letters>, CAPA <letters>,',
+  '    LIB-NAME <name>, LIB-VER <version>, and each of these with NOT- before it;',
+  '    MAXAGE <seconds>, IDLE <seconds>: at least so old or idle; SKIPME (YES|NO), default YES.',
+  'LIST [<option> <value> [...]]',
+  '    The connections of this node, a line each. Takes the options of KILL; SKIPME is NO by default.',
+  'MAINT_NOTIFICATIONS (ON|OFF) [MOVING-ENDPOINT-TYPE <type>]',
+  '    Whether this connection is told to move to another node before a clean stop. Needs RESP3.',
+  '    Types: INTERNAL-IP, INTERNAL-FQDN, EXTERNAL-IP, EXTERNAL-FQDN, or NONE for no address.',
+  'NO-EVICT (ON|OFF)',
+  '    Keep this connection when client memory is short.',
+  'NO-TOUCH (ON|OFF)',
+  '    Commands of this connection leave the access clocks of keys alone.',
+  'PAUSE <milliseconds> [WRITE|ALL]',
+  '    Let the clients of this node, or only their writes, wait.',
+  'REPLY (ON|OFF|SKIP)',
+  '    Whether this connection gets replies.',
+  'SETINFO (LIB-NAME|LIB-VER) <value>',
+  '    What the library of this client is.',
+  'SETNAME <name>',
+  '    Name this connection.',
+  'TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]',
+  '         [OPTIN] [OPTOUT] [NOLOOP]',
+  '    Client-side caching.',
+  'TRACKINGINFO',
+  '    The state of client-side caching.',
+  'UNBLOCK <id> [TIMEOUT|ERROR]',
+  '    Wake a client that waits in a blocking command.',
+  'UNPAUSE',
+  '    End CLIENT PAUSE.',
+];
+
+/** Follows Redis 7.2, but only if the client has set any. */
+function libraryFields({ library: { name, version } }: ClientInfo): string {
+  return name === '' && version === '' ? '' : ` lib-name=${name} lib-ver=${version}`;
+}
+
+/** Returns a line of CLIENT LIST as in Redis 7.0, without its line feed. */
+export function clientLine(client: ClientInfo): string {
+  return (
+    `id=${client.id} addr=${client.addr} laddr=${client.laddr} fd=${client.fd} name=${client.name}` +
+    ` age=${client.ageSeconds} idle=${client.idleSeconds} flags=${client.flags === '' ? 'N' : client.flags} db=${client.db}` +
+    ` sub=${client.channels} psub=${client.patterns} ssub=${client.shardChannels} multi=${client.multi} qbuf=${client.queryBufferBytes} qbuf-free=${client.queryBufferFreeBytes}` +
+    ` argv-mem=${client.argvBytes} multi-mem=${client.multiBytes} rbs=0 rbp=0 obl=${client.outputBufferBytes}` +
+    ` oll=${client.outputListLength} omem=${client.outputListBytes} tot-mem=${client.totalBytes} events=r` +
+    ` cmd=${client.lastCommand === '' ? 'NULL' : client.lastCommand} user=${client.user} redir=${client.redirect} resp=${client.protocol}` +
+    libraryFields(client) +
+    (client.capabilities === '' ? '' : ` capa=${client.capabilities}`)
+  );
+}
+
+/** Replies an error if it returns undefined. */
+function switchOrReply(context: CommandContext, i: number): boolean | undefined {
+  if (context.args.is(i, 'ON')) return true;
+  if (context.args.is(i, 'OFF')) return false;
+  context.reply.error(Errors.syntax);
+  return undefined;
+}
+
+/** Returns whether CLIENT LIST has Redis's form with ids alone, which lists them in the given order. */
+function hasOnlyIds(args: Args): boolean {
+  if (args.count < 4 || !args.is(2, 'ID')) return false;
+  for (let i = 4; i < args.count; i++) if (isFilterName(args.latin1(i))) return false;
+  return true;
+}
+
+function list(context: CommandContext): void {
+  const { args, reply, server } = context;
+  const lines: string[] = [];
+  if (hasOnlyIds(args)) {
+    for (let i = 3; i < args.count; i++) {
+      const id = integerOrReply(context, i, 'ERR Invalid client ID');
+      if (id === undefined) return;
+      const client = server.clients.byId(Number(id));
+      if (client !== undefined) lines.push(clientLine(client.info));
+    }
+  } else {
+    const matches = parseClientFilters(context, 'list');
+    if (typeof matches === 'string') return reply.error(matches);
+    for (const client of server.clients.all()) if (matches(client)) lines.push(clientLine(client));
+  }
+  reply.verbatim(lines.map((line) => `${line}\n`).join(''), 'txt');
+}
+
+function kill(context: CommandContext): void {
+  const { args, reply, server, session } = context;
+  const address = args.count === 3 ? args.latin1(2) : undefined;
+  const matches: ClientFilter | string =
+    address === undefined ? parseClientFilters(context, 'kill') : ({ addr }) => addr === address;
+  if (typeof matches === 'string') return reply.error(matches);
+  // The client's own connection closes only after the reply, so killClients leaves it out.
+  const self = matches(session.info);
+  const killed = server.clients.kill((client) => client.id !== session.id && matches(client)) + (self ? 1 : 0);
+  if (address === undefined) reply.integer(killed);
+  else if (killed === 0) reply.error('ERR No such client');
+  else reply.ok();
+  if (self) session.closeAfterReply();
+}
+
+/** Ignores unknown capabilities, as Valkey does. */
+function capa({ args, reply, session }: CommandContext): void {
+  for (let i = 2; i < args.count; i++) if (args.is(i, 'REDIRECT')) session.capabilities = CAPA_REDIRECT;
+  reply.ok();
+}
+
+function maintNotifications(context: CommandContext): void {
+  const { args, reply, session } = context;
+  const hasType = args.count === 5 && args.is(3, 'MOVING-ENDPOINT-TYPE');
+  if (args.count > 3 && !hasType) return reply.error(Errors.syntax);
+  const on = switchOrReply(context, 2);
+  if (on === undefined) return;
+  const endpointType = hasType ? ENDPOINT_TYPES.find((type) => args.is(4, type.toUpperCase())) : 'internal-ip';
+  if (endpointType === undefined)
+    return reply.error(`ERR moving-endpoint-type must be one of ${ENDPOINT_TYPES.join(', ')}`);
+  if (on && session.protocol !== 3) return reply.error('ERR maintenance notifications need RESP3: send HELLO 3 first');
+  session.maintenance = on ? { endpointType, db: session.db } : undefined;
+  reply.ok();
+}
+
+function pause(context: CommandContext): void {
+  const { args, reply, server, session } = context;
+  if (args.count > 4) return replyWrongForm(context);
+  let writesOnly = false;
+  if (args.count === 4) {
+    writesOnly = args.is(3, 'WRITE');
+    if (!writesOnly && !args.is(3, 'ALL')) return reply.error('ERR CLIENT PAUSE mode must be WRITE or ALL');
+  }
+  const timeoutMs = integerOrReply(context, 2, 'ERR timeout is not an integer or out of range');
+  if (timeoutMs === undefined) return;
+  if (timeoutMs < 0n) return reply.error('ERR timeout is negative');
+  const untilMs = server.monotonicMs() + Number(timeoutMs);
+  if (session.inExec) {
+    server.pause.begin(untilMs, writesOnly, () => undefined);
+    return reply.ok();
+  }
+  // Callers that pause writes compare replication offsets next, so the data must stand still before the reply.
+  session.defer((finish) => {
+    server.pause.begin(untilMs, writesOnly, () => {
+      session.deferredReply.ok();
+      finish();
+    });
+  });
+}
+
+function replyMode({ args, reply, session }: CommandContext): void {
+  if (args.is(2, 'ON')) {
+    session.replyMode = 'on';
+    reply.ok();
+  } else if (args.is(2, 'OFF')) {
+    session.replyMode = 'off';
+  } else if (args.is(2, 'SKIP')) {
+    if (session.replyMode !== 'off') session.replyMode = 'skip-next';
+  } else {
+    reply.error(Errors.syntax);
+  }
+}
+
+function unblock(context: CommandContext): void {
+  const { args, reply, server, session } = context;
+  if (args.count > 4) return replyWrongForm(context);
+  if (args.count === 4 && !args.is(3, 'TIMEOUT') && !args.is(3, 'ERROR')) {
+    return reply.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
+  }
+  const id = integerOrReply(context, 2);
+  if (id === undefined) return;
+  const withError = args.count === 4 && args.is(3, 'ERROR');
+  const unblockNow = (to: Reply): void => to.integer(server.blocked.unblock(Number(id), withError) ? 1 : 0);
+  if (session.inExec) return unblockNow(reply);
+  session.defer((finish) => {
+    server.blocked.whenSettled(Number(id), () => {
+      unblockNow(session.deferredReply);
+      finish();
+    });
+  });
+}
+
+function getName({ reply, session }: CommandContext): void {
+  if (session.name === '') reply.null();
+  else reply.bulkText(session.name);
+}
+
+function setInfo({ args, reply, session }: CommandContext): void {
+  const isName = args.is(2, 'LIB-NAME');
+  if (!isName && !args.is(2, 'LIB-VER')) return reply.error(`ERR Unrecognized option '${args.latin1(2)}'`);
+  if (args.length(3) > CLIENT_NAME_BYTES_MAX)
+    return reply.error(`ERR ${isName ? 'lib-name' : 'lib-ver'} has at most ${CLIENT_NAME_BYTES_MAX} bytes`);
+  const value = args.latin1(3);
+  if (!/^[!-~]*$/.test(value))
+    return reply.error(`ERR ${isName ? 'lib-name' : 'lib-ver'} cannot contain spaces, newlines or special characters.`);
+  session.library[isName ? 'name' : 'version'] = value;
+  reply.ok();
+}
+
+function setSwitch(set: (session: SessionApi, on: boolean) => void): (context: CommandContext) => void {
+  return (context) => {
+    const on = switchOrReply(context, 2);
+    if (on === undefined) return;
+    set(context.session, on);
+    context.reply.ok();
+  };
+}
+
+const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
+const adminFlags: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
+const TYPE = 'TYPE (NORMAL|MASTER|REPLICA|PUBSUB)';
+const ANY_TYPE = 'TYPE (NORMAL|MASTER|PRIMARY|SLAVE|REPLICA|PUBSUB)';
+const ID = 'ID client-id:int...';
+const ORIGIN = ['USER username', 'ADDR address', 'LADDR address'];
+const TRAITS = ['FLAGS flags', 'LIB-NAME name', 'LIB-VER version', 'DB db:int', 'CAPA capa', 'IP ip'];
+const SHARED = [...ORIGIN, 'SKIPME (YES|NO)', 'MAXAGE maxage:int', 'NAME name', 'IDLE idle:int', ...TRAITS];
+const negatedFilters = (type: string): string[] =>
+  [type, ID, ...ORIGIN, 'NAME name', ...TRAITS].map((filter) => `NOT-${filter}`);
+const KILL_FILTERS = [ID, ANY_TYPE, ...SHARED, ...negatedFilters(ANY_TYPE)];
+const LIST_FILTERS = [TYPE, ID, ...SHARED, ...negatedFilters(TYPE)];
+const perClient = 'O(N) where N is the number of client connections';
+
+const command = family({ group: 'connection', categories: ['connection'] });
+
+export const clientCommands: readonly CommandSpec[] = [
+  command('client', {
+    arity: -2,
+    categories: [],
+    since: '2.4.0',
+    summary: 'Commands about client connections',
+    complexity: 'Depends on subcommand.',
+    handler: replyUnknownSubcommand,
+    subcommands: [
+      ...trackingCommands,
+      command('capa', {
+        usage: 'capability...',
+        arity: -3,
+        flags: [...flags, 'allow_busy'],
+        since: '8.0.0',
+        machineVersion: 5,
+        summary: 'Notes what the client can do',
+        ahead: true,
+        handler: capa,
+      }),
+      command('getname', {
+        arity: 2,
+        flags,
+        since: '2.6.9',
+        summary: "The connection's name",
+        ahead: true,
+        handler: getName,
+      }),
+      command('help', {
+        arity: 2,
+        flags: ['loading', 'stale'],
+        since: '5.0.0',
+        summary: 'The subcommands of CLIENT',
+        ahead: true,
+        handler: ({ reply }) => replyHelp(reply, 'client', HELP),
+      }),
+      command('id', {
+        arity: 2,
+        flags,
+        since: '5.0.0',
+        summary: "The connection's number",
+        ahead: true,
+        handler: ({ reply, session }) => reply.integer(session.id),
+      }),
+      command('info', {
+        arity: 2,
+        flags,
+        since: '6.2.0',
+        summary: "The connection's line of CLIENT LIST",
+        ahead: true,
+        handler: ({ reply, session }) => reply.verbatim(`${clientLine(session.info)}\n`, 'txt'),
+      }),
+      command('kill', {
+        usage: `(address|(${KILL_FILTERS.join('|')})...)`,
+        arity: -3,
+        flags: adminFlags,
+        since: '2.4.0',
+        summary: 'Closes connections',
+        complexity: perClient,
+        ahead: true,
+        handler: kill,
+      }),
+      command('list', {
+        usage: LIST_FILTERS.map((filter) => `[${filter}]`).join(' '),
+        arity: -2,
+        flags: adminFlags,
+        since: '2.4.0',
+        summary: "This node's connections",
+        complexity: perClient,
+        ahead: true,
+        handler: list,
+      }),
+      command('maint_notifications', {
+        usage: '(ON|OFF) [MOVING-ENDPOINT-TYPE type]',
+        arity: -3,
+        flags,
+        since: '8.0.0',
+        machineVersion: 5,
+        summary: 'Whether the connection is told to move before a clean stop',
+        ahead: true,
+        handler: maintNotifications,
+      }),
+      command('no-evict', {
+        usage: '(ON|OFF)',
+        arity: 3,
+        flags: adminFlags,
+        since: '7.0.0',
+        summary: 'Keeps the connection when client memory is short',
+        ahead: true,
+        handler: setSwitch((session, on) => (session.noEvict = on)),
+      }),
+      command('no-touch', {
+        usage: '(ON|OFF)',
+        arity: 3,
+        flags,
+        since: '7.2.0',
+        summary: "The connection's commands leave the access clocks of keys alone",
+        ahead: true,
+        handler: setSwitch((session, on) => (session.noTouch = on)),
+      }),
+      command('pause', {
+        usage: 'timeout:int [WRITE|ALL]',
+        arity: -3,
+        flags: adminFlags,
+        since: '2.9.50',
+        summary: 'Lets clients wait for some time',
+        ahead: false,
+        handler: pause,
+      }),
+      command('reply', {
+        usage: '(ON|OFF|SKIP)',
+        arity: 3,
+        flags,
+        since: '3.2.0',
+        summary: 'Whether the connection gets replies',
+        ahead: true,
+        handler: replyMode,
+      }),
+      command('setinfo', {
+        usage: '(LIB-NAME libname|LIB-VER libver)',
+        arity: 4,
+        flags,
+        since: '7.2.0',
+        summary: "What the client's library is",
+        ahead: true,
+        handler: setInfo,
+      }),
+      command('setname', {
+        usage: 'connection-name',
+        arity: 3,
+        flags,
+        since: '2.6.9',
+        summary: 'Names the connection',
+        ahead: true,
+        handler: (context) => {
+          if (setClientName(context, 2)) context.reply.ok();
+        },
+      }),
+      command('unblock', {
+        usage: 'client-id:int [TIMEOUT|ERROR]',
+        arity: -3,
+        flags: adminFlags,
+        since: '5.0.0',
+        summary: 'Wakes a client that waits in a blocking command',
+        complexity: 'O(log N) where N is the number of client connections',
+        ahead: false,
+        handler: unblock,
+      }),
+      command('unpause', {
+        arity: 2,
+        flags: adminFlags,
+        since: '6.2.0',
+        summary: 'Ends CLIENT PAUSE',
+        complexity: 'O(N) Where N is the number of paused clients',
+        ahead: true,
+        handler: ({ reply, server }) => {
+          server.pause.end();
+          reply.ok();
+        },
+      }),
+    ],
+  }),
+];

@@ -1,0 +1,204 @@
+// HOLDFAST: read levels, indexes and the cluster's state. Other subcommands are in members.ts and snapshots.ts.
+import type { ReadConsistency } from '../api.ts';
+import { CHANGES_HELP, changesSubcommand } from '../changes.ts';
+import { replyFields, replyOutcomeLater } from '../common/reply-forms.ts';
+import { replyHelp, replyUnknownSubcommand, textArgument } from '../connection/commands.ts';
+import type { CommandContext } from '../context.ts';
+import { effectSubcommand } from '../effects/bookkeeping.ts';
+import { Errors, wrongArity } from '../errors.ts';
+import { FOLLOWING_HELP, followingSubcommands } from '../following/commands.ts';
+import { importSubcommands } from '../keys/importing.ts';
+import { onceCommand } from '../once.ts';
+import { OWNERSHIP_HELP, ownershipSubcommands } from '../ownership/commands.ts';
+import { PARTS_HELP, partSubcommands } from '../parts/commands.ts';
+import { SHARDS_HELP, shardSubcommands } from '../shard-commands.ts';
+import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
+import { MEMBERS_HELP, memberSubcommands } from './members.ts';
+import { snapshotSubcommands } from './snapshots.ts';
+
+const HELP = [
+  ...MEMBERS_HELP.slice(0, 2),
+  ...CHANGES_HELP,
+  ...FOLLOWING_HELP,
+  'IMPORTED',
+  '    What follows in this transaction comes from a server that says itself when a',
+  '    key is over (for holdfast import).',
+  'INDEX',
+  '    The log index of the newest state that this connection has written or seen,',
+  '    for HOLDFAST READ causal on another connection or node.',
+  'ONCE <id> <command> [<arg> ...]',
+  '    Run a write, or EXEC, once: sent again with the same id, it gets the same reply',
+  '    and changes nothing. An id is <Unix time in ms>-<anything>.',
+  ...PARTS_HELP,
+  'READ',
+  "    This connection's read level.",
+  'READ linearizable',
+  '    Reads see every write that was acknowledged before them (the default).',
+  'READ bounded <milliseconds>',
+  '    Reads see a state that was the newest at most so long ago.',
+  'READ causal <index>',
+  '    Reads see at least the state of that index, and never an older one than before.',
+  'READ eventual',
+  "    Reads see this node's state, however old.",
+  ...MEMBERS_HELP.slice(4),
+  'PUBLISH <index> <term> <manifest> <sha256> <digest>',
+  '    Have the log record a snapshot (for the snapshotter).',
+  ...MEMBERS_HELP.slice(2, 4),
+  ...SHARDS_HELP,
+  ...OWNERSHIP_HELP,
+  'SNAPSHOTS',
+  '    The published snapshot, and what the snapshotter does.',
+  'SNAPSHOTTER <json>',
+  '    The snapshotter says how far it is (for the snapshotter).',
+  'STATUS',
+  '    The state of the Raft group as this node knows it.',
+  'TRANSFER [<node>]',
+  '    Hand the leadership to that member, or to the one that is furthest along.',
+];
+
+function levelName(level: ReadConsistency): string {
+  switch (level.kind) {
+    case 'bounded':
+      return `bounded ${level.stalenessMs}`;
+    case 'causal':
+      return `causal ${level.index}`;
+    case 'linearizable':
+    case 'eventual':
+      return level.kind;
+  }
+}
+
+/** Returns an error text for a fault. */
+function parseLevel({ args }: CommandContext): ReadConsistency | string {
+  const alone = args.count === 3;
+  if (args.is(2, 'LINEARIZABLE')) return alone ? { kind: 'linearizable' } : Errors.syntax;
+  if (args.is(2, 'EVENTUAL')) return alone ? { kind: 'eventual' } : Errors.syntax;
+  const bounded = args.is(2, 'BOUNDED');
+  if (!bounded && !args.is(2, 'CAUSAL')) {
+    return `ERR unknown read level '${args.latin1(2).slice(0, 128)}': it is linearizable, bounded <milliseconds>, causal <index> or eventual`;
+  }
+  if (args.count !== 4) return Errors.syntax;
+  const value = args.integer(3);
+  if (!(value >= 0)) return Errors.notInteger;
+  return bounded ? { kind: 'bounded', stalenessMs: value } : { kind: 'causal', index: value };
+}
+
+function read(context: CommandContext): void {
+  const { args, reply, session } = context;
+  if (args.count === 2) {
+    return reply.bulkText(levelName(session.readConsistency));
+  }
+  if (args.count > 4) return reply.error(wrongArity('holdfast|read'));
+  const level = parseLevel(context);
+  if (typeof level === 'string') return reply.error(level);
+  // This newer read level ends READONLY.
+  session.readonly = false;
+  session.readConsistency = level;
+  reply.ok();
+}
+
+function status({ reply, server }: CommandContext): void {
+  const raft = server.group.status();
+  replyFields(
+    reply,
+    [
+      ['node', raft.nodeName],
+      ['state', raft.role],
+      ['leader', raft.leaderName],
+      ['leader-address', raft.leaderAddr],
+      ['cluster', raft.clusterId],
+      ['term', raft.term],
+      ['commit-index', raft.commitIndex],
+      ['applied-index', raft.appliedIndex],
+      ['last-index', raft.lastIndex],
+    ],
+    1,
+  );
+  reply.bulkText('members');
+  reply.array(raft.members.length);
+  for (const member of raft.members) {
+    replyFields(reply, [
+      ['name', member.name],
+      ['role', member.role],
+      ['host', member.host],
+      ['client-port', member.clientPort],
+      ['match-index', member.matchIndex],
+      ['connected', member.connected],
+      ['lag-ms', Math.round(member.lagMs)],
+      ['data', member.hasData],
+    ]);
+  }
+}
+
+function transfer({ args, reply, server, session }: CommandContext): void {
+  if (args.count > 3) return reply.error(wrongArity('holdfast|transfer'));
+  const target = args.count === 3 ? textArgument(args, 2) : undefined;
+  const raft = server.group.status();
+  if (args.count === 3 && !raft.members.some((member) => member.name === target)) {
+    return reply.error(
+      `ERR no member is named '${args.latin1(2).slice(0, 128)}'; the members are ${raft.members.map((member) => member.name).join(', ')}`,
+    );
+  }
+  replyOutcomeLater(session, (done) => server.group.transfer(target, done));
+}
+
+const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast'];
+
+const command = family({ group: 'holdfast', categories: ['connection'], since: '0.1.0' });
+
+export const holdfastCommands: readonly CommandSpec[] = [
+  command('holdfast', {
+    arity: -2,
+    categories: [],
+    summary: 'Read levels and the state of the Raft group',
+    complexity: 'Depends on subcommand.',
+    handler: replyUnknownSubcommand,
+    subcommands: [
+      command('help', {
+        arity: 2,
+        flags,
+        summary: 'The subcommands of HOLDFAST',
+        handler: ({ reply }) => replyHelp(reply, 'holdfast', HELP),
+      }),
+      command('index', {
+        arity: 2,
+        flags,
+        summary: 'The newest log index that this connection has written or seen',
+        handler: ({ reply, session }) => reply.integer(session.lastIndex),
+      }),
+      command('read', {
+        usage: '[LINEARIZABLE|BOUNDED milliseconds|CAUSAL index:int|EVENTUAL]',
+        arity: -2,
+        flags,
+        summary: "The connection's read level",
+        handler: read,
+      }),
+      command('status', {
+        arity: 2,
+        flags: ['admin', 'noscript', 'loading', 'stale'],
+        summary: 'The Raft group as this node knows it',
+        complexity: 'O(N) where N is the number of members',
+        handler: status,
+      }),
+      onceCommand,
+      changesSubcommand,
+      ...memberSubcommands,
+      ...followingSubcommands,
+      effectSubcommand,
+      ...importSubcommands,
+      ...partSubcommands,
+      ...shardSubcommands,
+      ...ownershipSubcommands,
+      ...snapshotSubcommands,
+      command('transfer', {
+        usage: '[node]',
+        arity: -2,
+        insideExec: 'refuse',
+        flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi'],
+        categories: [],
+        summary: 'Hands the leadership to another member',
+        handler: transfer,
+      }),
+    ],
+  }),
+];

@@ -1,0 +1,230 @@
+// Commands on single keys of any type: existence, deletion, names, copies.
+import type { Database } from '../../store/keyspace/database.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
+import { int32 } from '../arguments.ts';
+import type { CommandContext } from '../context.ts';
+import { Audience, type Propagation } from '../effects/effects.ts';
+import { copyEvents, delEvent, moveEvents, renameEvents } from '../effects/events.ts';
+import { asDeletions, jointly, wholeKeys } from '../effects/propagation.ts';
+import { Errors } from '../errors.ts';
+import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
+
+function sameArguments(context: CommandContext, i: number, j: number): boolean {
+  const { args } = context;
+  const length = args.length(i);
+  if (length !== args.length(j)) return false;
+  const a = args.start(i);
+  const b = args.start(j);
+  for (let k = 0; k < length; k++) {
+    if (args.bytes[a + k] !== args.bytes[b + k]) return false;
+  }
+  return true;
+}
+
+/** Returns an error text for a faulty number. */
+function databaseAt(context: CommandContext, i: number): Database | string {
+  const number = int32(context.args, i);
+  if (typeof number === 'string') return number;
+  if (number < 0 || number >= context.keyspace.databases) return Errors.invalidDbIndex;
+  return context.keyspace.database(number);
+}
+
+function handleDel(context: CommandContext): void {
+  let deleted = 0;
+  for (let i = 1; i < context.args.count; i++) {
+    const key = context.lookupWrite(i);
+    if (key === 0) continue;
+    context.db.remove(key);
+    deleted++;
+  }
+  context.dirty += deleted;
+  context.reply.integer(deleted);
+}
+
+function handleExists(context: CommandContext): void {
+  let found = 0;
+  for (let i = 1; i < context.args.count; i++) {
+    if (context.lookupPeek(i) !== 0) found++;
+  }
+  context.reply.integer(found);
+}
+
+function handleTouch(context: CommandContext): void {
+  let found = 0;
+  for (let i = 1; i < context.args.count; i++) {
+    if (context.lookupRead(i) !== 0) found++;
+  }
+  context.reply.integer(found);
+}
+
+function handleType(context: CommandContext): void {
+  const key = context.lookupPeek(1);
+  context.reply.simple(key === 0 ? 'none' : context.keyspace.typeName(key));
+}
+
+function handleRename(context: CommandContext, onlyIfAbsent: boolean): void {
+  const { args, reply, db } = context;
+  const key = context.lookupWrite(1);
+  if (key === 0) return reply.error(Errors.noSuchKey);
+  if (!sameArguments(context, 1, 2)) {
+    const target = context.lookupWrite(2);
+    if (target !== 0) {
+      if (onlyIfAbsent) return reply.integer(0);
+      db.remove(target);
+    }
+    db.rename(key, args.bytes, args.start(2), args.end(2));
+    context.dirty++;
+    if (onlyIfAbsent) return reply.integer(1);
+  } else if (onlyIfAbsent) return reply.integer(0);
+  reply.ok();
+}
+
+function handleMove(context: CommandContext): void {
+  const { reply, db } = context;
+  const target = databaseAt(context, 2);
+  if (typeof target === 'string') return reply.error(target);
+  if (target === db) return reply.error(Errors.sameObject);
+  const key = context.lookupWrite(1);
+  if (key === 0 || context.lookupWrite(1, target) !== 0) return reply.integer(0);
+  db.moveTo(key, target);
+  context.dirty++;
+  reply.integer(1);
+}
+
+/** Redis cannot copy a Bloom filter, so it gets that whole. */
+const asCopy: Propagation = (effects, running) => {
+  const isBloom = effects.keyspace.type(effects.keys.all[0]!.handle) === ValueType.bloom;
+  wholeKeys(effects, running);
+  effects.writeArgs(undefined, running.args, Audience.holdfast | (isBloom ? 0 : Audience.redis));
+};
+
+function handleCopy(context: CommandContext): void {
+  const { args, reply, db } = context;
+  let target = db;
+  let replace = false;
+  for (let i = 3; i < args.count; i++) {
+    if (args.is(i, 'REPLACE')) replace = true;
+    else if (args.is(i, 'DB') && i + 1 < args.count) {
+      const chosen = databaseAt(context, ++i);
+      if (typeof chosen === 'string') return reply.error(chosen);
+      target = chosen;
+    } else return reply.error(Errors.syntax);
+  }
+  if (target === db && sameArguments(context, 1, 2)) return reply.error(Errors.sameObject);
+  const key = context.lookupWrite(1);
+  if (key === 0) return reply.integer(0);
+  const old = context.lookupWrite(2, target);
+  if (old !== 0) {
+    if (!replace) return reply.integer(0);
+    target.remove(old);
+  }
+  db.copyTo(key, target, args.bytes, args.start(2), args.end(2));
+  context.dirty++;
+  reply.integer(1);
+}
+
+const command = family({ group: 'generic', categories: ['keyspace'], since: '1.0.0' });
+
+export const keyCommands: readonly CommandSpec[] = [
+  command('copy', {
+    usage: 'source:key destination:key [DB destination-db:int] [REPLACE]',
+    arity: -3,
+    flags: ['write', 'denyoom'],
+    keys: { first: 1, last: 2, step: 1 },
+    keyFlags: ['RO', 'access', '/', 'OW', 'update'],
+    since: '6.2.0',
+    summary: 'Copies the value of a key to another key',
+    complexity: 'O(N) where N is the number of elements; O(1) for strings',
+    propagates: asCopy,
+    events: copyEvents,
+    handler: handleCopy,
+  }),
+  command('del', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['write'],
+    keys: ALL_KEYS,
+    keyFlags: ['RM', 'delete'],
+    summary: 'Deletes keys',
+    complexity: 'O(N) where N is the number of keys, plus the elements of each',
+    propagates: asDeletions,
+    events: delEvent,
+    handler: handleDel,
+  }),
+  command('unlink', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['write', 'fast'],
+    keys: ALL_KEYS,
+    keyFlags: ['RM', 'delete'],
+    since: '4.0.0',
+    summary: 'Deletes keys, as DEL does',
+    complexity: 'O(N) where N is the number of keys',
+    propagates: asDeletions,
+    events: delEvent,
+    handler: handleDel,
+  }),
+  command('exists', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['readonly', 'fast'],
+    keys: ALL_KEYS,
+    keyFlags: ['RO'],
+    summary: 'Counts those of the keys that exist',
+    complexity: 'O(N) where N is the number of keys',
+    handler: handleExists,
+  }),
+  command('touch', {
+    usage: 'key...',
+    arity: -2,
+    flags: ['readonly', 'fast'],
+    keys: ALL_KEYS,
+    keyFlags: ['RO'],
+    since: '3.2.1',
+    summary: 'Counts those of the keys that exist and renews their access times',
+    complexity: 'O(N) where N is the number of keys',
+    handler: handleTouch,
+  }),
+  command('type', {
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keys: ONE_KEY,
+    keyFlags: ['RO'],
+    summary: 'Returns the type of the value at a key',
+    handler: handleType,
+  }),
+  command('rename', {
+    usage: 'key newkey:key',
+    arity: 3,
+    flags: ['write'],
+    keys: { first: 1, last: 2, step: 1 },
+    keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'update'],
+    summary: 'Gives a key another name, in place of what had it',
+    propagates: jointly(wholeKeys),
+    events: renameEvents,
+    handler: (context) => handleRename(context, false),
+  }),
+  command('renamenx', {
+    usage: 'key newkey:key',
+    arity: 3,
+    flags: ['write', 'fast'],
+    keys: { first: 1, last: 2, step: 1 },
+    keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'insert'],
+    summary: 'Gives a key another name, only if no key has it',
+    propagates: jointly(wholeKeys),
+    events: renameEvents,
+    handler: (context) => handleRename(context, true),
+  }),
+  command('move', {
+    usage: 'key db:int',
+    arity: 3,
+    flags: ['write', 'fast'],
+    keys: ONE_KEY,
+    keyFlags: ['RW', 'access', 'update'],
+    summary: 'Moves a key to another database',
+    propagates: jointly(wholeKeys),
+    events: moveEvents,
+    handler: handleMove,
+  }),
+];

@@ -1,0 +1,99 @@
+// Commands on whole databases. SYNC and ASYNC mean the same, since a flush frees whole segments.
+import type { Args } from '../../resp/args.ts';
+import { int32 } from '../arguments.ts';
+import type { CommandContext } from '../context.ts';
+import { noEvents } from '../effects/events.ts';
+import { ofDatabases } from '../effects/propagation.ts';
+import { Errors } from '../errors.ts';
+import { family, type CommandSpec } from '../spec.ts';
+
+const invalidFirst = 'ERR invalid first DB index';
+const invalidSecond = 'ERR invalid second DB index';
+
+const isFlushMode = (args: Args, i: number): boolean => args.is(i, 'SYNC') || args.is(i, 'ASYNC');
+
+function validateFlush(args: Args): string | undefined {
+  return args.count === 1 || (args.count === 2 && isFlushMode(args, 1)) ? undefined : Errors.syntax;
+}
+
+function handleFlushdb(context: CommandContext): void {
+  const fault = validateFlush(context.args);
+  if (fault !== undefined) return context.reply.error(fault);
+  context.dirty += context.db.size;
+  context.db.clear();
+  // Keys that were arriving from another shard are gone, and that shard still needs them.
+  context.ownership.refuseTaking();
+  context.reply.ok();
+}
+
+function handleFlushall(context: CommandContext): void {
+  const { args, reply, keyspace } = context;
+  const fault = validateFlush(args);
+  if (fault !== undefined) return reply.error(fault);
+  for (let number = 0; number < keyspace.databases; number++) context.dirty += keyspace.database(number).size;
+  keyspace.flushAll();
+  context.ownership.refuseTaking();
+  reply.ok();
+}
+
+function handleSwapdb(context: CommandContext): void {
+  const { args, reply, keyspace } = context;
+  const first = int32(args, 1);
+  if (typeof first === 'string') return reply.error(invalidFirst);
+  const second = int32(args, 2);
+  if (typeof second === 'string') return reply.error(invalidSecond);
+  const { databases } = keyspace;
+  if (first < 0 || first >= databases || second < 0 || second >= databases) return reply.error(Errors.invalidDbIndex);
+  const { number } = context.db;
+  if (first !== second) keyspace.swap(first, second);
+  // Later commands of a transaction or script use the database that now has this number, as in Redis.
+  if (context.machineVersion >= 3) context.db = keyspace.database(number);
+  context.dirty++;
+  reply.ok();
+}
+
+const command = family({ group: 'server', categories: ['keyspace', 'dangerous'], since: '1.0.0' });
+
+export const databaseCommands: readonly CommandSpec[] = [
+  command('dbsize', {
+    arity: 1,
+    flags: ['readonly', 'fast'],
+    categories: ['keyspace'],
+    summary: 'Returns the number of keys in the database',
+    handler: (context) => context.reply.integer(context.db.size),
+  }),
+  command('flushall', {
+    usage: '[ASYNC|SYNC]',
+    arity: -1,
+    flags: ['write'],
+    reach: 'flush',
+    summary: 'Removes all keys from all databases',
+    complexity: 'O(N) where N is the number of keys in all databases',
+    validate: validateFlush,
+    propagates: ofDatabases,
+    events: noEvents,
+    handler: handleFlushall,
+  }),
+  command('flushdb', {
+    usage: '[ASYNC|SYNC]',
+    arity: -1,
+    flags: ['write'],
+    reach: 'flush',
+    summary: 'Removes all keys from the database',
+    complexity: 'O(N) where N is the number of keys in the database',
+    validate: validateFlush,
+    propagates: ofDatabases,
+    events: noEvents,
+    handler: handleFlushdb,
+  }),
+  command('swapdb', {
+    usage: 'index1:int index2:int',
+    arity: 3,
+    flags: ['write', 'fast'],
+    since: '4.0.0',
+    summary: 'Exchanges the contents of two databases',
+    propagates: ofDatabases,
+    events: noEvents,
+    handler: handleSwapdb,
+  }),
+];

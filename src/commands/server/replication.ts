@@ -1,0 +1,106 @@
+// SYNC, PSYNC and REPLCONF, for stock redis-servers that replicate this node, and for tools that copy all data as an
+// RDB file.
+import { printed } from '../arguments.ts';
+import type { CommandContext } from '../context.ts';
+import { Errors } from '../errors.ts';
+import { family, type CommandSpec } from '../spec.ts';
+
+/** First version of Valkey whose files have another header than Redis's. */
+const VALKEY_OWN_FORM = 9;
+
+export interface ReplicaTraits {
+  /** Accepts a file of unknown length. */
+  takesMark?: boolean;
+  /** Wants the file only, without later changes. */
+  isFileOnly?: boolean;
+  /** Wants only the functions. */
+  isFunctionsOnly?: boolean;
+  /** Valkey 9 or later; others do not tell their version. */
+  isValkey?: boolean;
+  port?: number;
+}
+
+/** Stock redis-server that follows this node. */
+export interface StockReplica {
+  readonly address: string;
+  /** 0 if unknown. */
+  readonly port: number;
+  /** Has all data, and follows the changes. */
+  readonly isOnline: boolean;
+  /** Bytes sent but not acknowledged. */
+  readonly behindBytes: number;
+}
+
+export interface ReplicaApi<S> {
+  say(session: S, traits: ReplicaTraits): void;
+  acknowledged(session: S, offset: number): void;
+  /** Sends all data, and then every change. The replica counts the bytes of the changes from `offset` on. */
+  begin(session: S, offset: number): void;
+}
+
+function handlePsync({ reply, server, session }: CommandContext): void {
+  // A replica always gets all data, and can't continue from an earlier connection. The offset is read only once, since
+  // it rises with each commit.
+  const { offset } = server.group.status();
+  reply.simple(`FULLRESYNC ${server.runId} ${offset}`);
+  server.replicas.begin(session, offset);
+}
+
+function handleReplconf({ args, reply, server, session }: CommandContext): void {
+  const { replicas } = server;
+  if (args.count % 2 === 0) return reply.error(Errors.syntax);
+  for (let i = 1; i < args.count; i += 2) {
+    const number = args.integer(i + 1);
+    if (Number.isNaN(number) && (args.is(i, 'LISTENING-PORT') || args.is(i, 'RDB-ONLY')))
+      return reply.error(Errors.notInteger);
+    if (args.is(i, 'LISTENING-PORT')) replicas.say(session, { port: number });
+    else if (args.is(i, 'CAPA')) {
+      if (args.is(i + 1, 'EOF')) replicas.say(session, { takesMark: true });
+    } else if (args.is(i, 'ACK')) return replicas.acknowledged(session, number);
+    // GETACK is meant for replicas.
+    else if (args.is(i, 'GETACK')) return;
+    else if (args.is(i, 'RDB-ONLY')) replicas.say(session, { isFileOnly: number === 1 });
+    else if (args.is(i, 'RDB-FILTER-ONLY')) {
+      if (!args.is(i + 1, 'FUNCTIONS') && args.length(i + 1) > 0)
+        return reply.error(`ERR Unsupported rdb-filter-only option: ${printed(args, i + 1)}`);
+      replicas.say(session, { isFunctionsOnly: args.length(i + 1) > 0 });
+    } else if (args.is(i, 'VERSION'))
+      replicas.say(session, { isValkey: Number.parseInt(args.latin1(i + 1), 10) >= VALKEY_OWN_FORM });
+    else if (!args.is(i, 'IP-ADDRESS')) {
+      return reply.error(`ERR Unrecognized REPLCONF option: ${printed(args, i)}`);
+    }
+  }
+  reply.ok();
+}
+
+const command = family({ group: 'server' });
+
+export const replicationCommands: readonly CommandSpec[] = [
+  command('sync', {
+    arity: 1,
+    insideExec: 'refuse',
+    flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
+    since: '1.0.0',
+    summary: 'Sends all data as an RDB file, and then every change',
+    complexity: 'O(N) with N keys',
+    handler: ({ server, session }) => server.replicas.begin(session, server.group.status().offset),
+  }),
+  command('psync', {
+    usage: 'replicationid offset:int',
+    arity: -3,
+    insideExec: 'refuse',
+    flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
+    since: '2.8.0',
+    summary: 'Sends a replica all data, and then every change',
+    complexity: 'O(N) with N keys',
+    handler: handlePsync,
+  }),
+  command('replconf', {
+    usage: '[option value]...',
+    arity: -1,
+    flags: ['admin', 'noscript', 'loading', 'stale', 'allow_busy'],
+    since: '3.0.0',
+    summary: 'Says what a replica can do, and how far it is',
+    handler: handleReplconf,
+  }),
+];
