@@ -4,7 +4,7 @@ import { count } from './format.js';
 /** @typedef {readonly [first: number, last: number]} Range */
 /** @typedef {{ id: number, name: string, host: string, plainPort: number, tlsPort: number, health: string }} Member */
 /**
- * The fields of ShardReport in src/server/shards/report.ts that the console shows.
+ * The fields of ShardReport in src/features/shards/server/report.ts that the console shows.
  * @typedef {{ name: string, leader: number, members: Member[], slots: Range[], keys: number, usedBytes: number,
  * moves?: { to: string, slots: Range[] }[], closed?: Range[], waiting?: string, standing?: string,
  * clusterId: string, outsiders?: Report[] }} Report

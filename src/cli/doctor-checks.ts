@@ -2,6 +2,7 @@
 // a note is worth knowing and may be intended.
 import { DESCRIPTORS_KEPT, LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
 import { AT_REST, ceilingBytesOf, fittingBytes, neededBytes } from '../base/memory-needs.ts';
+import { shardFindings } from '../features/shards/cli/doctor.ts';
 import { DATA_VOTERS_MIN } from '../log/consensus/membership-changes.ts';
 import { otherOwner } from '../log/disk/data-dir.ts';
 import { clusterSecretWarning } from '../log/peers/tcp-peers.ts';
@@ -12,7 +13,6 @@ import { clientsOf } from '../server/config/config.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
 import type { DirectoryFacts, KeyFacts, SyncTimes, SystemFacts } from './doctor-machine.ts';
 import type { MemberFacts, NodeAnswer, PortFacts, StoreFacts } from './doctor-network.ts';
-import { shardFindings } from './doctor-shards.ts';
 
 export interface Finding {
   readonly check: string;

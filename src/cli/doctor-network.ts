@@ -7,6 +7,7 @@ import path from 'node:path';
 import type { MemberAddress } from '../base/configuration.ts';
 import { errorText } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import { type ShardFacts, shardFactsOf } from '../features/shards/cli/doctor.ts';
 import { ObserverConnection, type ConnectionFailure, type FeedMember } from '../log/peers/observer-connection.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { RespClient, textOf, type RespAddress } from '../node/resp-client.ts';
@@ -22,7 +23,6 @@ import { DirectoryStore } from '../snapshots/stores/directory-store.ts';
 import { EncryptedStore } from '../snapshots/stores/encrypted-store.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
 import { isWritable } from './doctor-machine.ts';
-import { type ShardFacts, shardFactsOf } from './doctor-shards.ts';
 import { infoOf } from './live-server.ts';
 import { fieldsOf, membersAt } from './members-command.ts';
 

@@ -1,6 +1,6 @@
 // Help texts: the overview of all commands, and the details for `holdfast COMMAND --help`.
+import { shardsHelp } from '../features/shards/cli/help.ts';
 import { VERSION } from '../node/version.ts';
-import { shardsHelp } from './shards/help.ts';
 
 const FILE = `FILE has the syntax of redis.conf. config/holdfast.conf describes every directive and its default.
 The environment overrides FILE: HOLDFAST_NODE_ID sets node-id, and HOLDFAST_X_FILE names a file with the value of X.

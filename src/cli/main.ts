@@ -65,11 +65,11 @@ async function run(argv: readonly string[]): Promise<void> {
       await (await import('./resize.ts')).resize(args);
       return;
     case 'shards':
-      await (await import('./shards/command.ts')).shardsCommand(args);
+      await (await import('../features/shards/cli/command.ts')).shardsCommand(args);
       return;
     case 'follow':
     case 'promote':
-      await (await import('./follow-command.ts'))[command](args);
+      await (await import('../features/standby/cli/commands.ts'))[command](args);
       return;
     case 'snapshotter': {
       const { file, directives } = split(args);
@@ -92,7 +92,7 @@ async function run(argv: readonly string[]): Promise<void> {
       (await import('./key/console-replay.ts')).replayForConsole();
       return;
     case 'changes':
-      await (await import('./changes-command.ts')).changesCommand(args);
+      await (await import('../features/changes/cli/command.ts')).changesCommand(args);
       return;
     case 'changes-replay': {
       const { file, directives } = split(args);

@@ -1,8 +1,9 @@
 // Lists all value types and commands. New ones are added only here.
+import { bloomCommands } from '../features/bloom/machine/commands.ts';
+import { bloomType } from '../features/bloom/machine/type.ts';
+import { memcachedCommand } from '../features/memcached/machine/commands.ts';
 import type { ValueTypeDefinition } from '../store/keyspace/value-type.ts';
 import { aclCommand } from './acl/commands.ts';
-import { bloomCommands } from './bloom/commands.ts';
-import { bloomType } from './bloom/type.ts';
 import { clusterCommands } from './cluster/commands.ts';
 import { sentinelCommands } from './cluster/sentinel.ts';
 import { clientCommands } from './connection/client.ts';
@@ -30,7 +31,6 @@ import { blockingListCommands } from './list/blocking.ts';
 import { listCommands } from './list/commands.ts';
 import { listElementCommands } from './list/elements.ts';
 import { listType } from './list/type.ts';
-import { memcachedCommand } from './memcached/commands.ts';
 import { functionCommands } from './scripting/function-commands.ts';
 import { scriptCommands } from './scripting/script-commands.ts';
 import { serverAdminCommands } from './server/admin.ts';

@@ -2,13 +2,13 @@
 // because commands may not import src/server, which implements them.
 import type { MemberChange } from '../base/interfaces/link.ts';
 import type { LogPlace } from '../base/log-place.ts';
+import type { ChangesApi } from '../features/changes/machine/command.ts';
+import type { FollowApi } from '../features/standby/machine/api.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { AccountApi } from './acl/api.ts';
-import type { ChangesApi } from './changes.ts';
 import type { OtherShardsApi, RoleApi, ShardApi, SharingApi } from './cluster/topology.ts';
 import type { CommandDeclaration } from './declaration.ts';
-import type { FollowApi } from './following/api.ts';
 import type { PublishedRecord } from './holdfast/publishing.ts';
 import type { Migration } from './keys/migrate.ts';
 import type { MemoryFigures } from './server/memory.ts';

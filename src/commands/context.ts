@@ -7,6 +7,10 @@
 import { must } from '../base/assert.ts';
 import type { Prng } from '../base/prng.ts';
 import type { ReplicatedSettings } from '../base/replicated-settings.ts';
+import { ProbeBudget } from '../features/bloom/machine/probe-budget.ts';
+import { Ownership } from '../features/shards/machine/state.ts';
+import type { Following } from '../features/standby/machine/following.ts';
+import type { FollowedIds } from '../features/standby/machine/ids.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
@@ -15,14 +19,10 @@ import type { ValueType } from '../store/keyspace/types.ts';
 import type { User } from './acl/user.ts';
 import type { Users } from './acl/users.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
-import { ProbeBudget } from './bloom/probe-budget.ts';
 import { NO_SLOT } from './cluster/slots.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
-import type { Following } from './following/following.ts';
-import type { FollowedIds } from './following/ids.ts';
 import { Publishing } from './holdfast/publishing.ts';
-import { Ownership } from './ownership/state.ts';
 import type { Scripting } from './scripting/state.ts';
 import { Stamps } from './stamps.ts';
 

@@ -1,6 +1,6 @@
 // Times of the last change of each user, library of functions and replicated setting: machine state, from version 6 on.
 // All shards have these items in common, and of two versions of an item the later wins
-// (src/server/shards/common-items.ts). A cluster keeps the times before it is a shard, since it may become one.
+// (src/features/shards/server/common-items.ts). A cluster keeps the times before it is a shard, since it may become one.
 //
 // What must hold:
 // - An item's time only rises, so a change wins over what it replaced, however the shards' clocks differ.

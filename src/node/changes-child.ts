@@ -2,7 +2,7 @@
 // demand, and ended when it has had no request for a while, which frees its copy of the data.
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Logger } from '../base/interfaces/logger.ts';
-import type { OlderAnswer, OlderRequest, OlderSource } from '../server/changes/older-changes.ts';
+import type { OlderAnswer, OlderRequest, OlderSource } from '../features/changes/server/older-changes.ts';
 import { MAIN } from './parent.ts';
 
 const IDLE_MS = 30_000;

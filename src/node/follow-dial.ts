@@ -1,7 +1,7 @@
 // Connects a node to the cluster that it follows, or that follows it.
 import { errorText, OperationalError } from '../base/errors.ts';
+import type { Dial } from '../features/standby/server/dial.ts';
 import type { Config } from '../server/config/config.ts';
-import type { Dial } from '../server/follow/dial.ts';
 import type { NodeTls } from './node-tls.ts';
 import { parseAddress, RespClient } from './resp-client.ts';
 

@@ -18,11 +18,11 @@
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Shard, ShardNode } from '../commands/cluster/topology.ts';
 import type { CommandSpec } from '../commands/spec.ts';
+import { addressOf } from '../features/shards/server/connection.ts';
 import type { ServerHost, SessionView } from './host.ts';
 import { ANSWER_MS_MAX } from './peer-questions.ts';
 import { push } from './pubsub/client-feeds.ts';
 import { SessionMode } from './sessions/session-modes.ts';
-import { addressOf } from './shards/connection.ts';
 
 type Host = Pick<
   ServerHost,

@@ -10,6 +10,7 @@
 import { isCount } from '../base/checks.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
+import type { Endpoint } from '../features/shards/directives.ts';
 import {
   type Announced,
   announcedOf,
@@ -19,7 +20,6 @@ import {
   isAnnounced,
   shownAddress,
 } from './announced.ts';
-import type { Endpoint } from './config/shard-directives.ts';
 import type { ServerHost } from './host.ts';
 
 type Host = Pick<ServerHost, 'ceiling' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'wallMs'>;

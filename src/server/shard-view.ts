@@ -14,11 +14,11 @@ import { sha1Hex } from '../base/sha.ts';
 import { slotCount } from '../base/slot-ranges.ts';
 import type { SessionApi } from '../commands/api.ts';
 import type { Shard, ShardNode, ShardApi } from '../commands/cluster/topology.ts';
+import { addressOf } from '../features/shards/server/connection.ts';
+import { ownReport } from '../features/shards/server/own-report.ts';
+import { seenAt, type ShardReport } from '../features/shards/server/report.ts';
 import { type Audience, endpointOf, shownAddress } from './announced.ts';
 import type { ServerHost } from './host.ts';
-import { addressOf } from './shards/connection.ts';
-import { ownReport } from './shards/own-report.ts';
-import { seenAt, type ShardReport } from './shards/report.ts';
 
 type Host = Pick<
   ServerHost,

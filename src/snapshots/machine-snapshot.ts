@@ -9,8 +9,8 @@
 import { assert } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Sums } from '../base/interfaces/byte-sums.ts';
-import { fitsItem, isItem, setTrailer, trailerOf } from '../commands/memcached/items.ts';
 import { BASE_REDIS_VERSION } from '../commands/server/redis-version.ts';
+import { fitsItem, isItem, setTrailer, trailerOf } from '../commands/string/items.ts';
 import type { CommandTable } from '../commands/table.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';

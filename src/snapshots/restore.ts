@@ -12,16 +12,16 @@ import { entryIndex, entryKind, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import type { Copy } from '../commands/ownership/record.ts';
 import { dropParts } from '../commands/parts/hidden.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
-import { noteUnsentIds } from '../engine/machine/follower-records.ts';
-import { endTransfer } from '../engine/machine/transfers.ts';
 import { digestText, Machine, type MachineState } from '../engine/machine/machine.ts';
+import { endTransfer } from '../engine/machine/transfers.ts';
+import type { Copy } from '../features/shards/machine/record.ts';
+import { noteUnsentIds } from '../features/standby/machine/records.ts';
+import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from './archive-segments.ts';
 import { DamagedSegment, damageOf, openSegment } from './archiver.ts';
 import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegment } from './catalog.ts';
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';
-import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from './archive-segments.ts';
 import { decodeSidecar } from './sidecar.ts';
 import {
   isSnapshotFault,

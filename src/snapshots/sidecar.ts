@@ -12,7 +12,7 @@
 //            absent versions  buckets changed after it: bucket number, entries after the checkpoint, record number
 //    …   …   if the head has `hasItems`, a fourth section: keys stored by memcached's clients, each with three numbers:
 //            flags, cas, marks (src/store/keyspace/item.ts)
-//    …   …   the entries of HOLDFAST ONCE (src/engine/machine/once-ids.ts), span after span, as the head lists them;
+//    …   …   the entries of HOLDFAST ONCE (src/features/once/machine/ids.ts), span after span, as the head lists them;
 //            then those of a copy that is being staged
 //   end−8  8  CRC-64 of all bytes before it
 // A key is its position in the dense order, minus that of the section's previous key: at least 1, since the first of a
@@ -27,16 +27,16 @@ import { Crc64 } from '../base/crc64.ts';
 import { OperationalError } from '../base/errors.ts';
 import { DATABASES_MAX } from '../base/limits.ts';
 import type { UsersRecord } from '../commands/acl/users.ts';
-import { type FollowState, isFollowState, isHashKey } from '../commands/following/state.ts';
 import { publishedFrom, type PublishedRecord } from '../commands/holdfast/publishing.ts';
-import { isOwnershipRecord, type OwnershipRecord } from '../commands/ownership/record.ts';
 import type { FunctionLibrary } from '../commands/scripting/function-libraries.ts';
 import type { ScriptRecord } from '../commands/scripting/known-scripts.ts';
 import type { ScriptingRecord } from '../commands/scripting/state.ts';
 import { isStamp, type Stamp } from '../commands/stamps.ts';
 import type { MachineState } from '../engine/machine/machine.ts';
-import { areWholeEntries, type OnceRecord } from '../engine/machine/once-ids.ts';
 import type { Waiter } from '../engine/machine/waiters.ts';
+import { areWholeEntries, type OnceRecord } from '../features/once/machine/ids.ts';
+import { isOwnershipRecord, type OwnershipRecord } from '../features/shards/machine/record.ts';
+import { type FollowState, isFollowState, isHashKey } from '../features/standby/machine/state.ts';
 import type { Digest } from '../store/keyspace/types.ts';
 import { VarintReader, VarintWriter } from './varints.ts';
 

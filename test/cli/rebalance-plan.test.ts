@@ -12,8 +12,8 @@ import {
   planBySlots,
   planDrain,
   weightOf,
-} from '../../src/cli/shards/rebalance-plan.ts';
-import { SlotSet } from '../../src/commands/ownership/slot-set.ts';
+} from '../../src/features/shards/cli/rebalance-plan.ts';
+import { SlotSet } from '../../src/features/shards/machine/slot-set.ts';
 import { freshSeed } from '../lib/seeds.ts';
 
 const RUNS = Number(process.env['PLAN_RUNS'] ?? 20);

@@ -1,8 +1,8 @@
 // The plan of holdfast shards spread.
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { type Place, planSpread } from '../../src/cli/shards/spread-plan.ts';
-import type { ShardReport } from '../../src/server/shards/report.ts';
+import { type Place, planSpread } from '../../src/features/shards/cli/spread-plan.ts';
+import type { ShardReport } from '../../src/features/shards/server/report.ts';
 
 /** Makes shards whose members run on the hosts of these letters. The first member leads. */
 const reportsOf = (...shards: readonly string[]): ShardReport[] =>

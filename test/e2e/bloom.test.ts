@@ -2,8 +2,8 @@
 import { fileURLToPath } from 'node:url';
 import { createClient } from 'redis';
 import { expect, onTestFinished, test } from 'vitest';
-import { DUMP_FILE, numbered } from '../commands/bloom/recorded.ts';
 import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { DUMP_FILE, numbered } from '../features/bloom/recorded.ts';
 import { startCluster } from './lib/cluster.ts';
 import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
 

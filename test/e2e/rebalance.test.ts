@@ -2,8 +2,8 @@
 import { Cluster as ClusterClient } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
 import { slotCount } from '../../src/base/slot-ranges.ts';
-import { askShards } from '../../src/cli/shards/reach.ts';
-import { parseOwnership } from '../../src/commands/ownership/record.ts';
+import { askShards } from '../../src/features/shards/cli/reach.ts';
+import { parseOwnership } from '../../src/features/shards/machine/record.ts';
 import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
 import { slotOfKey, startShards } from './lib/shards.ts';
 import { until } from './lib/until.ts';

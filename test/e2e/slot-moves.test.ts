@@ -1,7 +1,7 @@
 // holdfast shards move between real processes, under a cluster client.
 import { Cluster as ClusterClient } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
-import { parseOwnership } from '../../src/commands/ownership/record.ts';
+import { parseOwnership } from '../../src/features/shards/machine/record.ts';
 import { runHoldfast } from './lib/node-process.ts';
 import { keyOfShard, sharedShards, slotOfKey } from './lib/shards.ts';
 import { until } from './lib/until.ts';

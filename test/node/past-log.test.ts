@@ -5,9 +5,9 @@ import type { LogFeed } from '../../src/base/interfaces/log-feed.ts';
 import { GiB } from '../../src/base/limits.ts';
 import { allCommands } from '../../src/commands/all.ts';
 import { CommandTable } from '../../src/commands/table.ts';
+import type { OlderAnswer } from '../../src/features/changes/server/older-changes.ts';
 import { PastLog } from '../../src/node/past-log.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
-import type { OlderAnswer } from '../../src/server/changes/older-changes.ts';
 
 const nothing = (): undefined => undefined;
 

@@ -5,7 +5,7 @@ import { ceilingBytesOf, fittingBytes, neededBytes } from '../../src/base/memory
 import { metricsSource } from '../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../src/server/info/metrics.ts';
 import type { Profile } from '../../src/server/member-profiles.ts';
-import { pair } from './follow/regions.ts';
+import { pair } from '../features/standby/regions.ts';
 import { ManualNode, resp, sentBy } from './manual-node.ts';
 import { MemoryFiles } from './memory-files.ts';
 

@@ -218,8 +218,8 @@ const MEMBERS_IN_HASTE: Partial<RunOptions> = {
   timing: { electionTicks: 25, heartbeatTicks: 1 },
 };
 
-const E = (file: string, from: string, to: string): Edit => ({ file: `src/${file}`, from, to });
-const SMALL_BATCHES = E('base/limits.ts', 'BATCH_TARGET_BYTES = 256 * KiB;', 'BATCH_TARGET_BYTES = 200;');
+const E = (file: string, from: string, to: string): Edit => ({ file, from, to });
+const SMALL_BATCHES = E('src/base/limits.ts', 'BATCH_TARGET_BYTES = 256 * KiB;', 'BATCH_TARGET_BYTES = 200;');
 
 /** Frequent leader changes that leave uncommitted entries behind. */
 const LEADERS_CHANGE: Partial<RunOptions> = {
@@ -272,20 +272,20 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'an entry of an earlier term is committed by counting',
-    edits: [E('log/raft/replication.ts', ' || core.log.term(index) !== core.term', '')],
+    edits: [E('src/log/raft/replication.ts', ' || core.log.term(index) !== core.term', '')],
     options: LEADERS_CHANGE,
     rules: ['counting'],
     isQuick: true,
   },
   {
     name: 'an append is accepted whatever the term of the entry before it',
-    edits: [E('log/raft/follower.ts', 'if (!log.matches(m.index, m.logTerm)) {', 'if (m.index > log.lastIndex) {')],
+    edits: [E('src/log/raft/follower.ts', 'if (!log.matches(m.index, m.logTerm)) {', 'if (m.index > log.lastIndex) {')],
     options: LEADERS_DIVERGE,
     rules: LOST_DATA,
   },
   {
     name: 'a node that has lost its log votes',
-    edits: [E('log/raft/election.ts', 'if (core.rejoining || core.voteBlockedTicks > 0) return;', '')],
+    edits: [E('src/log/raft/election.ts', 'if (core.rejoining || core.voteBlockedTicks > 0) return;', '')],
     options: { ...LEADERS_CHANGE, faults: ['replace', 'isolate-leader', 'transfer'] },
     rules: ['one vote'],
     isQuick: true,
@@ -300,13 +300,13 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   // --- reads
   {
     name: 'the leader serves reads after its lease',
-    edits: [E('engine/reads.ts', 'this.#clock.monotonicMs() >= cell.leaseUntilMs || ', '')],
+    edits: [E('src/engine/reads.ts', 'this.#clock.monotonicMs() >= cell.leaseUntilMs || ', '')],
     options: STALE_READS,
     rules: STALE,
   },
   {
     name: 'a lease is kept while leadership is handed over',
-    edits: [E('log/raft/reads.ts', 'leadership.timeoutNowSent || ', '')],
+    edits: [E('src/log/raft/reads.ts', 'leadership.timeoutNowSent || ', '')],
     options: {
       faults: ['transfer'],
       faultGapMs: 200,
@@ -363,9 +363,9 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   {
     name: 'a follower serves reads before it has applied what they must see',
     edits: [
-      E('engine/reads.ts', 'ticket.index <= applied ? due', 'ticket.index <= applied + 10 ? due'),
+      E('src/engine/reads.ts', 'ticket.index <= applied ? due', 'ticket.index <= applied + 10 ? due'),
       E(
-        'engine/reads.ts',
+        'src/engine/reads.ts',
         'this.#state.appliedIndex >= ticket.index;',
         'this.#state.appliedIndex + 10 >= ticket.index;',
       ),
@@ -375,7 +375,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'messages come before what was written before them',
-    edits: [E('server/pubsub/inbound-publications.ts', ' && sender.waiting[due]!.index <= index', '')],
+    edits: [E('src/server/pubsub/inbound-publications.ts', ' && sender.waiting[due]!.index <= index', '')],
     options: {
       faults: ['stall-engine', 'slow-link'],
       faultGapMs: 200,
@@ -389,7 +389,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'those who wait are forgotten when the leader changes',
     edits: [
       E(
-        'engine/machine/machine.ts',
+        'src/engine/machine/machine.ts',
         '    this.#openTerm = term;\n',
         '    this.#openTerm = term;\n    if (term !== this.appliedTerm) this.waiters.clear();\n',
       ),
@@ -401,7 +401,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'keys expire by the clock of each node',
     edits: [
       E(
-        'engine/machine/machine.ts',
+        'src/engine/machine/machine.ts',
         '    context.nowMs = this.timeMs;\n',
         '    context.nowMs = this.timeMs + Math.floor(this.#accessClockMs() % 1000);\n',
       ),
@@ -412,7 +412,9 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'a write that was forwarded twice is applied twice',
-    edits: [E('engine/forward-deduplicator.ts', "    if (id <= (this.#newest.get(sender) ?? 0)) return 'old';\n", '')],
+    edits: [
+      E('src/engine/forward-deduplicator.ts', "    if (id <= (this.#newest.get(sender) ?? 0)) return 'old';\n", ''),
+    ],
     options: { faults: [], network: { duplicateChance: 0.3 } },
     rules: ['exactly once'],
     isQuick: true,
@@ -427,7 +429,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'the last command of a transaction is dropped',
     edits: [
       E(
-        'engine/machine/machine.ts',
+        'src/engine/machine/machine.ts',
         '      this.#runCommand(context, index, sink);\n    }\n    assert(at === record.end',
         '      if (i === 0 || i < commands - 1) this.#runCommand(context, index, sink);\n      else context.reply.ok();\n    }\n    assert(at === record.end',
       ),
@@ -465,7 +467,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'who starts from a snapshot skips the first entry behind it',
     edits: [
       E(
-        'log/consensus/consensus.ts',
+        'src/log/consensus/consensus.ts',
         '      this.#delivered = base.index;\n',
         '      this.#delivered = base.index + 1;\n',
       ),
@@ -532,7 +534,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'a record is refused though not everybody was asked',
     edits: [
       E(
-        'log/consensus/held-records.ts',
+        'src/log/consensus/held-records.ts',
         'if (!haveAllPromised || ended.length < endedMin)',
         'if (ended.length < endedMin)',
       ),

@@ -492,7 +492,7 @@ export const WRITES: Readonly<Record<string, Make>> = {
   'holdfast|install': ({ random }) => ['HOLDFAST', 'INSTALL', `s${random.below(10)}`, random.below(2), 1, -1],
   'holdfast|effect': (at) => ['HOLDFAST', 'EFFECT', 'DUPLICATE', x(at)],
   'holdfast|imported': () => ['HOLDFAST', 'IMPORTED'],
-  // A group without shards refuses these. test/server/ownership has the snapshots of shards.
+  // A group without shards refuses these. test/features/slots has the snapshots of shards.
   'holdfast|handover': () => ['HOLDFAST', 'HANDOVER', 'REFUSE', 'a', 'b', 1],
   'holdfast|moveslots': () => ['HOLDFAST', 'MOVESLOTS', 'b', 1],
   'holdfast|receive': () => ['HOLDFAST', 'RECEIVE', 'a', 'b', 1, 1, 'IDS'],

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { FollowReport } from '../../commands/following/state.ts';
+import type { FollowReport } from '../../features/standby/machine/state.ts';
 import { errorOf, RespClient, textOf } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { commandClassOf } from './command-class.ts';

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { FollowReport } from '../../commands/following/state.ts';
+import type { FollowReport } from '../../features/standby/machine/state.ts';
 import { RespClient } from '../../node/resp-client.ts';
 import { type ClusterPlan, SECRET_FILE } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';

@@ -9,7 +9,7 @@ import { KiB } from '../../base/limits.ts';
 import { valueTypes } from '../../commands/all.ts';
 import { keySlot, slotOfName } from '../../commands/cluster/slots.ts';
 import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../commands/keys/importing.ts';
-import type { SlotSet } from '../../commands/ownership/slot-set.ts';
+import type { SlotSet } from '../../features/shards/machine/slot-set.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../node/resp-client.ts';
 import { tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';

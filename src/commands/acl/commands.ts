@@ -1,6 +1,7 @@
 // ACL. Changes of users are writes, so they hold on all nodes. The log has only hashes of passwords.
 import { must } from '../../base/assert.ts';
 import { USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
+import { ONCE_WORDS, onceCommand } from '../../features/once/machine/command.ts';
 import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerApi } from '../api.ts';
@@ -11,7 +12,6 @@ import { always } from '../declaration.ts';
 import { noEvents } from '../effects/events.ts';
 import { changesNoKey } from '../effects/propagation.ts';
 import { unknownSubcommand, wrongArity } from '../errors.ts';
-import { ONCE_WORDS, onceCommand } from '../once.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { ACL_CATEGORIES, type CommandTable } from '../table.ts';
 import type { UserFileApi } from './api.ts';

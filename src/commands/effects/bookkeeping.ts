@@ -12,13 +12,13 @@ import { spanAt } from '../arguments.ts';
 import { replyOutcome } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { fitsItem, setTrailer } from '../memcached/items.ts';
 import { type CommandSpec, family } from '../spec.ts';
 import { findGroup, noSuchGroup } from '../stream/groups.ts';
 import { addReceipt, forgetReceipts } from '../stream/idempotence.ts';
 import { addOne, IDMP_DUPLICATES, STREAM_ENTRY_BYTES_MAX } from '../stream/layout.ts';
 import { areConsumerTimes } from '../stream/reader.ts';
 import { badId, idAt, streamsOf, tooLarge } from '../stream/values.ts';
+import { fitsItem, setTrailer } from '../string/items.ts';
 import { Audience, EFFECTS_SINCE, type Propagation } from './effects.ts';
 import { noEvents } from './events.ts';
 

@@ -1,17 +1,17 @@
 // HOLDFAST: read levels, indexes and the cluster's state. Other subcommands are in members.ts and snapshots.ts.
+import { CHANGES_HELP, changesSubcommand } from '../../features/changes/machine/command.ts';
+import { onceCommand } from '../../features/once/machine/command.ts';
+import { OWNERSHIP_HELP, ownershipSubcommands } from '../../features/shards/machine/commands.ts';
+import { SHARDS_HELP, shardSubcommands } from '../../features/shards/machine/link-commands.ts';
+import { FOLLOWING_HELP, followingSubcommands } from '../../features/standby/machine/commands.ts';
 import type { ReadConsistency } from '../api.ts';
-import { CHANGES_HELP, changesSubcommand } from '../changes.ts';
 import { replyFields, replyOutcomeLater } from '../common/reply-forms.ts';
 import { replyHelp, replyUnknownSubcommand, textArgument } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { effectSubcommand } from '../effects/bookkeeping.ts';
 import { Errors, wrongArity } from '../errors.ts';
-import { FOLLOWING_HELP, followingSubcommands } from '../following/commands.ts';
 import { importSubcommands } from '../keys/importing.ts';
-import { onceCommand } from '../once.ts';
-import { OWNERSHIP_HELP, ownershipSubcommands } from '../ownership/commands.ts';
 import { PARTS_HELP, partSubcommands } from '../parts/commands.ts';
-import { SHARDS_HELP, shardSubcommands } from '../shard-commands.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { MEMBERS_HELP, memberSubcommands } from './members.ts';
 import { snapshotSubcommands } from './snapshots.ts';

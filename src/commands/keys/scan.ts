@@ -7,13 +7,13 @@
 // that exists all the time is returned. It is, because an unvisited element never moves above the cursor: a removal
 // moves the last element into the hole, and if that one is unvisited, the whole order is below the cursor, and so is
 // the hole.
+import { isForeignKey } from '../../features/shards/machine/key-slots.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { globMatch, isMatchAll } from '../common/glob.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { isForeignKey } from '../ownership/key-slots.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { IMPORT_SLOTS_SINCE } from './importing.ts';
 

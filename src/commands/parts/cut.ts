@@ -1,8 +1,8 @@
 // Cuts a value into parts (part.ts). The keyspace must not change until the last one is taken.
+import type { BloomFilters } from '../../features/bloom/machine/filters.ts';
+import { headerOf } from '../../features/bloom/machine/header.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
-import type { BloomFilters } from '../bloom/filters.ts';
-import { headerOf } from '../bloom/header.ts';
 import { hashesOf } from '../hash/values.ts';
 import { streamParts } from '../stream/parts.ts';
 import { streamsOf } from '../stream/values.ts';

@@ -4,6 +4,7 @@
 // What must hold: changes of the context, such as SELECT, end with the script; counters are added to the script's own
 // command. A handler runs to its end whatever the budget says; the script stops afterwards.
 import { formatDouble17 } from '../../base/double.ts';
+import { scriptSlotFault } from '../../features/shards/machine/key-slots.ts';
 import { Args } from '../../resp/args.ts';
 import { refusalIn, scopeOf } from '../acl/refusals.ts';
 import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
@@ -13,7 +14,6 @@ import { Errors } from '../errors.ts';
 import { namesOnlyWord } from '../keys/scan.ts';
 import { NAN_TEXT } from '../lua/numbers.ts';
 import { LuaTable, type LuaValue } from '../lua/values.ts';
-import { scriptSlotFault } from '../ownership/key-slots.ts';
 import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { type Callable, CallableCommands } from './callable.ts';

@@ -3,6 +3,7 @@
 // What must hold: only errors of Lua and spent budgets become replies. All others are bugs of this build and go to the
 // caller.
 import { SCRIPT_ERROR_BYTES_MAX } from '../../base/limits.ts';
+import { scriptRedirect } from '../../features/shards/machine/key-slots.ts';
 import { PerRecord } from '../common/per-record.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
@@ -11,7 +12,6 @@ import { Budget, BudgetError } from '../lua/budget.ts';
 import { numberToString } from '../lua/numbers.ts';
 import type { Library, LuaState } from '../lua/state.ts';
 import { LuaError, LuaTable, type LuaValue } from '../lua/values.ts';
-import { scriptRedirect } from '../ownership/key-slots.ts';
 import type { CommandTable } from '../table.ts';
 import { ScriptCalls } from './calls.ts';
 import { environmentOf } from './globals.ts';

@@ -1,4 +1,5 @@
 // COMMAND and its subcommands, all derived from the declarations. COMMAND DOCS has no "history".
+import { ONCE_WORDS, onceCommand } from '../../features/once/machine/command.ts';
 import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerApi } from '../api.ts';
@@ -7,7 +8,6 @@ import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import { Errors } from '../errors.ts';
-import { ONCE_WORDS, onceCommand } from '../once.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { aclCategoriesOf, keyFlagsOf, keySpecCount, pushKeyPositions } from '../table.ts';
 import { parseUsage, type Argument } from '../usage.ts';

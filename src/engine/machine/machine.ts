@@ -24,16 +24,31 @@ import { valueTypes } from '../../commands/all.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
-import { Following } from '../../commands/following/following.ts';
-import type { FollowState } from '../../commands/following/state.ts';
 import { Publishing, type PublishedRecord, publishedText } from '../../commands/holdfast/publishing.ts';
-import { NOT_SERVED } from '../../commands/ownership/key-slots.ts';
-import type { OwnershipRecord } from '../../commands/ownership/record.ts';
-import { Ownership } from '../../commands/ownership/state.ts';
 import { dropIdleParts } from '../../commands/parts/hidden.ts';
 import { Scripting, type ScriptingRecord } from '../../commands/scripting/state.ts';
 import { type Stamp, Stamps } from '../../commands/stamps.ts';
 import type { CommandTable } from '../../commands/table.ts';
+import { OnceIds, type OnceRecord } from '../../features/once/machine/ids.ts';
+import { OnceRecords } from '../../features/once/machine/records.ts';
+import { NOT_SERVED } from '../../features/shards/machine/key-slots.ts';
+import {
+  endForeignWaits,
+  recordSlotFault,
+  type Redirect,
+  slotOfWaiter,
+} from '../../features/shards/machine/record-slots.ts';
+import type { OwnershipRecord } from '../../features/shards/machine/record.ts';
+import { Ownership } from '../../features/shards/machine/state.ts';
+import { Following } from '../../features/standby/machine/following.ts';
+import {
+  afterRoleChange,
+  followerRefusal,
+  isWholeWrite,
+  noteUnsentIds,
+  refuseWhole,
+} from '../../features/standby/machine/records.ts';
+import type { FollowState } from '../../features/standby/machine/state.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
 import { FirstError, NullReply } from '../../resp/null-reply.ts';
@@ -43,12 +58,8 @@ import type { Digest } from '../../store/keyspace/types.ts';
 import { settledVersion } from '../../store/keyspace/versions.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
-import { afterRoleChange, followerRefusal, isWholeWrite, noteUnsentIds, refuseWhole } from './follower-records.ts';
-import { OnceIds, type OnceRecord } from './once-ids.ts';
-import { OnceRecords } from './once.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
-import { endForeignWaits, recordSlotFault, type Redirect, slotOfWaiter } from './record-slots.ts';
 import { endTransfer, transferOf } from './transfers.ts';
 import { type Waiter, Waiters } from './waiters.ts';
 

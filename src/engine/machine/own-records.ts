@@ -4,7 +4,7 @@ import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-set
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/keys/importing.ts';
-import { CLOSED_KEYS_STAY_SINCE, isClosedKey } from '../../commands/ownership/closed-slots.ts';
+import { CLOSED_KEYS_STAY_SINCE, isClosedKey } from '../../features/shards/machine/closed-slots.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { PayloadReader, type RecordView } from './record-codec.ts';
 

@@ -1,10 +1,10 @@
 // Drops the hidden data of a transfer from another cluster once that has ended, by whatever record: a promotion, a
 // refusal, a new copy. No handler has to think of it.
-import type { Following } from '../../commands/following/following.ts';
-import type { Ownership } from '../../commands/ownership/state.ts';
 import { dropTransfer } from '../../commands/parts/hidden.ts';
+import type { OnceRecords } from '../../features/once/machine/records.ts';
+import type { Ownership } from '../../features/shards/machine/state.ts';
+import type { Following } from '../../features/standby/machine/following.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { OnceRecords } from './once.ts';
 
 interface State {
   readonly following: Following;

@@ -14,15 +14,15 @@ import {
   ReplicatedSettings,
   type ReplicatedSettingName,
 } from '../../base/replicated-settings.ts';
+import { changesDirectives } from '../../features/changes/directives.ts';
+import { memcachedDirectives } from '../../features/memcached/directives.ts';
+import { shardDirectives } from '../../features/shards/directives.ts';
+import { followDirectives } from '../../features/standby/directives.ts';
 import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { announceDirectives } from './announce-directives.ts';
-import { changesDirectives } from './changes-directives.ts';
-import { followDirectives } from './follow-directives.ts';
 import * as kinds from './config-kinds.ts';
 import type { BufferLimits, Directive, Peer } from './config-kinds.ts';
-import { memcachedDirectives } from './memcached-directives.ts';
 import { memberDirectives } from './member-directives.ts';
-import { shardDirectives } from './shard-directives.ts';
 import { shutdownDirectives } from './shutdown-directives.ts';
 import { startDirectives } from './start-directives.ts';
 import { tlsDirectives } from './tls-directives.ts';

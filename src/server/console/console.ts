@@ -5,7 +5,7 @@
 // says that it wants one, and never on a standby.
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
-import { nameOf } from '../../commands/following/state.ts';
+import { nameOf } from '../../features/standby/machine/state.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import { commandFault } from './command-guard.ts';

@@ -5,8 +5,8 @@
 import { NO_SLOT, SEVERAL_SLOTS } from '../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
-import { slotOfKeys } from '../../commands/ownership/key-slots.ts';
 import { Pattern } from '../../commands/sort/pattern.ts';
+import { slotOfKeys } from '../../features/shards/machine/key-slots.ts';
 import type { Args } from '../../resp/args.ts';
 
 export const mayCrossSlots = ({ keys, keysCountedAt, keysFrom, name }: CommandDeclaration): boolean =>

@@ -1,8 +1,8 @@
 // Writes the metrics that only Holdfast has: Raft, the log, snapshots, the archive, and where time is spent. Names and
 // units follow Prometheus's conventions.
 import { GiB } from '../../base/limits.ts';
+import { writeFollowMetrics } from '../../features/standby/server/info.ts';
 import { writeBuildInfo, writeConsensusMetrics } from './consensus-metrics.ts';
-import { writeFollowMetrics } from './follow-info.ts';
 import type { InfoSource } from './info-source.ts';
 import type { CommandLatency, MetricsSource } from './metrics-source.ts';
 import { histogramSamples, type MetricsText, type Sample } from './metrics-text.ts';

@@ -6,12 +6,12 @@ import type { ServerMode } from '../../commands/cluster/topology.ts';
 import { masterOf } from '../../commands/server/admin.ts';
 import type { MemoryFigures } from '../../commands/server/memory.ts';
 import type { StockReplica } from '../../commands/server/replication.ts';
+import { type InfoShards, shardsOf } from '../../features/shards/server/info.ts';
+import type { FollowInfo } from '../../features/standby/server/info.ts';
 import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import type { SnapshotInfo } from '../snapshots.ts';
-import type { FollowInfo } from './follow-info.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
-import { type InfoShards, shardsOf } from './shards-info.ts';
 
 export interface InfoServer {
   readonly mode: ServerMode;

@@ -4,9 +4,9 @@
 import { offsetOf } from '../../commands/server/admin.ts';
 import { REDIS_VERSION } from '../../commands/server/redis-version.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
-import { followFields } from './follow-info.ts';
+import { shardsFields } from '../../features/shards/server/info.ts';
+import { followFields } from '../../features/standby/server/info.ts';
 import type { InfoSource } from './info-source.ts';
-import { shardsFields } from './shards-info.ts';
 
 type Field = readonly [string, string | number];
 

@@ -1,9 +1,9 @@
 // Writes the text of /metrics on the HTTP port.
+import { writeShardMetrics } from '../../features/shards/server/info.ts';
 import { writeHoldfastMetrics } from './holdfast-metrics.ts';
 import type { MetricsSource } from './metrics-source.ts';
 import { MetricsText } from './metrics-text.ts';
 import { writeRedisMetrics } from './redis-metrics.ts';
-import { writeShardMetrics } from './shards-info.ts';
 
 export function metricsText(source: MetricsSource): string {
   const { shards } = source.info;

@@ -2,11 +2,11 @@
 import { MiB } from '../../base/limits.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { EFFECTS_SINCE, type Word } from '../../commands/effects/effects.ts';
-import { isItem, trailerOf } from '../../commands/memcached/items.ts';
-import { trailerCommand } from '../../commands/memcached/propagation.ts';
 import { partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PARTS_SINCE } from '../../commands/parts/part.ts';
+import { isItem, trailerOf } from '../../commands/string/items.ts';
 import { hasMinusZero } from '../../commands/zset/values.ts';
+import { trailerCommand } from '../../features/memcached/machine/propagation.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ItemMark } from '../../store/keyspace/item.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';

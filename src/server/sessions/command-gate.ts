@@ -2,14 +2,14 @@
 import { refusalOf } from '../../commands/acl/refusals.ts';
 import { otherDatabaseFault, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
-import { idTimeMs, INVALID_ID, ONCE_IN_MULTI, onceFault } from '../../commands/once.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
+import { idTimeMs, INVALID_ID, ONCE_IN_MULTI, onceFault } from '../../features/once/machine/command.ts';
+import { channelRefusal } from '../../features/shards/server/shard-channels.ts';
 import type { Args } from '../../resp/args.ts';
 import { clientAddressOf, endpointOf } from '../announced.ts';
 import type { ServerHost, SessionView } from '../host.ts';
 import { holdsBefore } from '../info/metrics-source.ts';
 import { subscribedFault } from '../pubsub/client-feeds.ts';
-import { channelRefusal } from '../shards/shard-channels.ts';
 import type { Admission } from './admission.ts';
 import { SessionMode } from './session-modes.ts';
 

@@ -9,15 +9,15 @@
 //   replies are missing.
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
-import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
+import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { User } from '../../commands/acl/user.ts';
 import { SHARD_USER } from '../../commands/acl/users.ts';
 import type { ClientInfo, MaintenanceWish, ReadConsistency, ReplyMode, SessionApi } from '../../commands/api.ts';
-import { isOnceExec, ONCE_ID_AT, ONCE_WORDS, onceCommand } from '../../commands/once.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { type RecordBuilder, RecordKind } from '../../engine/machine/record-codec.ts';
+import { isOnceExec, ONCE_ID_AT, ONCE_WORDS, onceCommand } from '../../features/once/machine/command.ts';
 import { Args } from '../../resp/args.ts';
 import { type CommandSource, LARGE_COMMAND_BYTES } from '../../resp/decoder.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';

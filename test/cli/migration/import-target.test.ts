@@ -6,7 +6,7 @@ import { ImportTarget, type Lane } from '../../../src/cli/migration/import-targe
 import type { Layout } from '../../../src/cli/migration/layout.ts';
 import { routed } from '../../../src/cli/migration/routing.ts';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
-import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
+import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { commandOf, textOfCommand } from './commands.ts';

@@ -5,7 +5,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../../src/cli/embedded/free-ports.ts';
-import type { FollowReport } from '../../../src/commands/following/state.ts';
+import type { FollowReport } from '../../../src/features/standby/machine/state.ts';
 import { Oracle } from '../../commands/oracle.ts';
 import type { Cluster } from './cluster.ts';
 import { HoldfastProcess, type TestNode } from './node-process.ts';

@@ -3,8 +3,8 @@
 import { expect, test } from 'vitest';
 import { directive, DIRECTIVE_NAMES } from '../../../src/server/config/directives.ts';
 import { loadConfig } from '../../../src/server/config/load-config.ts';
+import { Client } from '../../features/memcached/cache-node.ts';
 import { ManualNode } from '../manual-node.ts';
-import { Client } from '../memcached/cache-node.ts';
 import { MemoryFiles } from '../memory-files.ts';
 
 const SECRET = 'hunter2-hunter2';

@@ -9,7 +9,7 @@ import { ANSWER_BYTES_MAX } from '../../../src/server/console/local-client.ts';
 import { LOGIN_IDLE_MS_MAX, LOGINS_MAX, TRIES_MAX, TRIES_MS } from '../../../src/server/console/logins.ts';
 import { SAMPLE_FIELDS, type Sample } from '../../../src/server/console/samples.ts';
 import { PeerQuestions } from '../../../src/server/peer-questions.ts';
-import { pair } from '../follow/regions.ts';
+import { pair } from '../../features/standby/regions.ts';
 import { ManualNode } from '../manual-node.ts';
 
 let node: ManualNode;

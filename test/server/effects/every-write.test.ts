@@ -5,11 +5,11 @@ import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
+import { ManualShards } from '../../features/slots/manual-shards.ts';
+import { Regions } from '../../features/standby/regions.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import type { Word } from '../../snapshots/any-command.ts';
-import { Regions } from '../follow/regions.ts';
 import type { ManualNode, ManualSocket } from '../manual-node.ts';
-import { ManualShards } from '../ownership/manual-shards.ts';
 import { differenceOf, observed } from './observed.ts';
 import { anyWrite, KEY_PREFIXES, valueOf } from './values.ts';
 

@@ -1,9 +1,9 @@
 // Effects where features meet: fields with deadlines, streams, slow writes and large values, with a standby and the feed.
 import { afterEach, expect, test, vi } from 'vitest';
 import { logStep } from '../../../src/server/links/steps.ts';
+import { ManualShards } from '../../features/slots/manual-shards.ts';
+import { pair, type Region } from '../../features/standby/regions.ts';
 import type { Word } from '../../snapshots/any-command.ts';
-import { pair, type Region } from '../follow/regions.ts';
-import { ManualShards } from '../ownership/manual-shards.ts';
 import { differenceOf, observed } from './observed.ts';
 
 afterEach(() => vi.restoreAllMocks());

@@ -1,6 +1,6 @@
 // INFO shards tells a cluster without shards which of its commands shards would refuse.
 import { expect, test } from 'vitest';
-import { shardFactsOf, shardFindings } from '../../../src/cli/doctor-shards.ts';
+import { shardFactsOf, shardFindings } from '../../../src/features/shards/cli/doctor.ts';
 import { ManualNode, resp } from '../manual-node.ts';
 
 /** Runs the commands, and returns the fields of INFO. */

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ALONE } from '../../../src/commands/following/state.ts';
 import { MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
+import { ALONE } from '../../../src/features/standby/machine/state.ts';
 import type { InfoSource } from '../../../src/server/info/info-source.ts';
 import { buildInfo, humanBytes } from '../../../src/server/info/info.ts';
 import { Oracle, oracleMissing } from '../../commands/oracle.ts';

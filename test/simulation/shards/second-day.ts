@@ -1,11 +1,11 @@
 // Simulated operator of shards on the second day: adds, removes, restores and loses shards while slots move. It waits for
 // what the commands of `holdfast shards` wait for, and reads the shards' logs where those would ask.
 import type { Prng } from '../../../src/base/prng.ts';
-import { disputedName, NOBODY } from '../../../src/commands/ownership/lines.ts';
-import type { OwnershipRecord } from '../../../src/commands/ownership/record.ts';
-import { SlotSet } from '../../../src/commands/ownership/slot-set.ts';
-import { Ownership } from '../../../src/commands/ownership/state.ts';
-import type { Word } from '../../../src/server/ownership/shard-options.ts';
+import { disputedName, NOBODY } from '../../../src/features/shards/machine/lines.ts';
+import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
+import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
+import { Ownership } from '../../../src/features/shards/machine/state.ts';
+import type { Word } from '../../../src/features/shards/server/slots/shard-options.ts';
 import { Client, type Steps } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 import type { Shard, ShardSimulator } from './shard-simulator.ts';

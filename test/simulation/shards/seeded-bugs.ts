@@ -6,7 +6,7 @@ const WRONG_DATA = ['history', 'once', 'whole'];
 
 const bug = (name: string, rules: readonly string[], file: string, from: string, to: string): SeededBug => ({
   name: `shards: ${name}`,
-  edits: [{ file: `src/${file}`, from, to }],
+  edits: [{ file, from, to }],
   options: { shards: true, secondDay: false },
   rules,
 });
@@ -15,21 +15,21 @@ export const SHARD_BUGS: readonly SeededBug[] = [
   bug(
     'a giver that gets no answer opens its slots again',
     ['one owner'],
-    'server/ownership/giver.ts',
+    'src/features/shards/server/slots/giver.ts',
     "let verdict = 'none';",
     "let verdict = 'refused';",
   ),
   bug(
     'a receiver says that it refuses, and still takes a late OPEN',
     ['one owner'],
-    'commands/ownership/state.ts',
+    'src/features/shards/machine/state.ts',
     'if (this.taking?.from === from && this.taking.attempt <= attempt) this.refuseTaking();',
     '',
   ),
   bug(
     'steps of an earlier attempt count',
     ['one owner', ...WRONG_DATA],
-    'commands/ownership/state.ts',
+    'src/features/shards/machine/state.ts',
     'return this.taking?.from === from && this.taking.attempt === attempt;',
     'return this.taking?.from === from;',
   ),
@@ -37,7 +37,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     ...bug(
       'only the gate judges writes',
       WRONG_DATA,
-      'engine/machine/record-slots.ts',
+      'src/features/shards/machine/record-slots.ts',
       'context.ownership.open.has(slot) ? undefined',
       'true ? undefined',
     ),
@@ -46,37 +46,49 @@ export const SHARD_BUGS: readonly SeededBug[] = [
   bug(
     'only the gate judges reads',
     WRONG_DATA,
-    'server/sessions/local-commands.ts',
+    'src/server/sessions/local-commands.ts',
     'const fault = this.#server.slots.readFault(session, slot);',
     'const fault = undefined;',
   ),
   bug(
     'changes during the copy are not sent after CLOSE',
     WRONG_DATA,
-    'server/ownership/giver.ts',
+    'src/features/shards/server/slots/giver.ts',
     '(yield* sendAll(() => copy.nextKeys(true), send)) ??',
     '',
   ),
   bug(
     'ids of ONCE stay behind',
     WRONG_DATA,
-    'engine/machine/once-ids.ts',
+    'src/features/once/machine/ids.ts',
     'if (slot >= 0 && slots?.has(slot) === true)',
     'if (false)',
   ),
   bug(
     "the receiver's time is not raised",
     ['expiry'],
-    'commands/ownership/steps.ts',
+    'src/features/shards/machine/steps.ts',
     'if (closedMs > logTimeMs) {',
     'if (false) {',
   ),
   {
     name: 'shards: a copy takes its place without a fence',
     edits: [
-      { file: 'src/server/ownership/roster-keeper.ts', from: "id === NOBODY ? '' : yield*", to: "true ? '' : yield*" },
-      { file: 'src/server/ownership/roster-keeper.ts', from: 'if (isForced || id === NOBODY)', to: 'if (true)' },
-      { file: 'src/commands/ownership/roster-steps.ts', from: '(replacing.isForced || holder === NOBODY)', to: 'true' },
+      {
+        file: 'src/features/shards/server/slots/roster-keeper.ts',
+        from: "id === NOBODY ? '' : yield*",
+        to: "true ? '' : yield*",
+      },
+      {
+        file: 'src/features/shards/server/slots/roster-keeper.ts',
+        from: 'if (isForced || id === NOBODY)',
+        to: 'if (true)',
+      },
+      {
+        file: 'src/features/shards/machine/roster-steps.ts',
+        from: '(replacing.isForced || holder === NOBODY)',
+        to: 'true',
+      },
     ],
     options: { shards: true, secondDay: true },
     rules: ['one owner'],
@@ -85,7 +97,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     ...bug(
       'copies go on together while one is missing',
       ['one owner'],
-      'server/ownership/regroup.ts',
+      'src/features/shards/server/slots/regroup.ts',
       'if (missing !== undefined)',
       'if (false)',
     ),

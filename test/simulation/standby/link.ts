@@ -3,9 +3,9 @@
 // long after its sender has given up.
 import { OperationalError } from '../../../src/base/errors.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import type { Remote } from '../../../src/features/standby/server/dial.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ReplyParser, type RespValue } from '../../../src/resp/reply-parser.ts';
-import type { Remote } from '../../../src/server/follow/dial.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { Life } from '../node.ts';
 import type { Scheduler } from '../scheduler.ts';

@@ -1,9 +1,9 @@
 // Applies the committed log of one region record by record, and remembers every state of its data.
 import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
 import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
-import type { FollowState } from '../../../src/commands/following/state.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
+import type { FollowState } from '../../../src/features/standby/machine/state.ts';
 import { logMachine } from '../clusters/clusters.ts';
 import { Contents, textOf } from './contents.ts';
 

@@ -7,7 +7,7 @@
 //   needless copy  a standby that has a position loads no new copy while the primary must have its changes
 //   once           no write with an id is twice in the data of a region
 import { isSamePlace } from '../../../src/base/log-place.ts';
-import type { Follower, FollowState, Handover, Primary } from '../../../src/commands/following/state.ts';
+import type { Follower, FollowState, Handover, Primary } from '../../../src/features/standby/machine/state.ts';
 import { Violation } from '../trace.ts';
 import type { DataState, RegionLog } from './region-log.ts';
 

@@ -1,15 +1,15 @@
 // Seeded bugs in following, switchovers and fencing.
 import type { SeededBug } from '../seeded-bugs.ts';
 
-const FOLLOWING = 'commands/following/following.ts';
-const LINK = 'server/follow/link.ts';
+const FOLLOWING = 'src/features/standby/machine/following.ts';
+const LINK = 'src/features/standby/server/link.ts';
 
 /** Rules that a write to a region which is no primary violates. */
 const WRONG_WRITE = ['frozen', 'standby state'];
 
 const bug = (name: string, rules: readonly string[], file: string, from: string, to: string): SeededBug => ({
   name: `standby: ${name}`,
-  edits: [{ file: `src/${file}`, from, to }],
+  edits: [{ file, from, to }],
   // Clusters of one node run more seeds in the time.
   options: { standby: true, nodes: 1 },
   rules,
@@ -38,7 +38,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
   bug(
     'only the gate judges writes',
     WRONG_WRITE,
-    'engine/machine/follower-records.ts',
+    'src/features/standby/machine/records.ts',
     'return passes ? undefined : following.refusalOf(spec);',
     'return undefined;',
   ),
@@ -49,7 +49,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
   bug(
     'a backlog that has moved on gives what it has',
     ['standby state'],
-    'server/follow/backlog.ts',
+    'src/features/standby/server/backlog.ts',
     'const first = countUpTo(blocks.length, (n) => blocks[n]!.from, from) - 1;',
     'const first = Math.max(0, countUpTo(blocks.length, (n) => blocks[n]!.from, from) - 1);',
   ),
@@ -69,7 +69,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     bug(
       'a replaced primary is told only once',
       ['fence'],
-      'server/follow/follow.ts',
+      'src/features/standby/server/follow.ts',
       'yield* withAnyNode(server.options.dial, addresses, isTls,',
       "yield* this.#log(['LINK', 'FORGET', id]);\n    yield* withAnyNode(server.options.dial, addresses, isTls,",
     ),
@@ -90,7 +90,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     bug(
       'ids of ONCE do not travel with their writes',
       ['once'],
-      'server/follow/id-pages.ts',
+      'src/features/standby/server/id-pages.ts',
       'return added && addFrame(added);',
       'return undefined;',
     ),
@@ -98,7 +98,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
   bug(
     'ids of ONCE are missing from a copy',
     ['once'],
-    'server/follow/id-pages.ts',
+    'src/features/standby/server/id-pages.ts',
     'return [...first, ...spans.map(addFrame)];',
     'return first;',
   ),

@@ -7,8 +7,8 @@
 // - Every node of the standby gets the data of the primary.
 import { KiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
-import type { FollowState } from '../../../src/commands/following/state.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
+import type { FollowState } from '../../../src/features/standby/machine/state.ts';
 import { Clusters } from '../clusters/clusters.ts';
 import { Ledger } from '../clusters/ledger.ts';
 import { FAULT_KINDS } from '../faults.ts';

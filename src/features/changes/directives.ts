@@ -1,0 +1,16 @@
+// Directives for the feed of changes.
+import { MiB } from '../../base/limits.ts';
+import { int, memory } from '../../server/config/config-kinds.ts';
+
+export const changesDirectives = {
+  'changes-buffer-bytes': memory(64 * MiB, MiB, Number.MAX_SAFE_INTEGER, {
+    group: 'clients',
+    runtime: true,
+    docs: 'Memory for the newest changes while a client follows HOLDFAST CHANGES. Older ones need a replay of the log.',
+  }),
+  'changes-idle-seconds': int(300, 2, 2 ** 31 - 1, {
+    group: 'clients',
+    runtime: true,
+    docs: 'Seconds after the last HOLDFAST CHANGES on any node at which this node stops recording changes.',
+  }),
+};

@@ -1,0 +1,60 @@
+// Propagation of memcached's requests. Everyone gets the value or the deadline in Redis's commands; another cluster also
+// gets the item's flags, cas and marks.
+import {
+  ALL_BUT_HOLDFAST,
+  Audience,
+  EFFECTS_SINCE,
+  type Propagation,
+  type Word,
+} from '../../../commands/effects/effects.ts';
+import { deadlineOfKey, type KeyRule, outcome } from '../../../commands/effects/propagation.ts';
+import { copyOf } from '../../../commands/parts/part.ts';
+import { isItem, trailerOf } from '../../../commands/string/items.ts';
+import { stateString } from '../../../commands/string/propagation.ts';
+import { ItemMark } from '../../../store/keyspace/item.ts';
+import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
+import type { Handle } from '../../../store/keyspace/types.ts';
+import { Options } from './options.ts';
+
+const KEY = 2;
+const VALUE = 3;
+
+/** Returns the command that gives another cluster an item's flags, cas and marks; below version 7, what it can take. */
+export function trailerCommand(keyspace: Keyspace, h: Handle, machineVersion: number): readonly Word[] {
+  const { flags, cas, marks } = trailerOf(keyspace, h, false);
+  const key = copyOf(keyspace.keySpan(h));
+  if (machineVersion >= EFFECTS_SINCE) return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, marks];
+  return ['MEMCACHED', 'FLAGS', key, `F${flags}`, ...((marks & ItemMark.stale) === 0 ? [] : ['I'])];
+}
+
+const stateTrailer: KeyRule = (effects, key, { machineVersion }) => {
+  const { keyspace } = effects;
+  if ((effects.audience & Audience.holdfast) === 0 || !isItem(keyspace, key.handle)) effects.write(key, [], 0);
+  else effects.write(key, trailerCommand(keyspace, key.handle, machineVersion), Audience.holdfast);
+};
+
+const stateValue: KeyRule = (effects, key) => stateString(effects, key);
+
+const withTrailer = (rule: KeyRule): Propagation =>
+  outcome((effects, key, running) => {
+    if (key.isVisible) rule(effects, key, running);
+    stateTrailer(effects, key, running);
+  });
+
+/** Propagates a request that gives an item a new value. */
+export const asItem = withTrailer(stateValue);
+
+/** Propagates a request that changes at most the deadline and the trailer of an item that exists. */
+export const asTouchedItem = withTrailer((effects, key, running) =>
+  (key.isNew ? stateValue : deadlineOfKey)(effects, key, running),
+);
+
+/** Propagates STORE. Of a value that grows, only the new part travels; but Redis has no command that prepends. */
+export const asStoredItem = withTrailer((effects, key, running) => {
+  const { args } = running;
+  const { mode } = Options.of(args, VALUE + 1, 'MFTCI')!;
+  if (mode !== 'A' && mode !== 'P') return stateString(effects, key);
+  effects.write(key, ['MEMCACHED', 'STORE', args.view(KEY), args.view(VALUE), `M${mode}`], Audience.holdfast);
+  if (mode === 'A') effects.write(key, ['APPEND', args.view(KEY), args.view(VALUE)], ALL_BUT_HOLDFAST);
+  else stateString(effects, key, false, ALL_BUT_HOLDFAST);
+});

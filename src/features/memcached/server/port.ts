@@ -1,0 +1,193 @@
+// The node's memcached port: tells its connections from others, and owns what they share: statistics, the list of
+// nodes for auto discovery, and the timer of delayed flushes.
+import type { ClientSocket } from '../../../base/interfaces/client-listener.ts';
+import { flushTimeMs, isItem, trailerOf } from '../../../commands/string/items.ts';
+import { RecordKind } from '../../../engine/machine/record-codec.ts';
+import { commandFrame } from '../../../resp/frame.ts';
+import { clientPortOf, type ConfigValues } from '../../../server/config/directives.ts';
+import type { ServerHost, SessionView } from '../../../server/host.ts';
+import type { Database } from '../../../store/keyspace/database.ts';
+import { ITEM_BYTES_MAX } from '../../../store/keyspace/item.ts';
+import { addressOf } from '../../shards/server/connection.ts';
+import { hostSeenAt } from '../../shards/server/report.ts';
+import { MemcachedConnection, type Port } from './connection.ts';
+import { Counters } from './counters.ts';
+import { type Fields, MEMCACHED_VERSION } from './request.ts';
+
+type Host = Pick<
+  ServerHost,
+  'accounts' | 'engine' | 'group' | 'log' | 'options' | 'replyPool' | 'sessions' | 'startedAtMs' | 'version' | 'wallMs'
+>;
+
+/** Groups of `stats` about parts of memcached that have no counterpart here. They are empty. */
+const EMPTY_GROUPS: readonly string[] = ['items', 'slabs', 'sizes', 'conns', 'detail', 'cachedump'];
+const FLUSHDB = commandFrame(['FLUSHDB']);
+
+export class MemcachedPort implements Port {
+  readonly #server: Host;
+  #userName: string | undefined;
+  counters = new Counters();
+  /** A delayed flush is on its way through the log. */
+  #isFlushing = false;
+
+  constructor(server: Host) {
+    this.#server = server;
+  }
+
+  get #values(): Readonly<ConfigValues> {
+    return this.#server.options.config.values;
+  }
+
+  get userName(): string {
+    return (this.#userName ??= Buffer.from(this.#values['memcached-user']).toString('latin1'));
+  }
+
+  has({ localAddr }: ClientSocket): boolean {
+    const port = this.#values['memcached-port'];
+    return port !== 0 && localAddr.endsWith(`:${port}`);
+  }
+
+  /** Returns the translator for a session that came in by this port. */
+  connect(session: SessionView): MemcachedConnection | undefined {
+    if (!this.has(session.socket)) return undefined;
+    this.counters.total_connections++;
+    return new MemcachedConnection(this.#server, this, session);
+  }
+
+  get refusal(): string | undefined {
+    const { machine } = this.#server.engine;
+    if (!machine.bootstrapped) return this.#server.accounts.noUsersError;
+    const number = this.#values['memcached-database'];
+    const { databases } = machine.keyspace;
+    return number < databases
+      ? undefined
+      : `ERR memcached-database is ${number}, but the cluster has ${databases} databases`;
+  }
+
+  get #database(): Database | undefined {
+    const { machine } = this.#server.engine;
+    return this.refusal === undefined ? machine.keyspace.database(this.#values['memcached-database']) : undefined;
+  }
+
+  marksOf(key: string): number | undefined {
+    const h = this.#database?.find(Buffer.from(key, 'latin1'), 0, key.length) ?? 0;
+    if (h === 0) return undefined;
+    const { keyspace } = this.#server.engine.machine;
+    return isItem(keyspace, h) ? trailerOf(keyspace, h, false).marks : undefined;
+  }
+
+  /**
+   * Lists the voters with data in the newest configuration, whether they are up or not: clients look at the list only when its
+   * version rises. A member's memcached port is as far from its client port as this node's.
+   */
+  nodes(localAddr: string): string {
+    const { engine, group } = this.#server;
+    const distance = this.#values['memcached-port'] - clientPortOf(this.#values);
+    const reached = addressOf(localAddr);
+    const nodes = group
+      .status()
+      .members.filter(({ role, hasData }) => hasData && role !== 'learner')
+      .map(({ host, clientPort }) => {
+        const shown = hostSeenAt(host, reached.host);
+        return `${shown}|${shown}|${clientPort + distance}`;
+      });
+    return `${Math.max(1, engine.machine.configuration?.index ?? 0)}\n${nodes.join(' ')}\n`;
+  }
+
+  /** Gathers what is slow at once: the time for a client's input is limited, and that for its replies is not. */
+  stats(group: string): (() => Fields) | undefined {
+    if (group === '') {
+      const ofProcess = this.#ofProcess();
+      return () => [...ofProcess, ...this.#ofRequests()];
+    }
+    if (group === 'reset') {
+      return () => {
+        this.counters = new Counters();
+        return [];
+      };
+    }
+    const fields = group === 'settings' ? this.#settings() : EMPTY_GROUPS.includes(group) ? [] : undefined;
+    return fields && (() => fields);
+  }
+
+  get #limitBytes(): number {
+    const { config, process } = this.#server.options;
+    return this.#values['memcached-maxmemory'] || config.maxmemory || process().systemBytes;
+  }
+
+  #ofProcess(): Fields {
+    const { options, sessions, startedAtMs, version } = this.#server;
+    const nowMs = this.#server.wallMs();
+    const { pid, userCpuSeconds, systemCpuSeconds } = options.process();
+    let connections = 0;
+    for (const { socket } of sessions.values()) if (this.has(socket)) connections++;
+    return [
+      ['pid', pid],
+      ['uptime', Math.floor((nowMs - startedAtMs) / 1000)],
+      ['time', Math.floor(nowMs / 1000)],
+      ['version', MEMCACHED_VERSION],
+      ['holdfast_version', version],
+      ['pointer_size', 64],
+      ['rusage_user', userCpuSeconds.toFixed(6)],
+      ['rusage_system', systemCpuSeconds.toFixed(6)],
+      ['max_connections', this.#values.maxclients],
+      ['curr_connections', connections],
+      ['limit_maxbytes', this.#limitBytes],
+      ['threads', this.#values['io-threads']],
+    ];
+  }
+
+  #ofRequests(): Fields {
+    const { engine } = this.#server;
+    const database = this.#database;
+    return [
+      ...(Object.entries(this.counters) as Array<[string, number]>),
+      ['bytes', database?.keyBytes ?? 0],
+      ['curr_items', database?.size ?? 0],
+      ['evictions', database === undefined ? 0 : engine.machine.keyspace.evictedKeys],
+    ];
+  }
+
+  #settings(): Fields {
+    const { accounts, options } = this.#server;
+    const evicts = this.#values['memcached-maxmemory'] > 0 || options.config.maxmemoryPolicy !== 'noeviction';
+    const needsLogin = accounts.isOpen ? 'no' : 'yes';
+    return [
+      ['maxbytes', this.#limitBytes],
+      ['maxconns', this.#values.maxclients],
+      ['tcpport', this.#values['memcached-port']],
+      ['udpport', 0],
+      ['domain_socket', 'NULL'],
+      ['evictions', evicts ? 'on' : 'off'],
+      ['cas_enabled', 'yes'],
+      ['flush_enabled', 'yes'],
+      ['binding_protocol', 'auto-negotiate'],
+      ['auth_enabled_sasl', needsLogin],
+      ['auth_enabled_ascii', needsLogin],
+      ['item_size_max', ITEM_BYTES_MAX + 1],
+    ];
+  }
+
+  /** Has the leader log delayed flushes that are due. It looks in all databases, since it may have no port itself. */
+  cron(): void {
+    const { engine, log } = this.#server;
+    if (this.#isFlushing || !engine.isLeader || engine.isSettling || engine.loading || !engine.machine.bootstrapped)
+      return;
+    const { keyspace } = engine.machine;
+    const nowMs = engine.logClock.nowMs();
+    for (let number = 0; number < keyspace.databases; number++) {
+      if (flushTimeMs(keyspace, keyspace.database(number)) > nowMs) continue;
+      this.#isFlushing = true;
+      const done = (error: string | undefined): void => {
+        this.#isFlushing = false;
+        if (error !== undefined) log.debug({ error }, 'a delayed flush_all is not in the log yet; will retry');
+      };
+      return engine.submitInternal(
+        RecordKind.command,
+        number,
+        (record) => record.put(FLUSHDB, 0, FLUSHDB.length),
+        done,
+      );
+    }
+  }
+}

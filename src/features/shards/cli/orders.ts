@@ -1,0 +1,172 @@
+// Gives shards their orders to move slots, and watches them. The givers' logs have the orders, so moves go on without
+// this process.
+//
+// What must hold: no order waits for another to be carried out, unless its giver answers BUSY. A shard below machine
+// version 8 does so, since it keeps one order at a time.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { errorText, OperationalError } from '../../../base/errors.ts';
+import { errorOf, type RespAddress, RespClient, textOf } from '../../../node/resp-client.ts';
+import { type Move, type OwnershipRecord, parseOwnership } from '../machine/record.ts';
+import { SlotSet } from '../machine/slot-set.ts';
+import type { ShardReport } from '../server/report.ts';
+import { addressOfMember, askShards } from './reach.ts';
+import type { Order } from './rebalance-plan.ts';
+
+const POLL_MS = 100;
+const ANSWER_MS_MAX = 10_000;
+/** Time for which a shard may give no answer before the command stops watching. */
+const SILENCE_MS_MAX = 60_000;
+/** Errors that another member, or a later try, may not give. */
+const PASSING = /^(?:CLUSTERDOWN|LOADING|MISCONF|MOVED|READONLY|TRYAGAIN|UNCERTAIN) /;
+
+/** Sends a subcommand of HOLDFAST to the named shard. Errors begin with "-". */
+export type Ask = (shard: string, ...words: string[]) => Promise<string>;
+
+/** Hears how many slots of an order have left, and what holds up the rest. */
+export type Progress = (order: Order, moved: number, hindrance: string | undefined) => void;
+
+/** Returns the reports of all shards. Refuses a restored copy as the target, since it lists no other shard. */
+export async function shardsInService(target: RespAddress): Promise<ShardReport[]> {
+  const reports = await askShards(target);
+  const copy = reports.find(({ standing }) => standing === 'copy');
+  if (copy === undefined) return reports;
+  throw new OperationalError('PEER', `--to names a restored copy of shard ${copy.name}; name a shard that serves`);
+}
+
+/** Asks the members of a shard in turn, until one answers. */
+export const askingMembers =
+  (target: RespAddress, shards: readonly ShardReport[]): Ask =>
+  async (name, ...words) => {
+    const shard = shards.find((each) => each.name === name)!;
+    const members = shard.members.toSorted((a, b) => Number(b.id === shard.leader) - Number(a.id === shard.leader));
+    const untilMs = performance.now() + SILENCE_MS_MAX;
+    let fault = '';
+    for (let tries = 0; performance.now() < untilMs; tries++) {
+      try {
+        const address = addressOfMember(target, members[tries % members.length]!);
+        const reply = await RespClient.during(address, ANSWER_MS_MAX, (client) => {
+          const sent = client.send(['HOLDFAST', ...words]);
+          client.flush();
+          return sent;
+        });
+        fault = errorOf(reply) ?? '';
+        if (!PASSING.test(fault)) return fault === '' ? textOf(reply) : `-${fault}`;
+      } catch (thrown) {
+        fault = errorText(thrown);
+      }
+      await sleep(POLL_MS);
+    }
+    throw new OperationalError('PEER', `shard ${name} does not answer: ${fault}; a move that has begun goes on`);
+  };
+
+export const refusal = (shard: string, reply: string): OperationalError =>
+  new OperationalError('PEER', `shard ${shard} answered: ${reply.replace(/^-/, '') || 'it is no shard yet'}`);
+
+export async function ownershipOf(ask: Ask, shard: string): Promise<OwnershipRecord> {
+  const reply = await ask(shard, 'SLOTS');
+  const record = parseOwnership(reply);
+  if (record === undefined) throw refusal(shard, reply);
+  return record;
+}
+
+/** Returns the orders that a shard has yet to carry out, the present one first. */
+export const ordersOf = ({ name, move, queued = [] }: OwnershipRecord): Order[] =>
+  [...(move === undefined ? [] : [move]), ...queued].map(({ to, slots }) => ({
+    from: name,
+    to,
+    slots: SlotSet.ofText(slots),
+  }));
+
+/** Throws if slots of the order have gone to a third shard, or are about to. */
+function demandNoRival({ from, to, slots }: Order, record: OwnershipRecord): void {
+  const check = (other: Move<SlotSet>, verb: string): void => {
+    const common = slots.common(other.slots);
+    if (other.to !== to && !common.isEmpty)
+      throw new OperationalError('PEER', `shard ${from} ${verb} the slots ${common.text} to ${other.to}, not to ${to}`);
+  };
+  for (const other of ordersOf(record)) check(other, 'is moving');
+  for (const other of record.given) check({ to: other.to, slots: SlotSet.ofText(other.slots) }, 'has given');
+}
+
+/** Turns the giver's last fault into words for the operator. A receiver takes from one shard at a time. */
+function hindranceOf({ fault }: OwnershipRecord): string | undefined {
+  if (fault === undefined) return undefined;
+  return fault.includes(' is taking slots from ') ? 'waits for its turn' : `the last attempt failed: ${fault}`;
+}
+
+/** The orders of one shard. */
+class Giver {
+  readonly #ask: Ask;
+  readonly #name: string;
+  readonly #orders: readonly Order[];
+  /** Orders that the shard's log has had. One that is gone from there was cancelled or has failed for good. */
+  readonly #taken: Set<Order>;
+  /** Slots for which an order was refused. */
+  readonly #refused = new Set<string>();
+
+  constructor(ask: Ask, name: string, orders: readonly Order[], areTaken: boolean) {
+    this.#ask = ask;
+    this.#name = name;
+    this.#orders = orders;
+    this.#taken = new Set(areTaken ? orders : []);
+  }
+
+  /** Gives the orders that the shard lacks. Returns true once all slots have left and their keys are deleted. */
+  async look(progress: Progress): Promise<boolean> {
+    const record = await ownershipOf(this.#ask, this.#name);
+    const owned = SlotSet.ofText(record.owned);
+    for (const order of this.#orders) demandNoRival(order, record);
+    const busy = new Set<Order>();
+    for (const order of this.#orders) {
+      const missing = ordersOf(record).reduce((left, { slots }) => left.without(slots), order.slots.common(owned));
+      if (missing.isEmpty) this.#taken.add(order);
+      else if (!this.#taken.has(order)) {
+        if (!(await this.#give(order, missing))) busy.add(order);
+      } else if (record.giving === undefined) {
+        const why = record.fault ?? 'its order is gone';
+        throw new OperationalError('PEER', `shard ${this.#name} keeps the slots ${missing.text}: ${why}`);
+      }
+    }
+    for (const order of this.#orders) {
+      const moved = order.slots.without(owned).size;
+      const isPresent = record.move?.to === order.to && moved < order.slots.size;
+      const ownHindrance = isPresent ? hindranceOf(record) : undefined;
+      progress(order, moved, busy.has(order) ? `${this.#name} is busy, and gets this order later` : ownHindrance);
+    }
+    return record.strays === undefined && this.#orders.every(({ slots }) => slots.common(owned).isEmpty);
+  }
+
+  /** Returns false if the shard is busy. */
+  async #give(order: Order, slots: SlotSet): Promise<boolean> {
+    const reply = await this.#ask(this.#name, 'MOVESLOTS', order.to, slots.text);
+    if (reply.startsWith('-BUSY ')) return false;
+    if (reply === 'OK') this.#taken.add(order);
+    // An earlier try whose reply was lost may have moved the slots already, so only a second refusal counts.
+    else if (this.#refused.has(slots.text)) throw refusal(this.#name, reply);
+    else this.#refused.add(slots.text);
+    return true;
+  }
+}
+
+async function watch(ask: Ask, orders: readonly Order[], progress: Progress, areTaken: boolean): Promise<void> {
+  const faults: unknown[] = [];
+  const follow = async (name: string): Promise<void> => {
+    const own = orders.filter(({ from }) => from === name);
+    const giver = new Giver(ask, name, own, areTaken);
+    try {
+      while (!(await giver.look(progress)) && faults.length === 0) await sleep(POLL_MS);
+    } catch (thrown) {
+      faults.push(thrown);
+    }
+  };
+  await Promise.all(Array.from(new Set(orders.map(({ from }) => from)), follow));
+  if (faults.length > 0) throw faults[0];
+}
+
+/** Gives the orders to all givers at once, and waits until they are carried out. A fault ends only the waiting. */
+export const carryOut = (ask: Ask, orders: readonly Order[], progress: Progress): Promise<void> =>
+  watch(ask, orders, progress, false);
+
+/** Waits for orders that the shards have already. It never gives one again, so a cancelled move stays cancelled. */
+export const waitFor = (ask: Ask, orders: readonly Order[], progress: Progress): Promise<void> =>
+  watch(ask, orders, progress, true);

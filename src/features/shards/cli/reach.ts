@@ -1,0 +1,46 @@
+// Finds the shards from any one node, and connects to them with the operator's login and TLS settings.
+import { OperationalError } from '../../../base/errors.ts';
+import { takeTarget } from '../../../cli/target.ts';
+import { RespClient, type RespAddress } from '../../../node/resp-client.ts';
+import { endpointOf } from '../../../server/announced.ts';
+import { leaderOf, parseReports, type ReportedMember, seenAt, type ShardReport } from '../server/report.ts';
+
+const ANSWER_MS_MAX = 10_000;
+
+export const wrongUse = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
+
+export const unknownShard = (name: string, shards: readonly ShardReport[]): OperationalError =>
+  wrongUse(`no shard is named '${name}'; the shards are ${shards.map((shard) => shard.name).join(', ')}`);
+
+/** Reads the options that name a node. Call it last: it refuses any other option. */
+export async function takeOnlyTarget(words: string[], verb: string): Promise<RespAddress> {
+  const target = await takeTarget(words);
+  if (target === undefined) throw wrongUse(`shards ${verb} needs --to host:port, a member of any shard`);
+  if (words.length > 0) throw wrongUse(`shards ${verb} does not take '${words[0]}'`);
+  return target;
+}
+
+/** Returns the report of the node's own cluster, which may not serve as its shard, and then those of the others. */
+export async function askReports(target: RespAddress): Promise<ShardReport[]> {
+  const json = await RespClient.during(target, ANSWER_MS_MAX, (client) => client.askText('HOLDFAST', 'SHARDS'));
+  return parseReports(json, `${target.host}:${target.port}`).map((report) => seenAt(report, target.host));
+}
+
+/** Returns the reports of all shards, sorted by name. A shard that does not answer has no leader. */
+export async function askShards(target: RespAddress): Promise<ShardReport[]> {
+  return (await askReports(target))
+    .filter(({ standing }) => standing === undefined || standing === 'copy')
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+export function addressOfMember({ path: _socket, ...target }: RespAddress, member: ReportedMember): RespAddress {
+  return { ...target, ...endpointOf(member, target.tls !== undefined) };
+}
+
+/** Connects to the shard's leader. */
+export function connectShard(target: RespAddress, report: ShardReport): Promise<RespClient> {
+  const leader = leaderOf(report);
+  if (leader === undefined)
+    throw new OperationalError('PEER', `shard ${report.name} has no leader that answers; try again when it has one`);
+  return RespClient.connect(addressOfMember(target, leader));
+}

@@ -1,0 +1,164 @@
+// Runs `holdfast shards spread`: moves members of shards to other machines, one at a time.
+//
+// What must hold: a member is removed only after its successor votes, so no shard ever bears fewer failures than before.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { setTimeout as pause } from 'node:timers/promises';
+import { errorText, OperationalError } from '../../../base/errors.ts';
+import { membersAt } from '../../../cli/members-command.ts';
+import type { RespAddress } from '../../../node/resp-client.ts';
+import { takeFlag, takeOption } from '../../../platform/options.ts';
+import { print, tableText } from '../../../platform/terminal.ts';
+import { endpointOf } from '../../../server/announced.ts';
+import { endpointText } from '../directives.ts';
+import { leaderOf, type ShardReport } from '../server/report.ts';
+import { addressOfMember, askShards, connectShard, takeOnlyTarget, wrongUse } from './reach.ts';
+import { type Member, type Place, planSpread, type Step } from './spread-plan.ts';
+
+const HOST = /^(?:[A-Za-z0-9._-]+|[0-9A-Fa-f:.]+)$/;
+const LOOK_MS = 250;
+/** Longest time for a change of members, and for which the shards may be out of reach. */
+const PATIENCE_MS = 60_000;
+
+const clientPortOf = ({ plainPort, tlsPort }: Place): number => plainPort || tlsPort;
+const addressText = (place: Place): string =>
+  `${endpointText({ host: place.host, port: place.peerPort })}/${clientPortOf(place)}`;
+
+/** Finds the shards through any member seen so far, since the one that was named may move away. */
+class Watch {
+  readonly target: RespAddress;
+  #known: readonly RespAddress[];
+
+  constructor(target: RespAddress) {
+    this.target = target;
+    this.#known = [target];
+  }
+
+  async reports(): Promise<ShardReport[]> {
+    let fault: unknown;
+    for (const address of this.#known) {
+      try {
+        const reports = await askShards(address);
+        const members = reports.flatMap((report) => report.members.filter(({ health }) => health === 'online'));
+        this.#known = [address, ...members.map((member) => addressOfMember(this.target, member))];
+        return reports;
+      } catch (thrown) {
+        fault = thrown;
+      }
+    }
+    throw fault;
+  }
+
+  /** Repeats `attempt` until it returns true. Gives up once it has thrown for PATIENCE_MS. Returns the last report. */
+  async until(shard: string, attempt: (report: ShardReport) => boolean | Promise<boolean>): Promise<ShardReport> {
+    for (let soundMs = performance.now(); ; await pause(LOOK_MS)) {
+      try {
+        const report = (await this.reports()).find(({ name }) => name === shard);
+        if (report === undefined || report.leader === 0) throw new Error('it has no leader that answers');
+        if (await attempt(report)) return report;
+        soundMs = performance.now();
+      } catch (thrown) {
+        if (performance.now() - soundMs > PATIENCE_MS)
+          throw new OperationalError('PEER', `shard ${shard}: ${errorText(thrown)}`, { cause: thrown });
+      }
+    }
+  }
+
+  /** Sends the command to the leader until `isDone`: a reply may be lost, or another change under way. */
+  change(shard: string, words: readonly string[], isDone: (report: ShardReport) => boolean): Promise<ShardReport> {
+    return this.until(shard, async (report) => {
+      if (isDone(report)) return true;
+      const leader = await connectShard(this.target, report);
+      try {
+        leader.limitSilence(PATIENCE_MS);
+        await leader.ask('HOLDFAST', ...words); // at most 3: subcommand, name and address
+      } finally {
+        leader.close();
+      }
+      return false;
+    });
+  }
+}
+
+async function startMember(command: string, { shard, to }: Step, join: string): Promise<void> {
+  const env = {
+    ...process.env,
+    SHARD: shard,
+    NODE: to.name,
+    HOST: to.host,
+    PORT: String(to.plainPort),
+    TLS_PORT: String(to.tlsPort),
+    PEER_PORT: String(to.peerPort),
+    JOIN: join,
+  };
+  const [code, signal] = (await once(spawn(command, { shell: true, stdio: 'inherit', env }), 'exit')) as unknown[];
+  if (code !== 0)
+    throw new OperationalError(
+      'CONFIG',
+      `--start ended with ${String(code ?? signal)}; start ${to.name} yourself, or undo the step: holdfast removenode ${to.name} --to ${join}`,
+    );
+}
+
+async function carryOut(watch: Watch, step: Step, start: string | undefined): Promise<void> {
+  const { shard, from, to } = step;
+  const member = ({ members }: ShardReport, { name }: Place) => members.find((each) => each.name === name);
+  const added = await watch.change(
+    shard,
+    ['ADDNODE', to.name, addressText(to)],
+    (now) => member(now, to) !== undefined,
+  );
+  const join = endpointText(endpointOf(leaderOf(added)!, watch.target.tls !== undefined));
+  print(
+    `${shard}: added ${to.name}. If this command is interrupted, finish the step once ${to.name} votes: holdfast removenode ${from.name} --to ${join}`,
+  );
+  if (start !== undefined) await startMember(start, step, join);
+  else
+    print(
+      `${shard}: on ${to.host}, give FILE the lines "shard ${shard}", "node-id ${to.name}", "port ${to.plainPort}"` +
+        `${to.tlsPort === 0 ? '' : `, "tls-port ${to.tlsPort}"`} and "peer-port ${to.peerPort}", then run: ` +
+        `holdfast init FILE --join ${join} && holdfast serve FILE`,
+    );
+  await watch.until(shard, (now) => member(now, to)?.health === 'online');
+  await watch.change(shard, ['REMOVENODE', from.name], (now) => member(now, from) === undefined);
+  print(`${shard}: ${to.name} on ${to.host} has replaced ${from.name} on ${from.host}, which stops by itself`);
+}
+
+function demandHealth(reports: readonly ShardReport[]): void {
+  for (const { name, leader, members } of reports) {
+    const unwell = members.find(({ health }) => health !== 'online');
+    const fault =
+      leader === 0 ? 'has no leader that answers' : unwell && `has a member that is down or joining, ${unwell.name}`;
+    if (fault !== undefined) throw new OperationalError('PEER', `shard ${name} ${fault}; mend that first`);
+  }
+}
+
+/** Asks the leaders, since reports name only members that serve clients. */
+async function logOnlyMembers(target: RespAddress, reports: readonly ShardReport[]): Promise<Member[]> {
+  const found: Member[] = [];
+  for (const report of reports) {
+    const leader = await connectShard(target, report);
+    for (const { hasData, name, host, clientPort, peerPort } of await membersAt(leader).finally(() => leader.close()))
+      if (!hasData)
+        found.push({ shard: report.name, place: { name, host, plainPort: clientPort, tlsPort: 0, peerPort } });
+  }
+  return found;
+}
+
+export async function spreadShards(args: readonly string[]): Promise<void> {
+  const words = [...args];
+  const firstOption = words.findIndex((word) => word.startsWith('--'));
+  const hosts = words.splice(0, firstOption < 0 ? words.length : firstOption);
+  const wrong = hosts.find((host) => !HOST.test(host) || /^[^:]*:\d+$/.test(host));
+  if (wrong !== undefined) throw wrongUse(`'${wrong}' is not a machine's name or address; give it without a port`);
+  const [isApplied, start] = [takeFlag(words, 'apply'), takeOption(words, 'start')];
+  if (start !== undefined && !isApplied) throw wrongUse('--start needs --apply');
+  const watch = new Watch(await takeOnlyTarget(words, 'spread'));
+  const reports = await watch.reports();
+  demandHealth(reports);
+  const steps = planSpread(reports, hosts, await logOnlyMembers(watch.target, reports));
+  if (steps.length === 0) return print('the members are spread evenly; nothing to do');
+  const rows = steps.map(({ shard, from, to }) => [shard, from.name, addressText(from), to.name, addressText(to)]);
+  print(tableText([['shard', 'member', 'at', 'becomes', 'at'], ...rows]));
+  if (!isApplied) return print('nothing was changed; add --apply to carry this out');
+  for (const step of steps) await carryOut(watch, step, start);
+}

@@ -1,0 +1,72 @@
+// Directives that make a cluster one of several shards.
+import { parseSlotRanges, slotRangesText, type SlotRange } from '../../base/slot-ranges.ts';
+import { declare, text } from '../../server/config/config-kinds.ts';
+
+const ADDRESS = /^(?:\[([0-9A-Fa-f:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/;
+
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+}
+
+export const endpointText = ({ host, port }: Endpoint): string => `${host.includes(':') ? `[${host}]` : host}:${port}`;
+
+function parseEndpoint(word: string): Endpoint | undefined {
+  const [, bracketed, host = bracketed, digits] = ADDRESS.exec(word) ?? [];
+  const port = Number(digits);
+  return host !== undefined && port >= 1 && port <= 65_535 ? { host, port } : undefined;
+}
+
+export const shardDirectives = {
+  shard: text('', {
+    group: 'cluster',
+    form: /^[A-Za-z0-9_-]{0,32}$/,
+    expected: 'a name of up to 32 letters, digits, - and _',
+    docs:
+      'Name of the shard that this cluster is, the same on all its members. Clients must then use cluster mode, and ' +
+      'the keys of one command must lie in one slot. All shards need the same cluster-secret. Empty: no shards.',
+  }),
+  'shard-seeds': declare<readonly Endpoint[]>(
+    [],
+    {
+      group: 'cluster',
+      docs:
+        'Client addresses of members of other shards, as host:port. One is enough: the node learns the rest, and ' +
+        'keeps them in its data directory. Name TLS ports if port is 0 or tls-cluster is yes.',
+    },
+    {
+      expected: 'addresses as host:port, separated by commas or spaces',
+      multiple: true,
+      parse: (words) => {
+        const value: Endpoint[] = [];
+        for (const [word] of words.join(' ').matchAll(/[^ ,]+/g)) {
+          const endpoint = parseEndpoint(word);
+          if (endpoint === undefined) return { ok: false, error: `'${word}' is not of the form host:port` };
+          value.push(endpoint);
+        }
+        return { ok: true, value };
+      },
+      format: (value) => value.map(endpointText).join(','),
+    },
+  ),
+  'shard-slots': declare<readonly SlotRange[]>(
+    [],
+    {
+      group: 'cluster',
+      docs:
+        'Slots that this cluster takes when it first becomes a shard, such as 0-8191; ignored after that. No two ' +
+        'shards may name the same slot. Empty: the shard starts without slots, and holdfast shards move gives it some.',
+    },
+    {
+      expected: 'slots and ranges of slots from 0 to 16383, such as 0-8191,9000',
+      multiple: true,
+      parse: (words) => {
+        const value = parseSlotRanges(words.join(' '));
+        return value === undefined
+          ? { ok: false, error: 'argument must be slots and ranges of slots from 0 to 16383' }
+          : { ok: true, value };
+      },
+      format: (value) => slotRangesText(value).replaceAll(' ', ','),
+    },
+  ),
+};

@@ -1,0 +1,140 @@
+// Subcommands of HOLDFAST about the slots of a shard.
+import { replyOutcome } from '../../../commands/common/reply-forms.ts';
+import type { CommandContext } from '../../../commands/context.ts';
+import { always } from '../../../commands/declaration.ts';
+import { noEvents } from '../../../commands/effects/events.ts';
+import { changesNoKey, wholeKeys } from '../../../commands/effects/propagation.ts';
+import { family, type CommandSpec } from '../../../commands/spec.ts';
+import { NO_SHARDS } from './link-commands.ts';
+import { removeShard, replaceShard } from './roster-steps.ts';
+import { ROSTER_SINCE } from './roster.ts';
+import { handover, nameAt, receive, slotsAt } from './steps.ts';
+
+export const SHARDS_SINCE = 6;
+
+export const OWNERSHIP_HELP = [
+  'SLOTS',
+  '    The slots of this shard and its part in moves, as JSON.',
+  'MOVESLOTS <shard> <slots>',
+  '    Give these slots, such as 0-99,200, to that shard.',
+  'MOVESLOTS CANCEL',
+  '    Keep the slots that have not left yet.',
+  'TAKESLOTS <slots>',
+  '    Take slots that no shard has, without keys.',
+  'TAKESLOTS CANCEL',
+  '    Give up the slots that are not open yet.',
+  'REPLACESHARD <cluster id> [FORCE]',
+  '    Take the place of that cluster, which has the name of this shard.',
+  'REPLACESHARD CANCEL',
+  '    Drop that order.',
+  'REMOVESHARD <shard> [FORCE]',
+  '    Remove this shard, which must have no slots; or with FORCE another one that is lost.',
+  'HANDOVER <step> [<arg> ...]',
+  '    A step of a move (for shards).',
+  'RECEIVE <to> <from> <attempt> <step> <kind> [<arg> ...]',
+  '    Keys of slots that move (for shards).',
+];
+
+const INVALID_SLOTS = 'ERR slots are numbers from 0 to 16383 or ranges of them, such as 0-99,200';
+
+function slots({ ownership, reply }: CommandContext): void {
+  if (ownership.isSharded) reply.bulkText(JSON.stringify(ownership.record));
+  else reply.null();
+}
+
+function moveSlots({ args, machineVersion, ownership, reply }: CommandContext): void {
+  if (!ownership.isSharded) return reply.error(NO_SHARDS);
+  if (args.count === 3 && args.is(2, 'CANCEL')) {
+    ownership.cancel();
+    return reply.ok();
+  }
+  if (args.count !== 4) return reply.error('ERR HOLDFAST MOVESLOTS takes a shard and slots, or CANCEL');
+  const [to, wanted] = [nameAt(args, 2), slotsAt(args, 3)];
+  if (to === undefined) return reply.error('ERR the name of a shard has up to 32 letters, digits, - and _');
+  if (wanted === undefined || wanted.isEmpty) return reply.error(INVALID_SLOTS);
+  replyOutcome(reply, ownership.order(to, wanted, machineVersion >= ROSTER_SINCE));
+}
+
+function takeSlots({ args, machineVersion, ownership, reply }: CommandContext): void {
+  if (!ownership.isSharded) return reply.error(NO_SHARDS);
+  const mayCancel = machineVersion >= ROSTER_SINCE;
+  if (mayCancel && args.is(2, 'CANCEL')) {
+    ownership.cancelClaim();
+    return reply.ok();
+  }
+  const wanted = slotsAt(args, 2);
+  replyOutcome(reply, wanted === undefined || wanted.isEmpty ? INVALID_SLOTS : ownership.claim(wanted, mayCancel));
+}
+
+const command = family({
+  group: 'holdfast',
+  flags: ['write', 'admin', 'noscript', 'no_multi'],
+  insideExec: 'refuse',
+  since: '0.1.0',
+  machineVersion: SHARDS_SINCE,
+});
+
+export const ownershipSubcommands: readonly CommandSpec[] = [
+  command('slots', {
+    arity: 2,
+    class: 'read',
+    flags: ['admin', 'noscript', 'no_multi'],
+    summary: 'The slots of this shard and its part in moves',
+    handler: slots,
+  }),
+  command('moveslots', {
+    usage: '(shard slots|CANCEL)',
+    arity: -3,
+    summary: 'Gives slots to another shard',
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: moveSlots,
+  }),
+  command('takeslots', {
+    usage: '(slots|CANCEL)',
+    arity: 3,
+    summary: 'Takes slots that no shard has',
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: takeSlots,
+  }),
+  command('replaceshard', {
+    usage: '(id [FORCE]|CANCEL)',
+    arity: -3,
+    machineVersion: ROSTER_SINCE,
+    summary: 'Takes the place of the cluster that has the name of this shard',
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: replaceShard,
+  }),
+  command('removeshard', {
+    usage: 'shard [FORCE]',
+    arity: -3,
+    machineVersion: ROSTER_SINCE,
+    summary: 'Removes a shard',
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: removeShard,
+  }),
+  command('handover', {
+    usage: 'step [arg...]',
+    arity: -3,
+    // A full log must not keep slots closed.
+    essential: true,
+    summary: 'Logs a step of a move of slots',
+    propagates: wholeKeys,
+    events: noEvents,
+    handler: handover,
+  }),
+  command('receive', {
+    usage: 'to from attempt:int step:int kind [arg...]',
+    arity: -7,
+    flags: ['write', 'denyoom', 'admin', 'noscript', 'no_multi', 'skip_monitor'],
+    actsAs: { restore: always },
+    summary: 'Stores keys of slots that move here',
+    complexity: 'O(N) where N is the size of the values',
+    propagates: wholeKeys,
+    events: noEvents,
+    handler: receive,
+  }),
+];

@@ -1,0 +1,148 @@
+// Items that all shards have in common: users, libraries of functions and replicated settings. Reads them as text, and
+// applies HOLDFAST SHARDTAKE, by which a leader logs another shard's later version of one:
+//   SHARDTAKE user|library|setting name replaced-time time [text]   without a text, the item is deleted
+//   SHARDTAKE origin shard 0 time [TAKEN]                           the seeds here are that shard's (stamps.ts)
+import { must } from '../../../base/assert.ts';
+import {
+  isReplicatedSettingValue,
+  isSettingAt,
+  type ReplicatedSettings,
+  settingNamesAt,
+} from '../../../base/replicated-settings.ts';
+import { splitRules, type Users } from '../../../commands/acl/users.ts';
+import { replyOutcome } from '../../../commands/common/reply-forms.ts';
+import type { CommandContext } from '../../../commands/context.ts';
+import { noEvents } from '../../../commands/effects/events.ts';
+import { byHandler } from '../../../commands/effects/propagation.ts';
+import { Errors } from '../../../commands/errors.ts';
+import { LibraryFault } from '../../../commands/scripting/functions.ts';
+import { functionsOf } from '../../../commands/scripting/scripts.ts';
+import type { Scripting } from '../../../commands/scripting/state.ts';
+import { family, type CommandSpec } from '../../../commands/spec.ts';
+import { ITEM_KINDS, type ItemKind, ORIGINS_SINCE, STAMPS_SINCE } from '../../../commands/stamps.ts';
+
+export interface ItemState {
+  readonly users: Users;
+  readonly scripting: Scripting;
+  readonly settings: ReplicatedSettings;
+  readonly version: number;
+}
+
+/** Returns the names of the items that exist. */
+export function itemNames({ users, scripting, version }: ItemState, kind: ItemKind): readonly string[] {
+  switch (kind) {
+    case 'user':
+      return users.setNames;
+    case 'library':
+      return scripting.libraries.records.map(({ name }) => name);
+    case 'setting':
+      return settingNamesAt(version);
+  }
+}
+
+/** Returns a user's rules, a library's source or a setting's number; undefined if there is no such item. */
+export function itemText(state: ItemState, kind: ItemKind, name: string): string | undefined {
+  const { users, scripting, settings, version } = state;
+  switch (kind) {
+    case 'user': {
+      const user = users.find(name);
+      return user === users.default && !users.isDefaultSet ? undefined : user?.state.text();
+    }
+    case 'library':
+      return scripting.libraries.find(name)?.source;
+    case 'setting':
+      return isSettingAt(version, name) ? String(settings[name]) : undefined;
+  }
+}
+
+function putLibrary(
+  context: CommandContext,
+  { scripting }: ItemState,
+  name: string,
+  source?: string,
+): string | undefined {
+  if (source === undefined) scripting.libraries.delete(name);
+  else {
+    try {
+      const fault = scripting.libraries.add([functionsOf(context).read(context, source)], true);
+      if (fault !== undefined) return fault;
+    } catch (thrown) {
+      if (thrown instanceof LibraryFault) return thrown.message;
+      throw thrown;
+    }
+  }
+  const repeated = source === undefined ? ['DELETE', name] : ['LOAD', 'REPLACE', source];
+  context.effects?.addOfCode(['FUNCTION', ...repeated]);
+  return undefined;
+}
+
+/** Returns an error text if the item cannot have this text. */
+function put(
+  context: CommandContext,
+  state: ItemState,
+  kind: ItemKind,
+  name: string,
+  text?: string,
+): string | undefined {
+  switch (kind) {
+    case 'user':
+      return state.users.take(name, text === undefined ? undefined : splitRules(text));
+    case 'library':
+      return putLibrary(context, state, name, text);
+    case 'setting': {
+      const value = Number(text);
+      if (!isSettingAt(state.version, name) || !isReplicatedSettingValue(name, value))
+        return 'ERR this shard has no such setting, or no such value for it';
+      state.settings[name] = value;
+      return undefined;
+    }
+  }
+}
+
+function takeOrigin({ args, reply, stamps }: CommandContext): void {
+  const timeMs = args.integer(5);
+  if (!(timeMs > 0)) return reply.error(Errors.notInteger);
+  stamps.offerOrigin({ name: args.latin1(3), timeMs }, args.count > 6);
+  reply.ok();
+}
+
+/** Takes the other shard's version, unless the item has changed here since the leader compared the two. */
+function take(context: CommandContext): void {
+  const { args, reply, settings, stamps } = context;
+  if (context.machineVersion >= ORIGINS_SINCE && args.latin1(2) === 'origin') return takeOrigin(context);
+  const kind = ITEM_KINDS.find((known) => known === args.latin1(2));
+  if (kind === undefined || args.count < 6 || args.count > 7) return reply.error(Errors.syntax);
+  const [name, replacedMs, timeMs] = [args.latin1(3), args.integer(4), args.integer(5)];
+  if (!(timeMs >= replacedMs)) return reply.error(Errors.notInteger);
+  const known = stamps.find(kind, name);
+  if ((known?.timeMs ?? 0) !== replacedMs) return reply.error('TRYAGAIN the item has changed meanwhile');
+  const state = {
+    users: must(context.users),
+    scripting: must(context.scripting),
+    settings,
+    version: context.machineVersion,
+  };
+  const text = args.count === 7 ? args.latin1(6) : undefined;
+  const isSame = itemText(state, kind, name) === text;
+  const fault = isSame ? undefined : put(context, state, kind, name, text);
+  if (fault === undefined)
+    stamps.put({ kind, name, timeMs, isDeleted: text === undefined, isTaken: !isSame || (known?.isTaken ?? true) });
+  replyOutcome(reply, fault);
+}
+
+export const takeSubcommand: CommandSpec = family({ group: 'holdfast' })('shardtake', {
+  usage: 'kind name replaced-time:int time:int [text]',
+  arity: -6,
+  flags: ['write', 'admin', 'noscript'],
+  insideExec: 'refuse',
+  since: '0.1.0',
+  machineVersion: STAMPS_SINCE,
+  summary: "Takes another shard's version of a user, a library or a setting",
+  forLog: () => 'ERR only a leader logs this command, by itself',
+  secretsFrom: (args, push) => {
+    if (args.count > 6 && args.is(2, 'USER')) push(6);
+  },
+  propagates: byHandler,
+  events: noEvents,
+  handler: take,
+});

@@ -1,0 +1,109 @@
+// Judges at apply whether a record's slot is open in this shard. The gate has judged before, but the slot may have
+// closed while the record was on its way.
+import { RECORD_BYTES_MAX } from '../../../base/limits.ts';
+import { SHARD_USER } from '../../../commands/acl/users.ts';
+import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfName } from '../../../commands/cluster/slots.ts';
+import type { CommandContext } from '../../../commands/context.ts';
+import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../../commands/keys/importing.ts';
+import { type CommandTable, pushKeyPositions } from '../../../commands/table.ts';
+import { commandsAt, RecordKind, type RecordView } from '../../../engine/machine/record-codec.ts';
+import type { Waiter, Waiters, WaitingSink } from '../../../engine/machine/waiters.ts';
+import { Args } from '../../../resp/args.ts';
+import { parseMultibulk } from '../../../resp/multibulk.ts';
+import { flushFault } from './closed-slots.ts';
+import { CROSS_SLOT, slotOfKeys } from './key-slots.ts';
+import type { Ownership } from './state.ts';
+
+/**
+ * Returns the error for a slot that is not open, for a session of this node. The text differs between nodes, so it only
+ * ever goes to the client.
+ */
+export type Redirect = (slot: number, session: number) => string;
+
+const OTHER_DATABASE = 'ERR a shard has only database 0: connect again';
+const MOVING = 'ERR a shard takes no import while its slots move';
+
+const args = new Args();
+const NO_BYTES = new Uint8Array(0);
+
+/** Sets `slot`, `redirect` and `isFromShard` of the context. Returns an error text if the record must not run. */
+export function recordSlotFault(
+  context: CommandContext,
+  record: RecordView,
+  table: CommandTable,
+  redirect: Redirect,
+): string | undefined {
+  const { bytes, db, end, hasId, kind, payload, user } = record;
+  if (kind !== RecordKind.command && kind !== RecordKind.exec) return undefined;
+  context.isFromShard = user === SHARD_USER.number;
+  // The reply to a record with an id is kept, so it must be the same on every node.
+  context.redirect = hasId ? undefined : redirect;
+  let fault = db === 0 ? undefined : OTHER_DATABASE;
+  let slot = NO_SLOT;
+  for (let at = commandsAt(kind, bytes, payload, end); at < end;) {
+    at = parseMultibulk(args, bytes, at, end, 0x7fff_ffff, RECORD_BYTES_MAX);
+    if (at < 0) break;
+    const spec = table.lookup(args);
+    if (spec === undefined) continue;
+    fault ??= otherDatabaseFault(spec, args) ?? flushFault(context, spec);
+    slot = slotOfKeys(spec, args, slot);
+  }
+  args.reset(NO_BYTES);
+  context.slot = slot;
+  if (fault !== undefined || slot === NO_SLOT) return fault;
+  if (slot === SEVERAL_SLOTS) return severalSlotsFault(context, record, table, redirect);
+  return context.ownership.open.has(slot) ? undefined : redirect(slot, context.sessionId);
+}
+
+/**
+ * Allows several slots only to an import's transaction, which also writes the shard's own IMPORT_KEY. All must be open,
+ * and none may be moving: a move relies on records of one slot.
+ */
+function severalSlotsFault(
+  { machineVersion, ownership, sessionId }: CommandContext,
+  { bytes, end, hasId, kind, payload }: RecordView,
+  table: CommandTable,
+  redirect: Redirect,
+): string | undefined {
+  if (machineVersion < IMPORT_SLOTS_SINCE || kind !== RecordKind.exec || hasId) return CROSS_SLOT;
+  let fault: string | undefined;
+  for (
+    let at = commandsAt(kind, bytes, payload, end), isFirst = true;
+    at < end && fault === undefined;
+    isFirst = false
+  ) {
+    at = parseMultibulk(args, bytes, at, end, 0x7fff_ffff, RECORD_BYTES_MAX);
+    if (at < 0) break;
+    const spec = table.lookup(args);
+    if (isFirst && spec?.name !== 'imported') fault = CROSS_SLOT;
+    else if (ownership.giving !== undefined || ownership.hasForeignKeys) fault = MOVING;
+    else if (spec !== undefined && spec.keyFlags?.[0] !== 'not_key')
+      pushKeyPositions(spec, args, (position) => {
+        if (fault !== undefined || position >= args.count) return;
+        const slot = keySlot(bytes, args.start(position), args.end(position));
+        if (!ownership.open.has(slot) && args.latin1(position) !== IMPORT_KEY) fault = redirect(slot, sessionId);
+      });
+  }
+  args.reset(NO_BYTES);
+  return fault;
+}
+
+/** Returns the slot of a waiting command's keys, or SEVERAL_SLOTS for one that waited before there were shards. */
+export function slotOfWaiter({ keys }: Waiter): number {
+  const [first, ...others] = keys.map(([, key]) => slotOfName(key));
+  return others.every((slot) => slot === first) ? first! : SEVERAL_SLOTS;
+}
+
+/** Ends the waits for keys that this shard does not have. Nothing was taken, so the clients may ask the new owner. */
+export function endForeignWaits(waiters: Waiters, { owned }: Ownership, sink: WaitingSink, redirect: Redirect): void {
+  for (const waiter of waiters) {
+    const slot = slotOfWaiter(waiter);
+    const fault = waiter.db !== 0 ? OTHER_DATABASE : slot === SEVERAL_SLOTS ? CROSS_SLOT : undefined;
+    if (fault === undefined && owned.has(slot)) continue;
+    waiters.remove(waiter);
+    const reply = sink.beginWaiting(waiter);
+    if (reply === undefined) continue;
+    reply.error(fault ?? redirect(slot, waiter.session));
+    sink.endWaiting(waiter);
+  }
+}

@@ -1,0 +1,286 @@
+// HOLDFAST HANDOVER and HOLDFAST RECEIVE: the records by which slots change their shard. src/features/shards/server/slots sends
+// them, and state.ts has the rules.
+//
+// A shard's leader logs these for itself:
+//   HANDOVER SHARD name slots                      the group becomes a shard
+//   HANDOVER JOIN name slots                       the same; without keys, it doubts its slots until the others are asked
+//   HANDOVER BEGIN attempt slots driver
+//   HANDOVER CLOSE attempt
+//   HANDOVER END attempt outcome RETRY|STOP reason  outcome: the receiver's verdict, or "none"
+//   HANDOVER SWEEP                                 deletes some keys of foreign slots
+//   HANDOVER SETTLE changes slots                  ends a doubt
+// A giver sends these to the receiver. Each names both, as name@cluster once both have a roster, so neither a wrong
+// address nor a restored copy changes anything:
+//   HANDOVER TAKE to from attempt slots time
+//   RECEIVE to from attempt step KEYS count key... chunk...    deletes `count` keys, and stores those of an RDB file
+//   RECEIVE to from attempt step LARGE silence commands count key... chunk...
+//                                                              the same, and commands for the staged large keys
+//   RECEIVE to from attempt step INSTALL                       makes the staged keys ordinary ones
+//   RECEIVE to from attempt step IDS (span entries)...         ids of HOLDFAST ONCE
+//   HANDOVER OPEN to from attempt steps time forgotten
+//   HANDOVER REFUSE to from attempt                            replies the verdict
+import { CLOCK_AHEAD_MS_MAX } from '../../../base/log-clock.ts';
+import { keySlot } from '../../../commands/cluster/slots.ts';
+import { replyOutcome } from '../../../commands/common/reply-forms.ts';
+import type { CommandContext } from '../../../commands/context.ts';
+import { Errors } from '../../../commands/errors.ts';
+import { runStaged } from '../../../commands/parts/hidden.ts';
+import { PARTS_SINCE } from '../../../commands/parts/part.ts';
+import type { Args } from '../../../resp/args.ts';
+import { FOREIGN_KEY, loadKeyFile } from './key-file.ts';
+import { SHARDS_ONLY } from './link-commands.ts';
+import { SHARD_NAME } from './record.ts';
+import { fence, ROSTER_STEPS, type Step } from './roster-steps.ts';
+import { ROSTER_SINCE } from './roster.ts';
+import { SlotSet } from './slot-set.ts';
+import { type Outcome, type Ownership, STALE } from './state.ts';
+
+/** Error for OPEN while the receiver's log time is behind the giver's. The next entry's time is not. */
+export const TIME_BEHIND = "TRYAGAIN the log's time is being raised";
+/** Largest difference between the log times of two shards in a move. Keys may expire this much too early. */
+const TIMES_APART_MS_MAX = 2 * CLOCK_AHEAD_MS_MAX;
+/** Keys that one sweep examines, and keys that it deletes: a few milliseconds. */
+const SWEEP_LOOKS_MAX = 32_768;
+const SWEEP_KEYS_MAX = 2048;
+const REASON_BYTES_MAX = 512;
+const OUTCOMES: readonly Outcome[] = ['opened', 'refused', 'unknown'];
+
+/** Argument positions in the steps that a giver sends. */
+const TO = 3;
+const FROM = 4;
+const ATTEMPT = 5;
+
+export const slotsAt = (args: Args, i: number): SlotSet | undefined => SlotSet.parse(args.latin1(i));
+
+export function nameAt(args: Args, i: number): string | undefined {
+  const name = args.latin1(i);
+  return SHARD_NAME.test(name) ? name : undefined;
+}
+
+/** Returns an error text if the keys of a group would be out of reach in a shard with these slots. */
+export function strandedKeysFault({ keyspace }: Pick<CommandContext, 'keyspace'>, slots: SlotSet): string | undefined {
+  for (let number = 1; number < keyspace.databases; number++)
+    if (keyspace.database(number).size > 0) return `ERR a shard has only database 0, and database ${number} has keys`;
+  return keyspace.database(0).size > 0 && slots.size < SlotSet.ALL.size
+    ? 'ERR a cluster that has keys must begin as a shard with all slots'
+    : undefined;
+}
+
+/** Returns the name in an argument that has the form name or name@cluster. */
+const shardAt = (args: Args, i: number): string => args.latin1(i).split('@', 1)[0]!;
+
+function becomeShard(context: CommandContext): string | void {
+  const { args, keyspace, ownership, onceIds } = context;
+  const [name, slots] = [nameAt(args, 3), slotsAt(args, 4)];
+  if (name === undefined || slots === undefined) return Errors.syntax;
+  if (ownership.isSharded) return `ERR this cluster is shard ${ownership.name} already`;
+  const fault = strandedKeysFault(context, slots);
+  if (fault !== undefined) return fault;
+  // Earlier ids name no slot, so they could not move with their keys.
+  onceIds?.forgetBefore(Infinity);
+  // Keys are never given up for another shard's claim.
+  const isNew = args.is(2, 'JOIN') && keyspace.database(0).size === 0;
+  const asksFirst = isNew && !slots.isEmpty;
+  if (context.machineVersion >= ROSTER_SINCE) [ownership.sinceMs, ownership.roster.isNew] = [context.logTimeMs, isNew];
+  ownership.becomeShard(name, asksFirst ? SlotSet.NONE : slots);
+  if (asksFirst) return ownership.claim(slots);
+}
+
+function begin({ args, ownership }: CommandContext): string | void {
+  const [attempt, slots] = [args.integer(3), slotsAt(args, 4)];
+  if (!(attempt > 0) || slots === undefined) return Errors.syntax;
+  ownership.begin(attempt, slots, args.latin1(5));
+}
+
+function end({ args, ownership, logTimeMs }: CommandContext): void {
+  const outcome = OUTCOMES.find((word) => word === args.latin1(4));
+  const failure = { text: args.latin1(6).slice(0, REASON_BYTES_MAX), isFinal: args.is(5, 'STOP') };
+  ownership.end(args.integer(3), outcome, failure, logTimeMs);
+}
+
+/**
+ * Walks the order of keys from its end, which is the same on every node. A removal moves the last key into the hole, so
+ * no key that is still to be examined gets behind the walk.
+ */
+function sweep(context: CommandContext): void {
+  const { keyspace, ownership } = context;
+  if (ownership.strays === undefined) return;
+  const { slots, left } = ownership.strays;
+  const db = keyspace.database(0);
+  let position = Math.min(left, db.size);
+  const stop = Math.max(0, position - SWEEP_LOOKS_MAX);
+  for (let deleted = 0; position > stop && deleted < SWEEP_KEYS_MAX;) {
+    const key = db.at(--position);
+    const { bytes, start, end } = keyspace.keySpan(key);
+    if (!slots.has(keySlot(bytes, start, end))) continue;
+    db.remove(key);
+    deleted++;
+    context.dirty++;
+  }
+  ownership.swept(position);
+}
+
+function settle({ args, ownership }: CommandContext): string | void {
+  const lost = slotsAt(args, 4);
+  if (lost === undefined) return Errors.syntax;
+  ownership.settleDoubt(args.integer(3), lost);
+}
+
+function timesApart({ ownership, logTimeMs }: CommandContext, giverMs: number): string {
+  const apartMs = Math.abs(giverMs - logTimeMs);
+  return `TRYAGAIN the time of shard ${ownership.name} is ${apartMs} ms ${giverMs > logTimeMs ? 'behind' : 'ahead of'} the giver's, and may differ by ${TIMES_APART_MS_MAX}; check the clocks`;
+}
+
+function take(context: CommandContext): string | void {
+  const { args, ownership, logTimeMs } = context;
+  const [slots, giverMs] = [slotsAt(args, 6), args.integer(7)];
+  if (slots === undefined || !(giverMs >= 0)) return Errors.syntax;
+  if (Math.abs(giverMs - logTimeMs) > TIMES_APART_MS_MAX) return timesApart(context, giverMs);
+  return ownership.receive(shardAt(args, FROM), args.integer(ATTEMPT), slots);
+}
+
+function open(context: CommandContext): string | void {
+  const { args, ownership, onceIds, logTimeMs } = context;
+  const [steps, closedMs, forgottenMs] = [args.integer(6), args.integer(7), args.integer(8)];
+  if (!(closedMs >= 0 && forgottenMs >= 0)) return Errors.syntax;
+  if (!ownership.isTaking(shardAt(args, FROM), args.integer(ATTEMPT)) || ownership.taking?.steps !== steps)
+    return STALE;
+  if (closedMs - logTimeMs > TIMES_APART_MS_MAX) return timesApart(context, closedMs);
+  // A key that had expired on the giver must not be alive here.
+  if (closedMs > logTimeMs) {
+    ownership.wantedTimeMs = closedMs;
+    return TIME_BEHIND;
+  }
+  onceIds?.refuseBefore(forgottenMs);
+  ownership.openTaking();
+}
+
+const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new Map([
+  ['SHARD', [5, becomeShard]],
+  ['JOIN', [5, becomeShard]],
+  ['BEGIN', [6, begin]],
+  ['CLOSE', [4, ({ args, ownership }) => ownership.close(args.integer(3))]],
+  ['END', [7, end]],
+  ['SWEEP', [3, sweep]],
+  ['SETTLE', [5, settle]],
+]);
+
+/**
+ * Returns an error text unless a shard sent the step, and its arguments from `at` on are this shard's name, another name
+ * and an attempt. A forged step could open a slot twice.
+ */
+function addressFault(context: CommandContext, at: number): string | undefined {
+  const { args, isFromShard, isOwnRecord, machineVersion, ownership } = context;
+  const [to = '', from = ''] = [at, at + 1].map((i) =>
+    machineVersion < ROSTER_SINCE ? args.latin1(i) : shardAt(args, i),
+  );
+  if (!SHARD_NAME.test(to) || !SHARD_NAME.test(from) || from === to || !(args.integer(at + 2) > 0))
+    return Errors.syntax;
+  if (!ownership.isSharded) return `TRYAGAIN the cluster at the address of shard ${to} is no shard yet`;
+  if (!isFromShard && !isOwnRecord) return SHARDS_ONLY;
+  if (to !== ownership.name) return `TRYAGAIN the address of shard ${to} leads to shard ${ownership.name}`;
+  if (isOwnRecord) return undefined;
+  if (ownership.standing !== undefined || ownership.roster.isNew)
+    return `TRYAGAIN the cluster at the address of shard ${to} does not serve as that shard`;
+  const [giver, receiver] = addressesOf(ownership, from);
+  return args.latin1(at) === receiver && args.latin1(at + 1) === giver
+    ? undefined
+    : `TRYAGAIN shards ${to} and ${from} do not agree yet which clusters they are`;
+}
+
+/** Returns the words that name another shard and this one in the steps between them. */
+export function addressesOf({ name, roster }: Ownership, other: string): [other: string, own: string] {
+  const holder = roster.holderOf(other);
+  return holder === undefined ? [other, name] : [`${other}@${holder}`, `${name}@${roster.id}`];
+}
+
+export function handover(context: CommandContext): void {
+  const { args, ownership, reply } = context;
+  const verb = args.latin1(2);
+  const hasRoster = context.machineVersion >= ROSTER_SINCE && ownership.isSharded;
+  if (hasRoster && verb === 'FENCE' && args.count === 6) return replyOutcome(reply, fence(context));
+  const [words, step] = OWN_STEPS.get(verb) ?? (hasRoster ? ROSTER_STEPS.get(verb) : undefined) ?? [];
+  if (step !== undefined && !context.isOwnRecord) return reply.error(`ERR only a shard's leader logs HANDOVER ${verb}`);
+  if (step !== undefined && args.count === words) return replyOutcome(reply, step(context) ?? undefined);
+  const wanted = verb === 'TAKE' ? 8 : verb === 'OPEN' ? 9 : verb === 'REFUSE' ? 6 : 0;
+  const fault = args.count === wanted ? addressFault(context, TO) : Errors.syntax;
+  if (fault !== undefined) reply.error(fault);
+  else if (verb === 'REFUSE') reply.simple(ownership.refuse(shardAt(args, FROM), args.integer(ATTEMPT)));
+  else replyOutcome(reply, (verb === 'TAKE' ? take : open)(context) ?? undefined);
+}
+
+/** Position behind the kind in HOLDFAST RECEIVE. */
+const FIRST_ITEM = 7;
+
+function receiveKeys(context: CommandContext, slots: SlotSet, countAt: number): string | undefined {
+  const { args, keyspace } = context;
+  const db = keyspace.database(0);
+  const fileAt = countAt + 1 + (args.count > countAt ? args.integer(countAt) : NaN);
+  if (!(fileAt > countAt && fileAt < args.count)) return Errors.syntax;
+  for (let i = countAt + 1; i < fileAt; i++) {
+    if (!slots.has(keySlot(args.bytes, args.start(i), args.end(i)))) return FOREIGN_KEY;
+    const key = db.find(args.bytes, args.start(i), args.end(i));
+    if (key === 0) continue;
+    db.remove(key);
+    context.dirty++;
+  }
+  return loadKeyFile(context, fileAt, slots);
+}
+
+function receiveLarge(context: CommandContext, slots: SlotSet): string | undefined {
+  const { args, ownership } = context;
+  if (args.count < FIRST_ITEM + 2 || !(args.integer(FIRST_ITEM) >= 0)) return Errors.syntax;
+  ownership.announcedSilenceMs = args.integer(FIRST_ITEM);
+  return runStaged(context, args.view(FIRST_ITEM + 1)) ?? receiveKeys(context, slots, FIRST_ITEM + 2);
+}
+
+function installLarge(context: CommandContext, slots: SlotSet): string | undefined {
+  const { keyspace } = context;
+  const [staged, db] = [keyspace.hidden.staged(0), keyspace.database(0)];
+  while (staged.size > 0) {
+    const h = staged.at(staged.size - 1);
+    const name = Buffer.from(keyspace.keyText(h), 'latin1');
+    if (!slots.has(keySlot(name, 0, name.length))) return FOREIGN_KEY;
+    const old = db.find(name, 0, name.length);
+    if (old !== 0) db.remove(old);
+    keyspace.hidden.unheard(() => staged.detach(h));
+    db.takeIn(h, name, 0, name.length, keyspace.expiryMs(h));
+    context.dirty++;
+  }
+  return undefined;
+}
+
+function receiveIds({ args, onceIds }: CommandContext): string | undefined {
+  if ((args.count - FIRST_ITEM) % 2 !== 0) return Errors.syntax;
+  for (let i = FIRST_ITEM; i < args.count; i += 2) {
+    const span = args.integer(i);
+    const fault = span >= 0 ? onceIds?.adopt(span, args.view(i + 1)) : Errors.syntax;
+    if (fault !== undefined) return fault;
+  }
+  return undefined;
+}
+
+export function receive(context: CommandContext): void {
+  const { args, ownership, reply } = context;
+  const misaddressed = addressFault(context, 2);
+  if (misaddressed !== undefined) return reply.error(misaddressed);
+  const { taking } = ownership;
+  const step = args.integer(5);
+  if (taking === undefined || !ownership.isTaking(shardAt(args, 3), args.integer(4)) || !(step <= taking.steps + 1))
+    return reply.error(STALE);
+  if (step <= taking.steps) return reply.ok();
+  // The step counts first, and a failed one ends the attempt: it may have left some of its keys.
+  ownership.stepped();
+  let fault: string | undefined = Errors.syntax;
+  try {
+    if (args.is(6, 'KEYS')) fault = receiveKeys(context, taking.slots, FIRST_ITEM);
+    else if (args.is(6, 'IDS')) fault = receiveIds(context);
+    else if (context.machineVersion >= PARTS_SINCE) {
+      if (args.is(6, 'LARGE')) fault = receiveLarge(context, taking.slots);
+      else if (args.is(6, 'INSTALL')) fault = installLarge(context, taking.slots);
+    }
+  } finally {
+    if (fault !== undefined) ownership.refuseTaking();
+  }
+  replyOutcome(reply, fault);
+}

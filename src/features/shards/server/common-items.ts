@@ -1,0 +1,299 @@
+// Keeps users, libraries of functions and replicated settings equal on all shards. Each report has a digest of them.
+// The leader reads the list of a shard whose digest is new to it, and logs each item that is later there than here. So
+// a shard that was down catches up by itself, and no shard must be up for another to accept a change.
+//
+// An item that no command has changed is a seed: it came from the files. Seeds go only as a whole, with their absences,
+// from the shard that served first to all others. Each shard logs that origin once it has them, and hands them on.
+//
+// What must hold:
+// - All shards order two versions of an item alike, by time and then by hash, so they end with the same.
+// - A shard becomes an origin only if it serves slots and has found no other. So a newcomer's seeds reach no running
+//   shard, whatever its clock says. Times decide only between origins that did not know of each other.
+// - Shards below machine version 8 take any item that they lack, so lists hide a newcomer's own seeds from them.
+import { errorText, OperationalError } from '../../../base/errors.ts';
+import { sha1Hex } from '../../../base/sha.ts';
+import { DEFAULT_USER, type UserState } from '../../../commands/acl/user.ts';
+import { isEarlier, ITEM_KINDS, type ItemKind, type Origin, ORIGINS_SINCE } from '../../../commands/stamps.ts';
+import { RecordKind } from '../../../engine/machine/record-codec.ts';
+import { commandFrame } from '../../../resp/frame.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import { itemNames, itemText } from '../machine/common-items.ts';
+import { bulkTextOf, type Word } from './connection.ts';
+import type { OtherShards } from './other-shards.ts';
+import type { ShardReport } from './report.ts';
+
+type Host = Pick<ServerHost, 'accounts' | 'engine' | 'log' | 'monotonicMs' | 'options'>;
+type Report = Pick<ShardReport, 'items' | 'name' | 'slots'>;
+export type ItemSources = Pick<OtherShards, 'announce' | 'answerWith' | 'ask' | 'isLed' | 'names'> & {
+  readonly reports: readonly Report[];
+};
+
+/** Version of an item. A deleted one has an empty hash. */
+type Version = readonly [kind: ItemKind, name: string, timeMs: number, hash: string];
+/**
+ * Line of a shard's list. From version 8 on, one has the kind "origin", with the time 0 if there is none yet, and hidden
+ * seeds have HIDDEN before their kind. Older builds skip both.
+ */
+type Line = readonly [kind: string, name: string, timeMs: number, hash: string];
+
+interface List {
+  readonly lines: readonly Line[];
+  readonly digest: string;
+}
+
+const HIDDEN = 'hidden ';
+/** Latest time of a seed. */
+const SEED_MS = 1;
+/** Origin of shards that served below version 8. They have exchanged their seeds one by one. */
+const OLDER_SHARDS: Origin = { name: '', timeMs: 1 };
+/** Marks the list of such a shard until it has an origin: a newer shard must not get ahead of it. */
+const WAS_OLDER = 'older';
+const RETRY_MS = 1000;
+
+const keyOf = ([kind, name]: Line): string => `${kind} ${name}`;
+const digestOf = (lines: readonly Line[]): string => sha1Hex(JSON.stringify(lines));
+const isSeed = ([, , timeMs]: Version): boolean => timeMs <= SEED_MS;
+const isVersion = (line: Line): line is Version => ITEM_KINDS.some((kind) => kind === line[0]);
+
+const withHidden = (lines: readonly Line[]): Version[] =>
+  lines.map(([kind, ...rest]): Line => [kind.replace(HIDDEN, ''), ...rest]).filter(isVersion);
+
+/** A deletion of an unknown item does not count: shards would hand each other those that they have forgotten. */
+function isLater([, , timeMs, hash]: Version, own: Version | undefined): boolean {
+  if (own === undefined) return hash !== '';
+  return timeMs > own[2] || (timeMs === own[2] && hash > own[3]);
+}
+
+export class CommonItems {
+  readonly #server: Host;
+  readonly #others: ItemSources;
+  #list: (List & { readonly of: string }) | undefined;
+  /** Each shard's list that was last taken in whole. `isOlder`: that shard began below version 8, and has no origin. */
+  readonly #taken = new Map<string, { readonly digest: string; readonly isOlder: boolean }>();
+  /** Hashes of users' rules, so that a change of one user does not write out all. */
+  readonly #hashes = new WeakMap<UserState, string>();
+  /** Value of `#hasOrigins` with which those lists were read. */
+  #hadOrigins = false;
+  #announced = '';
+  #isBusy = false;
+  #retryMs = 0;
+  #warned = '';
+
+  constructor(server: Host, others: ItemSources) {
+    this.#server = server;
+    this.#others = others;
+    others.answerWith('items', () => JSON.stringify(this.#current.lines));
+    others.answerWith('item', ([kind, name]) => {
+      const known = ITEM_KINDS.find((each) => each === kind?.toString());
+      if (known === undefined || name === undefined) throw new OperationalError('PEER', 'no such kind of item');
+      const text = itemText(server.engine.machine, known, name.toString());
+      return JSON.stringify([this.#versionOf(known, name.toString()), text ?? null]);
+    });
+  }
+
+  get digest(): string {
+    return this.#current.digest;
+  }
+
+  get #hasOrigins(): boolean {
+    return this.#server.engine.machine.version >= ORIGINS_SINCE;
+  }
+
+  /** Below version 8, the seeds of a shard that was started with slots win over those of one without. */
+  #versionOf(kind: ItemKind, name: string): Version {
+    const { engine, options } = this.#server;
+    const { machine } = engine;
+    const seedMs = this.#hasOrigins || options.config.values['shard-slots'].length > 0 ? SEED_MS : 0;
+    const timeMs = machine.stamps.find(kind, name)?.timeMs ?? seedMs;
+    if (kind === 'library') return [kind, name, timeMs, machine.scripting.libraries.find(name)?.sha ?? ''];
+    const rules = kind === 'user' && name !== DEFAULT_USER ? machine.users.find(name)?.state : undefined;
+    let hash = rules && this.#hashes.get(rules);
+    if (hash === undefined) {
+      const text = itemText(machine, kind, name);
+      hash = text === undefined ? '' : sha1Hex(text);
+      if (rules !== undefined) this.#hashes.set(rules, hash);
+    }
+    return [kind, name, timeMs, hash];
+  }
+
+  get #current(): List {
+    const { machine } = this.#server.engine;
+    const { stamps } = machine;
+    const of = [
+      stamps.changes,
+      machine.users.isSet,
+      machine.version,
+      machine.bootstrapped,
+      machine.ownership.isSharded,
+    ].join();
+    if (this.#list?.of === of) return this.#list;
+    const { origin } = stamps;
+    const hidesSeeds = this.#hasOrigins && origin?.isTaken !== false;
+    const lineOf = (kind: ItemKind, name: string): Line => {
+      const [, , timeMs, hash] = this.#versionOf(kind, name);
+      return [hidesSeeds && stamps.find(kind, name) === undefined ? HIDDEN + kind : kind, name, timeMs, hash];
+    };
+    const lines = ITEM_KINDS.flatMap((kind) => itemNames(machine, kind).map((name) => lineOf(kind, name)));
+    for (const { kind, name, timeMs, isDeleted } of stamps)
+      if (isDeleted && kind !== 'origin' && timeMs > SEED_MS) lines.push(lineOf(kind, name));
+    const isOlder = origin === undefined && machine.ownership.isSharded && machine.ownership.sinceMs === 0;
+    if (this.#hasOrigins) lines.push(['origin', origin?.name ?? '', origin?.timeMs ?? 0, isOlder ? WAS_OLDER : '']);
+    lines.sort((a, b) => a[2] - b[2] || (keyOf(a) < keyOf(b) ? -1 : 1));
+    this.#list = { of, lines, digest: digestOf(lines) };
+    return this.#list;
+  }
+
+  cron(nowMs: number): void {
+    const { accounts, engine } = this.#server;
+    // Users from the files come first: a single user taken before them would leave the default user open.
+    if (!engine.isLeader || !accounts.knowsUsers) return;
+    const { digest } = this;
+    if (digest !== this.#announced) this.#others.announce();
+    this.#announced = digest;
+    if (this.#isBusy || nowMs < this.#retryMs) return;
+    if (this.#hadOrigins !== this.#hasOrigins) this.#taken.clear();
+    this.#hadOrigins = this.#hasOrigins;
+    const origin = this.#ownOrigin();
+    if (origin !== undefined) return void this.#become(origin);
+    const news = this.#others.reports.filter((report) => this.#isNews(report) && this.#others.isLed(report.name));
+    if (news.length > 0) void this.#takeFromAll(news);
+  }
+
+  #isNews({ name, items }: Report): boolean {
+    return items !== this.digest && items !== this.#taken.get(name)?.digest;
+  }
+
+  /** Returns the origin that this shard is, if it has none yet and its seeds count. */
+  #ownOrigin(): Origin | undefined {
+    const { logClock, machine } = this.#server.engine;
+    const { name, open, owned, sinceMs } = machine.ownership;
+    if (!this.#hasOrigins || machine.stamps.origin !== undefined || owned.isEmpty) return undefined;
+    const isRead = (report: Report): boolean => this.#others.isLed(report.name) && !this.#isNews(report);
+    if (this.#others.names() === undefined || !this.#others.reports.every(isRead)) return undefined;
+    if (sinceMs === 0) return OLDER_SHARDS;
+    const isOlder = ({ name: other, slots }: Report): boolean =>
+      slots.length > 0 && this.#taken.get(other)?.isOlder === true;
+    const isFirst = !open.isEmpty && !this.#others.reports.some(isOlder);
+    return isFirst ? { name, timeMs: logClock.nowMs() } : undefined;
+  }
+
+  async #become({ name, timeMs }: Origin): Promise<void> {
+    this.#isBusy = true;
+    if ((await this.#log('origin', name, 0, timeMs)) !== undefined) this.#rest();
+    this.#isBusy = false;
+  }
+
+  #rest(): void {
+    this.#retryMs = this.#server.monotonicMs() + RETRY_MS;
+  }
+
+  async #takeFromAll(reports: readonly Report[]): Promise<void> {
+    this.#isBusy = true;
+    for (const report of reports) {
+      try {
+        if (!(await this.#takeFrom(report))) this.#rest();
+      } catch (thrown) {
+        this.#rest();
+        this.#server.log.debug(
+          { shard: report.name, error: errorText(thrown) },
+          "another shard's items were not read; will retry",
+        );
+      }
+    }
+    this.#isBusy = false;
+  }
+
+  async #ask(shard: string, ...words: readonly string[]): Promise<unknown> {
+    return JSON.parse(bulkTextOf(await this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', ...words]), `shard ${shard}`));
+  }
+
+  /** Returns whether all was taken that this shard should have of the other's list. */
+  async #takeFrom({ name: shard, slots }: Report): Promise<boolean> {
+    const lines = (await this.#ask(shard, 'items')) as readonly Line[];
+    const told = lines.find(([kind]) => kind === 'origin');
+    const origin = told !== undefined && told[2] > 0 ? { name: told[1], timeMs: told[2] } : undefined;
+    const ownOrigin = this.#server.engine.machine.stamps.origin;
+    // An older shard tells no origin, so its seeds count only until this one has any.
+    const isRunningOlder = told === undefined && slots.length > 0 && ownOrigin === undefined;
+    const adopts = this.#hasOrigins && (origin === undefined ? isRunningOlder : isEarlier(origin, ownOrigin));
+    let isWhole = true;
+    for (const [kind, name] of this.#wantedOf(lines, adopts)) {
+      const error = await this.#takeItem(shard, kind, name, adopts);
+      if (error === undefined) continue;
+      isWhole = false;
+      const fault = `${kind} ${name} ${error}`;
+      if (fault !== this.#warned && error.startsWith('ERR '))
+        this.#server.log.warn(
+          { shard, kind, name, error },
+          "another shard's change cannot be applied here; will retry",
+        );
+      this.#warned = fault;
+    }
+    if (isWhole && adopts && origin !== undefined)
+      isWhole = (await this.#log('origin', origin.name, 0, origin.timeMs, 'TAKEN')) === undefined;
+    if (isWhole)
+      this.#taken.set(shard, { digest: digestOf(lines), isOlder: told === undefined || told[3] === WAS_OLDER });
+    return isWhole;
+  }
+
+  /**
+   * Returns the items to take. Own seeds that the other lacks go first, and then the oldest, so that a function which has
+   * changed its library leaves the old one first.
+   */
+  #wantedOf(lines: readonly Line[], adopts: boolean): Version[] {
+    const own = new Map(withHidden(this.#current.lines).map((version) => [keyOf(version), version]));
+    const theirs = adopts ? withHidden(lines) : lines.filter(isVersion);
+    const listed = new Set(theirs.map(keyOf));
+    // An older shard may lack a setting, which then stays.
+    const unset = [...own.values()].filter(
+      (one) => adopts && isSeed(one) && one[0] !== 'setting' && !listed.has(keyOf(one)),
+    );
+    return [...unset, ...theirs.filter((one) => this.#replaces(one, own.get(keyOf(one)), adopts))];
+  }
+
+  /** `adopts`: this shard takes the other's seeds in place of its own. */
+  #replaces(theirs: Version, own: Version | undefined, adopts: boolean): boolean {
+    if (!this.#hasOrigins || !isSeed(theirs)) return isLater(theirs, own);
+    if (!adopts || (own !== undefined && !isSeed(own))) return false;
+    // An equal seed is taken too, so that it is no longer hidden.
+    return theirs[3] !== own?.[3] || this.#server.engine.machine.stamps.find(theirs[0], theirs[1]) === undefined;
+  }
+
+  /** Returns an error text if the item was not taken although it should be. */
+  async #takeItem(shard: string, kind: ItemKind, name: string, adopts: boolean): Promise<string | undefined> {
+    const [version, text] = (await this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
+    const { accounts, engine, log } = this.#server;
+    const stamp = engine.machine.stamps.find(kind, name);
+    const own = this.#versionOf(kind, name);
+    if (!this.#replaces(version, stamp === undefined && own[3] === '' ? undefined : own, adopts)) return undefined;
+    const isAdopted = adopts && isSeed(version);
+    const lacksPassword = isAdopted && text === null && this.#needsRequirepass(kind, name);
+    if (lacksPassword)
+      log.warn({ shard }, 'the other shards leave the default user to requirepass, which is not set here');
+    // Without its own default user, this shard would lose its password.
+    if (lacksPassword && !accounts.isOpen) return undefined;
+    const timeMs = isAdopted ? SEED_MS : version[2];
+    const error = await this.#log(kind, name, stamp?.timeMs ?? 0, timeMs, ...(text === null ? [] : [text]));
+    if (error === undefined && isAdopted && !lacksPassword && own[3] !== '' && own[3] !== version[3])
+      log.warn({ shard, kind, name }, "the running shards differ from this shard's files; theirs counts");
+    return error;
+  }
+
+  /** Returns whether the item is the default user, and this node would need no password without it. */
+  #needsRequirepass(kind: ItemKind, name: string): boolean {
+    return kind === 'user' && name === DEFAULT_USER && this.#server.options.config.values.requirepass === '';
+  }
+
+  /** Logs HOLDFAST SHARDTAKE. Returns its error text, if any. */
+  #log(...words: readonly Word[]): Promise<string | undefined> {
+    const bytes = commandFrame(['HOLDFAST', 'SHARDTAKE', ...words]);
+    return new Promise((resolve) =>
+      this.#server.engine.submitInternal(
+        RecordKind.command,
+        0,
+        (builder) => builder.put(bytes, 0, bytes.length),
+        resolve,
+      ),
+    );
+  }
+}

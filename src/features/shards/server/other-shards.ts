@@ -1,0 +1,457 @@
+// Keeps this node in touch with the other shards. Each second it sends every one its own report, and gets back theirs
+// with all that they know. So one address of any shard leads to all, and a shard whose addresses have all changed is
+// found again as soon as it calls. Owns the links and the map of slots.
+//
+// What must hold:
+// - Nothing here decides who may serve a slot; each shard's log does.
+// - Clients, publications and users go only to the clusters that are this one's shards (listed-shards.ts).
+import { errorText, OperationalError } from '../../../base/errors.ts';
+import type { ClientSocket } from '../../../base/interfaces/client-listener.ts';
+import type { Clock } from '../../../base/interfaces/clock.ts';
+import type { Entropy } from '../../../base/interfaces/entropy.ts';
+import type { Logger } from '../../../base/interfaces/logger.ts';
+import type { SlotRange } from '../../../base/slot-ranges.ts';
+import type { OtherShardsApi, TextOrError } from '../../../commands/cluster/topology.ts';
+import type { RespValue } from '../../../resp/reply-parser.ts';
+import { endpointOf, shownAddress } from '../../../server/announced.ts';
+import type { Config } from '../../../server/config/config.ts';
+import { shardsUseTls } from '../../../server/config/directives.ts';
+import { type Endpoint, endpointText } from '../directives.ts';
+import { areRelated, clusterKey, holdersOf, type ShardId } from '../machine/lines.ts';
+import type { Roster } from '../machine/roster.ts';
+import { addressOf, askNow, bulkTextOf, type DialShard, type ShardConnection, type Word } from './connection.ts';
+import { listedShards } from './listed-shards.ts';
+import { ShardLogins } from './login.ts';
+import { idOf, parseReports, seenAt, type ShardReport } from './report.ts';
+import { type Opened, ShardLink } from './shard-link.ts';
+import { ShardsFile } from './shards-file.ts';
+import { SlotMap } from './slot-map.ts';
+
+export interface OtherShardsOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly entropy: Entropy;
+  readonly logger: Logger;
+  readonly clusterId: string;
+  readonly dialShard?: DialShard;
+}
+
+/** This node's own shard. */
+export interface OwnShard {
+  /** Returns 'loading' until the node may speak for its shard. */
+  state(): 'loading' | 'follower' | 'leader';
+  report(): Promise<ShardReport>;
+  slots(): readonly SlotRange[];
+  roster(): Roster;
+  id(): string;
+  /** Asks the other members what they `tell`. */
+  askMembers(): Promise<Iterable<string>>;
+  /** Returns the host of a client. */
+  hostOf(session: number): string;
+  /** Sends the replies to clients. */
+  flush(): void;
+}
+
+/** Answers another shard's node, which runs on the host `from`. An error that it throws becomes the reply. */
+export type ShardAnswer = (words: readonly Buffer[], from: string) => string | Promise<string>;
+
+/** Intervals between reports: normally, and while a shard has just been lost or the first is sought. */
+const REPORT_MS = 1000;
+const SEEKING_MS = 100;
+/** Longest wait for a connection or a reply. */
+const ANSWER_MS_MAX = 3000;
+/** Longest wait of a client for fresh reports. */
+const BRIEF_MS = 500;
+/** Election timeouts for which a lost shard is expected to have a new leader soon. */
+const SEEKING_ELECTIONS = 4;
+/** Silence after which a shard without slots is forgotten. It is known again once it calls. */
+const FORGET_MS = 60_000;
+
+export class OtherShards implements OtherShardsApi {
+  readonly #options: OtherShardsOptions;
+  readonly #own: OwnShard;
+  readonly name: string;
+  readonly logins: ShardLogins;
+  /** Links to all known clusters, by `clusterKey`. */
+  readonly #links = new Map<string, ShardLink>();
+  /** Links to the clusters that are shards, by name, and the roster's lines by which they were chosen. */
+  #listing: { readonly lines: unknown; readonly links: ReadonlyMap<string, ShardLink> } | undefined;
+  readonly #map = new SlotMap();
+  readonly #file: ShardsFile;
+  readonly #topics = new Map<string, ShardAnswer>();
+  /** Exchanges under way, and the next ones, by shard or seed; '': with the own members. */
+  readonly #running = new Map<string, Promise<void>>();
+  readonly #queued = new Map<string, Promise<void>>();
+  /** Seeds that have answered since the start. */
+  readonly #answered = new Set<Endpoint>();
+  /** Shards and seeds whose failure has been logged. */
+  readonly #warned = new Set<string>();
+  readonly #startedMs: number;
+  #reportedMs = -Infinity;
+  #led = false;
+  /** Another shard has answered since the start. */
+  #hasMet = false;
+
+  constructor(options: OtherShardsOptions, own: OwnShard) {
+    const { clock, config, entropy } = options;
+    this.#options = options;
+    this.#own = own;
+    this.name = config.values.shard;
+    this.logins = new ShardLogins(this.name, config.values['cluster-secret'], entropy);
+    this.#startedMs = clock.monotonicMs();
+    this.#file = new ShardsFile(options);
+    for (const report of this.#file.load()) this.#take(report, false);
+    this.answerWith('report', async (words, from) => {
+      for (const report of parseReports(words.at(-1)?.toString('utf8') ?? '', from))
+        this.#take(seenAt(report, from), true);
+      return JSON.stringify([await this.#own.report(), ...this.#worthTelling]);
+    });
+    this.answerWith('cluster', () => own.id());
+  }
+
+  // --- what is known
+
+  /** Includes the successor of this cluster, if it was replaced. */
+  get #listed(): ReadonlyMap<string, ShardLink> {
+    const roster = this.#own.roster();
+    if (this.#listing?.lines !== roster.lines)
+      this.#listing = { lines: roster.lines, links: listedShards(this.name, roster, [...this.#links.values()]) };
+    return this.#listing.links;
+  }
+
+  get reports(): ShardReport[] {
+    return [...this.#listed.values()].map(({ report }) => report).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  get knownNames(): Iterable<string> {
+    return this.#listed.keys();
+  }
+
+  get #hasLooked(): boolean {
+    return this.#hasMet || (this.#links.size === 0 && this.hasAllSeeds);
+  }
+
+  /** Returns the names of the other shards; undefined until a seed or a remembered address has answered. */
+  names(): string[] | undefined {
+    return this.#hasLooked ? this.reports.map(({ name }) => name) : undefined;
+  }
+
+  clusters(): ShardId[] | undefined {
+    const all = Array.from(this.#links.values(), ({ report }) => ({ name: report.name, id: idOf(report) }));
+    return this.#hasLooked || all.length > 0 ? all : undefined;
+  }
+
+  get hasAllSeeds(): boolean {
+    return this.#unmetSeeds.length === 0;
+  }
+
+  get #unmetSeeds(): Endpoint[] {
+    const { values } = this.#options.config;
+    const members = [...this.#listed.values()].flatMap(({ report }) => report.members);
+    const linked = new Set(members.map((member) => endpointText(endpointOf(member, shardsUseTls(values)))));
+    return values['shard-seeds'].filter((seed) => !this.#answered.has(seed) && !linked.has(endpointText(seed)));
+  }
+
+  report(name: string): ShardReport | undefined {
+    return this.#listed.get(name)?.report;
+  }
+
+  isLed(name: string): boolean {
+    const link = this.#listed.get(name);
+    return link !== undefined && link.lostMs === undefined;
+  }
+
+  get isSeeking(): boolean {
+    const { values } = this.#options.config;
+    const sinceMs = this.#options.clock.monotonicMs() - SEEKING_ELECTIONS * values['election-timeout-ms'];
+    if (this.#listed.size === 0) return values['shard-seeds'].length > this.#answered.size && this.#startedMs > sinceMs;
+    return [...this.#listed.values()].some(({ lostMs }) => lostMs !== undefined && lostMs > sinceMs);
+  }
+
+  slotsOf(name: string): readonly SlotRange[] {
+    return this.#currentMap().slotsOf(name);
+  }
+
+  #currentMap(): SlotMap {
+    const oldestFirst = [...this.#listed.values()].sort((a, b) => a.reportedMs - b.reportedMs);
+    this.#map.update([...oldestFirst.map(({ report }) => report), { name: this.name, slots: this.#own.slots() }]);
+    return this.#map;
+  }
+
+  /** Returns the error for a slot that is not this shard's. `goneTo`: the shard that this one gave it to. */
+  redirect(slot: number, socket: ClientSocket | undefined, goneTo?: string): string {
+    const owner = this.#map.ownerOf(slot);
+    const report = (owner === undefined ? undefined : this.report(owner)) ?? this.report(goneTo ?? '');
+    if (report === undefined) return 'CLUSTERDOWN Hash slot not served';
+    const { leader, members, reporter } = seenAt(report, addressOf(socket?.localAddr ?? '').host);
+    const member = members.find(({ id }) => id === (leader || reporter)) ?? members[0]!;
+    const { host, port } = endpointOf(
+      shownAddress(member, 'cluster', this.#options.config.values),
+      socket?.isTls === true,
+    );
+    return `MOVED ${slot} ${host}:${port}`;
+  }
+
+  /** Returns true for a silent cluster that no slot depends on. Told on, it would never be forgotten. */
+  #isDispensable(link: ShardLink): boolean {
+    return link.lostMs !== undefined && (link.report.slots.length === 0 || !this.#isListed(link));
+  }
+
+  /** A copy lists no shard, but must not forget them. */
+  #isListed(link: ShardLink): boolean {
+    const { name } = link.report;
+    return this.#listed.get(name) === link || this.#own.roster().holderOf(name) === idOf(link.report);
+  }
+
+  #isRelated({ lines = [] }: ShardReport): boolean {
+    return areRelated(this.#own.roster().lines, lines);
+  }
+
+  get #worthTelling(): ShardReport[] {
+    const links = [...this.#links.values()].filter((link) => !this.#isDispensable(link));
+    return links.map(({ report }) => report).filter((report) => this.#isRelated(report));
+  }
+
+  /** Returns what this node knows, for the other members of its shard: other shards call only the leader. */
+  tell(): string {
+    return JSON.stringify(this.#worthTelling);
+  }
+
+  #take(report: ShardReport, isDirect: boolean): void {
+    const [name, id] = [report.name, idOf(report)];
+    // Others may still tell of this cluster as it was before it became a shard.
+    if (name === this.name && (id === this.#options.clusterId || id === this.#own.id())) return;
+    this.#listing = undefined;
+    let link = this.#links.get(clusterKey({ name, id }));
+    if (link === undefined) {
+      link = new ShardLink(report, {
+        isTls: shardsUseTls(this.#options.config.values),
+        open: (at) => this.#open(at),
+        monotonicMs: () => this.#options.clock.monotonicMs(),
+      });
+      this.#links.set(clusterKey({ name, id }), link);
+    }
+    link.take(report, isDirect);
+  }
+
+  #isFirstFault(name: string): boolean {
+    return !this.#warned.has(name) && this.#warned.add(name).has(name);
+  }
+
+  // --- asking
+
+  async ask(name: string | ShardId, words: readonly Word[]): Promise<RespValue> {
+    return (await this.#link(name).ask(words)).reply;
+  }
+
+  async connect(name: string | ShardId): Promise<ShardConnection> {
+    const { connection } = await this.#link(name).connect();
+    connection.limitSilence(0);
+    return connection;
+  }
+
+  #link(shard: string | ShardId): ShardLink {
+    const link = typeof shard === 'string' ? this.#listed.get(shard) : this.#links.get(clusterKey(shard));
+    if (link !== undefined) return link;
+    const what = typeof shard === 'string' ? `a shard named '${shard.slice(0, 128)}'` : `the cluster ${shard.id}`;
+    throw new OperationalError('PEER', `shard ${this.name} knows no address of ${what}; check shard-seeds`);
+  }
+
+  async #open(at: Endpoint): Promise<Opened> {
+    const { dialShard } = this.#options;
+    if (dialShard === undefined) throw new OperationalError('PEER', 'this node cannot connect to other servers');
+    const connection = await dialShard(at, ANSWER_MS_MAX);
+    connection.limitSilence(ANSWER_MS_MAX);
+    try {
+      const shard = await this.logins.logIn(connection);
+      const reply = await askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);
+      const isOlder = reply.kind === 'error' && reply.text.startsWith('ERR unknown topic');
+      return { connection, at, shard, id: isOlder ? undefined : bulkTextOf(reply, connection.address) };
+    } catch (thrown) {
+      connection.close();
+      throw thrown;
+    }
+  }
+
+  // --- answering
+
+  answerWith(topic: string, answer: ShardAnswer): void {
+    this.#topics.set(topic, answer);
+  }
+
+  answer(topic: string, words: readonly Buffer[], session: number, done: (answer: TextOrError) => void): void {
+    const answer = this.#topics.get(topic);
+    if (answer === undefined) done({ error: `ERR unknown topic '${topic.slice(0, 128)}'` });
+    else void this.#deliver(() => answer(words, this.#own.hostOf(session)), done);
+  }
+
+  describe(done: (answer: TextOrError) => void): void {
+    void this.#deliver(async () => {
+      await this.refreshBriefly();
+      const others = this.reports.map((report) => (this.isLed(report.name) ? report : { ...report, leader: 0 }));
+      const outsiders = [...this.#links.values()]
+        .filter((link) => link.lostMs === undefined && this.#listed.get(link.report.name) !== link)
+        .map(({ report }) => report);
+      return JSON.stringify([{ ...(await this.#own.report()), ...(outsiders.length > 0 && { outsiders }) }, ...others]);
+    }, done);
+  }
+
+  async #deliver(make: () => string | Promise<string>, done: (answer: TextOrError) => void): Promise<void> {
+    let answer: TextOrError;
+    try {
+      answer = await make();
+    } catch (thrown) {
+      answer = { error: `ERR ${errorText(thrown)}` };
+    }
+    done(answer);
+    this.#own.flush();
+  }
+
+  // --- exchanging reports
+
+  /** Asks all shards, but does not wait long for one that is silent. */
+  refreshBriefly(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.after(BRIEF_MS, resolve);
+      void this.#refresh([...this.#listed.values()]).then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  async #refresh(links: readonly ShardLink[]): Promise<void> {
+    await Promise.all(
+      links.map((link) =>
+        this.#inTurn(clusterKey({ name: link.report.name, id: idOf(link.report) }), () => this.#exchange(link)),
+      ),
+    );
+  }
+
+  announce(): void {
+    this.#reportedMs = this.#options.clock.monotonicMs();
+    this.#listing = undefined;
+    this.#currentMap();
+    void this.#refresh([...this.#links.values()]);
+    const listed = [...this.#listed.values()];
+    const isAnyUnknown = holdersOf(this.#own.roster().lines).some(
+      ({ name }) => name !== this.name && !this.#listed.has(name),
+    );
+    const isAnyLost = listed.length === 0 || isAnyUnknown || listed.some(({ lostMs }) => lostMs !== undefined);
+    if (isAnyLost) void this.#inTurn('', () => this.#hearMembers());
+    // Seeds that have answered are called again only once a new leader is overdue: they may lead elsewhere by now.
+    const seeds = isAnyLost && !this.isSeeking ? this.#options.config.values['shard-seeds'] : this.#unmetSeeds;
+    for (const seed of seeds) void this.#inTurn(endpointText(seed), () => this.#greet(seed));
+  }
+
+  /** Runs `exchange` after the running one for the same name. All who ask meanwhile share that run. */
+  #inTurn(name: string, exchange: () => Promise<void>): Promise<void> {
+    const running = this.#running.get(name);
+    if (running === undefined) {
+      const run = exchange().finally(() => this.#running.delete(name));
+      this.#running.set(name, run);
+      return run;
+    }
+    const queued =
+      this.#queued.get(name) ??
+      running.then(() => {
+        this.#queued.delete(name);
+        return this.#inTurn(name, exchange);
+      });
+    this.#queued.set(name, queued);
+    return queued;
+  }
+
+  async #question(): Promise<Word[]> {
+    const report = await this.#own.report();
+    // Older releases take any caller for its shard, and read only the first list.
+    const lists = report.standing === undefined ? [[report]] : [[], [report]];
+    return ['HOLDFAST', 'SHARDASK', 'report', ...lists.map((list) => JSON.stringify(list))];
+  }
+
+  /** Returns the report that the answering node made itself. */
+  #takeAnswer(reply: RespValue, at: Endpoint): ShardReport | undefined {
+    const reports = parseReports(bulkTextOf(reply, endpointText(at)), endpointText(at));
+    const isRelated = reports[0] !== undefined && this.#isRelated(reports[0]);
+    for (const [i, report] of reports.entries()) if (i === 0 || isRelated) this.#take(seenAt(report, at.host), i === 0);
+    this.#currentMap();
+    this.#hasMet ||= reports[0]?.name !== this.name;
+    return reports[0];
+  }
+
+  async #exchange(link: ShardLink): Promise<void> {
+    const { name } = link.report;
+    try {
+      const { reply, at } = await link.ask(await this.#question());
+      const report = this.#takeAnswer(reply, at);
+      if (report !== undefined && report.reporter === report.leader && idOf(report) === idOf(link.report)) {
+        link.find();
+        if (this.#listed.get(name) === link && this.#warned.delete(name))
+          this.#options.logger.info({ shard: name }, 'the shard answers again');
+        return;
+      }
+      link.lose();
+    } catch (thrown) {
+      link.lose();
+      if (this.#listed.get(name) === link && !this.isSeeking && this.#isFirstFault(name))
+        this.#options.logger.warn(
+          { shard: name, error: errorText(thrown) },
+          'another shard does not answer; will retry',
+        );
+    }
+  }
+
+  async #hearMembers(): Promise<void> {
+    try {
+      for (const json of await this.#own.askMembers())
+        for (const report of parseReports(json, 'a member')) this.#take(report, false);
+    } catch (thrown) {
+      this.#options.logger.debug({ error: errorText(thrown) }, "a member's list of shards was ignored");
+    }
+  }
+
+  async #greet(seed: Endpoint): Promise<void> {
+    try {
+      const { connection } = await this.#open(seed);
+      try {
+        this.#takeAnswer(await askNow(connection, await this.#question()), seed);
+      } finally {
+        connection.close();
+      }
+      this.#answered.add(seed);
+    } catch (thrown) {
+      const address = endpointText(seed);
+      if (this.#links.size === 0 && !this.isSeeking && this.#isFirstFault(address))
+        this.#options.logger.warn(
+          { seed: address, error: errorText(thrown) },
+          'a shard seed does not answer; will retry',
+        );
+    }
+  }
+
+  stateChanged(): void {
+    const leads = this.#own.state() === 'leader';
+    if (leads && !this.#led) this.announce();
+    this.#led = leads;
+  }
+
+  cron(nowMs: number): void {
+    this.stateChanged();
+    if (this.#own.state() === 'loading' || nowMs - this.#reportedMs < (this.isSeeking ? SEEKING_MS : REPORT_MS)) return;
+    for (const [key, link] of this.#links) {
+      const { name } = link.report;
+      if (!this.#isDispensable(link) || nowMs - link.lostMs! < FORGET_MS) continue;
+      link.retire();
+      this.#links.delete(key);
+      if (this.#listed.get(name) !== link) continue;
+      this.#warned.delete(name);
+      this.#options.logger.info({ shard: name }, 'forgot a shard that has no slots and does not answer');
+    }
+    const kept = [...this.#links.values()].filter((link) => this.#isListed(link));
+    this.#file.save(
+      kept.map(({ report }) => report),
+      nowMs,
+    );
+    this.announce();
+  }
+}

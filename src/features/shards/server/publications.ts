@@ -1,0 +1,80 @@
+// Carries PUBLISH to the other shards. The node of the publishing client sends batches to one node of each shard, which
+// publishes them in its shard.
+//
+// What must hold:
+// - A shard gets a node's publications in order and at most once: one batch is on its way at a time, and none is sent
+//   again. So publications are lost while a shard can't be reached, as they are in Redis Cluster.
+// - At most QUEUE_BYTES_MAX wait for one shard, beside the newest publication.
+import { errorText } from '../../../base/errors.ts';
+import { MiB } from '../../../base/limits.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import { bulkTextOf } from './connection.ts';
+import type { OtherShards } from './other-shards.ts';
+
+const QUEUE_BYTES_MAX = 64 * MiB;
+const BATCH_BYTES = MiB;
+/** Memory of a waiting publication without its channel and message. */
+const PUBLICATION_BYTES = 256;
+
+interface Batch {
+  /** Channels and messages in turn. */
+  readonly words: Uint8Array[];
+  bytes: number;
+}
+
+interface Queue {
+  readonly batches: Batch[];
+  bytes: number;
+}
+
+export class ShardPublications {
+  readonly #server: Pick<ServerHost, 'log' | 'pubsub'>;
+  readonly #others: OtherShards;
+  /** Queues of the shards to which something is being sent. */
+  readonly #queues = new Map<string, Queue>();
+  /** Publications that a shard may not have got. */
+  lost = 0;
+
+  constructor(server: Pick<ServerHost, 'log' | 'pubsub'>, others: OtherShards) {
+    this.#server = server;
+    this.#others = others;
+    others.answerWith('publish', (words) => {
+      for (let i = 0; i + 1 < words.length; i += 2) server.pubsub.publish('channel', words[i]!, words[i + 1]!);
+      return '';
+    });
+  }
+
+  add(channel: Uint8Array, message: Uint8Array): void {
+    const bytes = channel.length + message.length + PUBLICATION_BYTES;
+    for (const shard of this.#others.knownNames) {
+      const running = this.#queues.get(shard);
+      const queue = running ?? { batches: [], bytes: 0 };
+      while (queue.bytes > QUEUE_BYTES_MAX) this.lost += next(queue)!.words.length / 2;
+      if ((queue.batches.at(-1)?.bytes ?? Infinity) >= BATCH_BYTES) queue.batches.push({ words: [], bytes: 0 });
+      const batch = queue.batches.at(-1)!;
+      batch.words.push(channel, message);
+      batch.bytes += bytes;
+      queue.bytes += bytes;
+      if (running === undefined) void this.#send(shard, queue);
+    }
+  }
+
+  async #send(shard: string, queue: Queue): Promise<void> {
+    this.#queues.set(shard, queue);
+    for (let batch = next(queue); batch !== undefined; batch = next(queue)) {
+      try {
+        bulkTextOf(await this.#others.ask(shard, ['HOLDFAST', 'SHARDASK', 'publish', ...batch.words]), shard);
+      } catch (thrown) {
+        this.lost += batch.words.length / 2;
+        this.#server.log.debug({ shard, error: errorText(thrown) }, 'publications for another shard were dropped');
+      }
+    }
+    this.#queues.delete(shard);
+  }
+}
+
+function next(queue: Queue): Batch | undefined {
+  const batch = queue.batches.shift();
+  queue.bytes -= batch?.bytes ?? 0;
+  return batch;
+}

@@ -1,0 +1,145 @@
+// Report: what a shard says of itself. Nodes exchange reports as JSON, keep them in their data directory, and show them
+// in HOLDFAST SHARDS. Readers ignore fields that they don't know.
+import { OperationalError } from '../../../base/errors.ts';
+import { SLOTS, type SlotRange } from '../../../base/slot-ranges.ts';
+import type { MemberRole } from '../../../commands/api.ts';
+import type { ShardNode } from '../../../commands/cluster/topology.ts';
+import { type Announced, isAnnounced } from '../../../server/announced.ts';
+import type { Line } from '../machine/lines.ts';
+import { areLines, SHARD_NAME, type Standing } from '../machine/record.ts';
+
+export interface ReportedMember extends Pick<
+  ShardNode,
+  'name' | 'host' | 'peerPort' | 'health' | 'matchIndex' | 'silentMs'
+> {
+  /** Raft id. */
+  readonly id: number;
+  readonly role: MemberRole;
+  /** Client ports; 0: none. */
+  readonly plainPort: number;
+  readonly tlsPort: number;
+  /** Addresses for clients. Nodes use `host` and the ports above. */
+  readonly announced?: Announced;
+}
+
+export interface ShardReport {
+  readonly name: string;
+  readonly clusterId: string;
+  /** Raft ids of the member that made the report, and of the leader that it knew; 0: none. */
+  readonly reporter: number;
+  readonly leader: number;
+  readonly term: number;
+  /** Applied index of the reporter. */
+  readonly index: number;
+  readonly members: readonly ReportedMember[];
+  /** Slots whose clients belong here. */
+  readonly slots: readonly SlotRange[];
+  /** Digest of its users, libraries and settings. */
+  readonly items: string;
+  readonly keys: number;
+  readonly usedBytes: number;
+  /** Slots that are ordered to move, and have not left yet. Older releases send none of the fields from here on. */
+  readonly moves?: ReadonlyArray<{ readonly to: string; readonly slots: readonly SlotRange[] }>;
+  /** Own slots that are closed until the other shards have answered. */
+  readonly closed?: readonly SlotRange[];
+  /** Why slots are closed, or why the cluster does not serve as its shard. */
+  readonly waiting?: string;
+  readonly standing?: Standing;
+  /** For a copy: the cluster that its backup is of. */
+  readonly predecessor?: string;
+  /** Id of the cluster on rosters; see `idOf`. */
+  readonly rosterId?: string;
+  /** The reporter serves clients without a login. */
+  readonly isOpen?: boolean;
+  readonly lines?: readonly Line[];
+  /** Only in the first report of HOLDFAST SHARDS: clusters that the node knows, and that are none of its shards. */
+  readonly outsiders?: readonly ShardReport[];
+}
+
+/** Returns the shards that need no login while others do. Users can be changed on any shard, so one opens all. */
+export const loginGaps = (reports: readonly Pick<ShardReport, 'isOpen' | 'name'>[]): string[] =>
+  reports.some(({ isOpen }) => isOpen === false)
+    ? reports.flatMap(({ name, isOpen }) => (isOpen === true ? name : []))
+    : [];
+
+const LOOPBACK = /^(127\.|::1$|localhost$)/;
+
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+const isText = (value: unknown): value is string => typeof value === 'string';
+const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => Object(value) as Record<string, unknown>;
+
+function isMember(value: unknown): boolean {
+  const { id, name, host, role, health, plainPort, tlsPort, peerPort, matchIndex, silentMs, announced } =
+    fieldsOf(value);
+  return (
+    [id, plainPort, tlsPort, peerPort].every(isCount) &&
+    [name, host, role, health].every(isText) &&
+    [matchIndex, silentMs].every(Number.isFinite) &&
+    (announced === undefined || isAnnounced(announced))
+  );
+}
+
+const isRange = (value: unknown): boolean =>
+  Array.isArray(value) && isCount(value[0]) && isCount(value[1]) && value[0] <= value[1] && value[1] < SLOTS;
+
+const areRanges = (value: unknown): boolean => Array.isArray(value) && value.every(isRange);
+const isMove = (value: unknown): boolean => isText(fieldsOf(value)['to']) && areRanges(fieldsOf(value)['slots']);
+
+function hasValidExtras(value: unknown): boolean {
+  const { moves = [], closed = [], waiting = '', standing = '', lines = [], outsiders = [] } = fieldsOf(value);
+  const { predecessor = '', rosterId = '' } = fieldsOf(value);
+  return (
+    Array.isArray(moves) &&
+    moves.every(isMove) &&
+    areRanges(closed) &&
+    [waiting, standing, predecessor, rosterId].every(isText) &&
+    areLines(lines) &&
+    Array.isArray(outsiders) &&
+    outsiders.every((one) => fieldsOf(one)['outsiders'] === undefined && isReport(one))
+  );
+}
+
+function isReport(value: unknown): value is ShardReport {
+  const { name, clusterId, reporter, leader, term, index, members, slots, items, keys, usedBytes } = fieldsOf(value);
+  return (
+    isText(name) &&
+    SHARD_NAME.test(name) &&
+    [clusterId, items].every(isText) &&
+    [reporter, leader, term, index, keys, usedBytes].every(isCount) &&
+    Array.isArray(members) &&
+    members.length > 0 &&
+    members.every(isMember) &&
+    areRanges(slots) &&
+    hasValidExtras(value)
+  );
+}
+
+/** Reads a list of reports. Throws if it is malformed; `from` names its source. */
+export function parseReports(json: string, from: string): ShardReport[] {
+  const fault = `${from} has no valid list of shards`;
+  let value: unknown;
+  try {
+    value = JSON.parse(json);
+  } catch (thrown) {
+    throw new OperationalError('PEER', fault, { cause: thrown });
+  }
+  if (Array.isArray(value) && value.every(isReport)) return value;
+  throw new OperationalError('PEER', fault);
+}
+
+/** Returns the host of a member whose group was reached at `reached`. A loopback address means that machine. */
+export const hostSeenAt = (host: string, reached: string): string =>
+  LOOPBACK.test(host) && !LOOPBACK.test(reached) ? reached : host;
+
+/** Replaces loopback addresses in a report that came from `host`: those members run on that machine. */
+export function seenAt(report: ShardReport, host: string): ShardReport {
+  if (LOOPBACK.test(host)) return report;
+  return { ...report, members: report.members.map((one) => ({ ...one, host: hostSeenAt(one.host, host) })) };
+}
+
+export const leaderOf = ({ leader, members }: ShardReport): ReportedMember | undefined =>
+  members.find(({ id }) => id === leader);
+
+/** Returns the id by which shards tell clusters of the same name apart. */
+export const idOf = ({ clusterId, rosterId }: Pick<ShardReport, 'clusterId' | 'rosterId'>): string =>
+  rosterId ?? clusterId;

@@ -1,0 +1,141 @@
+// Link from this node to one other cluster: its newest report, and one shared connection that follows its leader.
+//
+// What must hold: a report gives way only to one of the cluster's leader, or to a later one. So a
+// member that is cut off, or a third shard with old news, never turns the map back.
+import { errorText, OperationalError } from '../../../base/errors.ts';
+import type { RespValue } from '../../../resp/reply-parser.ts';
+import { endpointOf } from '../../../server/announced.ts';
+import { type Endpoint, endpointText } from '../directives.ts';
+import { askNow, type ShardConnection, type Word } from './connection.ts';
+import { idOf, leaderOf, type ShardReport } from './report.ts';
+
+export interface Opened {
+  readonly connection: ShardConnection;
+  /** Shard that the server belongs to. */
+  readonly shard: string;
+  /** Id of its cluster; undefined: an older release, which does not say. */
+  readonly id?: string | undefined;
+  readonly at: Endpoint;
+}
+
+export interface LinkOptions {
+  readonly isTls: boolean;
+  /** Connects and logs in. */
+  open(at: Endpoint): Promise<Opened>;
+  monotonicMs(): number;
+}
+
+interface Shared extends Opened {
+  /** Commands that wait for their replies. */
+  asked: number;
+  /** Another member leads: the connection ends with its last reply. */
+  isRetired: boolean;
+}
+
+export class ShardLink {
+  readonly #options: LinkOptions;
+  #report: ShardReport;
+  #shared: Shared | undefined;
+  #opening: Promise<Shared> | undefined;
+  /** Addresses that did not answer as the leader since one last did, the latest last. They are tried last. */
+  #passedOver: string[] = [];
+  /** Address of the last shared connection. */
+  #askedAt = '';
+  /** Time at which `report` arrived. */
+  reportedMs: number;
+  /** Time since which no leader of the shard is known to answer; undefined: one does. */
+  lostMs: number | undefined;
+
+  constructor(report: ShardReport, options: LinkOptions) {
+    this.#report = report;
+    this.#options = options;
+    this.reportedMs = this.lostMs = options.monotonicMs();
+  }
+
+  get report(): ShardReport {
+    return this.#report;
+  }
+
+  /** `isDirect`: the report comes straight from its reporter. */
+  take(report: ShardReport, isDirect: boolean): void {
+    const known = this.#report;
+    const isOfLeader = isDirect && report.reporter === report.leader && report.term >= known.term;
+    const isLater = report.term > known.term || (report.term === known.term && report.index > known.index);
+    if (!isOfLeader && !isLater) return;
+    if (report.index < known.index) report = { ...report, slots: known.slots, index: known.index };
+    this.#report = report;
+    this.reportedMs = this.#options.monotonicMs();
+    if (report.leader !== known.leader) this.#passedOver = [];
+    const leader = leaderOf(report);
+    const at = this.#shared?.at;
+    if (leader && at && endpointText(endpointOf(leader, this.#options.isTls)) !== endpointText(at)) this.retire();
+  }
+
+  /** Notes that the leader has answered. */
+  find(): void {
+    this.lostMs = undefined;
+    this.#passedOver = [];
+  }
+
+  /** Notes that no member has answered, or one that does not lead. The next connection goes to another. */
+  lose(): void {
+    this.lostMs ??= this.#options.monotonicMs();
+    const others = this.#passedOver.filter((address) => address !== this.#askedAt);
+    this.#passedOver = [...others, this.#askedAt].slice(-this.#report.members.length);
+    this.retire();
+  }
+
+  /** Opens a connection to the leader, else to any member. */
+  async connect(): Promise<Opened> {
+    const { name, leader, members } = this.#report;
+    const wanted = idOf(this.#report);
+    const rank = (at: Endpoint, id: number): number =>
+      2 * this.#passedOver.indexOf(endpointText(at)) + Number(id !== leader);
+    const candidates = members
+      .map((member) => ({ id: member.id, at: endpointOf(member, this.#options.isTls) }))
+      .sort((a, b) => rank(a.at, a.id) - rank(b.at, b.id));
+    const faults: string[] = [];
+    for (const { at } of candidates) {
+      try {
+        const opened = await this.#options.open(at);
+        if (opened.shard === name && (opened.id ?? wanted) === wanted) return opened;
+        opened.connection.close();
+        faults.push(
+          `${endpointText(at)} belongs to ${opened.shard === name ? 'another cluster of that name' : `shard ${opened.shard}`}`,
+        );
+      } catch (thrown) {
+        faults.push(errorText(thrown));
+      }
+    }
+    throw new OperationalError('PEER', `shard ${name} cannot be reached: ${faults.join('; ')}`);
+  }
+
+  /** Sends a command on the shared connection. Returns the reply and the address that gave it. */
+  async ask(words: readonly Word[]): Promise<{ readonly reply: RespValue; readonly at: Endpoint }> {
+    const shared = this.#shared?.connection.closed === false ? this.#shared : await (this.#opening ??= this.#open());
+    shared.asked++;
+    this.#askedAt = endpointText(shared.at);
+    try {
+      return { reply: await askNow(shared.connection, words), at: shared.at };
+    } finally {
+      if (--shared.asked === 0 && shared.isRetired) shared.connection.close();
+    }
+  }
+
+  async #open(): Promise<Shared> {
+    try {
+      return (this.#shared = { ...(await this.connect()), asked: 0, isRetired: false });
+    } finally {
+      this.#opening = undefined;
+    }
+  }
+
+  /** Gives up the shared connection, without losing the replies that are on their way. */
+  retire(): void {
+    const shared = this.#shared;
+    if (shared === undefined) return;
+    this.#shared = undefined;
+    shared.isRetired = true;
+    if (shared.asked === 0) shared.connection.close();
+  }
+}

@@ -1,0 +1,74 @@
+// Asks the other shards whether they have slots that this one doubts, as after a restore.
+//
+// What must hold: doubted slots open only if there was a moment at which no other shard had them, none had slots closed
+// for a move, and all agreed which clusters are the shards. Every shard is asked twice; equal answers show that all of
+// them held at one moment. Of two shards that doubt the same slot, one gives it up, and the other opens it only after that.
+import type { Job } from '../../../../base/job.ts';
+import { disputedName, holderOf, NOBODY } from '../../machine/lines.ts';
+import { ownedByAny, type OwnershipRecord, parseOwnership, receiversBeyond } from '../../machine/record.ts';
+import { presentIn, standingIn } from '../../machine/roster.ts';
+import { SlotSet } from '../../machine/slot-set.ts';
+import type { Ownership } from '../../machine/state.ts';
+import type { Errands } from './errands.ts';
+
+/** Returns why the doubt cannot be ended now, or undefined after a step was logged. */
+export function* askOthers(ownership: Ownership, errands: Errands): Job<string | undefined> {
+  const { changes, doubt, name, roster } = ownership;
+  const known = errands.link.names();
+  if (doubt === undefined) return undefined;
+  if (known === undefined || roster.isNew) return 'the other shards are not known yet; check shard-seeds';
+  const own = ownership.record!;
+  const names = new Set([...known.filter((other) => !roster.absent.includes(other)), ...presentIn(own)]);
+  for (const other of names) if (other === name || roster.holderOf(other) === NOBODY) names.delete(other);
+  const first = yield* collect(errands, own, names);
+  if (typeof first === 'string') return first;
+  const second = yield* collect(errands, own, names);
+  if (typeof second === 'string') return second;
+  const moving = second.find((other, i) => other.changes !== first[i]?.changes || other.giving?.isClosed === true);
+  if (moving !== undefined) return `shard ${moving.name} is moving slots`;
+
+  let lost = SlotSet.NONE;
+  let rival: string | undefined;
+  for (const other of second) {
+    const shared = doubt.slots.common(SlotSet.ofText(other.owned));
+    const { sinceMs = Infinity, slots = '' } = other.doubt ?? {};
+    const isOlder = sinceMs < doubt.sinceMs || (sinceMs === doubt.sinceMs && other.name > name);
+    const kept = isOlder ? shared.common(SlotSet.ofText(slots)) : SlotSet.NONE;
+    if (!kept.isEmpty) rival = other.name;
+    lost = lost.with(shared.without(kept));
+  }
+  if (lost.isEmpty && rival !== undefined) return `shard ${rival} has yet to give up its older copy of some slots`;
+  yield* errands.log('SETTLE', changes, lost.text);
+  return undefined;
+}
+
+/** Asks each shard in `names`, to which it adds those that the answers name. Returns errors as text. */
+function* collect(errands: Errands, own: OwnershipRecord, names: Set<string>): Job<OwnershipRecord[] | string> {
+  const records: OwnershipRecord[] = [];
+  for (const name of names) {
+    const reply = yield* errands.ask(name, ['SLOTS']);
+    const record = parseOwnership(reply);
+    if (record?.name !== name) return `shard ${name} does not answer: ${reply.slice(0, 200)}`;
+    const fault = disagreement(own, record);
+    if (fault !== undefined) return fault;
+    records.push(record);
+    const more = names.size === records.length ? [...records.flatMap(presentIn), ...lastReceivers(records)] : [];
+    for (const other of more) if (other !== own.name && holderOf(own.lines ?? [], other) !== NOBODY) names.add(other);
+  }
+  return records;
+}
+
+/** A shard that still takes another cluster for one of the shards could accept slots from it. */
+function disagreement(own: OwnershipRecord, other: OwnershipRecord): string | undefined {
+  if (standingIn(other) !== undefined) return `the cluster that answers for shard ${other.name} does not serve as it`;
+  if (own.id === undefined || (other.id === undefined && !presentIn(own).includes(other.name))) return undefined;
+  const disputed =
+    other.absent?.includes(own.name) === true ? own.name : disputedName(own.lines ?? [], other.lines ?? []);
+  return disputed && `shard ${other.name} does not agree yet which cluster is shard ${disputed}`;
+}
+
+/** Shards of older releases have no roster. Returns the shards that they gave slots to which no answer has. */
+function lastReceivers(records: readonly OwnershipRecord[]): string[] {
+  const owned = ownedByAny(records);
+  return records.flatMap((record) => (record.id === undefined ? receiversBeyond(record, owned) : []));
+}

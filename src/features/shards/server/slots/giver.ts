@@ -1,0 +1,210 @@
+// Gives slots to another shard, one batch in each attempt: copies their keys while they are served, closes them, sends
+// the last changes, and has the receiver open them. docs/slot-moves.md has the steps and every point of a crash.
+//
+// What must hold:
+// - OPEN is sent only by the process that began the attempt, after it has applied CLOSE and the receiver has
+//   acknowledged all changes before it.
+// - An attempt with closed slots ends only by the receiver's verdict. Any leader may ask for it, by REFUSE.
+import type { Job } from '../../../../base/job.ts';
+import { MiB } from '../../../../base/limits.ts';
+import { Errors } from '../../../../commands/errors.ts';
+import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
+import type { EffectStream } from '../../../../server/effects/effect-stream.ts';
+import type { ServerHost } from '../../../../server/host.ts';
+import { type JobHost, REST_MS, sleep } from '../../../../server/links/jobs.ts';
+import type { Giving, Move } from '../../machine/record.ts';
+import type { SlotSet } from '../../machine/slot-set.ts';
+import type { Ownership } from '../../machine/state.ts';
+import { addressesOf, TIME_BEHIND } from '../../machine/steps.ts';
+import type { Errands } from './errands.ts';
+import type { Word } from './shard-options.ts';
+import { type CopyStep, type Failure, SlotCopy, STEP_SIZE, TOO_BUSY } from './slot-copy.ts';
+import type { SlotGate } from './slot-gate.ts';
+
+/** Data in a batch: the work that a failed attempt loses. */
+const BATCH_BYTES = 64 * MiB;
+/** Most batches for all slots of a shard, since each costs two passes over all keys. */
+const BATCHES_MAX = 64;
+/** Steps after the pass within which the changes must have caught up. Those that gain on large keys do not count. */
+const CATCH_UP_STEPS_MAX = 64;
+/** Time of a step that is short enough for clients to wait for the changes made meanwhile. */
+const BRIEF_STEP_MS = 100;
+/** Time for which a step is sent again after its first failure. A failover of the receiver takes less. */
+const PATIENCE_MS = 3000;
+const RETRY_MS = 20;
+/** Errors that another attempt would get too. */
+const FINAL = /^-(?:ERR|OOM|IDSFULL|NOPERM|REFUSED) /;
+/** Errors after which the same step may succeed. */
+const PASSING = /^-(?!STALE )/;
+
+const INSTALL: CopyStep = { words: ['INSTALL'], isEmpty: false, isLast: true };
+
+const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
+const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
+
+export type GiverHost = JobHost &
+  Pick<ServerHost, 'sessions'> & { readonly effects: EffectStream; readonly slots: SlotGate };
+
+export class Giver {
+  readonly #server: GiverHost;
+  readonly #errands: Errands;
+  /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
+  #slotsMax = Infinity;
+  /** Set for one attempt after the receiver has not understood parts, since it is below machine version 7. */
+  #sendsWhole = false;
+  stepSize = STEP_SIZE;
+
+  constructor(server: GiverHost, errands: Errands) {
+    this.#server = server;
+    this.#errands = errands;
+  }
+
+  get #ownership(): Ownership {
+    return this.#server.engine.machine.ownership;
+  }
+
+  /** Makes one attempt. */
+  *give(move: Move<SlotSet>): Job {
+    const { engine, slots: gate } = this.#server;
+    const driver = `${engine.origin.node}:${engine.origin.boot}`;
+    // Times keep the numbers rising even after this shard was restored to an earlier state.
+    const attempt = Math.max(this.#ownership.lastAttempt + 1, engine.logClock.nowMs());
+    yield* this.#errands.log('BEGIN', attempt, this.#batchOf(move.slots).text, driver);
+    const { giving } = this.#ownership;
+    if (giving?.attempt !== attempt || giving.driver !== driver) return;
+    const mayCut = engine.machine.version >= PARTS_SINCE && !this.#sendsWhole;
+    const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize, mayCut ? this.#server.effects : undefined);
+    let failure: Failure | undefined;
+    try {
+      failure = yield* this.#handOver(giving, copy);
+      this.#sendsWhole = copy.usesParts && failure?.text.endsWith(Errors.syntax) === true;
+      if (this.#sendsWhole) failure = { text: `shard ${giving.to} takes no values in parts`, isFinal: false };
+    } finally {
+      copy.end();
+      gate.closing(undefined);
+    }
+    if (failure === TOO_BUSY) this.#slotsMax = Math.ceil(giving.slots.size / 2);
+    if (failure !== undefined) return yield* this.settle(giving, failure);
+    this.#slotsMax *= 2;
+    yield* this.#errands.log('END', attempt, 'opened', 'RETRY', '');
+    this.#server.log.info({ to: giving.to, slots: giving.slots.text }, 'slots have moved to another shard');
+  }
+
+  #batchOf(slots: SlotSet): SlotSet {
+    const { keyspace } = this.#server.engine.machine;
+    const share = Math.max(BATCH_BYTES / Math.max(1, keyspace.usedBytes), 1 / BATCHES_MAX);
+    return slots.first(Math.min(Math.ceil(share * this.#ownership.owned.size), this.#slotsMax));
+  }
+
+  /** Returns undefined once the receiver has opened the slots. */
+  *#handOver(giving: Giving<SlotSet>, copy: SlotCopy): Job<Failure | undefined> {
+    const { engine, slots: gate } = this.#server;
+    const { attempt, slots, to } = giving;
+    const isKnown =
+      this.#ownership.roster.holderOf(to) !== undefined || this.#errands.link.names()?.includes(to) !== false;
+    if (!isKnown) return { text: `no shard is named ${to}`, isFinal: true };
+    const address = [...addressesOf(this.#ownership, to), attempt];
+    let steps = 0;
+    const send = (step: CopyStep): Job<Failure | undefined> => {
+      const words = ['RECEIVE', ...address, ++steps, ...step.words];
+      return this.#insist(giving, copy, () => words);
+    };
+    const failure =
+      (yield* this.#insist(giving, copy, () => [
+        'HANDOVER',
+        'TAKE',
+        ...address,
+        slots.text,
+        engine.logClock.nowMs(),
+      ])) ??
+      (yield* sendAll(() => copy.nextIds(), send)) ??
+      (yield* this.#catchUp(slots, copy, send)) ??
+      (yield* sendAll(() => copy.nextIds(), send));
+    if (failure !== undefined) return failure;
+
+    gate.closing(slots);
+    yield* this.#errands.log('CLOSE', attempt);
+    if (this.#ownership.giving?.attempt !== attempt || !this.#ownership.giving.isClosed) return NOT_CLOSED;
+    const lastFailure =
+      (yield* sendAll(() => copy.nextKeys(true), send)) ??
+      (copy.hasStaged ? yield* send(INSTALL) : undefined) ??
+      (yield* sendAll(() => copy.nextIds(), send));
+    if (lastFailure !== undefined) return lastFailure;
+    const open = [
+      'HANDOVER',
+      'OPEN',
+      ...address,
+      steps,
+      engine.machine.timeMs,
+      engine.machine.once.ids.forgottenBeforeMs,
+    ];
+    return yield* this.#insist(giving, copy, () => open);
+  }
+
+  /**
+   * Sends the keys until one step holds all that is left. Empty steps are sent too: the last one shows that the
+   * receiver has a majority just before the slots close. On a slow link much changes during such a step, so more of
+   * them follow while they get shorter.
+   */
+  *#catchUp(slots: SlotSet, copy: SlotCopy, send: Send): Job<Failure | undefined> {
+    let lastMs = Infinity;
+    for (let late = 0; late < CATCH_UP_STEPS_MAX;) {
+      const step = copy.nextKeys(false);
+      if (copy.hasPassed && step.isGaining !== true) late++;
+      const sentMs = this.#server.monotonicMs();
+      const failure = yield* send(step);
+      if (failure !== undefined) return failure;
+      if (!step.isLast) continue;
+      const tookMs = this.#server.monotonicMs() - sentMs;
+      if (step.isEmpty || tookMs <= BRIEF_STEP_MS || tookMs > 0.75 * lastMs) return undefined;
+      lastMs = tookMs;
+    }
+    // A single slot cannot be divided: its clients wait longer instead.
+    return slots.size > 1 ? TOO_BUSY : undefined;
+  }
+
+  /** Sends a step until the receiver has acknowledged it. Steps are numbered, so one may arrive twice. */
+  *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, words: () => readonly Word[]): Job<Failure | undefined> {
+    for (let untilMs: number | undefined; ;) {
+      const { giving, move } = this.#ownership;
+      if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
+      if (copy.failure !== undefined) return copy.failure;
+      const reply = yield* this.#errands.ask(to, words());
+      if (reply === 'OK') return undefined;
+      untilMs ??= this.#server.monotonicMs() + PATIENCE_MS;
+      const isFinal = FINAL.test(reply);
+      if (isFinal || !PASSING.test(reply) || this.#server.monotonicMs() >= untilMs)
+        return { text: `shard ${to}: ${reply.slice(1)}`, isFinal };
+      if (reply !== `-${TIME_BEHIND}`) yield* sleep(this.#server, RETRY_MS);
+    }
+  }
+
+  /** Ends an attempt whose outcome this node does not know. If its slots are closed, that needs the receiver. */
+  *settle({ attempt, slots, to }: Giving<SlotSet>, failure = INTERRUPTED): Job {
+    const { log } = this.#server;
+    let verdict = 'none';
+    for (let tries = 0; this.#ownership.giving?.attempt === attempt; tries++) {
+      const reply = yield* this.#errands.ask(to, ['HANDOVER', 'REFUSE', ...addressesOf(this.#ownership, to), attempt]);
+      if (!reply.startsWith('-')) verdict = reply;
+      if (verdict !== 'none' || !this.#ownership.giving?.isClosed) break;
+      if (tries === 0)
+        log.warn({ to, slots: slots.text, error: reply.slice(1) }, 'slots stay closed until their receiver answers');
+      yield* sleep(this.#server, RETRY_MS);
+    }
+    const isNews = verdict !== 'opened' && this.#ownership.move !== undefined && failure.text !== this.#ownership.fault;
+    if (isNews) log.warn({ to, slots: slots.text, reason: failure.text }, 'an attempt to move slots has failed');
+    yield* this.#errands.log('END', attempt, verdict, failure.isFinal ? 'STOP' : 'RETRY', failure.text);
+    if (failure !== INTERRUPTED && verdict !== 'opened') yield* sleep(this.#server, REST_MS);
+  }
+}
+
+type Send = (step: CopyStep) => Job<Failure | undefined>;
+
+/** Sends the steps up to the last. An empty one in between is sent too, so that other work gets its turn. */
+function* sendAll(next: () => CopyStep, send: Send): Job<Failure | undefined> {
+  for (;;) {
+    const step = next();
+    const failure = step.isEmpty && step.isLast ? undefined : yield* send(step);
+    if (failure !== undefined || step.isLast) return failure;
+  }
+}

@@ -1,0 +1,33 @@
+// Name and first slots of a shard, and its way to the others.
+import type { ShardId } from '../../machine/lines.ts';
+import type { SlotSet } from '../../machine/slot-set.ts';
+
+/** Word of a command; text is ASCII. */
+export type Word = string | number | Uint8Array;
+
+export interface ShardLink {
+  /** Returns the names of all other shards; undefined while they are not known yet. */
+  names(): readonly string[] | undefined;
+  /**
+   * Sends a command to a member of that shard. Calls back once, later and within a limit, with the text of the reply.
+   * An error begins with "-"; the command may then have been applied or not.
+   */
+  ask(shard: string, words: readonly Word[], done: (reply: string) => void): void;
+  /** Returns all other clusters that this node has heard of, copies and replaced ones too; undefined as for `names`. */
+  clusters(): readonly ShardId[] | undefined;
+  /** Does the same as `ask`, whether or not the cluster serves as its shard. */
+  askCluster(cluster: ShardId, words: readonly Word[], done: (reply: string) => void): void;
+  /** Returns true if every seed has answered, or belongs to a known cluster. */
+  hasAllSeeds(): boolean;
+}
+
+export interface ShardOptions {
+  readonly name: string;
+  /** Slots that the shard takes if its log has no slot state yet. */
+  readonly firstSlots: SlotSet;
+  /** True if it has addresses of other shards, which it then asks before it opens its first slots. */
+  readonly hasSeeds?: boolean;
+  readonly link: ShardLink;
+  /** Returns the id of this cluster for the roster; the cluster id if absent. */
+  readonly ownId?: () => string;
+}

@@ -1,0 +1,170 @@
+// Does what the slot state asks of a shard's leader. It reads only the machine, so a new leader goes on wherever the
+// last one stopped.
+import type { Job } from '../../../../base/job.ts';
+import { LeaderJobs, REST_MS, sleep } from '../../../../server/links/jobs.ts';
+import { SHARDS_SINCE } from '../../machine/commands.ts';
+import { ROSTER_SINCE } from '../../machine/roster.ts';
+import { strandedKeysFault } from '../../machine/steps.ts';
+import { askOthers } from './doubts.ts';
+import { Errands } from './errands.ts';
+import { Giver, type GiverHost } from './giver.ts';
+import { RosterKeeper } from './roster-keeper.ts';
+import type { ShardOptions } from './shard-options.ts';
+
+/** Silence of a giver after which its attempt is refused, so that its keys go and other givers get their turn. */
+const TAKING_IDLE_MS = 10_000;
+/** Interval between questions to the other shards while slots are doubted. */
+const DOUBT_MS = 100;
+/** Time after which a lasting doubt is logged. */
+const DOUBT_TOLD_MS = 5000;
+
+export class SlotKeeper {
+  readonly #server: GiverHost;
+  readonly #shard: ShardOptions;
+  /** Jobs that may wait for other shards, and jobs that other shards may wait for. */
+  readonly #jobs: readonly LeaderJobs[];
+  readonly #errands: Errands;
+  readonly giver: Giver;
+  readonly #roster: RosterKeeper;
+  /** Why the doubt has not ended, as of the last questions. */
+  #doubtReason: string | undefined;
+  /** Time since when this cluster has not served as its shard. */
+  #outsideSinceMs: number | undefined;
+  /** Progress of the attempt that this shard takes part in, and when it was first seen. */
+  #taking = { attempt: 0, steps: 0, seenMs: 0 };
+  #told = '';
+
+  constructor(server: GiverHost, shard: ShardOptions) {
+    this.#server = server;
+    this.#shard = shard;
+    this.#errands = new Errands(server, shard.link);
+    this.#jobs = [
+      new LeaderJobs(server, {
+        next: () => this.#outwardJob(),
+        subject: () => server.engine.machine.ownership.standing,
+      }),
+      new LeaderJobs(server, { next: () => this.#inwardJob() }),
+      new LeaderJobs(server, { next: () => this.#rosterJob() }),
+    ];
+    this.#roster = new RosterKeeper(server, this.#errands, shard.ownId ?? (() => server.options.clusterId));
+    this.giver = new Giver(server, this.#errands);
+  }
+
+  stop(): void {
+    for (const jobs of this.#jobs) jobs.stop();
+  }
+
+  /** Must be called after entries are applied, and regularly. */
+  look(): void {
+    const { engine } = this.#server;
+    const { ownership, timeMs, version } = engine.machine;
+    if (ownership.wantedTimeMs > timeMs) engine.logClock.observe(ownership.wantedTimeMs);
+    if (!engine.isLeader || engine.loading || version < SHARDS_SINCE) return;
+    if (ownership.isSharded && ownership.name !== this.#shard.name && this.#isNews(ownership.name))
+      this.#server.log.error({ shard: ownership.name }, 'the directive shard differs from the name in the log');
+    for (const jobs of this.#jobs) jobs.look();
+    this.#warnIfOutside();
+  }
+
+  /** Why slots are closed for longer than a move takes, or why this cluster does not serve as its shard. */
+  get waitingReason(): string | undefined {
+    const { isLeader, machine } = this.#server.engine;
+    const { doubt, name, roster, standing } = machine.ownership;
+    const obstacle = isLeader ? this.#roster.obstacle : undefined;
+    if (standing === 'copy' && machine.version < ROSTER_SINCE)
+      return `this is a restored copy of shard ${name}, which must first reach machine version ${ROSTER_SINCE}: start all its members`;
+    if (roster.replacing !== undefined) return obstacle ?? `this cluster is taking the place of shard ${name}`;
+    switch (standing) {
+      case 'copy':
+        return `this is a restored copy of shard ${name}${obstacle === undefined ? '' : `, and ${obstacle}`}; it opens once all shards are restored, or after holdfast shards replace`;
+      case 'replaced':
+        return `shard ${name} is the cluster ${roster.holderOf(name)}, not this one; stop this one, or run holdfast shards replace`;
+      case 'removed':
+        return `shard ${name} was removed; stop this cluster`;
+      case undefined:
+        return doubt && ((isLeader ? this.#doubtReason : undefined) ?? 'the other shards have yet to answer');
+    }
+  }
+
+  #warnIfOutside(): void {
+    const { standing } = this.#server.engine.machine.ownership;
+    const nowMs = this.#server.monotonicMs();
+    this.#outsideSinceMs = standing && (this.#outsideSinceMs ?? nowMs);
+    if (standing === undefined || (standing === 'copy' && nowMs - this.#outsideSinceMs! < DOUBT_TOLD_MS)) return;
+    const reason = this.waitingReason!;
+    if (this.#isNews(reason)) this.#server.log.warn({ reason }, 'this cluster does not serve as its shard');
+  }
+
+  #rosterJob(): Job | undefined {
+    const { ownership, version } = this.#server.engine.machine;
+    return ownership.isSharded && version >= ROSTER_SINCE ? this.#roster.tick() : undefined;
+  }
+
+  #outwardJob(): Job | undefined {
+    const { isSharded, giving, doubt, move, standing, strays } = this.#server.engine.machine.ownership;
+    if (!isSharded) return this.#becomeShard();
+    if (standing !== undefined) return undefined;
+    if (giving !== undefined) return this.giver.settle(giving);
+    if (doubt !== undefined) return this.#endDoubt();
+    // A sweep begins anew with every batch that leaves, so it goes first.
+    return move === undefined || strays !== undefined ? undefined : this.giver.give(move);
+  }
+
+  #inwardJob(): Job | undefined {
+    const { announcedSilenceMs, name, strays, taking } = this.#server.engine.machine.ownership;
+    if (strays !== undefined) return this.#errands.log('SWEEP');
+    if (taking === undefined) return undefined;
+    const { attempt, from, steps } = taking;
+    const nowMs = this.#server.monotonicMs();
+    if (attempt !== this.#taking.attempt || steps !== this.#taking.steps)
+      this.#taking = { attempt, steps, seenMs: nowMs };
+    const isPatient = nowMs - this.#taking.seenMs < TAKING_IDLE_MS + announcedSilenceMs;
+    return isPatient || this.#isStepArriving(nowMs) ? undefined : this.#errands.log('REFUSE', name, from, attempt);
+  }
+
+  /** Returns whether another shard is in the middle of a command: a step may take long on a slow link. */
+  #isStepArriving(nowMs: number): boolean {
+    for (const { decoder, isShard, lastActiveMs } of this.#server.sessions.values()) {
+      if (!isShard || decoder.bufferedBytes === 0 || nowMs - lastActiveMs >= TAKING_IDLE_MS) continue;
+      this.#taking.seenMs = lastActiveMs;
+      return true;
+    }
+    return false;
+  }
+
+  *#becomeShard(): Job {
+    const { name, firstSlots, hasSeeds = false } = this.#shard;
+    const { machine } = this.#server.engine;
+    const reason =
+      machine.following.writeRefusal === undefined
+        ? strandedKeysFault(machine, firstSlots)?.replace(/^ERR /, '')
+        : 'it takes no writes: promote it first';
+    if (reason === undefined) return yield* this.#errands.log(hasSeeds ? 'JOIN' : 'SHARD', name, firstSlots.text);
+    if (this.#isNews(reason))
+      this.#server.log.error({ shard: name, reason }, 'this cluster cannot become a shard, and serves no keys');
+    yield* sleep(this.#server, REST_MS);
+  }
+
+  *#endDoubt(): Job {
+    const { engine, log } = this.#server;
+    const { ownership } = engine.machine;
+    const startedMs = this.#server.monotonicMs();
+    const claimed = ownership.owned;
+    while (ownership.doubt !== undefined && ownership.giving === undefined) {
+      const reason = (this.#doubtReason = yield* askOthers(ownership, this.#errands));
+      if (reason === undefined) continue;
+      if (this.#server.monotonicMs() - startedMs >= DOUBT_TOLD_MS && this.#isNews(reason))
+        log.warn({ reason }, 'slots stay closed until all other shards have answered');
+      yield* sleep(this.#server, DOUBT_MS);
+    }
+    const lost = claimed.without(ownership.owned);
+    if (!lost.isEmpty) log.warn({ slots: lost.text }, 'another shard has these slots, so this one gives them up');
+    if (ownership.doubt === undefined) log.info({ slots: ownership.owned.text }, 'no other shard has these slots');
+  }
+
+  #isNews(reason: string): boolean {
+    const isNews = reason !== this.#told;
+    this.#told = reason;
+    return isNews;
+  }
+}

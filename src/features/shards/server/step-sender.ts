@@ -1,0 +1,112 @@
+// Sends the steps of moves to other shards. A step with data gets a connection of its own, so that it delays no report.
+//
+// What must hold: no time limit includes a transfer. The sender cannot see one, since the system takes megabytes at
+// once, so it asks the receiver how much has arrived, and gives up only when that stands still.
+import type { Clock, Timer } from '../../../base/interfaces/clock.ts';
+import { KiB, MiB } from '../../../base/limits.ts';
+import type { RespValue } from '../../../resp/reply-parser.ts';
+import type { ShardId } from '../machine/lines.ts';
+import { askNow, bulkTextOf, type ShardConnection, type Word } from './connection.ts';
+import type { OtherShards } from './other-shards.ts';
+
+/** Largest command on the shared connection. */
+const SHARED_BYTES_MAX = 8 * KiB;
+/** Interval between questions about a step that is not answered yet. */
+const LOOK_MS = 1000;
+/** Looks without progress after which a step has failed. They are counted, so a stall of this process is no failure. */
+const STILL_LOOKS_MAX = 4;
+/** Looks that the receiver gets besides, for each of these bytes that it must log and apply. */
+const BYTES_PER_LOOK = 2 * MiB;
+/** Time after which an unused connection is closed. */
+const IDLE_MS = 2000;
+
+interface Channel {
+  readonly connection: ShardConnection;
+  /** Id of the connection at the receiver, and the start of its line in CLIENT LIST: other members have that id too. */
+  readonly id: string;
+  readonly head: string;
+}
+
+export class StepSender {
+  readonly #others: Pick<OtherShards, 'ask' | 'connect'>;
+  readonly #clock: Clock;
+  /** Connections between two steps, by shard. */
+  readonly #idle = new Map<string, { readonly channel: Channel; readonly timer: Timer }>();
+
+  constructor(others: Pick<OtherShards, 'ask' | 'connect'>, clock: Clock) {
+    this.#others = others;
+    this.#clock = clock;
+  }
+
+  async send(shard: string | ShardId, words: readonly Word[]): Promise<RespValue> {
+    const bytes = words.reduce((sum: number, word) => sum + (typeof word === 'number' ? 0 : word.length), 0);
+    // Only questions go to a certain cluster, and they are short.
+    if (bytes <= SHARED_BYTES_MAX || typeof shard !== 'string') return this.#others.ask(shard, words);
+    const channel = this.#takeIdle(shard) ?? (await this.#open(shard));
+    const watch = this.#watch(shard, channel, STILL_LOOKS_MAX + Math.floor(bytes / BYTES_PER_LOOK));
+    try {
+      const reply = await askNow(channel.connection, words);
+      // After an error another member may lead.
+      if (reply.kind === 'error') channel.connection.close();
+      else this.#keepIdle(shard, channel);
+      return reply;
+    } finally {
+      watch.cancel();
+    }
+  }
+
+  async #open(shard: string): Promise<Channel> {
+    const connection = await this.#others.connect(shard);
+    try {
+      connection.limitSilence(STILL_LOOKS_MAX * LOOK_MS);
+      const line = bulkTextOf(await askNow(connection, ['CLIENT', 'INFO']), `shard ${shard}`);
+      connection.limitSilence(0);
+      return { connection, id: line.slice('id='.length, line.indexOf(' ')), head: line.slice(0, line.indexOf(' fd=')) };
+    } catch (thrown) {
+      connection.close();
+      throw thrown;
+    }
+  }
+
+  #takeIdle(shard: string): Channel | undefined {
+    const idle = this.#idle.get(shard);
+    this.#idle.delete(shard);
+    idle?.timer.cancel();
+    return idle?.channel.connection.closed === false ? idle.channel : undefined;
+  }
+
+  #keepIdle(shard: string, channel: Channel): void {
+    const close = (): void => this.#takeIdle(shard)?.connection.close();
+    close();
+    this.#idle.set(shard, { channel, timer: this.#clock.after(IDLE_MS, close) });
+  }
+
+  /** Closes the connection once the receiver has got no byte of it for this many looks. */
+  #watch(shard: string, channel: Channel, stillLooksMax: number): Timer {
+    let [arrivedBytes, stillLooks, isAsking] = [0, 0, false];
+    const ask = async (): Promise<void> => {
+      isAsking = true;
+      const bytes = (await this.#arrivedBytes(shard, channel)) ?? arrivedBytes;
+      if (bytes !== arrivedBytes) [arrivedBytes, stillLooks] = [bytes, 0];
+      isAsking = false;
+    };
+    const look = (): void => {
+      if (++stillLooks >= stillLooksMax) return channel.connection.close();
+      if (!isAsking) void ask();
+      timer = this.#clock.after(LOOK_MS, look);
+    };
+    let timer = this.#clock.after(LOOK_MS, look);
+    return { cancel: () => timer.cancel() };
+  }
+
+  /** Returns the bytes of the unfinished command at the receiver; undefined if its leader does not tell them. */
+  async #arrivedBytes(shard: string, { id, head }: Channel): Promise<number | undefined> {
+    try {
+      const line = bulkTextOf(await this.#others.ask(shard, ['CLIENT', 'LIST', 'ID', id]), `shard ${shard}`);
+      return line.startsWith(head) ? Number(/ qbuf=(\d+)/.exec(line)?.[1] ?? 0) : undefined;
+    } catch {
+      // The step fails by itself if this lasts, and that is reported.
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,32 @@
+// Part of the server that the commands of following use.
+import type { LogPlace } from '../../../base/log-place.ts';
+import type { FollowReport, PageHead } from './state.ts';
+
+export interface FollowWish {
+  readonly addresses: readonly string[];
+  readonly isTls: boolean;
+  readonly mayDelete: boolean;
+}
+
+/** Changes after a place, the first page of a copy, or its next. */
+export type PullRequest = LogPlace | 'copy' | 'more';
+
+export interface PulledPage {
+  readonly head: PageHead;
+  readonly commands: Uint8Array;
+}
+
+/** Page as its sender has it. The commands are in pieces, which are valid until the next write. */
+export interface OfferedPage {
+  readonly head: PageHead;
+  readonly commands: readonly Uint8Array[];
+}
+
+export interface FollowApi {
+  /** Checks that the primary can be followed, and has that logged. Calls back with an error text, if any. */
+  begin(wish: FollowWish, done: (error: string | undefined) => void): void;
+  /** `nowMs` is the time of the read. */
+  report(session: number, nowMs: number): FollowReport;
+  /** Returns one page or more, in order, or an error text. */
+  pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string;
+}

@@ -1,0 +1,240 @@
+// Subcommands of HOLDFAST for a cluster that follows another: FOLLOW, PROMOTE and FOLLOWING for operators, PULL and
+// LINK for the other cluster, STEP for this one's nodes.
+import { must } from '../../../base/assert.ts';
+import { isReplicatedSettingValue, isSettingAt } from '../../../base/replicated-settings.ts';
+import { replyOutcome, replyOutcomeLater } from '../../../commands/common/reply-forms.ts';
+import type { CommandContext } from '../../../commands/context.ts';
+import { always } from '../../../commands/declaration.ts';
+import { noEvents } from '../../../commands/effects/events.ts';
+import { changesNoKey } from '../../../commands/effects/propagation.ts';
+import { Errors } from '../../../commands/errors.ts';
+import { family, type CommandSpec } from '../../../commands/spec.ts';
+import type { Args } from '../../../resp/args.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import type { PullRequest } from './api.ts';
+import type { Following, Step } from './following.ts';
+import { beginIdsOfStep, IDS_TRAVEL_SINCE, idsHorizonMs, receiveIds } from './ids.ts';
+import { applyStaged, installStaged } from './staged-copy.ts';
+import { ADDRESSES_MAX, addressesFrom, FOLLOWING_SINCE, isClusterId, type OtherCluster } from './state.ts';
+
+export const PROMOTE_MS_DEFAULT = 30_000;
+export const PROMOTE_MS_MAX = 86_400_000;
+/** Highest epoch that another cluster may name: later promotions must still give exact numbers. */
+const EPOCH_MAX = 2 ** 48;
+/** Longest word that is read as text. */
+const WORD_BYTES_MAX = 8192;
+const BAD_ADDRESSES = `ERR the addresses are up to ${ADDRESSES_MAX} of the form host:port, with commas between them`;
+
+export const FOLLOWING_HELP = [
+  'FOLLOW <host:port>[,<host:port> ...] [TLS] [FLUSH]',
+  '    Make this cluster a follower of that one (for holdfast follow).',
+  'FOLLOWING',
+  "    This cluster's role towards others, as JSON.",
+  'LINK FORGET <cluster-id>',
+  '    Forget a follower, or a replaced primary, that is gone for good.',
+  'PROMOTE [TIMEOUT <milliseconds> | FORCE [INCOMPLETE] | DETACH [INCOMPLETE]]',
+  '    Make this cluster a primary (for holdfast promote).',
+];
+
+const followingOf = ({ following }: CommandContext): Following => must(following, 'the machine has a role');
+const wordAt = (args: Args, i: number): string => (args.length(i) > WORD_BYTES_MAX ? ' ' : args.latin1(i));
+
+function hasFlush(args: Args): boolean {
+  for (let i = 3; i < args.count; i++) if (args.is(i, 'FLUSH')) return true;
+  return false;
+}
+
+function follow({ args, reply, server, session }: CommandContext): void {
+  const addresses = addressesFrom(wordAt(args, 2));
+  if (addresses === undefined || addresses.length === 0) return reply.error(BAD_ADDRESSES);
+  let [isTls, mayDelete] = [false, false];
+  for (let i = 3; i < args.count; i++) {
+    if (args.is(i, 'TLS')) isTls = true;
+    else if (args.is(i, 'FLUSH')) mayDelete = true;
+    else return reply.error(Errors.syntax);
+  }
+  replyOutcomeLater(session, (done) => server.follow.begin({ addresses, isTls, mayDelete }, done));
+}
+
+function promote(context: CommandContext): string | undefined {
+  const { args } = context;
+  const following = followingOf(context);
+  if (args.count === 2) return following.wishPromotion(PROMOTE_MS_DEFAULT);
+  if (args.count === 4 && args.is(2, 'TIMEOUT')) {
+    const timeoutMs = args.integer(3);
+    return timeoutMs >= 0 && timeoutMs <= PROMOTE_MS_MAX ? following.wishPromotion(timeoutMs) : Errors.notInteger;
+  }
+  const mayBeIncomplete = args.count === 4 && args.is(3, 'INCOMPLETE');
+  if (args.count !== 3 && !mayBeIncomplete) return Errors.syntax;
+  if (args.is(2, 'FORCE')) return following.promote('forced', mayBeIncomplete);
+  return args.is(2, 'DETACH') ? following.promote('detached', mayBeIncomplete) : Errors.syntax;
+}
+
+function pullRequestOf(args: Args): PullRequest | undefined {
+  if (args.count === 3) return args.is(2, 'COPY') ? 'copy' : args.is(2, 'MORE') ? 'more' : undefined;
+  if (args.count !== 5 || !args.is(2, 'FROM')) return undefined;
+  const [index, record] = [args.integer(3), args.integer(4)];
+  return index >= 0 && record >= 0 ? { index, record } : undefined;
+}
+
+function pull({ args, nowMs, reply, server, sessionId }: CommandContext): void {
+  const request = pullRequestOf(args);
+  const pages = request === undefined ? Errors.syntax : server.follow.pull(sessionId, request, nowMs);
+  if (typeof pages === 'string') return reply.error(pages);
+  reply.array(2 * pages.length);
+  for (const { head, commands } of pages) {
+    reply.bulkText(JSON.stringify(head));
+    replyJoined(reply, commands);
+  }
+}
+
+/** Writes the pieces as one string. Joining them first would cost the primary two large allocations a page. */
+function replyJoined(reply: Reply, pieces: readonly Uint8Array[]): void {
+  const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
+  if (reply.raw === undefined) return reply.bulk(Buffer.concat(pieces), 0, length);
+  const [head, end] = [Buffer.from(`$${length}\r\n`), Buffer.from('\r\n')];
+  for (const bytes of [head, ...pieces, end]) reply.raw(bytes, 0, bytes.length);
+}
+
+/** Returns the words by which LINK names a cluster. */
+export const clusterWords = ({ id, isTls, addresses }: OtherCluster): string[] => [
+  id,
+  isTls ? 'TLS' : 'PLAIN',
+  addresses.join(),
+];
+
+/** Syntax: FORGET id | JOIN cluster | FENCE cluster epoch | YIELD cluster epoch time. */
+function link(context: CommandContext): string | undefined {
+  const { args } = context;
+  const following = followingOf(context);
+  const id = wordAt(args, 3);
+  if (args.count === 4 && args.is(2, 'FORGET')) return following.forget(id);
+  if (args.count < 6 || !isClusterId(id) || !(args.is(4, 'TLS') || args.is(4, 'PLAIN'))) return Errors.syntax;
+  const addresses = addressesFrom(wordAt(args, 5));
+  if (addresses === undefined) return BAD_ADDRESSES;
+  const cluster = { id, addresses, isTls: args.is(4, 'TLS'), learns: true };
+  if (args.count === 6) return args.is(2, 'JOIN') ? following.join(cluster) : Errors.syntax;
+  const epoch = args.integer(6);
+  if (!(epoch >= 0 && epoch <= EPOCH_MAX)) return Errors.notInteger;
+  if (args.count === 7) return args.is(2, 'FENCE') ? following.fence(cluster, epoch) : Errors.syntax;
+  if (args.count !== 8 || !args.is(2, 'YIELD')) return Errors.syntax;
+  return args.integer(7) >= 0 ? following.yieldTo(cluster, epoch, args.integer(7)) : Errors.notInteger;
+}
+
+function pairsFrom(args: Args, from: number): Array<[string, string]> {
+  const count = (args.count - from) >> 1;
+  return Array.from({ length: count }, (_, i) => [args.latin1(from + 2 * i), args.latin1(from + 2 * i + 1)]);
+}
+
+function hasKeys({ keyspace }: CommandContext): boolean {
+  for (let number = 0; number < keyspace.databases; number++) if (keyspace.database(number).size > 0) return true;
+  return false;
+}
+
+/**
+ * Syntax: steps json | FOLLOW json [FLUSH] | PROBLEM text; in a step also USERS ALL|SOME (name rules)…, SETTINGS
+ * (name value)… and IDS …. Only nodes write these, so their form is not checked.
+ */
+function step(context: CommandContext): string | undefined {
+  const { args, logTimeMs, machineVersion, settings, users } = context;
+  if (!context.isOwnRecord) return 'ERR HOLDFAST STEP is for the nodes themselves';
+  const following = followingOf(context);
+  const ids = machineVersion >= IDS_TRAVEL_SINCE ? context.onceIds : undefined;
+  if (ids !== undefined && args.is(2, 'IDS')) return receiveIds(ids, args);
+  const horizonMs = (): number => idsHorizonMs({ role: following.state.role, logTimeMs, settings });
+  if (args.is(2, 'FOLLOW'))
+    return following.follow(JSON.parse(args.latin1(3)) as OtherCluster, hasKeys(context), args.count > 4);
+  if (args.is(2, 'PROBLEM')) following.noteProblem(args.latin1(3));
+  else if (args.is(2, 'STAGED')) return applyStaged(context, args.view(3));
+  else if (args.is(2, 'INSTALL')) installStaged(context);
+  else if (args.is(2, 'USERS')) must(users, 'the machine has users').adopt(pairsFrom(args, 4), args.is(3, 'ALL'));
+  else if (args.is(2, 'SETTINGS')) {
+    for (const [name, value] of pairsFrom(args, 3))
+      if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(name, Number(value)))
+        settings[name] = Number(value);
+    // A longer retention lets the primary accept ids from further ahead.
+    if (ids?.lacksSome === true) ids.mayLackBefore(horizonMs());
+  } else {
+    const change = JSON.parse(args.latin1(3)) as Step;
+    const refusal = following.step(args.integer(2), change);
+    if (refusal !== undefined) return refusal;
+    if (ids !== undefined) beginIdsOfStep(ids, change, horizonMs());
+    context.isImported = true;
+    context.onStepError = (text) => {
+      // A write may have been applied without the id behind it.
+      if (change.kind !== 'staged') ids?.mayLackBefore(horizonMs());
+      following.stepFailed(text);
+    };
+  }
+  return undefined;
+}
+
+// The flags `write` and `readonly` are left out: they would give these commands to users with @write or @read.
+const command = family({
+  group: 'holdfast',
+  since: '0.1.0',
+  machineVersion: FOLLOWING_SINCE,
+  insideExec: 'refuse',
+  flags: ['admin', 'noscript', 'no_multi'],
+});
+
+export const followingSubcommands: readonly CommandSpec[] = [
+  command('follow', {
+    usage: 'addresses [TLS] [FLUSH]',
+    arity: -3,
+    // A standby takes the users of its primary.
+    actsAs: { replicaof: always, 'acl|setuser': always, flushall: hasFlush },
+    summary: 'Makes this cluster a follower of another',
+    handler: follow,
+  }),
+  command('following', {
+    arity: 2,
+    class: 'read',
+    summary: "This cluster's role towards others",
+    handler: ({ nowMs, reply, server, sessionId }) =>
+      reply.bulkText(JSON.stringify(server.follow.report(sessionId, nowMs))),
+  }),
+  command('link', {
+    usage: 'action cluster [arg...]',
+    arity: -4,
+    class: 'write',
+    essential: true,
+    summary: 'Tells this cluster of a follower or a successor',
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: (context) => replyOutcome(context.reply, link(context)),
+  }),
+  command('promote', {
+    usage: '[TIMEOUT milliseconds|FORCE|DETACH] [INCOMPLETE]',
+    arity: -2,
+    class: 'write',
+    essential: true,
+    summary: 'Makes this cluster a primary',
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: (context) => replyOutcome(context.reply, promote(context)),
+  }),
+  command('pull', {
+    usage: '(FROM index:int record:int|COPY|MORE)',
+    arity: -3,
+    class: 'read',
+    actsAs: { sync: always, psync: always },
+    summary: 'The next commands for a cluster that follows this one',
+    complexity: 'O(N) where N is the size of the reply',
+    handler: pull,
+  }),
+  command('step', {
+    usage: 'action [arg...]',
+    arity: -3,
+    class: 'write',
+    essential: true,
+    summary: "Moves a follower on in its primary's log",
+    secretsFrom: (args, push) => {
+      if (args.is(2, 'USERS') || args.is(2, 'IDS')) for (let i = 4; i < args.count; i++) push(i);
+      if (args.is(2, 'STAGED')) push(3);
+    },
+    propagates: changesNoKey,
+    events: noEvents,
+    handler: (context) => replyOutcome(context.reply, step(context)),
+  }),
+];

@@ -1,0 +1,30 @@
+// Applies a new copy beside a standby's data, and installs it once it is whole. src/features/standby/server/full-copy.ts makes the
+// steps.
+//
+// What must hold: until the install, a staged copy changes nothing that a client or a promotion can find.
+import { must } from '../../../base/assert.ts';
+import { settingNamesAt } from '../../../base/replicated-settings.ts';
+import type { CommandContext } from '../../../commands/context.ts';
+import { runStaged } from '../../../commands/parts/hidden.ts';
+
+/** Applies commands to the staged keys and ids. Settings among them hold only for the commands behind them. */
+export function applyStaged(context: CommandContext, commands: Uint8Array): string | undefined {
+  const { onceIds, settings } = context;
+  const before = settingNamesAt(context.machineVersion).map((name) => [name, settings[name]] as const);
+  context.onceIds = must(onceIds, 'the machine has ids').staging();
+  try {
+    return runStaged(context, commands);
+  } finally {
+    context.onceIds = onceIds;
+    for (const [name, value] of before) settings[name] = value;
+  }
+}
+
+/** Replaces keys and ids by the staged ones. Functions, users and settings follow in the same step. */
+export function installStaged(context: CommandContext): void {
+  const { keyspace, onceIds } = context;
+  keyspace.hidden.install();
+  context.db = keyspace.database(0);
+  context.dirty++;
+  must(onceIds, 'the machine has ids').installStaged();
+}

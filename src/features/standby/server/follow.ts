@@ -1,0 +1,263 @@
+// Puts together what a node does for clusters that follow one another: serves followers, and as leader follows the
+// primary or fences a replaced one.
+//
+// What must hold: after its start, a node of a primary takes no write until it has asked the followers whether one of
+// them has taken over, or has tried for ASK_MS_MAX.
+import { OperationalError } from '../../../base/errors.ts';
+import type { Job } from '../../../base/job.ts';
+import type { CommandSpec } from '../../../commands/spec.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../../../server/links/jobs.ts';
+import { submitStep } from '../../../server/links/steps.ts';
+import { addressOf } from '../../shards/server/connection.ts';
+import type { FollowApi, FollowWish, OfferedPage, PullRequest } from '../machine/api.ts';
+import { clusterWords } from '../machine/commands.ts';
+import { problemText } from '../machine/following.ts';
+import { ALONE, type FollowReport, type FollowState, nameOf, type OtherCluster } from '../machine/state.ts';
+import type { Remote } from './dial.ts';
+import { followPrimary } from './link.ts';
+import { mismatchWith, ownCluster } from './own-cluster.ts';
+import { reportOf, tell, withAnyNode, withNode } from './remote.ts';
+import { FollowSource } from './source.ts';
+
+type Host = Pick<
+  ServerHost,
+  | 'ceiling'
+  | 'effects'
+  | 'engine'
+  | 'flush'
+  | 'group'
+  | 'keyspace'
+  | 'log'
+  | 'monotonicMs'
+  | 'options'
+  | 'replicas'
+  | 'resumeSoon'
+  | 'sessions'
+>;
+
+const ASK_MS_MAX = 2000;
+const FENCE_RETRY_MS = 100;
+/** Pauses between the attempts of a leader's job. */
+const RETRY_MS_MIN = 50;
+const RETRY_MS_MAX = 1000;
+
+export class Follow implements FollowApi {
+  readonly #server: Host;
+  readonly source: FollowSource;
+  readonly #jobs: readonly LeaderJobs[];
+  /** Machine version in the first report to each session: the one that a follower has checked. */
+  readonly #checkedVersions = new WeakMap<object, number>();
+  #attempts = 0;
+  /** Progress of the question to the followers after the start. */
+  #asking: 'not-yet' | 'now' | 'over' = 'not-yet';
+  /** Role at the last look; undefined before the first. */
+  #toldRole: string | undefined;
+  #isStopped = false;
+
+  constructor(server: Host) {
+    this.#server = server;
+    this.source = new FollowSource(server);
+    const repeated = (subject: () => unknown, attempt: () => Job): LeaderJobs =>
+      new LeaderJobs(server, { subject, next: () => (subject() === undefined ? undefined : this.#repeat(attempt)) });
+    this.#jobs = [
+      repeated(
+        () => this.#followed?.id,
+        () => this.#followPrimary(),
+      ),
+      repeated(
+        () => this.#state.fencing?.epoch,
+        () => this.#fence(),
+      ),
+    ];
+  }
+
+  get #state(): FollowState {
+    return this.#server.engine.machine.following.state;
+  }
+
+  get #followed(): OtherCluster | undefined {
+    const { role } = this.#state;
+    return role.kind === 'follower' || role.kind === 'yielded' ? role.primary : undefined;
+  }
+
+  /** Acts on the machine's state. Must not run inside apply. */
+  look(): void {
+    if (this.#server.engine.loading || this.#isStopped) return;
+    if (this.#asking === 'not-yet') this.#beginAsking();
+    const { role } = this.#state;
+    if (role.kind !== this.#toldRole && this.#state !== ALONE) {
+      const primary = role.kind === 'primary' ? {} : { primary: nameOf(role.primary) };
+      this.#server.log.info({ role: role.kind, ...primary }, 'role of this cluster towards others');
+      this.#toldRole = role.kind;
+    }
+    for (const jobs of this.#jobs) jobs.look();
+  }
+
+  cron(nowMs: number): void {
+    this.look();
+    this.source.cron(nowMs);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const jobs of this.#jobs) jobs.stop();
+  }
+
+  // --- FollowApi
+
+  begin(wish: FollowWish, done: (error: string | undefined) => void): void {
+    const server = this.#server;
+    if (server.options.config.values.shard !== '') return done('ERR a shard cannot follow another cluster');
+    function* answer(job: Job): Job {
+      const failure = yield* failureOf(server, job);
+      done(failure && problemText(failure.message).replace(/^(?![A-Z]{3,} )/, 'ERR '));
+    }
+    this.#start(answer(this.#follow(wish)));
+  }
+
+  /** Runs a job that needs no leader. */
+  #start(job: Job): void {
+    new Task(this.#server, job, () => !this.#isStopped);
+  }
+
+  *#follow({ addresses, isTls, mayDelete }: FollowWish): Job {
+    const { dial } = this.#server.options;
+    const id = yield* withAnyNode(dial, addresses, isTls, (remote) => this.#checkPrimary(remote, mayDelete));
+    const primary: OtherCluster = { id, addresses, isTls, learns: addresses.length === 1 };
+    yield* this.#log(['STEP', 'FOLLOW', JSON.stringify(primary), ...(mayDelete ? ['FLUSH'] : [])]);
+  }
+
+  /** Returns the id of the node's cluster, if this one can follow it. */
+  *#checkPrimary(remote: Remote, mayDelete: boolean): Job<string> {
+    const report = yield* reportOf(remote);
+    const { role } = report.state;
+    const { address } = remote;
+    let fault = mismatchWith(this.#server, address, report);
+    // In a planned change neither cluster is a primary, and the addresses may need correcting just then.
+    if (role.kind !== 'primary' && (mayDelete || report.cluster !== this.#followed?.id))
+      fault = `${address} is no primary: its primary is at ${nameOf(role.primary)}`;
+    if (report.cluster === this.#server.options.clusterId) fault = `${address} is a node of this very cluster`;
+    if (fault !== undefined) throw new OperationalError('CONFIG', fault);
+    return report.cluster;
+  }
+
+  report(session: number, nowMs: number): FollowReport {
+    const { engine, options, sessions } = this.#server;
+    const { keyspace, version } = engine.machine;
+    const asker = sessions.get(session);
+    if (asker !== undefined && !this.#checkedVersions.has(asker)) this.#checkedVersions.set(asker, version);
+    const socket = asker?.socket;
+    const { addresses } = ownCluster(this.#server, addressOf(socket?.localAddr ?? '').host, socket?.isTls === true);
+    const { databases } = keyspace;
+    const isShard = options.config.values.shard !== '' || undefined;
+    return {
+      cluster: options.clusterId,
+      addresses,
+      databases,
+      machineVersion: version,
+      isShard,
+      nowMs,
+      state: this.#state,
+    };
+  }
+
+  pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string {
+    const { engine, sessions } = this.#server;
+    const asker = sessions.get(session);
+    const checked = asker && this.#checkedVersions.get(asker);
+    // A follower of an older release would fail at the first command that it lacks, and lose its position.
+    if (checked !== undefined && checked !== engine.machine.version)
+      return `ERR this cluster has moved to machine version ${engine.machine.version}: connect again`;
+    return this.source.pull(session, request, nowMs);
+  }
+
+  // --- The leader's jobs
+
+  /** Makes attempts until the job is ended, with growing pauses while they are short. */
+  *#repeat(attempt: () => Job): Job {
+    const server = this.#server;
+    for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
+      const startedMs = server.monotonicMs();
+      const failure = yield* failureOf(server, attempt());
+      if (failure !== undefined) this.#noteProblem(failure.message);
+      if (server.monotonicMs() - startedMs > RETRY_MS_MAX) retryMs = RETRY_MS_MIN;
+      yield* sleep(server, retryMs);
+    }
+  }
+
+  *#followPrimary(): Job {
+    const primary = this.#followed;
+    // Each attempt begins at another address, since a silent node costs a timeout.
+    if (primary !== undefined) yield* followPrimary(this.#server, primary, this.#attempts++);
+  }
+
+  *#fence(): Job {
+    const { fencing } = this.#state;
+    if (fencing === undefined) return;
+    const server = this.#server;
+    const { id, addresses, isTls } = fencing.cluster;
+    yield* withAnyNode(server.options.dial, addresses, isTls, function* (remote): Job {
+      yield* reportOf(remote, id);
+      const own = clusterWords(ownCluster(server, remote.localHost, isTls));
+      yield* tell(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
+      server.log.info({ cluster: remote.address }, 'the replaced primary takes no more writes');
+    });
+    yield* this.#log(['LINK', 'FORGET', id]);
+  }
+
+  /** Has the problem logged, so that every node can show it. */
+  #noteProblem(text: string): void {
+    const problem = problemText(text);
+    if (problem === this.#state.problem) return;
+    this.#server.log.warn({ problem }, 'the link to the other cluster does not work; will retry');
+    // If this fails, the next attempt brings the problem up again.
+    this.#start(this.#log(['STEP', 'PROBLEM', problem]));
+  }
+
+  #log(words: ReadonlyArray<string | number>): Job {
+    return submitStep(this.#server.engine, ['HOLDFAST', ...words]);
+  }
+
+  // --- After the start
+
+  /** Returns whether the command must wait for the followers' answer. Its session is resumed then. */
+  holds(spec: CommandSpec): boolean {
+    if (this.#asking === 'over' || (spec.class !== 'write' && spec.name !== 'exec') || spec.essential === true)
+      return false;
+    this.look();
+    return this.#asking === 'now';
+  }
+
+  #beginAsking(): void {
+    const { role } = this.#state;
+    this.#asking = role.kind === 'primary' && role.followers.length > 0 ? 'now' : 'over';
+    if (role.kind === 'primary' && this.#asking === 'now') this.#start(this.#ask(role.followers));
+  }
+
+  *#ask(followers: readonly OtherCluster[]): Job {
+    const server = this.#server;
+    yield* failureOf(server, this.#giveWay(followers));
+    this.#asking = 'over';
+    for (const session of server.sessions.values()) server.resumeSoon(session);
+  }
+
+  /** Fences this cluster if one of its followers has replaced it. */
+  *#giveWay(followers: readonly OtherCluster[]): Job {
+    const server = this.#server;
+    const { clusterId, dial } = server.options;
+    const asked = followers.map(({ id, addresses, isTls }) => {
+      const questions = addresses.map((address) => withNode(dial, address, isTls, (remote) => reportOf(remote, id)));
+      return firstResult(server, questions, ASK_MS_MAX);
+    });
+    for (const [i, follower] of followers.entries()) {
+      // A follower that cannot be asked fences this cluster itself, once it reaches it.
+      const fencing = (yield* asked[i]!)?.state.fencing;
+      if (fencing?.cluster.id !== clusterId) continue;
+      while (this.#state.role.kind === 'primary' && this.#state.epoch < fencing.epoch) {
+        const fence = this.#log(['LINK', 'FENCE', ...clusterWords(follower), fencing.epoch]);
+        if ((yield* failureOf(server, fence)) !== undefined) yield* sleep(server, FENCE_RETRY_MS);
+      }
+    }
+  }
+}

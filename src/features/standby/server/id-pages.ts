@@ -1,0 +1,58 @@
+// Sends the ids of HOLDFAST ONCE to a standby: each with its write, and all of them in a full copy.
+// src/features/standby/machine/ids.ts receives them.
+//
+// What must hold: a cluster sends nothing about ids below machine version 7, since its standby may not know them.
+import type { Machine } from '../../../engine/machine/machine.ts';
+import { commandFrame } from '../../../resp/frame.ts';
+import { PAGE_BYTES } from '../../../server/links/steps.ts';
+import type { SpanPart } from '../../once/machine/ids.ts';
+import { IDS_TRAVEL_SINCE } from '../machine/ids.ts';
+import type { IdsHead } from '../machine/state.ts';
+
+const idsFrame = (words: ReadonlyArray<string | number | Uint8Array>): Uint8Array =>
+  commandFrame(['HOLDFAST', 'STEP', 'IDS', ...words]);
+
+const addFrame = ({ number, entries }: SpanPart): Uint8Array => idsFrame(['ADD', number, entries]);
+
+const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
+
+/** Returns the command for the id that the record which has just been applied has added, if any. */
+export function addedIdFrame({ once, version }: Machine): Uint8Array | undefined {
+  const added = version >= IDS_TRAVEL_SINCE ? once.added : undefined;
+  return added && addFrame(added);
+}
+
+/** Returns the ids' part of the head of a page with changes. Its bounds are today's, so they cover any earlier page. */
+export function idsHead({ once: { ids }, version }: Machine): IdsHead | undefined {
+  if (version < IDS_TRAVEL_SINCE || ids.lacksSome) return undefined;
+  return { hashKey: hexOf(ids.hashKey), forgottenBeforeMs: ids.forgottenBeforeMs, allBeforeMs: ids.allBeforeMs };
+}
+
+/** Copies the ids beside the keys. Ids are only ever appended, so each page goes on where the last one ended. */
+export class IdCopy {
+  readonly #machine: Machine;
+  readonly #examined = new Map<number, number>();
+  #hasBegun = false;
+  /** True if the last `take` has left no id out. */
+  isWhole = true;
+
+  constructor(machine: Machine) {
+    this.#machine = machine;
+  }
+
+  /** Returns the commands for the next page. The version may rise during a copy: the ids then begin late. */
+  take(): Uint8Array[] {
+    const { once, version } = this.#machine;
+    if (version < IDS_TRAVEL_SINCE) return [];
+    const { spans, isAll } = once.ids.entriesIn(undefined, this.#examined, PAGE_BYTES);
+    const first = this.#hasBegun ? [] : [idsFrame(['KEY', hexOf(once.ids.hashKey)])];
+    this.#hasBegun = true;
+    this.isWhole = isAll;
+    return [...first, ...spans.map(addFrame)];
+  }
+
+  /** Returns the commands that end the copy's last page. */
+  end(): Uint8Array[] {
+    return this.#hasBegun ? [idsFrame(['WHOLE', this.#machine.once.ids.forgottenBeforeMs])] : [];
+  }
+}

@@ -1,0 +1,267 @@
+// Work of a follower's leader: pulls pages from a node of the primary and logs each as a step, asks the primary to
+// yield when a promotion is wanted, and takes over once it has.
+//
+// What must hold:
+// - A step names the state that its page was pulled for. After any failure the work begins again at the machine's
+//   state, so no page is applied twice or skipped.
+// - The data are deleted for a copy only after every reachable node has said that it lacks the changes, or when
+//   the state says that one is due.
+// - A cluster that has yielded keeps its data until its successor has taken over at exactly that place.
+import { OperationalError } from '../../../base/errors.ts';
+import type { Job } from '../../../base/job.ts';
+import { isSamePlace, type LogPlace } from '../../../base/log-place.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import { type JobHost, sleep } from '../../../server/links/jobs.ts';
+import { submitStep } from '../../../server/links/steps.ts';
+import type { PulledPage } from '../machine/api.ts';
+import { clusterWords } from '../machine/commands.ts';
+import type { Step } from '../machine/following.ts';
+import {
+  ADDRESSES_MAX,
+  type FollowReport,
+  type FollowState,
+  type Handover,
+  type OtherCluster,
+  type Position,
+} from '../machine/state.ts';
+import type { Remote } from './dial.ts';
+import { type CopyLink, loadFullCopy } from './full-copy.ts';
+import { mismatchWith, ownCluster } from './own-cluster.ts';
+import { pagesOf, Refusal, reportOf, tell, withAnyNode, withNode } from './remote.ts';
+
+type Host = JobHost & Pick<ServerHost, 'ceiling' | 'group'>;
+
+/** Pause after a page without changes. */
+const IDLE_MS = 20;
+/** Least time between two requests of a standby that has caught up. Each costs the primary as much as 100 writes. */
+const PACE_MS = 10;
+/** Longest time without a step, since all nodes tell the lag from the last one. */
+const HEARTBEAT_MS = 500;
+/** Interval at which the primary is told of this follower, and asked for its members. */
+const REPORT_MS = 60_000;
+/** Time for which one node of a successor is asked whether it has taken over. */
+const TAKEOVER_WAIT_MS = 5000;
+
+/** End of a visit to one node. ended: the state has changed, or the connection broke after it had worked. */
+type Outcome = 'ended' | 'lacks-changes';
+
+/** Follows the primary until something changes. `first` picks the address to begin with. */
+export function* followPrimary(server: Host, primary: OtherCluster, first: number): Job {
+  const { addresses, isTls } = primary;
+  const { dial } = server.options;
+  const inTurn = addresses.map((_, i) => addresses[(first + i) % addresses.length]!);
+  let lacking: string | undefined;
+  try {
+    yield* withAnyNode(dial, inTurn, isTls, function* (remote): Job {
+      if ((yield* new Visit(server, remote).run(false)) === 'ended') return;
+      lacking ??= remote.address;
+      throw new OperationalError('PEER', `${remote.address} lacks the changes`);
+    });
+  } catch (thrown) {
+    if (lacking === undefined) throw thrown;
+    yield* withNode(dial, lacking, isTls, (remote) => new Visit(server, remote).run(true));
+  }
+}
+
+/** Returns no pages if the node does not have the changes. */
+function* unlessGone(asked: Job<PulledPage[]>): Job<PulledPage[]> {
+  try {
+    return yield* asked;
+  } catch (thrown) {
+    if (thrown instanceof Refusal && thrown.word === 'GONE') return [];
+    throw thrown;
+  }
+}
+
+/** Work over one connection. */
+class Visit implements CopyLink {
+  readonly #server: Host;
+  readonly remote: Remote;
+  /** State that the next step is made for. */
+  #state: FollowState;
+  #steppedMs = -Infinity;
+  #reportedMs = -Infinity;
+  #isStreaming = false;
+
+  constructor(server: Host, remote: Remote) {
+    this.#server = server;
+    this.remote = remote;
+    this.#state = server.engine.machine.following.state;
+  }
+
+  get primary(): OtherCluster {
+    const { role } = this.#state;
+    if (role.kind === 'primary') throw new OperationalError('PEER', 'this cluster has become a primary');
+    return role.primary;
+  }
+
+  get position(): Position | undefined {
+    const { role, handover } = this.#state;
+    if (role.kind === 'follower') return role.position;
+    return handover && { ...handover.place, cluster: this.#server.options.clusterId };
+  }
+
+  get #needsCopy(): boolean {
+    const { role } = this.#state;
+    return role.kind === 'follower' && role.needsCopy === true;
+  }
+
+  *run(mayCopy: boolean): Job<Outcome> {
+    const report = yield* this.#greet();
+    yield* this.#report(report);
+    const position = this.position;
+    // A primary that has yielded takes no writes, so its last changes must not wait for a copy.
+    const isCopyDue = this.#needsCopy && report.state.role.kind === 'primary';
+    try {
+      if (!isCopyDue && position?.cluster === report.cluster && (yield* this.#stream(position))) return 'ended';
+    } catch (thrown) {
+      if (!this.#isStreaming || !(thrown instanceof OperationalError)) throw thrown;
+      this.#server.log.warn({ problem: thrown.message }, 'the link to the primary is interrupted; connecting again');
+      return 'ended';
+    }
+    if (!mayCopy && !isCopyDue) return 'lacks-changes';
+    const { role, handover } = report.state;
+    if (role.kind === 'follower' && handover !== undefined) yield* this.#succeed(handover);
+    else yield* loadFullCopy(this.#server, this);
+    return 'ended';
+  }
+
+  /** Checks the node, and moves this cluster's position into the log of a primary that has taken over at it. */
+  *#greet(): Job<FollowReport> {
+    const remote = this.remote;
+    const untilMs = this.#server.monotonicMs() + TAKEOVER_WAIT_MS;
+    for (;;) {
+      const report = yield* reportOf(remote, this.primary.id);
+      const mismatch = mismatchWith(this.#server, remote.address, report);
+      if (mismatch !== undefined) throw new OperationalError('CONFIG', mismatch);
+      const { role, epoch } = report.state;
+      const takeover = role.kind === 'primary' ? role.takeover : undefined;
+      const position = this.position;
+      if (
+        takeover?.from !== undefined &&
+        takeover.from.cluster === position?.cluster &&
+        isSamePlace(takeover.from, position)
+      ) {
+        yield* this.step({
+          kind: 'continue',
+          position: { ...takeover.place, cluster: report.cluster },
+          epoch,
+          asOfMs: takeover.atMs,
+        });
+        return report;
+      }
+      const isLate = this.#server.monotonicMs() > untilMs;
+      if (this.#state.role.kind === 'follower') {
+        const isSuccessor = role.kind === 'follower' && position?.cluster === role.primary.id;
+        if (!isSuccessor || isLate) return report;
+      } else if (isLate) throw new OperationalError('PEER', `${remote.address} has not taken over from this cluster`);
+      yield* sleep(this.#server, IDLE_MS);
+    }
+  }
+
+  /** Tells the primary of this follower, so that it keeps a backlog, and learns its members and version. */
+  *#report({ addresses: members, machineVersion }: FollowReport): Job {
+    const primary = this.primary;
+    yield* tell(this.remote, ['LINK', 'JOIN', ...this.#ownWords]);
+    this.#reportedMs = this.#server.monotonicMs();
+    const learned = [...new Set([...primary.addresses.slice(0, 1), ...members])].slice(0, ADDRESSES_MAX);
+    const addresses = primary.learns ? learned : primary.addresses;
+    if (addresses.join() !== primary.addresses.join() || machineVersion !== primary.machineVersion)
+      yield* this.step({ kind: 'primary', primary: { ...primary, addresses, machineVersion } });
+  }
+
+  *reportIfDue(): Job {
+    if (this.#server.monotonicMs() - this.#reportedMs >= REPORT_MS)
+      yield* this.#report(yield* reportOf(this.remote, this.primary.id));
+  }
+
+  get #ownWords(): string[] {
+    return clusterWords(ownCluster(this.#server, this.remote.localHost, this.primary.isTls));
+  }
+
+  /** Applies changes until the primary has yielded. Returns false if the node lacks them from the start. */
+  *#stream(from: Position): Job<boolean> {
+    const pullFrom = ({ index, record }: LogPlace): Job<PulledPage[]> => pagesOf(this.remote, ['FROM', index, record]);
+    for (let next = pullFrom(from); ;) {
+      const pages = yield* unlessGone(next);
+      const last = pages.at(-1);
+      if (last?.head.position === undefined) return this.#isStreaming;
+      yield* this.#dropStaged(from);
+      const { position, behindEntries, handover } = last.head;
+      if (handover !== undefined) {
+        yield* this.apply(pages);
+        yield* this.#succeed(handover);
+        return true;
+      }
+      const hasChanges = pages.some(({ commands }) => commands.length > 0);
+      if (behindEntries === 0 && this.#wantsPromotion) {
+        // The step shows that this cluster still has a majority, before the primary stops for it.
+        yield* this.apply(pages);
+        yield* this.#askToYield();
+        next = pullFrom(position);
+      } else if (behindEntries > 0) {
+        next = pullFrom(position);
+        yield* this.apply(pages);
+      } else if (hasChanges || this.#server.monotonicMs() - this.#steppedMs >= HEARTBEAT_MS) {
+        const dueMs = this.#server.monotonicMs() + PACE_MS;
+        yield* this.apply(pages);
+        yield* sleep(this.#server, Math.max(0, dueMs - this.#server.monotonicMs()));
+        next = pullFrom(position);
+      } else {
+        yield* sleep(this.#server, IDLE_MS);
+        next = pullFrom(position);
+      }
+      if (!this.#isStreaming)
+        this.#server.log.info({ primary: this.remote.address, index: position.index }, 'following the primary');
+      this.#isStreaming = true;
+      yield* this.reportIfDue();
+      if (this.#needsCopy) return true;
+    }
+  }
+
+  /** Ends a copy that an earlier leader was staging. That drops all parts, so it cannot share a step with a page. */
+  *#dropStaged(position: Position): Job {
+    const { epoch, role } = this.#state;
+    if (role.kind === 'follower' && role.isStaging === true)
+      yield* this.step({ kind: 'continue', position, epoch, asOfMs: role.asOfMs });
+  }
+
+  get #wantsPromotion(): boolean {
+    const { logClock, machine } = this.#server.engine;
+    const { role } = machine.following.state;
+    return role.kind === 'follower' && logClock.nowMs() < role.promoteUntilMs;
+  }
+
+  *#askToYield(): Job {
+    const nowMs = this.#server.engine.logClock.nowMs();
+    if (this.#wantsPromotion) yield* tell(this.remote, ['LINK', 'YIELD', ...this.#ownWords, this.#state.epoch, nowMs]);
+  }
+
+  /** Takes over from a primary that has yielded, or turns to the cluster that does. */
+  #succeed(handover: Handover): Job {
+    const isChosen = handover.to.id === this.#server.options.clusterId;
+    return this.step(isChosen ? { kind: 'takeover', handover } : { kind: 'primary', primary: handover.to });
+  }
+
+  *apply(pages: readonly PulledPage[]): Job {
+    for (const { head, commands } of pages) {
+      // Log time never lags the primary's, so that no key which has expired there lives on after a promotion.
+      this.#server.engine.logClock.observe(head.asOfMs);
+      yield* this.step({ kind: 'page', head: { ...head, handover: undefined } }, commands);
+    }
+    this.#steppedMs = this.#server.monotonicMs();
+  }
+
+  *step(step: Step, commands?: Uint8Array): Job {
+    const { engine } = this.#server;
+    if (engine.logQuota.isFull)
+      throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
+    // A follower cannot refuse its primary's writes, so it falls behind instead.
+    const fault = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.standbyFault() : undefined;
+    if (fault !== undefined) throw new OperationalError('CONFIG', fault);
+    const { steps } = this.#state;
+    yield* submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
+    this.#state = engine.machine.following.state;
+    if (this.#state.steps !== steps + 1) throw new OperationalError('PEER', 'the role of this cluster has changed');
+  }
+}

@@ -1,0 +1,31 @@
+// This cluster as another one sees it, and what the two must have in common.
+import { tlsPortOf } from '../../../server/config/directives.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import { hostSeenAt } from '../../shards/server/report.ts';
+import { ADDRESSES_MAX, type FollowReport, isAddress, type OtherCluster } from '../machine/state.ts';
+
+type Host = Pick<ServerHost, 'engine' | 'group' | 'options'>;
+
+/** `localHost` stands in for members that know themselves only as loopback. */
+export function ownCluster({ group, options }: Host, localHost: string, isTls: boolean): OtherCluster {
+  const addresses = group
+    .status()
+    .members.filter(({ hasData }) => hasData)
+    .map(({ host, clientPort }) => {
+      const reached = hostSeenAt(host, localHost);
+      const port = isTls ? tlsPortOf(options.config.values, clientPort) : clientPort;
+      return `${reached.includes(':') ? `[${reached}]` : reached}:${port}`;
+    });
+  return { id: options.clusterId, addresses: addresses.filter(isAddress).slice(0, ADDRESSES_MAX), isTls, learns: true };
+}
+
+/** Returns why this cluster cannot apply the commands of that one. */
+export function mismatchWith({ engine: { machine } }: Host, address: string, report: FollowReport): string | undefined {
+  const { databases } = machine.keyspace;
+  if (report.isShard === true) return `${address} is a shard, and cannot be followed`;
+  if (report.databases !== databases)
+    return `${address} has ${report.databases} databases, and this cluster has ${databases} (directive databases)`;
+  if (report.machineVersion > machine.version)
+    return `${address} has machine version ${report.machineVersion}, and this cluster has ${machine.version}: upgrade this cluster`;
+  return undefined;
+}

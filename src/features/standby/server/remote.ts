@@ -1,0 +1,103 @@
+// Asks the nodes of another cluster the questions of following.
+import { OperationalError } from '../../../base/errors.ts';
+import { begun, type Job } from '../../../base/job.ts';
+import type { RespValue } from '../../../resp/reply-parser.ts';
+import type { PulledPage } from '../machine/api.ts';
+import { type FollowReport, isFollowReport, isPageHead } from '../machine/state.ts';
+import type { Dial, Remote } from './dial.ts';
+
+/** Connects for the time of `use`. */
+export function* withNode<Result>(
+  dial: Dial | undefined,
+  address: string,
+  isTls: boolean,
+  use: (remote: Remote) => Job<Result>,
+): Job<Result> {
+  if (dial === undefined) throw new OperationalError('CONFIG', 'this node cannot connect to other clusters');
+  const remote = dial(address, isTls);
+  try {
+    return yield* use(remote);
+  } finally {
+    remote.close();
+  }
+}
+
+/** Returns the result at the first address that gives one. Throws the errors of all. */
+export function* withAnyNode<Result>(
+  dial: Dial | undefined,
+  addresses: readonly string[],
+  isTls: boolean,
+  use: (remote: Remote) => Job<Result>,
+): Job<Result> {
+  const problems: string[] = [];
+  for (const address of addresses) {
+    try {
+      return yield* withNode(dial, address, isTls, use);
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown;
+      problems.push(thrown.message);
+    }
+  }
+  throw new OperationalError('PEER', problems.sort().join('. ') || 'no address of the other cluster is known');
+}
+
+/** Error reply of the other cluster. */
+export class Refusal extends OperationalError {
+  /** First word of the reply. */
+  readonly word: string;
+
+  constructor(address: string, subcommand: string, text: string) {
+    const hint = /^(NOAUTH|NOPERM) /.test(text) ? ' (see the directives follow-user and follow-password)' : '';
+    super('PEER', `${address} answered HOLDFAST ${subcommand} with: ${text}${hint}`);
+    this.word = text.split(' ', 1)[0]!;
+  }
+}
+
+/** Sends a subcommand of HOLDFAST at once. The job waits for the reply, and throws if that is an error. */
+export function tell(remote: Remote, words: ReadonlyArray<string | number>): Job<RespValue> {
+  return begun((done) =>
+    remote.ask(['HOLDFAST', ...words], (reply) => {
+      const isRefused = !(reply instanceof OperationalError) && reply.kind === 'error';
+      done(isRefused ? new Refusal(remote.address, String(words[0]), reply.text) : reply);
+    }),
+  );
+}
+
+const malformed = (address: string): OperationalError =>
+  new OperationalError('PEER', `${address} did not answer like a Holdfast node`);
+
+export function jsonIn<T>(address: string, reply: RespValue | undefined, isValid: (value: unknown) => value is T): T {
+  if (reply?.kind !== 'bulk') throw malformed(address);
+  let value: unknown;
+  try {
+    value = JSON.parse(Buffer.from(reply.bytes).toString());
+  } catch {
+    throw malformed(address);
+  }
+  if (!isValid(value)) throw malformed(address);
+  return value;
+}
+
+/** Throws if the node is of another cluster than `id`. */
+export function* reportOf(remote: Remote, id?: string): Job<FollowReport> {
+  const report = jsonIn(remote.address, yield* tell(remote, ['FOLLOWING']), isFollowReport);
+  if (id === undefined || report.cluster === id) return report;
+  throw new OperationalError('PEER', `${remote.address} is a node of cluster ${report.cluster}, not of ${id}`);
+}
+
+/** Asks for pages at once, so that they can travel while earlier ones are logged. The job returns at least one. */
+export function pagesOf(remote: Remote, request: ReadonlyArray<string | number>): Job<PulledPage[]> {
+  return pagesIn(remote, tell(remote, ['PULL', ...request]));
+}
+
+function* pagesIn(remote: Remote, asked: Job<RespValue>): Job<PulledPage[]> {
+  const reply = yield* asked;
+  if (reply.kind !== 'array' || reply.items.length === 0) throw malformed(remote.address);
+  const pages: PulledPage[] = [];
+  for (let i = 0; i < reply.items.length; i += 2) {
+    const commands = reply.items[i + 1];
+    if (commands?.kind !== 'bulk') throw malformed(remote.address);
+    pages.push({ head: jsonIn(remote.address, reply.items[i], isPageHead), commands: commands.bytes });
+  }
+  return pages;
+}

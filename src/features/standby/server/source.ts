@@ -1,0 +1,235 @@
+// Serves HOLDFAST PULL to the clusters that follow this one. Owns the node's backlog and the copies under way.
+//
+// What must hold:
+// - Nothing here influences the state.
+// - Pages have only changes that this cluster made as a primary, since it last became one.
+// - The last page of a cluster that has yielded ends at the place where it did, and says so.
+import { LocalFault } from '../../../base/assert.ts';
+import { errorText } from '../../../base/errors.ts';
+import { MiB } from '../../../base/limits.ts';
+import { isBefore, isSamePlace, type LogPlace } from '../../../base/log-place.ts';
+import { settingNamesAt } from '../../../base/replicated-settings.ts';
+import { DEFAULT_USER } from '../../../commands/acl/user.ts';
+import type { CommandContext } from '../../../commands/context.ts';
+import type { Machine } from '../../../engine/machine/machine.ts';
+import { RecordKind } from '../../../engine/machine/record-codec.ts';
+import { commandFrame } from '../../../resp/frame.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import { KeyCopy } from '../../../server/links/key-copy.ts';
+import type { OfferedPage, PullRequest } from '../machine/api.ts';
+import { ALONE, type FollowState, nameOf, type PageHead } from '../machine/state.ts';
+import { Backlog } from './backlog.ts';
+import { addedIdFrame, IdCopy, idsHead } from './id-pages.ts';
+
+type Host = Pick<
+  ServerHost,
+  'effects' | 'engine' | 'keyspace' | 'log' | 'monotonicMs' | 'options' | 'replicas' | 'sessions'
+>;
+
+/** Time after the last report of a follower at which changes are no longer kept: repl-backlog-ttl of Redis. */
+const BACKLOG_MS = 3_600_000;
+/** Time for which a former primary keeps its last changes, for its other followers. */
+const ENDED_BACKLOG_MS = 60_000;
+/** Time without a request after which a copy is given up. */
+const COPY_IDLE_MS = 300_000;
+/** Size from which a reply gets no more pages. A far follower gets this much in each round trip. */
+const REPLY_BYTES = 4 * MiB;
+/** Most pages in a reply. Pages of slow writes have few bytes, and the follower asks again only behind the last. */
+const REPLY_PAGES = 128;
+const GONE = 'GONE this node does not have the changes after that place';
+
+function settingsFrame({ settings, version }: Machine): Uint8Array {
+  return commandFrame([
+    'HOLDFAST',
+    'STEP',
+    'SETTINGS',
+    ...settingNamesAt(version).flatMap((name) => [name, settings[name]]),
+  ]);
+}
+
+/** Returns the command that gives these users, or all, their present rules. */
+function usersFrame({ users }: Machine, names?: readonly string[]): Uint8Array {
+  const pairs = (names ?? users.all.map(({ name }) => name))
+    .filter((name) => name !== DEFAULT_USER || users.isDefaultSet)
+    .flatMap((name) => [name, users.find(name)?.state.text() ?? '']);
+  return commandFrame(['HOLDFAST', 'STEP', 'USERS', names === undefined ? 'ALL' : 'SOME', ...pairs]);
+}
+
+export class FollowSource {
+  readonly #server: Host;
+  #backlog: Backlog | undefined;
+  /** State at the last `watch`. */
+  #seen: FollowState = ALONE;
+  /** Time at which this cluster was last seen as a primary, or as one that has yielded. */
+  #primaryMs = 0;
+  /** Copies by session. */
+  readonly #copies = new Map<number, { readonly copy: KeyCopy; readonly ids: IdCopy; askedMs: number }>();
+
+  constructor(server: Host) {
+    this.#server = server;
+  }
+
+  get backlogBytes(): number {
+    return this.#backlog?.usedBytes ?? 0;
+  }
+
+  /** Begins or ends the backlog. Must run between two records. */
+  watch(): void {
+    const { effects, engine, options } = this.#server;
+    const { machine } = engine;
+    const { state } = machine.following;
+    if (state === ALONE && this.#backlog === undefined) return;
+    this.#seen = state;
+    const { role, handover } = state;
+    if (role.kind !== 'primary') this.#backlog?.end();
+    // A follower's ids may be replaced, which no copy would notice.
+    if (role.kind === 'follower') for (const session of this.#copies.keys()) this.#endCopy(session);
+    const isFollowed =
+      role.kind === 'primary' && role.followers.some(({ heardMs }) => machine.timeMs - heardMs < BACKLOG_MS);
+    if (this.#backlog?.isLost === true || (!isFollowed && handover === undefined)) this.#dropBacklog();
+    if (isFollowed && this.#backlog?.isRecording !== true)
+      this.#backlog = new Backlog(machine, effects, () => options.config.values['follow-backlog-bytes'], this.#failed);
+  }
+
+  /** Reports a change that the backlog has missed. */
+  readonly #failed = (thrown: unknown): void => {
+    if (thrown instanceof LocalFault) throw thrown;
+    this.#server.log.error(
+      { error: errorText(thrown) },
+      'internal error in the link to another cluster: please report this',
+    );
+  };
+
+  #dropBacklog(): void {
+    this.#backlog?.end();
+    this.#backlog = undefined;
+  }
+
+  /** Records the change of users that a command may have made. */
+  ran({ args, command }: CommandContext): void {
+    if (this.#backlog?.isRecording !== true || command?.class !== 'write' || !args.is(0, 'ACL')) return;
+    const count = command.name === 'setuser' ? 1 : args.count - 2;
+    const names = command.name === 'load' ? undefined : Array.from({ length: count }, (_, i) => args.latin1(2 + i));
+    try {
+      this.#backlog.add(usersFrame(this.#server.engine.machine, names));
+    } catch (thrown) {
+      this.#backlog.failed(thrown);
+    }
+  }
+
+  /** Runs after the stream has told the record's changes. */
+  recordEnded(): void {
+    try {
+      this.#recordEnded();
+    } catch (thrown) {
+      if (this.#backlog === undefined) this.#failed(thrown);
+      else this.#backlog.failed(thrown);
+    }
+  }
+
+  #recordEnded(): void {
+    const { machine } = this.#server.engine;
+    if (this.#backlog?.isRecording === true) {
+      if (machine.recordKind === RecordKind.setting) this.#backlog.add(settingsFrame(machine));
+      const id = addedIdFrame(machine);
+      if (id !== undefined) this.#backlog.add(id);
+      this.#backlog.seal();
+    }
+    // The backlog of a new primary must begin right behind its takeover.
+    if (machine.following.state !== this.#seen) this.watch();
+  }
+
+  cron(nowMs: number): void {
+    for (const [session, { askedMs }] of this.#copies)
+      if (!this.#server.sessions.has(session) || nowMs - askedMs > COPY_IDLE_MS) this.#endCopy(session);
+    if (this.#seen.role.kind !== 'follower') this.#primaryMs = nowMs;
+    else if (nowMs - this.#primaryMs > ENDED_BACKLOG_MS) this.#dropBacklog();
+  }
+
+  pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string {
+    const { engine, keyspace, options, replicas } = this.#server;
+    const { role, handover } = engine.machine.following.state;
+    replicas.watch(keyspace);
+    this.watch();
+    if (options.config.values.shard !== '') return 'ERR a shard cannot be followed';
+    const isCopy = typeof request === 'string';
+    if (role.kind !== 'primary' && role.kind !== 'yielded' && (isCopy || handover === undefined))
+      return `ERR this cluster is no primary: the primary is at ${nameOf(role.primary)}`;
+    if (!isCopy) return this.#changesFrom(request, nowMs);
+    const page = request === 'copy' ? this.#beginCopy(session) : this.#moreOfCopy(session, nowMs);
+    return typeof page === 'string' ? page : [page];
+  }
+
+  /** Place behind the last change that followers get. */
+  get #end(): LogPlace {
+    const { following, place } = this.#server.engine.machine;
+    return following.state.handover?.place ?? place;
+  }
+
+  /** Returns the head of a page that ends at `to`. */
+  #headAt(to: LogPlace | undefined, asOfMs: number): PageHead {
+    const { epoch, handover } = this.#server.engine.machine.following.state;
+    if (to === undefined) return { epoch, asOfMs, behindEntries: 0 };
+    const position = { cluster: this.#server.options.clusterId, index: to.index, record: to.record };
+    const end = this.#end;
+    if (isSamePlace(to, end)) return { position, epoch, asOfMs, behindEntries: 0, handover };
+    return { position, epoch, asOfMs, behindEntries: Math.max(1, end.index - to.index) };
+  }
+
+  #changesFrom(from: LogPlace, nowMs: number): OfferedPage[] | string {
+    const end = this.#end;
+    const ids = idsHead(this.#server.engine.machine);
+    if (isSamePlace(from, end)) return [{ head: { ...this.#headAt(end, nowMs), ids }, commands: [] }];
+    const pages: OfferedPage[] = [];
+    for (let at = from, bytes = 0; isBefore(at, end) && bytes < REPLY_BYTES && pages.length < REPLY_PAGES;) {
+      const page = this.#backlog?.page(at, end);
+      if (page === undefined) break;
+      for (const part of page.parts) {
+        pages.push({ head: { ...this.#headAt(at, page.partsTimeMs), ids }, commands: [part] });
+        bytes += part.length;
+      }
+      at = page.to;
+      for (const piece of page.commands) bytes += piece.length;
+      const head = { ...this.#headAt(at, isSamePlace(at, end) ? nowMs : page.timeMs), ids };
+      pages.push({ head, commands: page.commands });
+    }
+    return pages.length === 0 ? GONE : pages;
+  }
+
+  #beginCopy(session: number): OfferedPage {
+    const { machine } = this.#server.engine;
+    this.#endCopy(session);
+    this.#copies.set(session, {
+      copy: new KeyCopy(this.#server),
+      ids: new IdCopy(machine),
+      askedMs: this.#server.monotonicMs(),
+    });
+    const commands = [
+      commandFrame(['FLUSHALL', 'ASYNC']),
+      commandFrame(['FUNCTION', 'FLUSH']),
+      settingsFrame(machine),
+      ...machine.scripting.libraries.records.map(({ source }) => commandFrame(['FUNCTION', 'LOAD', source])),
+    ];
+    return { head: { ...this.#headAt(undefined, 0), dataBytes: machine.keyspace.usedBytes }, commands };
+  }
+
+  #moreOfCopy(session: number, nowMs: number): OfferedPage | string {
+    const under = this.#copies.get(session);
+    if (under === undefined || under.copy.isLost) {
+      this.#endCopy(session);
+      return 'ERR the copy has ended: its changes came faster than they were fetched, or this node has loaded a snapshot';
+    }
+    under.askedMs = this.#server.monotonicMs();
+    const page = [under.copy.take(), ...under.ids.take()];
+    if (!under.copy.isWhole || !under.ids.isWhole) return { head: this.#headAt(undefined, 0), commands: page };
+    this.#endCopy(session);
+    const { machine } = this.#server.engine;
+    const commands = [...page, settingsFrame(machine), usersFrame(machine), ...under.ids.end()];
+    return { head: this.#headAt(this.#end, nowMs), commands };
+  }
+
+  #endCopy(session: number): void {
+    this.#copies.get(session)?.copy.close();
+    this.#copies.delete(session);
+  }
+}

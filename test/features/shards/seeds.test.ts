@@ -1,0 +1,219 @@
+// Users and settings from the files of shards: those of a shard that joins never replace what the running ones have.
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { ORIGINS_SINCE } from '../../../src/commands/stamps.ts';
+import { itemText } from '../../../src/features/shards/machine/common-items.ts';
+import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
+import { CommonItems } from '../../../src/features/shards/server/common-items.ts';
+import type { ShardAnswer } from '../../../src/features/shards/server/other-shards.ts';
+import { ManualNode } from '../../server/manual-node.ts';
+import { NO_LINK, reloaded, replies } from '../slots/manual-shards.ts';
+
+const user = (line: string): string[] => ['--user', ...line.split(' ')];
+
+const NO_PASSWORD = user('default on nopass ~* &* +@all');
+const RUNNING = ['--requirepass', 'secret', '--maxmemory', '2000000'];
+const JOINING = [...NO_PASSWORD, ...user('eve on nopass'), '--requirepass', 'secret', '--maxmemory', '9000'];
+const ITEMS = [
+  ['user', 'default'],
+  ['user', 'eve'],
+  ['setting', 'maxmemory'],
+] as const;
+const AS_RUNNING = [undefined, undefined, '2000000'];
+
+interface Shard {
+  readonly node: ManualNode;
+  readonly items: CommonItems;
+  readonly topics: Map<string, ShardAnswer>;
+}
+
+interface Start {
+  readonly slots?: string;
+  /** Without seeds, a shard that knows no other takes itself to be alone. */
+  readonly hasSeeds?: boolean;
+  readonly version?: number;
+  readonly clockErrorMs?: number;
+}
+
+/** Shards that exchange their items, and nothing else. */
+class Sharing {
+  readonly #shards = new Map<string, Shard>();
+  /** Shards that know no other, and that no other knows. */
+  readonly apart = new Set<string>();
+
+  start(name: string, directives: readonly string[], start: Start = {}): ManualNode {
+    const { slots = '', hasSeeds = true, version = MACHINE_VERSION, clockErrorMs = 0 } = start;
+    ManualNode.shard = { name, firstSlots: SlotSet.ofText(slots), link: NO_LINK };
+    ManualNode.othersVersion = version;
+    const node = ManualNode.leader(...directives); // at most 20: the lists above
+    [ManualNode.shard, ManualNode.othersVersion] = [undefined, MACHINE_VERSION];
+    node.clock.wallErrorMs = clockErrorMs;
+    const topics = new Map<string, ShardAnswer>();
+    const known = (): [string, Shard][] =>
+      [...this.#shards].filter(([other]) => other !== name && !this.apart.has(other) && !this.apart.has(name));
+    const items = new CommonItems(node.server, {
+      get reports() {
+        return known().map(([other, shard]) => ({
+          name: other,
+          items: shard.items.digest,
+          slots: shard.node.machine.ownership.owned.ranges,
+        }));
+      },
+      names: () => (hasSeeds && known().length === 0 ? undefined : known().map(([other]) => other)),
+      isLed: () => true,
+      announce: () => undefined,
+      answerWith: (topic, answer) => void topics.set(topic, answer),
+      ask: async (other, [, , topic, ...words]) => {
+        const answer = this.#shards.get(other as string)!.topics.get(String(topic))!;
+        return {
+          kind: 'bulk',
+          bytes: Buffer.from(
+            await answer(
+              words.map((word) => Buffer.from(String(word))),
+              '',
+            ),
+          ),
+        };
+      },
+    });
+    this.#shards.set(name, { node, items, topics });
+    return node;
+  }
+
+  stop(name: string): void {
+    this.#shards.delete(name);
+  }
+
+  /** Runs long enough for several shards to take all items, one in each round. */
+  async settle(): Promise<void> {
+    for (let round = 0; round < 200; round++) {
+      for (const { node, items } of this.#shards.values()) {
+        node.clock.pass(20);
+        items.cron(node.clock.nowMs);
+        node.commitAll();
+      }
+      await nextTurn();
+    }
+  }
+
+  /** Starts the shard "a", which serves before any other. */
+  static async running(start: Start = {}): Promise<[Sharing, ManualNode]> {
+    const sharing = new Sharing();
+    const a = sharing.start('a', RUNNING, { slots: '0-8191', hasSeeds: false, ...start });
+    await sharing.settle();
+    return [sharing, a];
+  }
+}
+
+const itemsOf = ({ machine }: ManualNode): unknown[] => ITEMS.map(([kind, name]) => itemText(machine, kind, name));
+
+function run(node: ManualNode, command: string): void {
+  const client = node.connect();
+  client.send('AUTH secret', command);
+  node.commitAll();
+  expect(replies(client)).toEqual(['OK', 'OK']);
+}
+
+const NEWCOMERS: readonly Start[] = [{}, { slots: '8192-16383' }, { slots: '8192-16383', hasSeeds: false }];
+
+test.each(
+  NEWCOMERS.flatMap((start) => [ORIGINS_SINCE - 1, MACHINE_VERSION].map((version) => [start, version] as const)),
+)('a newcomer with %j takes what a running shard of version %i has, set or unset', async (start, version) => {
+  const [sharing, a] = await Sharing.running({ version });
+  // Its clock starts anew, and makes it the older one.
+  const b = sharing.start('b', JOINING, start);
+  await sharing.settle();
+  expect([itemsOf(a), itemsOf(b), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
+  expect(reloaded(b.machine).digest()).toEqual(b.machine.digest());
+});
+
+test('a shard that was started first, and has waited for the cluster to become a shard, is the newcomer', async () => {
+  const sharing = new Sharing();
+  const b = sharing.start('b', JOINING);
+  await sharing.settle();
+  const a = sharing.start('a', RUNNING, { slots: '0-16383', hasSeeds: false, clockErrorMs: 60_000 });
+  await sharing.settle();
+  expect([itemsOf(a), itemsOf(b)]).toEqual([AS_RUNNING, AS_RUNNING]);
+});
+
+test('newcomers that have served among themselves give way to the shards that served before', async () => {
+  const [sharing, a] = await Sharing.running();
+  sharing.apart.add('a');
+  const others = ['b', 'c'].map((name, i) =>
+    sharing.start(name, JOINING, { slots: `${9000 + i}`, clockErrorMs: 60_000 }),
+  );
+  await sharing.settle();
+  expect(others.map(({ machine }) => machine.stamps.origin?.name)).toEqual(Array(2).fill(expect.stringMatching(/b|c/)));
+  sharing.apart.clear();
+  await sharing.settle();
+  expect([a, ...others].map(itemsOf)).toEqual(Array(3).fill(AS_RUNNING));
+});
+
+test('the seeds of the first shard outlive it', async () => {
+  const [sharing] = await Sharing.running();
+  const b = sharing.start('b', JOINING);
+  await sharing.settle();
+  sharing.stop('a');
+  const c = sharing.start('c', JOINING, { slots: '0-8191' });
+  await sharing.settle();
+  expect([itemsOf(b), itemsOf(c)]).toEqual([AS_RUNNING, AS_RUNNING]);
+});
+
+test('shards that start together keep the users of their equal files, and agree where these differ', async () => {
+  const sharing = new Sharing();
+  const nodes = [0, 1, 2].map((i) =>
+    sharing.start(`s${i}`, [...JOINING, '--maxmemory', `${9000 + i}`], { slots: `${i}` }),
+  );
+  await sharing.settle();
+  const [first, ...others] = nodes.map(itemsOf);
+  expect([first!.includes(undefined), ...others]).toEqual([false, first, first]);
+});
+
+test('commands count on every shard, also those on a newcomer before it has met the others', async () => {
+  const [sharing, a] = await Sharing.running();
+  sharing.apart.add('b');
+  const b = sharing.start('b', RUNNING);
+  await sharing.settle();
+  run(b, 'ACL SETUSER eve on');
+  run(a, 'CONFIG SET maxmemory 3000000');
+  sharing.apart.clear();
+  await sharing.settle();
+  expect([a, b].map(itemsOf)).toEqual(Array(2).fill([undefined, expect.stringContaining('on'), '3000000']));
+});
+
+test.each([ORIGINS_SINCE - 1, MACHINE_VERSION])(
+  'users that a later start finds in the files stay in that shard, beside version %i',
+  async (version) => {
+    const [sharing, a] = await Sharing.running({ version });
+    const b = sharing.start('b', RUNNING, { slots: '8192-16383' });
+    await sharing.settle();
+    Object.defineProperty(b.server.options.config, 'users', { value: ['user default on nopass ~* &* +@all'] });
+    await sharing.settle();
+    expect([itemsOf(a), b.machine.users.isSet]).toEqual([AS_RUNNING, true]);
+  },
+);
+
+test('a newcomer without requirepass keeps the password of its files, and an upgrade gives it to nobody', async () => {
+  const [sharing, a] = await Sharing.running({ version: ORIGINS_SINCE - 1 });
+  const late = sharing.start('late', RUNNING, { slots: '9000', version: ORIGINS_SINCE - 1 });
+  const b = sharing.start('b', user('default on >other ~* &* +@all'), { slots: '9001' });
+  for (const upgraded of [undefined, a, late]) {
+    upgraded?.othersRun(MACHINE_VERSION);
+    await sharing.settle();
+    expect([itemsOf(a), itemsOf(late), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
+  }
+  expect(b.machine.stamps.origin).toMatchObject({ isTaken: true });
+});
+
+test('a newcomer below version 8 takes the seeds of the running shard, and gives it none', async () => {
+  const sharing = new Sharing();
+  const a = sharing.start('a', [...RUNNING, ...user('ann on')], { slots: '0-8191', hasSeeds: false });
+  await sharing.settle();
+  const b = sharing.start('b', JOINING, { slots: '9000', version: ORIGINS_SINCE - 1 });
+  await sharing.settle();
+  expect([itemsOf(a), b.machine.users.setNames.includes('ann')]).toEqual([AS_RUNNING, true]);
+  b.othersRun(MACHINE_VERSION);
+  await sharing.settle();
+  expect(itemsOf(a)).toEqual(AS_RUNNING);
+});

@@ -1,0 +1,81 @@
+// Steps of moves on slow and on dead links, as their sender sees them.
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { KiB } from '../../../src/base/limits.ts';
+import type { ShardConnection } from '../../../src/features/shards/server/connection.ts';
+import { StepSender } from '../../../src/features/shards/server/step-sender.ts';
+import type { RespValue } from '../../../src/resp/reply-parser.ts';
+import { ManualClock } from '../../server/manual-node.ts';
+
+const OK: RespValue = { kind: 'simple', text: 'OK' };
+const STEP = ['HOLDFAST', 'RECEIVE', new Uint8Array(512 * KiB)];
+const line = (port: number, arrivedBytes: number): RespValue => ({
+  kind: 'bulk',
+  bytes: Buffer.from(`id=7 addr=127.0.0.1:${port} laddr=127.0.0.1:6379 fd=9 name= qbuf=${arrivedBytes} qbuf-free=0\n`),
+});
+
+class Connection implements ShardConnection {
+  readonly address = 'receiver';
+  closed = false;
+  silenceMs = 0;
+  answer: (reply: RespValue) => void = () => undefined;
+  #fail: (error: Error) => void = () => undefined;
+
+  send([name]: readonly unknown[]): Promise<RespValue> {
+    if (name === 'CLIENT') return Promise.resolve(line(5000, 0));
+    return new Promise((resolve, reject) => ([this.answer, this.#fail] = [resolve, reject]));
+  }
+
+  sendParts = (): Promise<RespValue> => this.send([]);
+  room = (): Promise<void> => Promise.resolve();
+  flush(): void {}
+
+  limitSilence(ms: number): void {
+    this.silenceMs = ms;
+  }
+
+  close(): void {
+    this.closed = true;
+    this.#fail(new Error('closed'));
+  }
+}
+
+/** `look`: the leader's answer to the question how much has arrived. */
+function link(look: (nowMs: number) => Promise<RespValue>) {
+  const clock = new ManualClock();
+  const connections: Connection[] = [];
+  const connect = (): Promise<ShardConnection> => Promise.resolve(connections[connections.push(new Connection()) - 1]!);
+  const sender = new StepSender({ ask: () => look(clock.nowMs), connect }, clock);
+  const pass = async (seconds: number): Promise<void> => {
+    await nextTurn();
+    for (let i = 0; i < seconds; i++) {
+      clock.pass(1000);
+      await nextTurn();
+    }
+  };
+  return { connections, pass, send: () => sender.send('to', STEP).catch(() => 'failed') };
+}
+
+test('a step takes as long as its bytes keep arriving, and the next one uses its connection', async () => {
+  const { connections, pass, send } = link((nowMs) => Promise.resolve(line(5000, nowMs)));
+  for (const seconds of [120, 0]) {
+    const sent = send();
+    await pass(seconds);
+    connections[0]!.answer(OK);
+    expect([await sent, connections.length, connections[0]!.silenceMs]).toEqual([OK, 1, 0]);
+  }
+  await pass(3);
+  expect(connections[0]!.closed).toBe(true);
+});
+
+test.each<[string, (nowMs: number) => Promise<RespValue>]>([
+  ['its bytes stand still', () => Promise.resolve(line(5000, 100))],
+  ['another member leads, whose client has that id', (nowMs) => Promise.resolve(line(5001, nowMs))],
+  ['the shard cannot be reached', () => Promise.reject(new Error('no answer'))],
+  ['the shard is silent', () => new Promise(() => undefined)],
+])('a step fails within seconds if %s', async (_, look) => {
+  const { pass, send } = link(look);
+  const sent = send();
+  await pass(5);
+  expect(await Promise.race([sent, nextTurn('waits')])).toBe('failed');
+});
