@@ -4,7 +4,7 @@
 // What must hold: only replies to clients use these addresses. No node connects to one.
 import { isCount } from '../base/checks.ts';
 import type { MemberAddress } from '../base/configuration.ts';
-import type { Endpoint } from '../features/shards/directives.ts';
+import type { Endpoint } from '../base/endpoint.ts';
 import { ANNOUNCED_HOST } from './config/announce-directives.ts';
 import { type ConfigValues, shardsUseTls, tlsPortOf } from './config/directives.ts';
 

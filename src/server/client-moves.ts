@@ -15,10 +15,10 @@
 // - By default no client is moved in a way that would keep it from recovering from a later crash.
 // - All clients that came by one address go to one member, because a pool of redis-py keeps one host.
 // - The stop waits only for clients that will leave, and never beyond its deadline.
+import { addressOf } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Shard, ShardNode } from '../commands/cluster/topology.ts';
 import type { CommandSpec } from '../commands/spec.ts';
-import { addressOf } from '../features/shards/server/connection.ts';
 import type { ServerHost, SessionView } from './host.ts';
 import { ANSWER_MS_MAX } from './peer-questions.ts';
 import { push } from './pubsub/client-feeds.ts';

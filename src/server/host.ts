@@ -1,6 +1,7 @@
 // Interfaces through which the server's parts see it and its connections. server.ts and session.ts implement them; the
 // parts import neither.
 import type { MemberAddress } from '../base/configuration.ts';
+import type { Endpoint } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
@@ -23,7 +24,6 @@ import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { ChangesApi } from '../features/changes/machine/command.ts';
 import type { OlderSource } from '../features/changes/server/older-changes.ts';
-import type { Endpoint } from '../features/shards/directives.ts';
 import type { DialShard } from '../features/shards/server/connection.ts';
 import type { OtherShards } from '../features/shards/server/other-shards.ts';
 import type { ShardOptions } from '../features/shards/server/slots/shard-options.ts';

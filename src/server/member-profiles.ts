@@ -9,8 +9,8 @@
 // - Apply never depends on a profile.
 import { isCount } from '../base/checks.ts';
 import type { MemberAddress } from '../base/configuration.ts';
+import type { Endpoint } from '../base/endpoint.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
-import type { Endpoint } from '../features/shards/directives.ts';
 import {
   type Announced,
   announcedOf,

@@ -9,12 +9,12 @@
 //   An announced address is given as it is.
 import { must } from '../base/assert.ts';
 import type { MemberAddress } from '../base/configuration.ts';
+import { addressOf } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import { sha1Hex } from '../base/sha.ts';
 import { slotCount } from '../base/slot-ranges.ts';
 import type { SessionApi } from '../commands/api.ts';
 import type { Shard, ShardNode, ShardApi } from '../commands/cluster/topology.ts';
-import { addressOf } from '../features/shards/server/connection.ts';
 import { ownReport } from '../features/shards/server/own-report.ts';
 import { seenAt, type ShardReport } from '../features/shards/server/report.ts';
 import { type Audience, endpointOf, shownAddress } from './announced.ts';

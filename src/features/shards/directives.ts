@@ -1,15 +1,9 @@
 // Directives that make a cluster one of several shards.
+import { type Endpoint, endpointText } from '../../base/endpoint.ts';
 import { parseSlotRanges, slotRangesText, type SlotRange } from '../../base/slot-ranges.ts';
 import { declare, text } from '../../server/config/config-kinds.ts';
 
 const ADDRESS = /^(?:\[([0-9A-Fa-f:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/;
-
-export interface Endpoint {
-  readonly host: string;
-  readonly port: number;
-}
-
-export const endpointText = ({ host, port }: Endpoint): string => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 
 function parseEndpoint(word: string): Endpoint | undefined {
   const [, bracketed, host = bracketed, digits] = ADDRESS.exec(word) ?? [];

@@ -1,5 +1,6 @@
 // The node's memcached port: tells its connections from others, and owns what they share: statistics, the list of
 // nodes for auto discovery, and the timer of delayed flushes.
+import { addressOf, hostSeenAt } from '../../../base/endpoint.ts';
 import type { ClientSocket } from '../../../base/interfaces/client-listener.ts';
 import { flushTimeMs, isItem, trailerOf } from '../../../commands/string/items.ts';
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
@@ -8,8 +9,6 @@ import { clientPortOf, type ConfigValues } from '../../../server/config/directiv
 import type { ServerHost, SessionView } from '../../../server/host.ts';
 import type { Database } from '../../../store/keyspace/database.ts';
 import { ITEM_BYTES_MAX } from '../../../store/keyspace/item.ts';
-import { addressOf } from '../../shards/server/connection.ts';
-import { hostSeenAt } from '../../shards/server/report.ts';
 import { MemcachedConnection, type Port } from './connection.ts';
 import { Counters } from './counters.ts';
 import { type Fields, MEMCACHED_VERSION } from './request.ts';

@@ -1,9 +1,9 @@
 // Runs `holdfast shards list`.
+import { endpointText } from '../../../base/endpoint.ts';
 import { slotCount, slotRangesText, slotRangesWhere, type SlotRange, SLOTS } from '../../../base/slot-ranges.ts';
 import { takeFlag } from '../../../platform/options.ts';
 import { print, sizeText, tableText } from '../../../platform/terminal.ts';
 import { endpointOf } from '../../../server/announced.ts';
-import { endpointText } from '../directives.ts';
 import { loginGaps, type ReportedMember, type ShardReport } from '../server/report.ts';
 import { askShards, takeOnlyTarget } from './reach.ts';
 

@@ -4,13 +4,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
+import { endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { membersAt } from '../../../cli/members-command.ts';
 import type { RespAddress } from '../../../node/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print, tableText } from '../../../platform/terminal.ts';
 import { endpointOf } from '../../../server/announced.ts';
-import { endpointText } from '../directives.ts';
 import { leaderOf, type ShardReport } from '../server/report.ts';
 import { addressOfMember, askShards, connectShard, takeOnlyTarget, wrongUse } from './reach.ts';
 import { type Member, type Place, planSpread, type Step } from './spread-plan.ts';

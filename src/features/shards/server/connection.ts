@@ -1,7 +1,7 @@
 // Connection from a node to the client port of another shard's member. Real: src/node/resp-client.ts.
+import type { Endpoint } from '../../../base/endpoint.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
-import type { Endpoint } from '../directives.ts';
 
 export type Word = string | number | Uint8Array;
 
@@ -33,19 +33,4 @@ export function askNow(connection: ShardConnection, words: readonly Word[]): Pro
 export function bulkTextOf(reply: RespValue, from: string): string {
   if (reply.kind === 'bulk') return Buffer.from(reply.bytes).toString('utf8');
   throw new OperationalError('PEER', `${from} answered: ${reply.kind === 'error' ? reply.text : reply.kind}`);
-}
-
-/** Reads "10.0.0.1:6379" or "[::1]:6379". A Unix socket gives this machine. */
-export function addressOf(text: string): Endpoint {
-  const colon = text.lastIndexOf(':');
-  const port = Number(text.slice(colon + 1));
-  return port > 0
-    ? {
-        host: text
-          .slice(0, colon)
-          .replace(/^\[(.*)\]$/, '$1')
-          .replace(/^::ffff:/, ''),
-        port,
-      }
-    : { host: '127.0.0.1', port: 0 };
 }

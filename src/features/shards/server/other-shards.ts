@@ -5,6 +5,7 @@
 // What must hold:
 // - Nothing here decides who may serve a slot; each shard's log does.
 // - Clients, publications and users go only to the clusters that are this one's shards (listed-shards.ts).
+import { addressOf, type Endpoint, endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import type { ClientSocket } from '../../../base/interfaces/client-listener.ts';
 import type { Clock } from '../../../base/interfaces/clock.ts';
@@ -16,10 +17,9 @@ import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { shardsUseTls } from '../../../server/config/directives.ts';
-import { type Endpoint, endpointText } from '../directives.ts';
 import { areRelated, clusterKey, holdersOf, type ShardId } from '../machine/lines.ts';
 import type { Roster } from '../machine/roster.ts';
-import { addressOf, askNow, bulkTextOf, type DialShard, type ShardConnection, type Word } from './connection.ts';
+import { askNow, bulkTextOf, type DialShard, type ShardConnection, type Word } from './connection.ts';
 import { listedShards } from './listed-shards.ts';
 import { ShardLogins } from './login.ts';
 import { idOf, parseReports, seenAt, type ShardReport } from './report.ts';

@@ -1,5 +1,6 @@
 // Report: what a shard says of itself. Nodes exchange reports as JSON, keep them in their data directory, and show them
 // in HOLDFAST SHARDS. Readers ignore fields that they don't know.
+import { hostSeenAt } from '../../../base/endpoint.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import { SLOTS, type SlotRange } from '../../../base/slot-ranges.ts';
 import type { MemberRole } from '../../../commands/api.ts';
@@ -61,8 +62,6 @@ export const loginGaps = (reports: readonly Pick<ShardReport, 'isOpen' | 'name'>
   reports.some(({ isOpen }) => isOpen === false)
     ? reports.flatMap(({ name, isOpen }) => (isOpen === true ? name : []))
     : [];
-
-const LOOPBACK = /^(127\.|::1$|localhost$)/;
 
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 const isText = (value: unknown): value is string => typeof value === 'string';
@@ -127,13 +126,8 @@ export function parseReports(json: string, from: string): ShardReport[] {
   throw new OperationalError('PEER', fault);
 }
 
-/** Returns the host of a member whose group was reached at `reached`. A loopback address means that machine. */
-export const hostSeenAt = (host: string, reached: string): string =>
-  LOOPBACK.test(host) && !LOOPBACK.test(reached) ? reached : host;
-
 /** Replaces loopback addresses in a report that came from `host`: those members run on that machine. */
 export function seenAt(report: ShardReport, host: string): ShardReport {
-  if (LOOPBACK.test(host)) return report;
   return { ...report, members: report.members.map((one) => ({ ...one, host: hostSeenAt(one.host, host) })) };
 }
 

@@ -2,10 +2,10 @@
 //
 // What must hold: a report gives way only to one of the cluster's leader, or to a later one. So a
 // member that is cut off, or a third shard with old news, never turns the map back.
+import { type Endpoint, endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf } from '../../../server/announced.ts';
-import { type Endpoint, endpointText } from '../directives.ts';
 import { askNow, type ShardConnection, type Word } from './connection.ts';
 import { idOf, leaderOf, type ShardReport } from './report.ts';
 

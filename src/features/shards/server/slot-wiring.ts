@@ -1,4 +1,5 @@
 // Connects the slots in this shard's log to what is known of the other shards: redirects, and the way for moves.
+import { addressOf } from '../../../base/endpoint.ts';
 import { errorText } from '../../../base/errors.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
@@ -6,7 +7,7 @@ import type { ServerHost, SessionView } from '../../../server/host.ts';
 import { NOT_SERVED } from '../machine/key-slots.ts';
 import type { ShardId } from '../machine/lines.ts';
 import { SlotSet } from '../machine/slot-set.ts';
-import { addressOf, type Word } from './connection.ts';
+import type { Word } from './connection.ts';
 import type { OtherShards } from './other-shards.ts';
 import { ownRosterId } from './own-report.ts';
 import type { ShardOptions } from './slots/shard-options.ts';

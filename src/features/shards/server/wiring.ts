@@ -1,7 +1,7 @@
 // Connects the parts that deal with other shards to this server.
+import { addressOf } from '../../../base/endpoint.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { CommonItems } from './common-items.ts';
-import { addressOf } from './connection.ts';
 import { BackupMark } from './mark.ts';
 import { OtherShards } from './other-shards.ts';
 import { ownReport, ownRosterId, ownSlots } from './own-report.ts';

@@ -3,13 +3,13 @@
 //
 // What must hold: after its start, a node of a primary takes no write until it has asked the followers whether one of
 // them has taken over, or has tried for ASK_MS_MAX.
+import { addressOf } from '../../../base/endpoint.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import type { Job } from '../../../base/job.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
-import { addressOf } from '../../shards/server/connection.ts';
 import type { FollowApi, FollowWish, OfferedPage, PullRequest } from '../machine/api.ts';
 import { clusterWords } from '../machine/commands.ts';
 import { problemText } from '../machine/following.ts';

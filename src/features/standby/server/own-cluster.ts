@@ -1,7 +1,7 @@
 // This cluster as another one sees it, and what the two must have in common.
+import { hostSeenAt } from '../../../base/endpoint.ts';
 import { tlsPortOf } from '../../../server/config/directives.ts';
 import type { ServerHost } from '../../../server/host.ts';
-import { hostSeenAt } from '../../shards/server/report.ts';
 import { ADDRESSES_MAX, type FollowReport, isAddress, type OtherCluster } from '../machine/state.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'options'>;
