@@ -32,7 +32,6 @@ import { PortEngineLink } from '../platform/thread-link.ts';
 import { spareBytes } from '../platform/spare-memory.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { Config } from '../server/config/config.ts';
-import { shardsUseTls } from '../server/config/directives.ts';
 import { DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
@@ -44,8 +43,8 @@ import type { Access } from './access.ts';
 import { ChangesChild } from './changes-child.ts';
 import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
+import { dialWith } from './dial.ts';
 import { die } from './die.ts';
-import { followDial } from './follow-dial.ts';
 import { openHttpPort, type Phase } from './http-pages.ts';
 import { listenerOptionsOf, tlsWayOf } from './listening.ts';
 import { migrate } from './migration.ts';
@@ -53,7 +52,6 @@ import type { NodeTls } from './node-tls.ts';
 import { whenServing } from './opening.ts';
 import { tellReady } from './parent.ts';
 import { watchForRescue } from './rescue.ts';
-import { RespClient } from './resp-client.ts';
 import { SnapshotterChild } from './snapshotter-child.ts';
 import { SnapshotterDuty } from './snapshotter-duty.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter-members.ts';
@@ -300,12 +298,7 @@ export class Node {
       groupMemoryBytes: groupMemoryReader(),
       hasSnapshotter: config.values.snapshotter && nodeStoreOf(this.#loaded) !== undefined,
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
-      dialShard: (to, timeoutMs) =>
-        RespClient.connect(
-          { ...to, password: '', tls: shardsUseTls(config.values) ? () => this.#tls!.identity : undefined },
-          timeoutMs,
-        ),
-      dial: followDial(config, this.#tls),
+      dial: dialWith(this.#tls),
       spareBytes,
       olderChanges: ready.servesLog ? new ChangesChild(this.#childArgs(ready), this.#logger).ask : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),

@@ -5,8 +5,9 @@ import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { OperationalError, errorText } from '../base/errors.ts';
 import { credentialsOf, distrustOf, type TlsCredentials } from '../platform/tls-dial.ts';
 import { ReplyParser, type RespValue } from '../resp/reply-parser.ts';
+import type { Word } from '../server/links/connection.ts';
 
-export type Word = string | number | Uint8Array;
+export type { Word };
 
 export interface RespAddress {
   readonly host: string;

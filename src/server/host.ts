@@ -24,11 +24,9 @@ import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { ChangesApi } from '../features/changes/machine/command.ts';
 import type { OlderSource } from '../features/changes/server/older-changes.ts';
-import type { DialShard } from '../features/shards/server/connection.ts';
 import type { OtherShards } from '../features/shards/server/other-shards.ts';
 import type { ShardOptions } from '../features/shards/server/slots/shard-options.ts';
 import type { FollowApi } from '../features/standby/machine/api.ts';
-import type { Dial } from '../features/standby/server/dial.ts';
 import type { Args } from '../resp/args.ts';
 import type { CommandSource, RequestDecoder } from '../resp/decoder.ts';
 import type { ReplyPool } from '../resp/reply-pool.ts';
@@ -42,6 +40,7 @@ import type { Expiry } from './expiry.ts';
 import type { ProcessFacts, TlsFacts } from './info/process-facts.ts';
 import type { CommandStat, Stats } from './info/stats.ts';
 import type { Usage } from './info/usage.ts';
+import type { Dial } from './links/connection.ts';
 import type { PeerQuestions } from './peer-questions.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
@@ -78,9 +77,7 @@ export interface ServerOptions {
   readonly tokens?: TokenVerifier;
   /** Runs MIGRATE and passes on its reply. A simulated node reaches no other servers. */
   readonly migrate?: (migration: Migration, done: (text: string) => void) => void;
-  /** Connects to a member of another shard. */
-  readonly dialShard?: DialShard;
-  /** Connects to a cluster that this one follows, or that follows it. */
+  /** Connects to a node of another cluster. */
   readonly dial?: Dial | undefined;
   /** Returns the memory that this machine has free. Without it there is no limit. */
   readonly spareBytes?: () => number;

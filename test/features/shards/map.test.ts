@@ -1,10 +1,10 @@
 // What a node believes of other shards: which reports it takes, whom it asks, and the map that follows.
 import { expect, test } from 'vitest';
 import { parseSlotRanges, slotRangesText } from '../../../src/base/slot-ranges.ts';
-import type { ShardConnection } from '../../../src/features/shards/server/connection.ts';
 import { parseReports, seenAt, type ShardReport } from '../../../src/features/shards/server/report.ts';
 import { ShardLink } from '../../../src/features/shards/server/shard-link.ts';
 import { SlotMap } from '../../../src/features/shards/server/slot-map.ts';
+import type { Connection } from '../../../src/server/links/connection.ts';
 
 const FIRST: ShardReport = {
   ...{ name: 'b', clusterId: 'c1', reporter: 1, leader: 1, term: 5, index: 100, items: '', keys: 0, usedBytes: 0 },
@@ -15,12 +15,11 @@ const FIRST: ShardReport = {
   })),
 };
 
-function answering(): ShardConnection {
-  const reply = () => Promise.resolve({ kind: 'simple', text: 'OK' } as const);
+function answering(): Connection {
   const nothing = (): void => undefined;
   return {
-    ...{ address: '', closed: false, send: reply, sendParts: reply, room: () => Promise.resolve() },
-    ...{ flush: nothing, limitSilence: nothing, close: nothing },
+    ...{ address: '', localHost: '', closed: false, limitSilence: nothing, close: nothing },
+    ask: (_, done) => done({ kind: 'simple', text: 'OK' }),
   };
 }
 

@@ -1,10 +1,11 @@
 // Steps of moves on slow and on dead links, as their sender sees them.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { OperationalError } from '../../../src/base/errors.ts';
 import { KiB } from '../../../src/base/limits.ts';
-import type { ShardConnection } from '../../../src/features/shards/server/connection.ts';
 import { StepSender } from '../../../src/features/shards/server/step-sender.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
+import type { Connection } from '../../../src/server/links/connection.ts';
 import { ManualClock } from '../../server/manual-node.ts';
 
 const OK: RespValue = { kind: 'simple', text: 'OK' };
@@ -14,21 +15,17 @@ const line = (port: number, arrivedBytes: number): RespValue => ({
   bytes: Buffer.from(`id=7 addr=127.0.0.1:${port} laddr=127.0.0.1:6379 fd=9 name= qbuf=${arrivedBytes} qbuf-free=0\n`),
 });
 
-class Connection implements ShardConnection {
+class ManualConnection implements Connection {
   readonly address = 'receiver';
+  readonly localHost = '';
   closed = false;
   silenceMs = 0;
-  answer: (reply: RespValue) => void = () => undefined;
-  #fail: (error: Error) => void = () => undefined;
+  answer: (reply: RespValue | OperationalError) => void = () => undefined;
 
-  send([name]: readonly unknown[]): Promise<RespValue> {
-    if (name === 'CLIENT') return Promise.resolve(line(5000, 0));
-    return new Promise((resolve, reject) => ([this.answer, this.#fail] = [resolve, reject]));
+  ask([name]: readonly unknown[], done: ManualConnection['answer']): void {
+    if (name === 'CLIENT') done(line(5000, 0));
+    else this.answer = done;
   }
-
-  sendParts = (): Promise<RespValue> => this.send([]);
-  room = (): Promise<void> => Promise.resolve();
-  flush(): void {}
 
   limitSilence(ms: number): void {
     this.silenceMs = ms;
@@ -36,15 +33,16 @@ class Connection implements ShardConnection {
 
   close(): void {
     this.closed = true;
-    this.#fail(new Error('closed'));
+    this.answer(new OperationalError('PEER', 'closed'));
   }
 }
 
 /** `look`: the leader's answer to the question how much has arrived. */
 function link(look: (nowMs: number) => Promise<RespValue>) {
   const clock = new ManualClock();
-  const connections: Connection[] = [];
-  const connect = (): Promise<ShardConnection> => Promise.resolve(connections[connections.push(new Connection()) - 1]!);
+  const connections: ManualConnection[] = [];
+  const connect = (): Promise<Connection> =>
+    Promise.resolve(connections[connections.push(new ManualConnection()) - 1]!);
   const sender = new StepSender({ ask: () => look(clock.nowMs), connect }, clock);
   const pass = async (seconds: number): Promise<void> => {
     await nextTurn();

@@ -3,9 +3,9 @@ import { expect } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import type { FollowState } from '../../../src/features/standby/machine/state.ts';
-import type { Remote } from '../../../src/features/standby/server/dial.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain, type RespValue } from '../../../src/resp/reply-parser.ts';
+import type { Connection } from '../../../src/server/links/connection.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 
@@ -73,7 +73,7 @@ export class Region {
   }
 }
 
-class Connection implements Remote {
+class MemoryConnection implements Connection {
   readonly address: string;
   readonly localHost = '10.0.0.1';
   readonly #socket: ManualSocket;
@@ -87,7 +87,7 @@ class Connection implements Remote {
     this.#socket = region.node.connect();
   }
 
-  ask(words: ReadonlyArray<string | number>, done: (reply: RespValue | OperationalError) => void): void {
+  ask(words: readonly Word[], done: (reply: RespValue | OperationalError) => void): void {
     if (this.#regions.breaksAt(words.join(' '), 'request')) this.close();
     if (this.#socket.closing) return done(lost());
     this.#socket.sendBytes(commandFrame(words));
@@ -103,6 +103,12 @@ class Connection implements Remote {
     this.#waiting.shift()?.done(reply);
   }
 
+  get closed(): boolean {
+    return this.#socket.closing;
+  }
+
+  limitSilence(): void {}
+
   close(): void {
     if (!this.#socket.closing) this.#socket.destroy();
     for (const waiting of this.#waiting.splice(0)) waiting.done(lost());
@@ -112,7 +118,7 @@ class Connection implements Remote {
 
 export class Regions {
   readonly all: Region[] = [];
-  readonly connections = new Set<Connection>();
+  readonly connections = new Set<MemoryConnection>();
   /** Addresses that cannot be dialled. */
   readonly unreachable = new Set<string>();
   /** Returns whether the connection breaks before this request arrives, or before its reply does. */
@@ -127,11 +133,11 @@ export class Regions {
     return region;
   }
 
-  dial(address: string): Remote {
+  dial(address: string): Connection {
     const region = this.all.find((each) => each.address === address);
     if (region === undefined || this.unreachable.has(address))
       throw new OperationalError('PEER', `no connection to ${address}`);
-    const connection = new Connection(this, region);
+    const connection = new MemoryConnection(this, region);
     this.connections.add(connection);
     return connection;
   }

@@ -3,9 +3,9 @@
 // long after its sender has given up.
 import { OperationalError } from '../../../src/base/errors.ts';
 import { Prng } from '../../../src/base/prng.ts';
-import type { Remote } from '../../../src/features/standby/server/dial.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ReplyParser, type RespValue } from '../../../src/resp/reply-parser.ts';
+import type { Connection, Word } from '../../../src/server/links/connection.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { Life } from '../node.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -107,7 +107,7 @@ export class Link {
     return !this.world.isCalm && this.prng.chance(weight * this.#breakChance);
   }
 
-  dial(from: string, dialler: Life, address: string): Remote {
+  dial(from: string, dialler: Life, address: string): Connection {
     const [to, { nodes, members }] = [...this.world.clusters].find(([name]) => name !== from)!;
     const member = members.configuration.members.find(({ host, clientPort }) => `${host}:${clientPort}` === address);
     // An operator who removes a member points its name at another.
@@ -127,7 +127,7 @@ interface Ends {
   readonly life: Life | undefined;
 }
 
-class LinkConnection implements Remote, SocketPeer {
+class LinkConnection implements Connection, SocketPeer {
   readonly address: string;
   readonly from: string;
   readonly localHost: string;
@@ -189,7 +189,7 @@ class LinkConnection implements Remote, SocketPeer {
     this.#ends.dialler.engineThread.post(0, () => done(reply));
   }
 
-  ask(words: ReadonlyArray<string | number>, done: Done): void {
+  ask(words: readonly Word[], done: Done): void {
     if (this.#failure !== undefined) return this.#answer(done, this.#failure);
     const link = this.#link;
     if (this.#waiting.length === 0) this.#heardMs = this.scheduler.nowMs;
@@ -242,6 +242,13 @@ class LinkConnection implements Remote, SocketPeer {
   lost(): void {
     this.#back(() => this.fail('the connection ended'));
   }
+
+  get closed(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /** The limit is the link's own, which fits the length of a run. */
+  limitSilence(): void {}
 
   close(): void {
     this.fail('it was closed');

@@ -70,8 +70,8 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
       'a replaced primary is told only once',
       ['fence'],
       'src/features/standby/server/follow.ts',
-      'yield* withAnyNode(server.options.dial, addresses, isTls,',
-      "yield* this.#log(['LINK', 'FORGET', id]);\n    yield* withAnyNode(server.options.dial, addresses, isTls,",
+      'yield* withAnyNode(server.options, addresses, isTls,',
+      "yield* this.#log(['LINK', 'FORGET', id]);\n    yield* withAnyNode(server.options, addresses, isTls,",
     ),
   ),
   forced(

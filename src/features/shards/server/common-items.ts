@@ -17,9 +17,10 @@ import { isEarlier, ITEM_KINDS, type ItemKind, type Origin, ORIGINS_SINCE } from
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import type { Word } from '../../../server/links/connection.ts';
 import { itemNames, itemText } from '../machine/common-items.ts';
-import { bulkTextOf, type Word } from './connection.ts';
 import type { OtherShards } from './other-shards.ts';
+import { bulkTextOf } from './replies.ts';
 import type { ShardReport } from './report.ts';
 
 type Host = Pick<ServerHost, 'accounts' | 'engine' | 'log' | 'monotonicMs' | 'options'>;

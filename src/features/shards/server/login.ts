@@ -8,7 +8,8 @@
 import { OperationalError } from '../../../base/errors.ts';
 import { type Entropy, randomHex } from '../../../base/interfaces/entropy.ts';
 import { hmacHex, sha256Hex } from '../../../base/sha.ts';
-import { askNow, bulkTextOf, type ShardConnection } from './connection.ts';
+import type { Connection } from '../../../server/links/connection.ts';
+import { askNow, bulkTextOf } from './replies.ts';
 
 const NONCE_DIGITS = 32;
 
@@ -45,7 +46,7 @@ export class ShardLogins {
   }
 
   /** Logs in as a client. Returns the name of the server's shard. */
-  async logIn(connection: ShardConnection): Promise<string> {
+  async logIn(connection: Connection): Promise<string> {
     const ask = async (...words: readonly string[]): Promise<string> =>
       bulkTextOf(await askNow(connection, ['HOLDFAST', 'SHARDLOGIN', ...words]), connection.address);
     const challenge = await ask();

@@ -17,11 +17,12 @@ import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { shardsUseTls } from '../../../server/config/directives.ts';
+import type { Connection, Dial, Word } from '../../../server/links/connection.ts';
 import { areRelated, clusterKey, holdersOf, type ShardId } from '../machine/lines.ts';
 import type { Roster } from '../machine/roster.ts';
-import { askNow, bulkTextOf, type DialShard, type ShardConnection, type Word } from './connection.ts';
 import { listedShards } from './listed-shards.ts';
 import { ShardLogins } from './login.ts';
+import { askNow, bulkTextOf } from './replies.ts';
 import { idOf, parseReports, seenAt, type ShardReport } from './report.ts';
 import { type Opened, ShardLink } from './shard-link.ts';
 import { ShardsFile } from './shards-file.ts';
@@ -33,7 +34,7 @@ export interface OtherShardsOptions {
   readonly entropy: Entropy;
   readonly logger: Logger;
   readonly clusterId: string;
-  readonly dialShard?: DialShard;
+  readonly dial?: Dial | undefined;
 }
 
 /** This node's own shard. */
@@ -244,7 +245,7 @@ export class OtherShards implements OtherShardsApi {
     return (await this.#link(name).ask(words)).reply;
   }
 
-  async connect(name: string | ShardId): Promise<ShardConnection> {
+  async connect(name: string | ShardId): Promise<Connection> {
     const { connection } = await this.#link(name).connect();
     connection.limitSilence(0);
     return connection;
@@ -258,10 +259,13 @@ export class OtherShards implements OtherShardsApi {
   }
 
   async #open(at: Endpoint): Promise<Opened> {
-    const { dialShard } = this.#options;
-    if (dialShard === undefined) throw new OperationalError('PEER', 'this node cannot connect to other servers');
-    const connection = await dialShard(at, ANSWER_MS_MAX);
-    connection.limitSilence(ANSWER_MS_MAX);
+    const { config, dial } = this.#options;
+    if (dial === undefined) throw new OperationalError('PEER', 'this node cannot connect to other servers');
+    const connection = dial(endpointText(at), {
+      isTls: shardsUseTls(config.values),
+      connectMsMax: ANSWER_MS_MAX,
+      silenceMsMax: ANSWER_MS_MAX,
+    });
     try {
       const shard = await this.logins.logIn(connection);
       const reply = await askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);

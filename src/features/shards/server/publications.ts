@@ -8,8 +8,8 @@
 import { errorText } from '../../../base/errors.ts';
 import { MiB } from '../../../base/limits.ts';
 import type { ServerHost } from '../../../server/host.ts';
-import { bulkTextOf } from './connection.ts';
 import type { OtherShards } from './other-shards.ts';
+import { bulkTextOf } from './replies.ts';
 
 const QUEUE_BYTES_MAX = 64 * MiB;
 const BATCH_BYTES = MiB;

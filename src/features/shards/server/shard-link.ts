@@ -6,11 +6,12 @@ import { type Endpoint, endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf } from '../../../server/announced.ts';
-import { askNow, type ShardConnection, type Word } from './connection.ts';
+import type { Connection, Word } from '../../../server/links/connection.ts';
+import { askNow } from './replies.ts';
 import { idOf, leaderOf, type ShardReport } from './report.ts';
 
 export interface Opened {
-  readonly connection: ShardConnection;
+  readonly connection: Connection;
   /** Shard that the server belongs to. */
   readonly shard: string;
   /** Id of its cluster; undefined: an older release, which does not say. */

@@ -5,9 +5,10 @@
 import type { Clock, Timer } from '../../../base/interfaces/clock.ts';
 import { KiB, MiB } from '../../../base/limits.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
+import type { Connection, Word } from '../../../server/links/connection.ts';
 import type { ShardId } from '../machine/lines.ts';
-import { askNow, bulkTextOf, type ShardConnection, type Word } from './connection.ts';
 import type { OtherShards } from './other-shards.ts';
+import { askNow, bulkTextOf } from './replies.ts';
 
 /** Largest command on the shared connection. */
 const SHARED_BYTES_MAX = 8 * KiB;
@@ -21,7 +22,7 @@ const BYTES_PER_LOOK = 2 * MiB;
 const IDLE_MS = 2000;
 
 interface Channel {
-  readonly connection: ShardConnection;
+  readonly connection: Connection;
   /** Id of the connection at the receiver, and the start of its line in CLIENT LIST: other members have that id too. */
   readonly id: string;
   readonly head: string;

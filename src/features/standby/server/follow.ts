@@ -8,13 +8,13 @@ import { OperationalError } from '../../../base/errors.ts';
 import type { Job } from '../../../base/job.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import type { Connection } from '../../../server/links/connection.ts';
 import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
 import type { FollowApi, FollowWish, OfferedPage, PullRequest } from '../machine/api.ts';
 import { clusterWords } from '../machine/commands.ts';
 import { problemText } from '../machine/following.ts';
 import { ALONE, type FollowReport, type FollowState, nameOf, type OtherCluster } from '../machine/state.ts';
-import type { Remote } from './dial.ts';
 import { followPrimary } from './link.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
 import { reportOf, tell, withAnyNode, withNode } from './remote.ts';
@@ -122,14 +122,14 @@ export class Follow implements FollowApi {
   }
 
   *#follow({ addresses, isTls, mayDelete }: FollowWish): Job {
-    const { dial } = this.#server.options;
-    const id = yield* withAnyNode(dial, addresses, isTls, (remote) => this.#checkPrimary(remote, mayDelete));
+    const { options } = this.#server;
+    const id = yield* withAnyNode(options, addresses, isTls, (remote) => this.#checkPrimary(remote, mayDelete));
     const primary: OtherCluster = { id, addresses, isTls, learns: addresses.length === 1 };
     yield* this.#log(['STEP', 'FOLLOW', JSON.stringify(primary), ...(mayDelete ? ['FLUSH'] : [])]);
   }
 
   /** Returns the id of the node's cluster, if this one can follow it. */
-  *#checkPrimary(remote: Remote, mayDelete: boolean): Job<string> {
+  *#checkPrimary(remote: Connection, mayDelete: boolean): Job<string> {
     const report = yield* reportOf(remote);
     const { role } = report.state;
     const { address } = remote;
@@ -197,7 +197,7 @@ export class Follow implements FollowApi {
     if (fencing === undefined) return;
     const server = this.#server;
     const { id, addresses, isTls } = fencing.cluster;
-    yield* withAnyNode(server.options.dial, addresses, isTls, function* (remote): Job {
+    yield* withAnyNode(server.options, addresses, isTls, function* (remote): Job {
       yield* reportOf(remote, id);
       const own = clusterWords(ownCluster(server, remote.localHost, isTls));
       yield* tell(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
@@ -245,15 +245,15 @@ export class Follow implements FollowApi {
   /** Fences this cluster if one of its followers has replaced it. */
   *#giveWay(followers: readonly OtherCluster[]): Job {
     const server = this.#server;
-    const { clusterId, dial } = server.options;
+    const { options } = server;
     const asked = followers.map(({ id, addresses, isTls }) => {
-      const questions = addresses.map((address) => withNode(dial, address, isTls, (remote) => reportOf(remote, id)));
+      const questions = addresses.map((address) => withNode(options, address, isTls, (remote) => reportOf(remote, id)));
       return firstResult(server, questions, ASK_MS_MAX);
     });
     for (const [i, follower] of followers.entries()) {
       // A follower that cannot be asked fences this cluster itself, once it reaches it.
       const fencing = (yield* asked[i]!)?.state.fencing;
-      if (fencing?.cluster.id !== clusterId) continue;
+      if (fencing?.cluster.id !== options.clusterId) continue;
       while (this.#state.role.kind === 'primary' && this.#state.epoch < fencing.epoch) {
         const fence = this.#log(['LINK', 'FENCE', ...clusterWords(follower), fencing.epoch]);
         if ((yield* failureOf(server, fence)) !== undefined) yield* sleep(server, FENCE_RETRY_MS);

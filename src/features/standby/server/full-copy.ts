@@ -13,13 +13,13 @@ import { commandFrame } from '../../../resp/frame.ts';
 import { parseMultibulk } from '../../../resp/multibulk.ts';
 import { SEGMENTS_FILL_MAX } from '../../../server/eviction.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
 import { cutMs } from '../../../server/replicas/whole-keys.ts';
 import type { PulledPage } from '../machine/api.ts';
 import type { Step } from '../machine/following.ts';
 import { nameOf, type OtherCluster, type Position, STAGING_SINCE } from '../machine/state.ts';
-import type { Remote } from './dial.ts';
-import { pagesOf } from './remote.ts';
+import { allowSilence, pagesOf } from './remote.ts';
 
 type Host = JobHost & Pick<ServerHost, 'ceiling'>;
 
@@ -36,7 +36,7 @@ const INSTALL = commandFrame(['HOLDFAST', 'STEP', 'INSTALL']);
 
 /** Connection to a node of the primary, and the way of its pages into this cluster's log. */
 export interface CopyLink {
-  readonly remote: Remote;
+  readonly remote: Connection;
   readonly primary: OtherCluster;
   /** Position after the last step; undefined while the data are no state that the primary had. */
   readonly position: Position | undefined;
@@ -52,7 +52,7 @@ export function* loadFullCopy(server: Host, link: CopyLink): Job {
   // The old state is not given up for a copy that cannot become whole.
   const fault = server.ceiling.standbyFault(first!.head.dataBytes ?? 0);
   if (fault !== undefined) throw new OperationalError('CONFIG', fault);
-  link.remote.allowSilence?.(cutMs(first!.head.dataBytes ?? 0));
+  allowSilence(link.remote, cutMs(first!.head.dataBytes ?? 0));
   const pages = new CopyPages(link);
   if (link.position !== undefined && engine.machine.version >= STAGING_SINCE && hasRoom(server)) {
     log.warn({ primary }, 'loading a full copy of the primary; the old data are served meanwhile');

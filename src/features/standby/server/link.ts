@@ -11,6 +11,7 @@ import { OperationalError } from '../../../base/errors.ts';
 import type { Job } from '../../../base/job.ts';
 import { isSamePlace, type LogPlace } from '../../../base/log-place.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
 import type { PulledPage } from '../machine/api.ts';
@@ -24,7 +25,6 @@ import {
   type OtherCluster,
   type Position,
 } from '../machine/state.ts';
-import type { Remote } from './dial.ts';
 import { type CopyLink, loadFullCopy } from './full-copy.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
 import { pagesOf, Refusal, reportOf, tell, withAnyNode, withNode } from './remote.ts';
@@ -48,18 +48,18 @@ type Outcome = 'ended' | 'lacks-changes';
 /** Follows the primary until something changes. `first` picks the address to begin with. */
 export function* followPrimary(server: Host, primary: OtherCluster, first: number): Job {
   const { addresses, isTls } = primary;
-  const { dial } = server.options;
+  const { options } = server;
   const inTurn = addresses.map((_, i) => addresses[(first + i) % addresses.length]!);
   let lacking: string | undefined;
   try {
-    yield* withAnyNode(dial, inTurn, isTls, function* (remote): Job {
+    yield* withAnyNode(options, inTurn, isTls, function* (remote): Job {
       if ((yield* new Visit(server, remote).run(false)) === 'ended') return;
       lacking ??= remote.address;
       throw new OperationalError('PEER', `${remote.address} lacks the changes`);
     });
   } catch (thrown) {
     if (lacking === undefined) throw thrown;
-    yield* withNode(dial, lacking, isTls, (remote) => new Visit(server, remote).run(true));
+    yield* withNode(options, lacking, isTls, (remote) => new Visit(server, remote).run(true));
   }
 }
 
@@ -76,14 +76,14 @@ function* unlessGone(asked: Job<PulledPage[]>): Job<PulledPage[]> {
 /** Work over one connection. */
 class Visit implements CopyLink {
   readonly #server: Host;
-  readonly remote: Remote;
+  readonly remote: Connection;
   /** State that the next step is made for. */
   #state: FollowState;
   #steppedMs = -Infinity;
   #reportedMs = -Infinity;
   #isStreaming = false;
 
-  constructor(server: Host, remote: Remote) {
+  constructor(server: Host, remote: Connection) {
     this.#server = server;
     this.remote = remote;
     this.#state = server.engine.machine.following.state;

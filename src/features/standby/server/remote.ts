@@ -2,19 +2,32 @@
 import { OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
+import type { ServerOptions } from '../../../server/host.ts';
+import type { Connection } from '../../../server/links/connection.ts';
 import type { PulledPage } from '../machine/api.ts';
 import { type FollowReport, isFollowReport, isPageHead } from '../machine/state.ts';
-import type { Dial, Remote } from './dial.ts';
 
-/** Connects for the time of `use`. */
+const CONNECT_MS_MAX = 3000;
+/** Longest time without a byte. A link asks many times a second, and a node answers within a few elections. */
+const SILENCE_MS_MAX = 15_000;
+
+type Dialler = Pick<ServerOptions, 'config' | 'dial'>;
+
+/** Lets the other node be silent this much longer than usual, from now on. */
+export const allowSilence = (remote: Connection, moreMs: number): void =>
+  remote.limitSilence(SILENCE_MS_MAX + Math.ceil(moreMs));
+
+/** Connects and logs in for the time of `use`. */
 export function* withNode<Result>(
-  dial: Dial | undefined,
+  { config, dial }: Dialler,
   address: string,
   isTls: boolean,
-  use: (remote: Remote) => Job<Result>,
+  use: (remote: Connection) => Job<Result>,
 ): Job<Result> {
   if (dial === undefined) throw new OperationalError('CONFIG', 'this node cannot connect to other clusters');
-  const remote = dial(address, isTls);
+  const { 'follow-user': user, 'follow-password': password } = config.values;
+  const login = { user: user === '' ? undefined : user, password, passwordFrom: 'the directive follow-password' };
+  const remote = dial(address, { isTls, login, connectMsMax: CONNECT_MS_MAX, silenceMsMax: SILENCE_MS_MAX });
   try {
     return yield* use(remote);
   } finally {
@@ -24,15 +37,15 @@ export function* withNode<Result>(
 
 /** Returns the result at the first address that gives one. Throws the errors of all. */
 export function* withAnyNode<Result>(
-  dial: Dial | undefined,
+  options: Dialler,
   addresses: readonly string[],
   isTls: boolean,
-  use: (remote: Remote) => Job<Result>,
+  use: (remote: Connection) => Job<Result>,
 ): Job<Result> {
   const problems: string[] = [];
   for (const address of addresses) {
     try {
-      return yield* withNode(dial, address, isTls, use);
+      return yield* withNode(options, address, isTls, use);
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
       problems.push(thrown.message);
@@ -54,7 +67,7 @@ export class Refusal extends OperationalError {
 }
 
 /** Sends a subcommand of HOLDFAST at once. The job waits for the reply, and throws if that is an error. */
-export function tell(remote: Remote, words: ReadonlyArray<string | number>): Job<RespValue> {
+export function tell(remote: Connection, words: ReadonlyArray<string | number>): Job<RespValue> {
   return begun((done) =>
     remote.ask(['HOLDFAST', ...words], (reply) => {
       const isRefused = !(reply instanceof OperationalError) && reply.kind === 'error';
@@ -79,18 +92,18 @@ export function jsonIn<T>(address: string, reply: RespValue | undefined, isValid
 }
 
 /** Throws if the node is of another cluster than `id`. */
-export function* reportOf(remote: Remote, id?: string): Job<FollowReport> {
+export function* reportOf(remote: Connection, id?: string): Job<FollowReport> {
   const report = jsonIn(remote.address, yield* tell(remote, ['FOLLOWING']), isFollowReport);
   if (id === undefined || report.cluster === id) return report;
   throw new OperationalError('PEER', `${remote.address} is a node of cluster ${report.cluster}, not of ${id}`);
 }
 
 /** Asks for pages at once, so that they can travel while earlier ones are logged. The job returns at least one. */
-export function pagesOf(remote: Remote, request: ReadonlyArray<string | number>): Job<PulledPage[]> {
+export function pagesOf(remote: Connection, request: ReadonlyArray<string | number>): Job<PulledPage[]> {
   return pagesIn(remote, tell(remote, ['PULL', ...request]));
 }
 
-function* pagesIn(remote: Remote, asked: Job<RespValue>): Job<PulledPage[]> {
+function* pagesIn(remote: Connection, asked: Job<RespValue>): Job<PulledPage[]> {
   const reply = yield* asked;
   if (reply.kind !== 'array' || reply.items.length === 0) throw malformed(remote.address);
   const pages: PulledPage[] = [];
