@@ -3,6 +3,7 @@
 import { OperationalError } from '../base/errors.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
+import { loadConfig } from '../node/load-config.ts';
 import { nodeStoreOf } from '../node/store-options.ts';
 import { readTlsIdentity } from '../node/tls-identity.ts';
 import { tokenKeysOf } from '../node/token-keys.ts';
@@ -10,7 +11,6 @@ import { VERSION } from '../node/version.ts';
 import { takeFlag } from '../platform/options.ts';
 import { tableText } from '../platform/terminal.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
-import { loadConfig } from '../server/config/load-config.ts';
 import { usesTls } from '../server/config/directives.ts';
 import { findingsOf, type Facts, type Finding } from './doctor-checks.ts';
 import { directoryFacts, keyFacts, syncTimes, systemFacts } from './doctor-machine.ts';

@@ -1,6 +1,7 @@
 // Help texts: the overview of all commands, and the details for `holdfast COMMAND --help`.
-import { shardsHelp } from '../features/shards/cli/help.ts';
+import { featureCommands } from '../features/all-cli.ts';
 import { VERSION } from '../node/version.ts';
+import { type Help, TARGET } from './command.ts';
 
 const FILE = `FILE has the syntax of redis.conf. config/holdfast.conf describes every directive and its default.
 The environment overrides FILE: HOLDFAST_NODE_ID sets node-id, and HOLDFAST_X_FILE names a file with the value of X.
@@ -12,21 +13,7 @@ const STORE = `STORE says where the snapshots are:
   --key-file FILE       the encryption keys
 or, instead of these, a node's configuration: [FILE] [--directive value ...].`;
 
-const TARGET = `  --to HOST:PORT        any member; or --config FILE, a node's configuration, which has its address and login.
-                        With neither: the node that the variables HOLDFAST_… configure, as in its container
-  --user U              the user to log in as (default)
-  --askpass             prompt for the password. It can also come from --password-file FILE or the variable REDISCLI_AUTH,
-                        or from --password P, which other users can see in the process list
-  --tls                 if PORT is a tls-port; with --cacert FILE, and --cert FILE --key FILE for a client certificate`;
-
-interface Command {
-  /** Arguments after the command's name. */
-  readonly usage: readonly string[];
-  readonly summary: string;
-  readonly text: string;
-}
-
-const COMMANDS = {
+const CORE_COMMANDS = {
   local: {
     usage: ['[--nodes N] [--log-only N] [--shards S] [--port P] [--dir D] [--tls] [--directive value ...]'],
     summary: 'run a cluster on this machine, for trials and development',
@@ -125,30 +112,6 @@ the node's data directory. It prints the new user's password, which works on all
 with cluster-id set, and set \`snapshotter no\` on the nodes.
 
 ${FILE}`,
-  },
-  follow: {
-    usage: ['PRIMARY:PORT[,...] --to HOST:PORT [--flush] [--primary-tls] [--user U] [--askpass] [--tls ...]'],
-    summary: 'make a cluster keep a copy of another, and serve reads',
-    text: `The cluster at HOST copies the one at PRIMARY, and then keeps up with it by itself. It refuses writes until \`holdfast promote\`.
-Its nodes log in at the primary with their directives follow-user and follow-password. With one address they learn the
-primary's other members; with several they use only those.
-
-  --flush               replace the data that the cluster has, also if it follows that primary already
-  --primary-tls         PRIMARY's port is a tls-port; the nodes use their own certificate and tls-ca-cert-file
-${TARGET}`,
-  },
-  promote: {
-    usage: ['--to HOST:PORT [--timeout SECONDS | --force | --detach] [--user U] [--askpass] [--tls ...]'],
-    summary: 'make a following cluster the primary',
-    text: `The primary stops taking writes, the rest arrives, the cluster at HOST takes writes, and the old primary follows it.
-Nothing is lost. If the command is interrupted, the clusters finish by themselves; run it again to see the result.
-
-  --timeout SECONDS     change nothing unless the follower catches up within this time (30)
-  --force               the primary is lost: take over now, without the writes that have not arrived. The old primary is
-                        fenced as soon as it can be reached
-  --detach              only stop following: both clusters then take writes
-  --incomplete          with --force or --detach: even in the middle of a copy
-${TARGET}`,
   },
   addnode: {
     usage: ['NAME HOST:PEERPORT/PORT --to HOST:PORT [--user U] [--askpass] [--tls ...]'],
@@ -284,19 +247,6 @@ FILE is a node's configuration, which names the node and its object store. Inste
   --key-file FILE       the encryption keys
 ${TARGET}`,
   },
-  changes: {
-    usage: ['[--from P] [--follow] [--match PATTERN] [--db N] [--values] --to HOST:PORT [--or HOST:PORT,...]'],
-    summary: 'print every change of a key as a line of JSON',
-    text: `Prints the changes in log order. To go on later, keep the position of a line that has "last": true.
-
-  --from P              a position, to print the changes after it; or a time with its zone, such as 2026-01-31T12:00:00Z
-  --follow              wait for more changes, and reconnect when a node fails; begins now unless --from is given
-  --match PATTERN       only keys that match
-  --db N                only this database
-  --values              add the type, size and string value of the key after each change
-  --or HOST:PORT,...    other members, for when the first one fails
-${TARGET}`,
-  },
   import: {
     usage: [
       'FILE --to HOST:PORT [--user U] [--askpass] [--tls ...] [--force] [--skip-unsupported]',
@@ -366,15 +316,21 @@ guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run
                         OTHER_PORT and OTHER_HOST the next one
   --report HISTORY      write report.html and run.sqlite for a run's history.jsonl, next to it`,
   },
-  shards: shardsHelp(TARGET),
   version: { usage: [''], summary: 'print the release', text: '' },
-} as const satisfies Record<string, Command>;
+} as const satisfies Record<string, Help>;
 
-const isCommand = (name: string): name is keyof typeof COMMANDS => Object.hasOwn(COMMANDS, name);
+/** All commands that have help, in the order of the overview. */
+const COMMANDS: ReadonlyMap<string, Help> = new Map(
+  Object.entries(CORE_COMMANDS).flatMap((core): Array<[string, Help]> => [
+    core,
+    ...featureCommands.flatMap(({ name, help }): Array<[string, Help]> =>
+      help?.after === core[0] ? [[name, help]] : [],
+    ),
+  ]),
+);
 
 export function overview(): string {
-  const names = Object.keys(COMMANDS) as Array<keyof typeof COMMANDS>;
-  const lines = names.map((name) => `  holdfast ${name.padEnd(12)} ${COMMANDS[name].summary}`);
+  const lines = [...COMMANDS].map(([name, { summary }]) => `  holdfast ${name.padEnd(12)} ${summary}`);
   return (
     `holdfast ${VERSION}: a primary database that speaks Redis\n` +
     '\nusage: holdfast COMMAND [options]\n' +
@@ -384,8 +340,9 @@ export function overview(): string {
 }
 
 export function helpOf(name: string): string | undefined {
-  if (!isCommand(name)) return undefined;
-  const { usage, summary, text } = COMMANDS[name];
+  const help = COMMANDS.get(name);
+  if (help === undefined) return undefined;
+  const { usage, summary, text } = help;
   const forms = usage.map((form, i) => `${i === 0 ? 'usage:' : '      '} holdfast ${name} ${form}`.trimEnd());
   return `${summary[0]!.toUpperCase()}${summary.slice(1)}.\n\n${forms.join('\n')}\n${text === '' ? '' : `\n${text}\n`}`;
 }

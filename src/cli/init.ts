@@ -6,10 +6,10 @@ import { initDataDir } from '../log/disk/data-dir.ts';
 import type { DataDirIdentity } from '../log/disk/identity-file.ts';
 import { storedMembers } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
+import { loadConfig } from '../node/load-config.ts';
 import { newDirectoryOf } from '../node/new-directory.ts';
 import { parseAddress } from '../node/resp-client.ts';
 import { nodeLogin, tlsOf } from '../node/snapshotter-members.ts';
-import { loadConfig } from '../server/config/load-config.ts';
 import { peerPortOf, type ConfigValues } from '../server/config/directives.ts';
 import { askCluster, type KnownMember } from './members-command.ts';
 

@@ -1,7 +1,8 @@
-// Runs the command line. Each command is a file beside this one, and only the requested one is loaded: a third of a
-// node's start is loading code.
+// Runs the command line. Each command is a file beside this one or in a feature's folder. Only the requested one is
+// loaded: a third of a node's start is loading code.
 import { demandNodeVersion } from '../../scripts/node-version.mjs';
 import { errorText, OperationalError } from '../base/errors.ts';
+import { featureCommandNamed } from '../features/all-cli.ts';
 import { VERSION } from '../node/version.ts';
 import { split, takeOption } from '../platform/options.ts';
 import { helpAsked, helpOf, overview } from './help.ts';
@@ -39,7 +40,7 @@ async function run(argv: readonly string[]): Promise<void> {
     explain(asked);
     return;
   }
-  const [command, ...args] = argv;
+  const [command = '', ...args] = argv;
   switch (command) {
     case 'start':
     case 'serve': {
@@ -64,13 +65,6 @@ async function run(argv: readonly string[]): Promise<void> {
     case 'resize':
       await (await import('./resize.ts')).resize(args);
       return;
-    case 'shards':
-      await (await import('../features/shards/cli/command.ts')).shardsCommand(args);
-      return;
-    case 'follow':
-    case 'promote':
-      await (await import('../features/standby/cli/commands.ts'))[command](args);
-      return;
     case 'snapshotter': {
       const { file, directives } = split(args);
       await (await import('../node/snapshotter-process.ts')).snapshotter(file, directives);
@@ -91,14 +85,6 @@ async function run(argv: readonly string[]): Promise<void> {
     case 'key-replay':
       (await import('./key/console-replay.ts')).replayForConsole();
       return;
-    case 'changes':
-      await (await import('../features/changes/cli/command.ts')).changesCommand(args);
-      return;
-    case 'changes-replay': {
-      const { file, directives } = split(args);
-      await (await import('../node/changes-process.ts')).changesProcess(file, directives);
-      return;
-    }
     case 'upgrade':
       await (await import('./upgrade.ts')).upgrade(args);
       return;
@@ -126,8 +112,11 @@ async function run(argv: readonly string[]): Promise<void> {
     case '--version':
       process.stdout.write(`${VERSION}\n`);
       return;
-    default:
-      throw noCommand(command ?? '');
+    default: {
+      const ofFeature = featureCommandNamed(command);
+      if (ofFeature === undefined) throw noCommand(command);
+      await ofFeature.run(args);
+    }
   }
 }
 

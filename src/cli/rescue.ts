@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.ts';
 import { identityPath } from '../log/disk/identity-file.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
+import { loadConfig } from '../node/load-config.ts';
 import { requestRescue, RESCUE_USER } from '../node/rescue.ts';
 import { split } from '../platform/options.ts';
-import { loadConfig } from '../server/config/load-config.ts';
 import { clientPortOf } from '../server/config/directives.ts';
 
 const PATIENCE_MS = 30_000;

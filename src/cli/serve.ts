@@ -57,7 +57,7 @@ async function tlsOf(values: ConfigValues): Promise<NodeTls | undefined> {
 export async function start(file: string | undefined, directives: readonly string[]): Promise<void> {
   const loaded =
     logOnlyConfig(file, directives) ??
-    (await import('../server/config/load-config.ts')).loadConfig(nodeConfigFiles, file, directives);
+    (await import('../node/load-config.ts')).loadConfig(nodeConfigFiles, file, directives);
   await (await import('../node/start/prepare.ts')).prepareDirectory(loaded, await tlsOf(loaded.values));
   await serve(file, directives);
 }
@@ -73,7 +73,7 @@ export async function serve(file: string | undefined, directives: readonly strin
     return serveLogOnly(logOnly, await tlsOf(logOnly.values), parent?.create);
   }
   const [{ loadConfig }, { Access }] = await Promise.all([
-    import('../server/config/load-config.ts'),
+    import('../node/load-config.ts'),
     import('../node/access.ts'),
   ]);
   let loaded = loadConfig(nodeConfigFiles, file, words);

@@ -2,12 +2,11 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
-import { GiB } from '../base/limits.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import { GiB } from '../base/limits.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { takeOption } from '../platform/options.ts';
 import { hasOwnStore, type LoadedConfig } from '../server/config/config-file.ts';
-import { loadConfig } from '../server/config/load-config.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { listClusters } from '../snapshots/catalog.ts';
 import { hasBackup } from '../snapshots/cluster-records.ts';
@@ -16,6 +15,7 @@ import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object
 import { firstMembers, identityIn } from './cluster-layout.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { environmentConfig } from './environment-config.ts';
+import { loadConfig } from './load-config.ts';
 
 /** Space left to a log on the same disk: a tenth, up to this limit. */
 export const LEFT_TO_LOG = { share: 0.1, bytesMax: 4 * GiB } as const;

@@ -6,7 +6,7 @@ import { isCount } from '../base/checks.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { Endpoint } from '../base/endpoint.ts';
 import { ANNOUNCED_HOST } from './config/announce-directives.ts';
-import { type ConfigValues, shardsUseTls, tlsPortOf } from './config/directives.ts';
+import { type ConfigValues, isKnownByTlsPort, tlsPortOf } from './config/directives.ts';
 
 /** Addresses that a member announces; '' and 0: not set. */
 export interface Announced {
@@ -44,7 +44,7 @@ export function announcedOf(values: Values): Announced | undefined {
   const { 'cluster-announce-port': port, 'cluster-announce-tls-port': tlsPort } = values;
   const replicaPort = values['replica-announce-port'];
   // As in Redis, a single port of a cluster that uses TLS is the TLS port.
-  const meansTls = tlsPort === 0 && shardsUseTls(values);
+  const meansTls = tlsPort === 0 && isKnownByTlsPort(values);
   const isTlsOnly = values.port === 0 && values['tls-port'] !== 0;
   const announced: Announced = {
     ip: values['cluster-announce-ip'],

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { HELM, whyMissing } from '../../scripts/newer-servers.mjs';
-import { loadConfig } from '../../src/server/config/load-config.ts';
+import { loadConfig } from '../../src/node/load-config.ts';
 import { read, root } from '../docs/markdown.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
 import { imageVariables, parseYaml, type Labels } from './helm.ts';

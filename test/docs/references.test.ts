@@ -5,6 +5,7 @@ import ts from 'typescript';
 import { describe, expect, test } from 'vitest';
 import { allCommands } from '../../src/commands/all.ts';
 import { CommandTable } from '../../src/commands/table.ts';
+import { helpOf } from '../../src/cli/help.ts';
 import { directiveNamed } from '../../src/server/config/directives.ts';
 import { anchors, codeSpans, fences, links, page, pages, prose, read, root } from './markdown.ts';
 
@@ -72,14 +73,13 @@ describe('what the documentation names is there', () => {
   });
 
   test('commands of the command line', () => {
-    const usage = read('src/cli/main.ts');
     const found = all(
       matches(
         /(?:npx )?holdfast (init|serve|local|version|snapshotter|snapshot|restore|import|[a-z]+(?= (?:FILE|--(?!help))))/g,
       ),
     );
     expect(found.length).toBeGreaterThan(5);
-    expect(wrong(found, (command) => usage.includes(`case '${command}'`))).toEqual([]);
+    expect(wrong(found, (command) => helpOf(command) !== undefined)).toEqual([]);
     expect(manifest.bin['holdfast']).toBeDefined();
   });
 

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { SignJWT } from 'jose';
 import { expect, onTestFinished, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
-import { honestMsgpack } from '../../src/base/msgpack-claims.ts';
 import type { TokenVerdict } from '../../src/base/interfaces/tokens.ts';
+import { honestMsgpack } from '../../src/base/msgpack-claims.ts';
 import { Prng } from '../../src/base/prng.ts';
 import {
   decodePeerMessage,
@@ -21,9 +21,9 @@ import {
 } from '../../src/log/consensus/peer-message.ts';
 import { headFields } from '../../src/log/peers/feed-messages.ts';
 import { Handshake } from '../../src/log/peers/peer-handshake.ts';
+import { loadConfig } from '../../src/node/load-config.ts';
 import { KeyFileFault, readTokenKeys } from '../../src/node/token-key-file.ts';
 import { TokenKeys } from '../../src/node/token-keys.ts';
-import { loadConfig } from '../../src/server/config/load-config.ts';
 import { defaultValues } from '../../src/server/config/directives.ts';
 import { StepClock } from '../engine/step-clock.ts';
 import { freshSeed } from '../lib/seeds.ts';

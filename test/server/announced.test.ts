@@ -1,7 +1,7 @@
 // Which address clients are told, for each setting of the announce directives.
 import { expect, test } from 'vitest';
+import { loadConfig } from '../../src/node/load-config.ts';
 import { announcedOf, type Audience, endpointOf, isAnnounced, shownAddress } from '../../src/server/announced.ts';
-import { loadConfig } from '../../src/server/config/load-config.ts';
 import { ManualNode } from './manual-node.ts';
 import { MemoryFiles } from './memory-files.ts';
 

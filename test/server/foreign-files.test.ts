@@ -1,8 +1,8 @@
 // Configuration files as people have them: made for Redis and Valkey, by redis-server itself, saved on other systems.
 import fs from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { loadConfig } from '../../src/node/load-config.ts';
 import type { LoadedConfig } from '../../src/server/config/config-file.ts';
-import { loadConfig } from '../../src/server/config/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
 import { MemoryFiles } from './memory-files.ts';
 

@@ -1,6 +1,7 @@
 // Directives for clients that speak memcached.
 import { DATABASES_MAX } from '../../base/limits.ts';
-import { int, memory, text } from '../../server/config/config-kinds.ts';
+import { type DirectiveRules, int, memory, text, type ValuesOf } from '../../server/config/config-kinds.ts';
+import { type CoreValues, peerPortOf } from '../../server/config/core-directives.ts';
 
 export const memcachedDirectives = {
   'memcached-port': int(0, 0, 65535, {
@@ -24,4 +25,27 @@ export const memcachedDirectives = {
       'Memory for the keys of memcached-database, above which its least recently used keys are evicted, and no ' +
       'others; 0: no limit. The same on every node.',
   }),
+};
+
+export const memcachedRules: DirectiveRules<CoreValues & ValuesOf<typeof memcachedDirectives> & { shard: string }> = {
+  *mistakes(values) {
+    const { 'memcached-port': port, 'memcached-database': database, databases } = values;
+    if (port === 0) return;
+    const others = [values.port, values['tls-port'], values['sentinel-port'], values['http-port'], peerPortOf(values)];
+    if (others.includes(port))
+      yield {
+        directive: 'memcached-port',
+        problem: `${port} is also port, tls-port, sentinel-port, http-port or peer-port`,
+      };
+    if (database >= databases)
+      yield {
+        directive: 'memcached-database',
+        problem: `${database} does not exist: expected less than databases (${databases})`,
+      };
+    if (values.shard !== '')
+      yield {
+        directive: 'memcached-port',
+        problem: "a shard has none: memcached's clients cannot follow a slot to another shard",
+      };
+  },
 };

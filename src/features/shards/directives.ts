@@ -1,7 +1,8 @@
 // Directives that make a cluster one of several shards.
 import { type Endpoint, endpointText } from '../../base/endpoint.ts';
 import { parseSlotRanges, slotRangesText, type SlotRange } from '../../base/slot-ranges.ts';
-import { declare, text } from '../../server/config/config-kinds.ts';
+import { declare, type DirectiveRules, text, type ValuesOf } from '../../server/config/config-kinds.ts';
+import type { CoreValues } from '../../server/config/core-directives.ts';
 
 const ADDRESS = /^(?:\[([0-9A-Fa-f:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/;
 
@@ -63,4 +64,24 @@ export const shardDirectives = {
       format: (value) => slotRangesText(value).replaceAll(' ', ','),
     },
   ),
+};
+
+export const shardRules: DirectiveRules<CoreValues & ValuesOf<typeof shardDirectives>> = {
+  implyDefaults(values, isGiven) {
+    if (values.shard !== '' && !isGiven('cluster-enabled')) values['cluster-enabled'] = true;
+  },
+  *mistakes(values) {
+    if (values.shard === '') {
+      for (const directive of ['shard-seeds', 'shard-slots'] as const)
+        if (values[directive].length > 0) yield { directive, problem: "it needs the shard's name: set shard" };
+      return;
+    }
+    if (!values['cluster-enabled']) yield { directive: 'cluster-enabled', problem: 'a shard needs cluster mode' };
+    if (values['cluster-secret'] === '')
+      yield { directive: 'shard', problem: 'shards log in to each other by the cluster-secret: set the same on all' };
+    if (values.port === 0 && values['tls-port'] === 0)
+      yield { directive: 'shard', problem: 'other shards need a client port to connect to: set port or tls-port' };
+    else if (values['tls-cluster'] === 'yes' && values['tls-port'] === 0)
+      yield { directive: 'shard', problem: 'with tls-cluster yes, shards connect to each other by TLS: set tls-port' };
+  },
 };

@@ -23,7 +23,7 @@ import {
 } from './directives.ts';
 import { directivesIn, nameOf, variableOf, type Assignment, type Environment } from './environment.ts';
 import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
-import { logDiskBytesOn, relationMistakes } from './relations.ts';
+import { implyDefaults, logDiskBytesOn, relationMistakes } from './relations.ts';
 import { mayBeSecret } from './secrets.ts';
 import type { GivenUser } from './user-lines.ts';
 
@@ -413,7 +413,7 @@ export function readConfig(
   }
   if (environment !== undefined) loader.nameAfterHost(environment);
   const users = usersOf(loader);
-  if (loader.values.shard !== '' && !loader.sources.has('cluster-enabled')) loader.values['cluster-enabled'] = true;
+  implyDefaults(loader.values, (name) => loader.sources.has(name));
   const diskBytes = loader.sources.has('log-disk-bytes-max')
     ? undefined
     : files.diskBytes?.(files.resolve('', loader.values.dir));

@@ -1,6 +1,12 @@
 // Kinds of directives: how values are read, checked and written. Error texts are those of Redis's CONFIG SET;
 // `expected` explains the same in messages about the file.
 import { formatNotificationClasses, parseNotificationClasses } from '../../base/notification-classes.ts';
+import {
+  REPLICATED_SETTING_ALIASES,
+  REPLICATED_SETTING_RANGES,
+  ReplicatedSettings,
+  type ReplicatedSettingName,
+} from '../../base/replicated-settings.ts';
 
 export type Parsed<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: string };
 
@@ -35,6 +41,23 @@ export interface Directive<T> {
   format(this: void, value: T): string;
   /** Returns the words after the name in the file, one list for each line. */
   lines(this: void, value: T): ReadonlyArray<readonly string[]>;
+}
+
+/** Values of a set of directives, by name. */
+export type ValuesOf<Directives> = {
+  -readonly [Name in keyof Directives]: Directives[Name] extends Directive<infer T> ? T : never;
+};
+
+export interface Mistake<Name> {
+  readonly directive: Name;
+  readonly problem: string;
+}
+
+/** Rules that relate a feature's directives to others. */
+export interface DirectiveRules<Values> {
+  /** Changes defaults that follow from other directives. Runs once, when all sources are read. */
+  implyDefaults?(values: Values, isGiven: (name: keyof Values) => boolean): void;
+  mistakes(values: Readonly<Values>): Iterable<Mistake<keyof Values>>;
 }
 
 export interface Options {
@@ -381,5 +404,24 @@ export function peerList(options: Options): Directive<readonly Peer[]> {
     },
     format: (value) => value.map(formatPeer).join(','),
     lines: (value) => [[value.map(formatPeer).join(',')]],
+  });
+}
+
+/** Declares a replicated setting, with the default, range and aliases that the machine has for it. */
+export function setting(
+  name: ReplicatedSettingName,
+  kind: 'count' | 'memory',
+  docs: string,
+  group: 'encodings' | 'memory' = 'encodings',
+): Directive<number> {
+  const { min, max } = REPLICATED_SETTING_RANGES[name];
+  const aliases = Object.keys(REPLICATED_SETTING_ALIASES).filter((alias) => REPLICATED_SETTING_ALIASES[alias] === name);
+  const declare = kind === 'memory' ? memory : int;
+  return declare(new ReplicatedSettings()[name], min, max, {
+    group,
+    runtime: true,
+    replicated: true,
+    aliases,
+    docs,
   });
 }

@@ -1,16 +1,17 @@
 // Rules that relate several directives to each other.
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
-import {
-  LOG_DISK_BYTES_DEFAULT,
-  peerPortOf,
-  type ConfigMistake,
-  type ConfigValues,
-  type DirectiveName,
-} from './directives.ts';
+import { featureRules } from '../../features/all-directives.ts';
+import { LOG_DISK_BYTES_DEFAULT } from './core-directives.ts';
+import { peerPortOf, type ConfigMistake, type ConfigValues, type DirectiveName } from './directives.ts';
 
 const LOOPBACK = /^-?(127(\.\d+){3}|::1|localhost)$/i;
 /** Less is a size without its unit. It would stop the cluster's writes, and leave clients no memory. */
 const MEMORY_LIMIT_BYTES_MIN = 16 * MiB;
+
+/** Changes the defaults that follow from other directives. */
+export function implyDefaults(values: ConfigValues, isGiven: (name: DirectiveName) => boolean): void {
+  for (const rules of featureRules) rules.implyDefaults?.(values, isGiven);
+}
 
 /** Returns a text for each broken relation between directives, naming both. */
 export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[] {
@@ -59,8 +60,7 @@ export function relationMistakes(values: Readonly<ConfigValues>): ConfigMistake[
       httpPort,
     ), 'http-port', `${httpPort} is also port, tls-port, sentinel-port or peer-port`);
   for (const mistake of peerMistakes(values)) mistakes.push(mistake);
-  for (const mistake of shardMistakes(values)) mistakes.push(mistake);
-  for (const mistake of memcachedMistakes(values)) mistakes.push(mistake);
+  for (const rules of featureRules) for (const mistake of rules.mistakes(values)) mistakes.push(mistake);
   return mistakes;
 }
 
@@ -72,42 +72,6 @@ const logDiskBytesNeeded = (values: Readonly<ConfigValues>): number =>
 export function logDiskBytesOn(diskBytes: number, values: Readonly<ConfigValues>): number {
   const half = Math.floor(diskBytes / 2 / MiB) * MiB;
   return Math.max(logDiskBytesNeeded(values), Math.min(LOG_DISK_BYTES_DEFAULT, half));
-}
-
-function* shardMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {
-  if (values.shard === '') {
-    for (const directive of ['shard-seeds', 'shard-slots'] as const)
-      if (values[directive].length > 0) yield { directive, problem: "it needs the shard's name: set shard" };
-    return;
-  }
-  if (!values['cluster-enabled']) yield { directive: 'cluster-enabled', problem: 'a shard needs cluster mode' };
-  if (values['cluster-secret'] === '')
-    yield { directive: 'shard', problem: 'shards log in to each other by the cluster-secret: set the same on all' };
-  if (values.port === 0 && values['tls-port'] === 0)
-    yield { directive: 'shard', problem: 'other shards need a client port to connect to: set port or tls-port' };
-  else if (values['tls-cluster'] === 'yes' && values['tls-port'] === 0)
-    yield { directive: 'shard', problem: 'with tls-cluster yes, shards connect to each other by TLS: set tls-port' };
-}
-
-function* memcachedMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {
-  const { 'memcached-port': port, 'memcached-database': database, databases } = values;
-  if (port === 0) return;
-  const others = [values.port, values['tls-port'], values['sentinel-port'], values['http-port'], peerPortOf(values)];
-  if (others.includes(port))
-    yield {
-      directive: 'memcached-port',
-      problem: `${port} is also port, tls-port, sentinel-port, http-port or peer-port`,
-    };
-  if (database >= databases)
-    yield {
-      directive: 'memcached-database',
-      problem: `${database} does not exist: expected less than databases (${databases})`,
-    };
-  if (values.shard !== '')
-    yield {
-      directive: 'memcached-port',
-      problem: "a shard has none: memcached's clients cannot follow a slot to another shard",
-    };
 }
 
 function* peerMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> {

@@ -5,8 +5,7 @@ import { CommandNames } from '../../commands/acl/command-names.ts';
 import { hasSpaces, RuleFault } from '../../commands/acl/selector.ts';
 import { joinedRules, RULES_BYTES_MAX, UserState } from '../../commands/acl/user.ts';
 import { tooManyRules, tooManyUsers, USERS_MAX } from '../../commands/acl/users.ts';
-import { allCommands } from '../../commands/all.ts';
-import { CommandTable } from '../../commands/table.ts';
+import type { CommandTable } from '../../commands/table.ts';
 import { bytesOf, fileText, LINE_END } from './config-text.ts';
 
 /** Words in latin1, and their place. */
@@ -20,12 +19,10 @@ export interface ReadUsers {
   readonly mistakes: readonly string[];
 }
 
-let table: CommandTable | undefined;
-
-/** `firstRules`: rules that every user starts with. */
-export function readUsers(given: readonly GivenUser[], firstRules: readonly string[]): ReadUsers {
+/** `firstRules`: rules that every user starts with. `table`: the commands that rules may name. */
+export function readUsers(given: readonly GivenUser[], firstRules: readonly string[], table: CommandTable): ReadUsers {
   if (given.length === 0) return { lines: [], mistakes: [] };
-  const names = CommandNames.of((table ??= new CommandTable(allCommands)));
+  const names = CommandNames.of(table);
   const known = new Set<string>();
   const mistakes: string[] = [];
   const lines = given.map(({ where, words: [, name = '', ...rules] }) => {
@@ -57,7 +54,12 @@ function faultsOf(state: UserState, rules: readonly string[], names: CommandName
 }
 
 /** Allows no comments in an aclfile, since ACL SAVE would lose them. */
-export function readUserFile(file: string, bytes: Uint8Array, firstRules: readonly string[]): ReadUsers {
+export function readUserFile(
+  file: string,
+  bytes: Uint8Array,
+  firstRules: readonly string[],
+  table: CommandTable,
+): ReadUsers {
   const given: GivenUser[] = [];
   const mistakes: string[] = [];
   const text = fileText(bytes);
@@ -73,7 +75,7 @@ export function readUserFile(file: string, bytes: Uint8Array, firstRules: readon
         mistakes.push(`${where}: should start with user keyword followed by the username.`);
       else given.push({ where, words });
     });
-  const read = readUsers(given, firstRules);
+  const read = readUsers(given, firstRules, table);
   return { lines: read.lines, mistakes: [...mistakes, ...read.mistakes] };
 }
 

@@ -353,7 +353,12 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     return {
       load: () => {
         try {
-          const { lines, mistakes } = readUserFile(aclfile, config.files.read(aclfile), this.firstRules);
+          const { lines, mistakes } = readUserFile(
+            aclfile,
+            config.files.read(aclfile),
+            this.firstRules,
+            this.#server.table,
+          );
           if (mistakes.length === 0) {
             const error = this.#versionFault(lines);
             return error === undefined ? { lines } : { error };

@@ -4,6 +4,7 @@ import { VALKEY_9 } from '../../../scripts/newer-servers.mjs';
 import { Prng } from '../../../src/base/prng.ts';
 import { allCommands } from '../../../src/commands/all.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
+import { CommandTable } from '../../../src/commands/table.ts';
 import { readUserFile } from '../../../src/server/config/user-lines.ts';
 import { ManualNode, resp } from '../../server/manual-node.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
@@ -145,7 +146,9 @@ test('the rules survive a snapshot and a file, and users without them show none'
   const copy = restored(snapshotOf(node.machine));
   expect(copy.users.find('u')!.line(copy.table)).toBe(line);
   expect(copy.digest()).toEqual(node.machine.digest());
-  expect(readUserFile('users.acl', Buffer.from(`${line}\nuser w on ~* &* alldbs +@all`), [])).toEqual({
+  expect(
+    readUserFile('users.acl', Buffer.from(`${line}\nuser w on ~* &* alldbs +@all`), [], new CommandTable(allCommands)),
+  ).toEqual({
     lines: [line, 'user w on ~* &* +@all'],
     mistakes: [],
   });

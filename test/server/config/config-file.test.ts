@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { loadConfig } from '../../../src/node/load-config.ts';
 import {
   editDistance,
   nearestDirective,
@@ -8,7 +9,6 @@ import {
   splitWords,
   type LoadedConfig,
 } from '../../../src/server/config/config-file.ts';
-import { loadConfig } from '../../../src/server/config/load-config.ts';
 import { Config } from '../../../src/server/config/config.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { MemoryFiles } from '../memory-files.ts';

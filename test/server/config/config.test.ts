@@ -6,8 +6,8 @@ import {
   isReplicatedSettingValue,
   replicatedSettingOf,
 } from '../../../src/base/replicated-settings.ts';
+import { loadConfig } from '../../../src/node/load-config.ts';
 import { splitWords } from '../../../src/server/config/config-file.ts';
-import { loadConfig } from '../../../src/server/config/load-config.ts';
 import { Config, exampleConfig } from '../../../src/server/config/config.ts';
 import {
   DIRECTIVE_NAMES,

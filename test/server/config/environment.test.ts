@@ -1,11 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { errorText } from '../../../src/base/errors.ts';
+import { loadConfig } from '../../../src/node/load-config.ts';
 import { quoteWord, type LoadedConfig } from '../../../src/server/config/config-file.ts';
 import { Config } from '../../../src/server/config/config.ts';
 import { defaultValues, directive, DIRECTIVE_NAMES } from '../../../src/server/config/directives.ts';
 import { directivesIn, variableOf, withoutDirectives, type Variables } from '../../../src/server/config/environment.ts';
-import { loadConfig } from '../../../src/server/config/load-config.ts';
 import { MemoryFiles } from '../memory-files.ts';
 
 const FILE = '/etc/holdfast.conf';

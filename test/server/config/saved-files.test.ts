@@ -4,9 +4,9 @@ import os from 'node:os';
 import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { takeSecret } from '../../../src/cli/password.ts';
+import { loadConfig } from '../../../src/node/load-config.ts';
 import { readEncryptionKeys } from '../../../src/platform/encryption-keys.ts';
 import { Config } from '../../../src/server/config/config.ts';
-import { loadConfig } from '../../../src/server/config/load-config.ts';
 import { MemoryFiles } from '../memory-files.ts';
 
 function onDisk(text: string): string {

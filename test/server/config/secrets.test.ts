@@ -1,8 +1,8 @@
 // No secret directive leaves by CONFIG GET, the slow log or a message about the configuration. The tests take the
 // directives from their declarations, so they cover later ones.
 import { expect, test } from 'vitest';
+import { loadConfig } from '../../../src/node/load-config.ts';
 import { directive, DIRECTIVE_NAMES } from '../../../src/server/config/directives.ts';
-import { loadConfig } from '../../../src/server/config/load-config.ts';
 import { Client } from '../../features/memcached/cache-node.ts';
 import { ManualNode } from '../manual-node.ts';
 import { MemoryFiles } from '../memory-files.ts';

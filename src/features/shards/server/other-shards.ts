@@ -16,7 +16,7 @@ import type { OtherShardsApi, TextOrError } from '../../../commands/cluster/topo
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
 import type { Config } from '../../../server/config/config.ts';
-import { shardsUseTls } from '../../../server/config/directives.ts';
+import { isKnownByTlsPort } from '../../../server/config/directives.ts';
 import type { Connection, Dial, Word } from '../../../server/links/connection.ts';
 import { areRelated, clusterKey, holdersOf, type ShardId } from '../machine/lines.ts';
 import type { Roster } from '../machine/roster.ts';
@@ -149,7 +149,7 @@ export class OtherShards implements OtherShardsApi {
   get #unmetSeeds(): Endpoint[] {
     const { values } = this.#options.config;
     const members = [...this.#listed.values()].flatMap(({ report }) => report.members);
-    const linked = new Set(members.map((member) => endpointText(endpointOf(member, shardsUseTls(values)))));
+    const linked = new Set(members.map((member) => endpointText(endpointOf(member, isKnownByTlsPort(values)))));
     return values['shard-seeds'].filter((seed) => !this.#answered.has(seed) && !linked.has(endpointText(seed)));
   }
 
@@ -226,7 +226,7 @@ export class OtherShards implements OtherShardsApi {
     let link = this.#links.get(clusterKey({ name, id }));
     if (link === undefined) {
       link = new ShardLink(report, {
-        isTls: shardsUseTls(this.#options.config.values),
+        isTls: isKnownByTlsPort(this.#options.config.values),
         open: (at) => this.#open(at),
         monotonicMs: () => this.#options.clock.monotonicMs(),
       });
@@ -262,7 +262,7 @@ export class OtherShards implements OtherShardsApi {
     const { config, dial } = this.#options;
     if (dial === undefined) throw new OperationalError('PEER', 'this node cannot connect to other servers');
     const connection = dial(endpointText(at), {
-      isTls: shardsUseTls(config.values),
+      isTls: isKnownByTlsPort(config.values),
       connectMsMax: ANSWER_MS_MAX,
       silenceMsMax: ANSWER_MS_MAX,
     });

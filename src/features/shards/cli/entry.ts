@@ -1,21 +1,25 @@
-// Help text of `holdfast shards`.
+// Declares `holdfast shards`.
+import { type FeatureCommand, TARGET } from '../../../cli/command.ts';
 
-/** `target`: the options that name a node. */
-export const shardsHelp = (target: string) => ({
-  usage: [
-    '[list] --to HOST:PORT [--json]',
-    'move --to HOST:PORT (--slots RANGES --into SHARD | --cancel)',
-    'rebalance --to HOST:PORT [--by slots|memory] [--apply]',
-    'drain SHARD ... --to HOST:PORT [--by slots|memory] [--apply]',
-    'spread [HOST ...] --to HOST:PORT [--apply [--start COMMAND]]',
-    'remove NAME --to HOST:PORT [--wait-seconds N]',
-    'forget NAME --to HOST:PORT [--force] [--into SHARD] [--wait-seconds N]',
-    'replace --to HOST:PORT [--force] [--wait-seconds N]',
-    'backup --out FILE --to HOST:PORT',
-    'restore FILE --dir NEW [--shard NAME] [--nodes N] --from URL [--key-file FILE]',
-  ],
-  summary: 'show the shards, move slots or members, back up and restore all',
-  text: `list shows each shard with its slots, keys and members. It exits with 1 if a shard has no leader, or if a slot is
+export const shardsCli: readonly FeatureCommand[] = [
+  {
+    name: 'shards',
+    help: {
+      after: 'chaos',
+      usage: [
+        '[list] --to HOST:PORT [--json]',
+        'move --to HOST:PORT (--slots RANGES --into SHARD | --cancel)',
+        'rebalance --to HOST:PORT [--by slots|memory] [--apply]',
+        'drain SHARD ... --to HOST:PORT [--by slots|memory] [--apply]',
+        'spread [HOST ...] --to HOST:PORT [--apply [--start COMMAND]]',
+        'remove NAME --to HOST:PORT [--wait-seconds N]',
+        'forget NAME --to HOST:PORT [--force] [--into SHARD] [--wait-seconds N]',
+        'replace --to HOST:PORT [--force] [--wait-seconds N]',
+        'backup --out FILE --to HOST:PORT',
+        'restore FILE --dir NEW [--shard NAME] [--nodes N] --from URL [--key-file FILE]',
+      ],
+      summary: 'show the shards, move slots or members, back up and restore all',
+      text: `list shows each shard with its slots, keys and members. It exits with 1 if a shard has no leader, or if a slot is
 closed, or has no shard or two.
 
 move gives slots, such as 0-99,200, to the shard that --into names, while clients go on. The shards do the work: a move
@@ -43,5 +47,8 @@ backup marks one moment in the logs of all shards, waits until it is archived, a
 restore makes the data directories NEW/SHARD/NODE for that moment. It takes the options of holdfast restore.
   --shard NAME          only this shard, if the shards have different object stores
 
-${target}`,
-});
+${TARGET}`,
+    },
+    run: async (args) => (await import('./command.ts')).shardsCommand(args),
+  },
+];

@@ -1,19 +1,27 @@
 // Loads the configuration with its users. Their rules name commands, so this file needs the code of all commands, which
 // config-file.ts does not: a member with the log only saves that memory.
-import { errorText } from '../../base/errors.ts';
-import { readConfig, type ConfigFiles, type LoadedConfig } from './config-file.ts';
-import { firstRulesOf, readUserFile, readUsers } from './user-lines.ts';
+import { errorText } from '../base/errors.ts';
+import { allCommands } from '../commands/all.ts';
+import { CommandTable } from '../commands/table.ts';
+import { readConfig, type ConfigFiles, type LoadedConfig } from '../server/config/config-file.ts';
+import { firstRulesOf, readUserFile, readUsers } from '../server/config/user-lines.ts';
+
+let table: CommandTable | undefined;
 
 /** Throws OperationalError CONFIG with all mistakes, one a line. */
 export function loadConfig(files: ConfigFiles, file: string | undefined, args: readonly string[]): LoadedConfig {
   return readConfig(files, file, args, ({ mistakes, users, values }) => {
     const { aclfile } = values;
+    if (aclfile === '' && users.length === 0) return [];
     if (aclfile !== '' && users.length > 0)
       mistakes.push(`${users[0]!.where}: user: users must be defined here or in the aclfile, not in both`);
     const firstRules = firstRulesOf(values);
+    table ??= new CommandTable(allCommands);
     try {
       const read =
-        aclfile === '' ? readUsers(users, firstRules) : readUserFile(aclfile, files.read(aclfile), firstRules);
+        aclfile === ''
+          ? readUsers(users, firstRules, table)
+          : readUserFile(aclfile, files.read(aclfile), firstRules, table);
       for (const mistake of read.mistakes) mistakes.push(mistake);
       return read.lines;
     } catch (thrown) {
