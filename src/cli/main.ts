@@ -83,7 +83,7 @@ async function run(argv: readonly string[]): Promise<void> {
       await (await import('./key-command.ts')).keyCommand(args);
       return;
     case 'key-replay':
-      (await import('./key/console-replay.ts')).replayForConsole();
+      await (await import('./key/console-replay.ts')).replayForConsole();
       return;
     case 'upgrade':
       await (await import('./upgrade.ts')).upgrade(args);

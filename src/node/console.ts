@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { Console, type Asset } from '../server/console/console.ts';
 import type { Server } from '../server/server.ts';
 import { historyFile } from './history-file.ts';
-import { startKeyReplay } from './key-replay-child.ts';
+import { startKeyReplay } from './key-replay.ts';
 import type { NodeStore } from './store-options.ts';
 
 const TYPES: Readonly<Record<string, string>> = {

@@ -27,9 +27,9 @@ import { NodeEntropy } from '../platform/node-entropy.ts';
 import { openFilesMax } from '../platform/open-files.ts';
 import { tellServiceManager } from '../platform/service-manager.ts';
 import { SharedCellReader } from '../platform/shared-cell.ts';
+import { spareBytes } from '../platform/spare-memory.ts';
 import { StallWatch, watchStalls } from '../platform/stall-watch.ts';
 import { PortEngineLink } from '../platform/thread-link.ts';
-import { spareBytes } from '../platform/spare-memory.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { Config } from '../server/config/config.ts';
 import { DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
@@ -40,7 +40,6 @@ import { createClientListener } from '../server/sockets/client-listener.ts';
 import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import type { Access } from './access.ts';
-import { ChangesChild } from './changes-child.ts';
 import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
 import { dialWith } from './dial.ts';
@@ -51,6 +50,7 @@ import { migrate } from './migration.ts';
 import type { NodeTls } from './node-tls.ts';
 import { whenServing } from './opening.ts';
 import { tellReady } from './parent.ts';
+import { replayerWith } from './replay-process.ts';
 import { watchForRescue } from './rescue.ts';
 import { SnapshotterChild } from './snapshotter-child.ts';
 import { SnapshotterDuty } from './snapshotter-duty.ts';
@@ -300,7 +300,7 @@ export class Node {
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
       dial: dialWith(this.#tls),
       spareBytes,
-      olderChanges: ready.servesLog ? new ChangesChild(this.#childArgs(ready), this.#logger).ask : undefined,
+      openReplayer: ready.servesLog ? replayerWith(this.#childArgs(ready)) : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),
       onSurplus: (isSurplus) => this.#surplusChanged(isSurplus),
       onStopped: () => this.#finish(),

@@ -23,7 +23,6 @@ import type { CommandSpec } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { ChangesApi } from '../features/changes/machine/command.ts';
-import type { OlderSource } from '../features/changes/server/older-changes.ts';
 import type { OtherShards } from '../features/shards/server/other-shards.ts';
 import type { ShardOptions } from '../features/shards/server/slots/shard-options.ts';
 import type { FollowApi } from '../features/standby/machine/api.ts';
@@ -44,6 +43,7 @@ import type { Dial } from './links/connection.ts';
 import type { PeerQuestions } from './peer-questions.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
+import type { OpenReplayer } from './replayer.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
 import type { HeldBack } from './sessions/held-back.ts';
 import type { ReplyOrder } from './sessions/reply-order.ts';
@@ -81,8 +81,8 @@ export interface ServerOptions {
   readonly dial?: Dial | undefined;
   /** Returns the memory that this machine has free. Without it there is no limit. */
   readonly spareBytes?: () => number;
-  /** Finds changes from before the node's buffer. */
-  readonly olderChanges?: OlderSource | undefined;
+  /** Undefined if this node cannot replay the log. */
+  readonly openReplayer?: OpenReplayer | undefined;
   /** Makes this node a shard's without the directives for that, as in the simulation. */
   readonly shard?: ShardOptions | undefined;
   /** A client asks for a clean stop. */

@@ -22,6 +22,7 @@ import { seedConfiguration } from '../../src/log/raft/membership.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import type { ConfigFiles } from '../../src/server/config/config-file.ts';
 import { Config } from '../../src/server/config/config.ts';
+import type { OpenReplayer } from '../../src/server/replayer.ts';
 import { Server } from '../../src/server/server.ts';
 import type { NodeTime } from './clock.ts';
 import { SimThread } from './clock.ts';
@@ -335,7 +336,7 @@ export class Life {
         executable: 'none',
         nodeVersion: 'none',
       }),
-      olderChanges: sim.consumer.olderChangesOf(this),
+      openReplayer: (() => sim.consumer.olderChangesOf(this)) as OpenReplayer,
       ...sim.part?.serverOptions(this),
       onShutdown: () => undefined,
       onStopped: (reason) => this.#stopped(reason),

@@ -1,13 +1,14 @@
 // Answers one question of the console about a key's past, in a process that the node has started
-// (src/node/key-replay-child.ts).
+// (src/node/key-replay.ts).
 import fs from 'node:fs';
-import { errorText, OperationalError } from '../../base/errors.ts';
+import { errorText } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
-import type { ReplayOrder } from '../../node/key-replay-child.ts';
+import type { ReplayOrder } from '../../node/key-replay.ts';
+import { answerNode } from '../../node/replay-process.ts';
 import { chooseStore, type StoreChoice } from '../../node/store-options.ts';
 import { sizeText, warningsTo } from '../../platform/terminal.ts';
-import type { PastChange, ReplayAnswer, ReplayQuestion } from '../../server/console/key-history.ts';
+import type { PastChange, ReplayAnswer, ReplayProgress, ReplayQuestion } from '../../server/console/key-history.ts';
 import { readCatalog } from '../../snapshots/catalog.ts';
 import { END } from '../../snapshots/restore.ts';
 import { soundSnapshots } from '../../snapshots/stored-snapshot.ts';
@@ -26,19 +27,20 @@ const PROGRESS_EVERY_MS = 100;
 const warn = (text: string): void => void process.stderr.write(`${text}\n`);
 const refusal = (text: string): ReplayAnswer => ({ kind: 'error', text });
 
-export function replayForConsole(): void {
-  if (process.send === undefined)
-    throw new OperationalError('CONFIG', 'command line: only a node runs key-replay; use holdfast key');
-  // The node kills this process once it has the answer.
-  process.once('disconnect', () => process.exit(0));
-  process.once('message', (order: ReplayOrder) => {
-    void answer(order)
-      .catch((thrown: unknown) => refusal(errorText(thrown)))
-      .then((one) => process.send?.(one));
-  });
+export function replayForConsole(): Promise<void> {
+  return answerNode<ReplayOrder, ReplayAnswer, ReplayProgress>(
+    'only a node runs key-replay; use holdfast key',
+    () => (order, done, progress) =>
+      void answer(order, progress)
+        .catch((thrown: unknown) => refusal(errorText(thrown)))
+        .then(done),
+  );
 }
 
-async function answer({ auditFile, clusterId, question, store }: ReplayOrder): Promise<ReplayAnswer> {
+async function answer(
+  { auditFile, clusterId, question, store }: ReplayOrder,
+  notify: (progress: ReplayProgress) => void,
+): Promise<ReplayAnswer> {
   if (store.isOwn && !fs.existsSync(store.url))
     return refusal('This node has no archive. Open the console of the node that runs the snapshotter.');
   const choice = await chooseStore(['--from', store.url, '--key-file', store.keyFile, '--cluster', clusterId]);
@@ -50,7 +52,7 @@ async function answer({ auditFile, clusterId, question, store }: ReplayOrder): P
     progress: (phase, done, total) => {
       if (performance.now() - toldMs < PROGRESS_EVERY_MS) return;
       toldMs = performance.now();
-      process.send?.({ kind: 'progress', phase, done, total });
+      notify({ kind: 'progress', phase, done, total });
     },
   };
   return question.kind === 'changes' ? changesOf(question, choice, order, auditFile) : valueOf(question, choice, order);

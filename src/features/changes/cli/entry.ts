@@ -25,7 +25,7 @@ ${TARGET}`,
     name: 'changes-replay',
     async run(args) {
       const { file, directives } = split(args);
-      await (await import('../../../node/changes-process.ts')).changesProcess(file, directives);
+      await (await import('../node/process.ts')).changesProcess(file, directives);
     },
   },
 ];

@@ -68,7 +68,9 @@ export class ChangeFeed implements ChangesApi {
     this.#cluster = crc32Hex(Buffer.from(server.options.clusterId));
     this.#writer = new ChangeWriter(this.#cluster);
     this.#older = new OlderChanges(
-      server.options.olderChanges,
+      server.options.openReplayer?.('changes-replay', (pid) =>
+        server.log.info({ pid }, 'replaying the log for a consumer of older changes'),
+      ),
       () => server.monotonicMs(),
       () => {
         this.#wakeAll();

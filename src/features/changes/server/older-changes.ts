@@ -1,6 +1,7 @@
 // Asks for changes from before a node's buffer, and keeps the last few pages for the consumers that read them.
 import { MiB } from '../../../base/limits.ts';
 import { isBefore, type LogPlace } from '../../../base/log-place.ts';
+import type { Replayer, ReplayFailure } from '../../../server/replayer.ts';
 import { type ChangesStart, startText } from '../machine/command.ts';
 import { type Page, restOf } from './change-buffer.ts';
 
@@ -18,10 +19,9 @@ export type OlderAnswer =
   | { readonly kind: 'page'; readonly page: Page }
   /** `oldest`: undefined if nothing is left. */
   | { readonly kind: 'gone'; readonly oldest: LogPlace | undefined }
-  | { readonly kind: 'failed'; readonly reason: string };
+  | ReplayFailure;
 
-/** Replays the log. Calls `done` once, in a later turn. */
-export type OlderSource = (request: OlderRequest, done: (answer: OlderAnswer) => void) => void;
+export type OlderSource = Replayer<OlderRequest, OlderAnswer>;
 
 const PAGES_BYTES_MAX = 8 * MiB;
 const FETCHES_MAX = 16;

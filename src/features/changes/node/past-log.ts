@@ -4,30 +4,30 @@
 // What must hold:
 // - There is one machine at a time, and it is loaded only if there is memory for it.
 // - Consumers far apart take turns of TURN_MS, since each change between them loads a snapshot.
-import { entryIndex, entryTimeMs } from '../base/entry.ts';
-import { errorText, OperationalError } from '../base/errors.ts';
-import type { Clock } from '../base/interfaces/clock.ts';
-import type { LogFeed } from '../base/interfaces/log-feed.ts';
-import type { Logger } from '../base/interfaces/logger.ts';
-import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import { MiB } from '../base/limits.ts';
-import type { CommandTable } from '../commands/table.ts';
-import { Machine } from '../engine/machine/machine.ts';
-import type { OlderAnswer, OlderRequest } from '../features/changes/server/older-changes.ts';
-import { ChangeReplay, precedes } from '../features/changes/server/replay.ts';
-import { sizeText } from '../platform/terminal.ts';
-import { openSegment } from '../snapshots/archiver.ts';
-import { readCatalog, segmentChain, type StoredSegment } from '../snapshots/catalog.ts';
-import { applyEntry, ReplayReport, upkeep } from '../snapshots/replay.ts';
-import { decodeSidecar } from '../snapshots/sidecar.ts';
-import type { Seed } from '../snapshots/snapshotter-options.ts';
+import { entryIndex, entryTimeMs } from '../../../base/entry.ts';
+import { errorText, OperationalError } from '../../../base/errors.ts';
+import type { Clock } from '../../../base/interfaces/clock.ts';
+import type { LogFeed } from '../../../base/interfaces/log-feed.ts';
+import type { Logger } from '../../../base/interfaces/logger.ts';
+import type { ObjectStore } from '../../../base/interfaces/object-store.ts';
+import { MiB } from '../../../base/limits.ts';
+import type { CommandTable } from '../../../commands/table.ts';
+import { Machine } from '../../../engine/machine/machine.ts';
+import { sizeText } from '../../../platform/terminal.ts';
+import { openSegment } from '../../../snapshots/archiver.ts';
+import { readCatalog, segmentChain, type StoredSegment } from '../../../snapshots/catalog.ts';
+import { applyEntry, ReplayReport, upkeep } from '../../../snapshots/replay.ts';
+import { decodeSidecar } from '../../../snapshots/sidecar.ts';
+import type { Seed } from '../../../snapshots/snapshotter-options.ts';
 import {
   isSnapshotFault,
   loadMachine,
   loadSnapshot,
   type MachineMaking,
   soundSnapshots,
-} from '../snapshots/stored-snapshot.ts';
+} from '../../../snapshots/stored-snapshot.ts';
+import type { OlderAnswer, OlderRequest } from '../server/older-changes.ts';
+import { ChangeReplay, precedes } from '../server/replay.ts';
 
 const TURN_MS = 30_000;
 /** Silence after which a consumer loses its turn. */

@@ -5,8 +5,8 @@ import type { LogFeed } from '../../src/base/interfaces/log-feed.ts';
 import { GiB } from '../../src/base/limits.ts';
 import { allCommands } from '../../src/commands/all.ts';
 import { CommandTable } from '../../src/commands/table.ts';
+import { PastLog } from '../../src/features/changes/node/past-log.ts';
 import type { OlderAnswer } from '../../src/features/changes/server/older-changes.ts';
-import { PastLog } from '../../src/node/past-log.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
 
 const nothing = (): undefined => undefined;

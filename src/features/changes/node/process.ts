@@ -1,0 +1,59 @@
+// Runs the process that replays the log for a node's consumers of older changes (src/node/replay-process.ts).
+import { allCommands } from '../../../commands/all.ts';
+import { CommandTable } from '../../../commands/table.ts';
+import { DataFiles } from '../../../log/disk/data-files.ts';
+import { LogKeys } from '../../../log/disk/log-keys.ts';
+import { PeerLogFeed } from '../../../log/peers/peer-log-feed.ts';
+import { nodeConfigFiles } from '../../../node/config-files.ts';
+import { loggerOptionsOf } from '../../../node/consensus-start.ts';
+import { loadConfig } from '../../../node/load-config.ts';
+import { answerNode } from '../../../node/replay-process.ts';
+import { SnapshotterMembers } from '../../../node/snapshotter-members.ts';
+import { lowerPriority } from '../../../node/snapshotter-process.ts';
+import { nodeStoreOf, openNodeStore } from '../../../node/store-options.ts';
+import { peerTlsFrom } from '../../../node/tls-identity.ts';
+import { PinoLogger } from '../../../platform/logger.ts';
+import { NodeClock } from '../../../platform/node-clock.ts';
+import { NodeEntropy } from '../../../platform/node-entropy.ts';
+import { dieFirstWithoutMemory, spareBytes } from '../../../platform/spare-memory.ts';
+import { seedsIn } from '../../../snapshots/install/snapshot-files.ts';
+import type { OlderAnswer, OlderRequest } from '../server/older-changes.ts';
+import { PastLog } from './past-log.ts';
+
+export function changesProcess(file: string | undefined, directives: readonly string[]): Promise<void> {
+  return answerNode<OlderRequest, OlderAnswer>('only a node starts changes-replay; use holdfast changes', async () => {
+    const log = await openPastLog(file, directives);
+    return (request, done) => log.ask(request, done);
+  });
+}
+
+async function openPastLog(file: string | undefined, directives: readonly string[]): Promise<PastLog> {
+  const loaded = loadConfig(nodeConfigFiles, file, directives);
+  const { values } = loaded;
+  const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'changes' });
+  lowerPriority();
+  dieFirstWithoutMemory();
+  const clusterId = values['cluster-id'];
+  const store = nodeStoreOf(loaded);
+  const members = new SnapshotterMembers(values);
+  const files = new DataFiles(LogKeys.of(values['object-store-key-file']));
+  return new PastLog({
+    clusterId,
+    store: store && (await openNodeStore(store)),
+    seeds: () => seedsIn(values.dir, clusterId, files, logger),
+    openFeed: () =>
+      new PeerLogFeed({
+        members: () => members.feed,
+        clusterSecret: values['cluster-secret'],
+        clusterId,
+        name: `changes of ${values['node-id']}`,
+        tls: peerTlsFrom(values),
+        entropy: new NodeEntropy(),
+        logger,
+      }),
+    availableBytes: spareBytes,
+    table: new CommandTable(allCommands),
+    clock: new NodeClock(),
+    logger,
+  });
+}
