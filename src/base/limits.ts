@@ -115,8 +115,8 @@ export const WAITING_BYTES_MAX = 64 * MiB;
 export const SCRIPT_REPLY_BYTES_MAX = 512 * MiB;
 export const SCRIPT_ERROR_BYTES_MAX = 64 * KiB;
 
-/** Work of a record on Bloom filters, in bits looked at: about 5 s on a slow machine, a quarter of record-seconds-max. */
-export const BLOOM_PROBES_MAX = 25_000_000;
+/** Work of a record, in units of WorkBudget: about 5 s on a slow machine, a quarter of record-seconds-max. */
+export const RECORD_WORK_MAX = 25_000_000;
 
 /** Longest time that commands wait for a slot that is closed, because it moves or its shard was restored. */
 export const SLOT_WAIT_MS_MAX = 5000;

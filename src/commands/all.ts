@@ -110,7 +110,7 @@ export const allCommands: readonly CommandSpec[] = [
   monitorCommand,
   ...replicationCommands,
   ...sentinelCommands,
-  ...holdfastCommands,
+  ...holdfastCommands(valueTypes),
   memcachedCommand,
   ...debugCommands,
   ...bitCommands,

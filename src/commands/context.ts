@@ -7,7 +7,6 @@
 import { must } from '../base/assert.ts';
 import type { Prng } from '../base/prng.ts';
 import type { ReplicatedSettings } from '../base/replicated-settings.ts';
-import { ProbeBudget } from '../features/bloom/machine/probe-budget.ts';
 import { Ownership } from '../features/shards/machine/state.ts';
 import type { Following } from '../features/standby/machine/following.ts';
 import type { FollowedIds } from '../features/standby/machine/ids.ts';
@@ -20,6 +19,7 @@ import type { User } from './acl/user.ts';
 import type { Users } from './acl/users.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
 import { NO_SLOT } from './cluster/slots.ts';
+import { WorkBudget } from './common/work-budget.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
 import { Publishing } from './holdfast/publishing.ts';
@@ -165,8 +165,8 @@ export class CommandContext {
   dirty = 0;
   /** Work that a handler reports because neither arguments nor reply show it. A script pays it from its budget. */
   steps = 0;
-  /** Work left for Bloom filters. */
-  probes = new ProbeBudget();
+  /** Work that the record has left, for commands that count theirs. */
+  work = new WorkBudget();
   /** The command comes from a client and not from a transaction. */
   mayWait = false;
   /** apply: set by a command that waits. */

@@ -129,6 +129,8 @@ interface CommandTraits {
   readonly propagates?: Propagation;
   /** Keyspace notifications of a write (effects/events.ts). Every write has this. */
   readonly events?: EventRule;
+  /** Read that replies the same on every node, so that scripts may call it. scripting/callable.ts lists Redis's own. */
+  readonly repliesAlike?: boolean;
   /** Write that is accepted even when the leader's log is full, since it helps to shorten it. */
   readonly essential?: boolean;
   /** Version that every member must run before the command is accepted, if not the first. */

@@ -83,6 +83,7 @@ function specOf(
     validate: fields.validate,
     propagates: fields.propagates,
     events: fields.events,
+    repliesAlike: fields.repliesAlike,
     essential: fields.essential,
     machineVersion: fields.machineVersion,
     laterOptions: fields.laterOptions,

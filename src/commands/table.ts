@@ -207,7 +207,7 @@ export function keySpecCount(spec: CommandDeclaration): number {
   return 1 + (spec.keyFlags ?? []).filter((flag) => flag === NEXT_KEY).length;
 }
 
-/** ACL categories of Redis 7.0, in its order, and that of Redis 8's Bloom filters. */
+/** ACL categories of Redis 7.0, in its order, and those of Redis 8's modules. */
 export const ACL_CATEGORIES = [
   'keyspace',
   'read',

@@ -14,6 +14,7 @@ import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { Following } from '../../src/features/standby/machine/following.ts';
 import { Args } from '../../src/resp/args.ts';
 import { Keyspace } from '../../src/store/keyspace/keyspace.ts';
+import type { ValueTypeDefinition } from '../../src/store/keyspace/value-type.ts';
 import { parseReply, RecordedReply, type ReplyValue } from './recorded-reply.ts';
 
 export type Argument = string | number | bigint | Uint8Array;
@@ -21,6 +22,7 @@ export type Argument = string | number | bigint | Uint8Array;
 export interface HarnessOptions {
   readonly databases?: number;
   readonly specs?: readonly CommandSpec[];
+  readonly types?: readonly ValueTypeDefinition[];
   readonly protocol?: 2 | 3;
   readonly seed?: number;
 }
@@ -43,7 +45,7 @@ export class Harness {
   constructor(options: HarnessOptions = {}) {
     this.keyspace = new Keyspace({
       databases: options.databases ?? 16,
-      types: valueTypes,
+      types: options.types ?? valueTypes,
       hashKey: new Uint8Array(16).fill(7),
       clockMs: () => this.accessClockMs,
     });

@@ -24,6 +24,7 @@ import { connectionCommands } from '../../src/commands/connection/commands.ts';
 import { transactionCommands } from '../../src/commands/connection/transactions.ts';
 import { CommandContext } from '../../src/commands/context.ts';
 import { Errors } from '../../src/commands/errors.ts';
+import { valueTypes } from '../../src/commands/all.ts';
 import { holdfastCommands } from '../../src/commands/holdfast/commands.ts';
 import type { Migration } from '../../src/commands/keys/migrate.ts';
 import { serverAdminCommands } from '../../src/commands/server/admin.ts';
@@ -52,7 +53,7 @@ export const sessionCommands: readonly CommandSpec[] = [
   ...serverAdminCommands,
   ...configCommands,
   ...transactionCommands,
-  ...holdfastCommands,
+  ...holdfastCommands(valueTypes),
   ...debugCommands,
   ...memoryCommands,
   ...moduleCommands,

@@ -51,7 +51,7 @@ export class PayloadReader {
     const known = types.filter((each) => (each.machineVersion ?? 0) <= machineVersion);
     const isKnownModule =
       type === RdbType.module &&
-      known.some(({ moduleId }) => moduleId?.every((byte, i) => bytes[start + 1 + i] === byte));
+      known.some(({ module }) => module?.id.every((byte, i) => bytes[start + 1 + i] === byte));
     const missing = isKnownModule ? undefined : MISSING_TYPES[type];
     if (missing !== undefined) return `${badData}: it holds ${missing.one}, which Holdfast does not have yet`;
     if (machineVersion < 3 && types.some(({ rdbTypesOfVersion3 }) => rdbTypesOfVersion3?.includes(type)))

@@ -134,7 +134,7 @@ export const eventByEnd =
 /** Marks a write without events, or one whose handler reports them (Effects.notify). */
 export const noEvents: EventRule = () => undefined;
 
-/** Bloom filters have no events of their own, as in Redis 8. */
+/** Marks a write without events of its own, which may create a key. */
 export const onlyNewEvent: EventRule = (tell, _args, keys) => {
   for (const key of keys) if (key.isNew) tell('n', 'new', key);
 };

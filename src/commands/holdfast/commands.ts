@@ -4,6 +4,7 @@ import { onceCommand } from '../../features/once/machine/command.ts';
 import { OWNERSHIP_HELP, ownershipSubcommands } from '../../features/shards/machine/commands.ts';
 import { SHARDS_HELP, shardSubcommands } from '../../features/shards/machine/link-commands.ts';
 import { FOLLOWING_HELP, followingSubcommands } from '../../features/standby/machine/commands.ts';
+import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import type { ReadConsistency } from '../api.ts';
 import { replyFields, replyOutcomeLater } from '../common/reply-forms.ts';
 import { replyHelp, replyUnknownSubcommand, textArgument } from '../connection/commands.ts';
@@ -146,7 +147,7 @@ const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast'];
 
 const command = family({ group: 'holdfast', categories: ['connection'], since: '0.1.0' });
 
-export const holdfastCommands: readonly CommandSpec[] = [
+export const holdfastCommands = (types: readonly ValueTypeDefinition[]): readonly CommandSpec[] => [
   command('holdfast', {
     arity: -2,
     categories: [],
@@ -186,7 +187,7 @@ export const holdfastCommands: readonly CommandSpec[] = [
       ...followingSubcommands,
       effectSubcommand,
       ...importSubcommands,
-      ...partSubcommands,
+      ...partSubcommands(types),
       ...shardSubcommands,
       ...ownershipSubcommands,
       ...snapshotSubcommands,

@@ -1,6 +1,5 @@
 // Commands on single keys of any type: existence, deletion, names, copies.
 import type { Database } from '../../store/keyspace/database.ts';
-import { ValueType } from '../../store/keyspace/types.ts';
 import { int32 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience, type Propagation } from '../effects/effects.ts';
@@ -91,11 +90,11 @@ function handleMove(context: CommandContext): void {
   reply.integer(1);
 }
 
-/** Redis cannot copy a Bloom filter, so it gets that whole. */
+/** Redis cannot copy the values of some modules, so it gets those whole. */
 const asCopy: Propagation = (effects, running) => {
-  const isBloom = effects.keyspace.type(effects.keys.all[0]!.handle) === ValueType.bloom;
+  const redisCopies = effects.keyspace.definition(effects.keys.all[0]!.handle).module?.hasCopy !== false;
   wholeKeys(effects, running);
-  effects.writeArgs(undefined, running.args, Audience.holdfast | (isBloom ? 0 : Audience.redis));
+  effects.writeArgs(undefined, running.args, Audience.holdfast | (redisCopies ? Audience.redis : 0));
 };
 
 function handleCopy(context: CommandContext): void {

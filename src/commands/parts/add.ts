@@ -13,6 +13,7 @@ import { stringsOf } from '../string/values.ts';
 /** Takes the verb, the value's key and the part's arguments from the context. Returns an error text. */
 type Adder = (context: CommandContext) => string | undefined;
 
+const VERB_BYTES_MAX = 64;
 const BAD_PART = 'ERR this part does not fit its value';
 
 export const isFromCluster = ({ isFromShard, isOwnRecord }: CommandContext): boolean => isOwnRecord || isFromShard;
@@ -72,11 +73,14 @@ const toStream: Adder = (context) => (addStreamPart(context) ? undefined : BAD_P
 const ADDERS: ReadonlyMap<string, Adder> = new Map([
   ['APPEND', append],
   ['DEADLINES', setDeadlines],
-  ...['BF.LOADCHUNK', 'HSET', 'RPUSH', 'SADD', 'ZADD'].map((verb) => [verb, runWrite] as const),
+  ...['HSET', 'RPUSH', 'SADD', 'ZADD'].map((verb) => [verb, runWrite] as const),
   ...STREAM_VERBS.map((verb) => [verb, toStream] as const),
 ]);
 
 export const addPart: Adder = (context) => {
-  const adder = context.args.length(0) > 16 ? undefined : ADDERS.get(context.args.latin1(0));
+  const { args, keyspace } = context;
+  if (args.length(0) > VERB_BYTES_MAX) return BAD_PART;
+  const verb = args.latin1(0);
+  const adder = keyspace.types.some(({ partCommand }) => partCommand === verb) ? runWrite : ADDERS.get(verb);
   return adder === undefined ? BAD_PART : adder(context);
 };

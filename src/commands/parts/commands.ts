@@ -5,9 +5,10 @@
 import { Args } from '../../resp/args.ts';
 import { KEY_BYTES_MAX, NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
+import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import { replyOutcome } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
-import { always } from '../declaration.ts';
+import { type ActsAs, always } from '../declaration.ts';
 import { noEvents, restoreEvents } from '../effects/events.ts';
 import { changesNoKey, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
@@ -107,6 +108,13 @@ const hasVerb =
   (args: Args): boolean =>
     verbs.some((verb) => args.is(VERB, verb));
 
+const partCommandsOf = (types: readonly ValueTypeDefinition[]): ActsAs =>
+  Object.fromEntries(
+    types.flatMap(({ partCommand }) =>
+      partCommand === undefined ? [] : [[partCommand.toLowerCase(), hasVerb([partCommand])]],
+    ),
+  );
+
 // The categories are not RESTORE's: a user who may import small values by HSET and the like may import large ones.
 const command = family({
   group: 'holdfast',
@@ -117,14 +125,14 @@ const command = family({
   categories: ['keyspace', 'write'],
 });
 
-export const partSubcommands: readonly CommandSpec[] = [
+export const partSubcommands = (types: readonly ValueTypeDefinition[]): readonly CommandSpec[] => [
   command('part', {
     usage: 'key id number:int verb [arg...]',
     arity: -6,
     flags: ['write', 'denyoom', 'noscript', 'skip_monitor'],
     actsAs: {
       append: hasVerb(['APPEND']),
-      'bf.loadchunk': hasVerb(['BF.LOADCHUNK']),
+      ...partCommandsOf(types),
       hpexpireat: hasVerb(['DEADLINES']),
       hset: hasVerb(['HSET']),
       rpush: hasVerb(['RPUSH']),

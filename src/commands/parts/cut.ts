@@ -1,6 +1,5 @@
 // Cuts a value into parts (part.ts). The keyspace must not change until the last one is taken.
-import type { BloomFilters } from '../../features/bloom/machine/filters.ts';
-import { headerOf } from '../../features/bloom/machine/header.ts';
+import { assert } from '../../base/assert.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { hashesOf } from '../hash/values.ts';
@@ -56,26 +55,26 @@ function* zsetParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator
   yield* partsFrom(['ZADD'], minusZerosOf(keyspace, h), partBytes);
 }
 
-/** Yields what BF.SCANDUMP replies, in smaller chunks. A chunk's cursor is 1 + the position of its end. */
-function* filterParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator<Part> {
-  const filters = keyspace.values(ValueType.bloom) as BloomFilters;
-  let cursor = 1;
-  yield ['BF.LOADCHUNK', cursor, headerOf(filters.open(h).shape)];
-  for (const { bytes, start, end } of filters.elements(h))
-    for (let at = start; at < end; at += partBytes) {
-      const chunk = bytes.slice(at, Math.min(end, at + partBytes));
-      yield ['BF.LOADCHUNK', (cursor += chunk.length), chunk];
-    }
+/** Cutters of Redis's own types, some of which need several verbs. Other types cut themselves (TypeValues.parts). */
+const CUTTERS = new Map<ValueType, Cutter>([
+  [ValueType.string, stringParts],
+  [ValueType.list, addedBy('RPUSH')],
+  [ValueType.set, addedBy('SADD')],
+  [ValueType.zset, zsetParts],
+  [ValueType.hash, hashParts],
+  [ValueType.stream, (keyspace, h, partBytes) => streamParts(streamsOf(keyspace), h, partBytes)],
+]);
+
+function* declaredParts(keyspace: Keyspace, h: Handle, partBytes: number): Generator<Part> {
+  const { name, partCommand, type } = keyspace.definition(h);
+  const parts = keyspace.values(type).parts?.(h, partBytes);
+  assert(partCommand !== undefined && parts !== undefined, () => `the type ${name} has parts`);
+  for (const words of parts) yield [partCommand, ...words];
 }
 
-const CUTTERS: Readonly<Record<ValueType, Cutter>> = {
-  [ValueType.string]: stringParts,
-  [ValueType.list]: addedBy('RPUSH'),
-  [ValueType.set]: addedBy('SADD'),
-  [ValueType.zset]: zsetParts,
-  [ValueType.hash]: hashParts,
-  [ValueType.stream]: (keyspace, h, partBytes) => streamParts(streamsOf(keyspace), h, partBytes),
-  [ValueType.bloom]: filterParts,
-};
+/** Returns false if the value can only travel whole. */
+export const hasParts = (keyspace: Keyspace, h: Handle): boolean =>
+  CUTTERS.has(keyspace.type(h)) || keyspace.definition(h).partCommand !== undefined;
 
-export const partsOf: Cutter = (keyspace, h, partBytes) => CUTTERS[keyspace.type(h)](keyspace, h, partBytes);
+export const partsOf: Cutter = (keyspace, h, partBytes) =>
+  (CUTTERS.get(keyspace.type(h)) ?? declaredParts)(keyspace, h, partBytes);

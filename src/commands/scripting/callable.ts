@@ -1,6 +1,6 @@
 // Commands that scripts may call. Scripts run on every node, so replies must follow from the machine's state and the
-// record alone. All writes qualify; reads are listed here. Commands about the node itself reply a constant or are
-// refused.
+// record alone. All writes qualify; reads are listed here, or declare `repliesAlike`. Commands about the node
+// itself reply a constant or are refused.
 import { pong } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { waitAofInScript } from '../server/admin.ts';
@@ -84,11 +84,11 @@ const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
     'sort_ro',
     'sort',
   ],
-  ...['bf.exists', 'bf.mexists', 'bf.card', 'bf.info', 'bf.debug', 'bf.scandump'],
   ...['object|encoding', 'object|refcount'],
 ]);
 
-export const repliesAlikeEverywhere = (read: string): boolean => SAME_EVERYWHERE.has(read);
+export const repliesAlikeEverywhere = (read: CommandSpec, fullName: string): boolean =>
+  read.repliesAlike === true || SAME_EVERYWHERE.has(fullName);
 
 /** Replies the log's time: all calls in a script see the same moment, as in Redis. */
 function time({ reply, nowMs }: CommandContext): void {
@@ -189,7 +189,8 @@ export class CallableCommands {
     const inPlace = Object.hasOwn(IN_PLACE, name) ? IN_PLACE[name] : undefined;
     if (inPlace !== undefined) return inPlace;
     if (spec.flags.includes('noscript')) return undefined;
-    const follows = spec.class === 'write' || (spec.class === 'read' ? SAME_EVERYWHERE : ARGUMENTS_ONLY).has(name);
+    const follows =
+      spec.class === 'write' || (spec.class === 'read' ? repliesAlikeEverywhere(spec, name) : ARGUMENTS_ONLY.has(name));
     if (!follows) return undefined;
     if (padsString(spec)) return (context) => runPadding(context, spec.handler);
     return name === 'xread' || name === 'xreadgroup' ? withoutBlock(spec.handler) : spec.handler;

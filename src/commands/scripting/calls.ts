@@ -77,7 +77,7 @@ export class ScriptCalls {
     context.listener = outer.listener;
     context.sessionId = outer.sessionId;
     context.random = outer.random;
-    context.probes = outer.probes;
+    context.work = outer.work;
     context.isLocalRead = outer.isLocalRead;
     context.onExpired = outer.onExpired;
     context.onGone = outer.onGone;

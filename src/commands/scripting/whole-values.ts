@@ -55,9 +55,8 @@ function stringBytes({ keyspace }: CommandContext, key: Handle): number {
 
 function stepsThrough(context: CommandContext, key: Handle): number {
   const { keyspace } = context;
-  const type = keyspace.type(key);
-  const values = keyspace.values(type);
-  if (type !== ValueType.string && type !== ValueType.bloom) return values.count(key) * ELEMENT_STEPS;
+  const values = keyspace.values(keyspace.type(key));
+  if (values.isChargedByBytes !== true) return values.count(key) * ELEMENT_STEPS;
   let bytes = 0;
   for (const { start, end } of values.elements(key)) bytes += end - start;
   return bytes / BYTES_PER_STEP;

@@ -10,8 +10,9 @@ import type { ValueDigest } from '../../store/keyspace/value-type.ts';
 const EXPIRE = Buffer.from('!!expire!!', 'latin1');
 const FIELD_EXPIRE = Buffer.from('!!hexpire!!', 'latin1');
 
-/** Redis's numbers of the types where they are not Holdfast's. A Bloom filter is a value of a module there. */
-const REDIS_TYPES: Partial<Record<ValueType, number>> = { [ValueType.bloom]: 5, [ValueType.stream]: 6 };
+/** Redis's numbers of the types where they are not Holdfast's. The values of all modules share one. */
+const REDIS_MODULE = 5;
+const REDIS_STREAM = 6;
 
 export class DatasetDigest {
   readonly #keyspace: Keyspace;
@@ -57,15 +58,14 @@ export class DatasetDigest {
   }
 
   #xorValue(digest: Uint8Array, h: Handle): void {
-    // Redis digests only the type of a Bloom filter.
-    this.#xorElements(digest, h, this.#keyspace.type(h) !== ValueType.bloom);
+    this.#xorElements(digest, h, this.#keyspace.definition(h).module?.hasDigest !== false);
     if (this.#keyspace.expiryMs(h) !== -1) this.#xor(digest, EXPIRE, 0, EXPIRE.length);
   }
 
   #xorElements(digest: Uint8Array, h: Handle, withContents: boolean): void {
     const keyspace = this.#keyspace;
-    const type = keyspace.type(h);
-    this.#mixWord(digest, REDIS_TYPES[type] ?? type);
+    const { module, type } = keyspace.definition(h);
+    this.#mixWord(digest, module !== undefined ? REDIS_MODULE : type === ValueType.stream ? REDIS_STREAM : type);
     if (withContents) keyspace.values(type).digest(h, this.#into(digest));
   }
 

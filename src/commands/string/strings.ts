@@ -21,6 +21,7 @@ const trailerBytes = (encoding: Encoding): number => (encoding === Encoding.item
 
 export class Strings implements TypeValues {
   readonly partsOfElement = 1;
+  readonly isChargedByBytes = true;
   readonly addedBy = 'SET';
   readonly isSetWhole = true;
   readonly #internals: KeyspaceContext;

@@ -3,7 +3,7 @@
 import { putForValkey, VALKEY_DATED } from '../../commands/hash/dated.ts';
 import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import { ValueType } from '../../store/keyspace/types.ts';
+import type { RedisModule } from '../../store/keyspace/value-type.ts';
 import { CHUNK_BYTES, Opcode, VALKEY_WRITTEN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
@@ -28,8 +28,8 @@ export class Dump extends KeyWalk {
   #isEnded = false;
   /** Hashes with field deadlines in Redis's form, which no redis-server before 7.4 and no Valkey reads. */
   datedHashes = 0;
-  /** Bloom filters, which only a redis-server with the module RedisBloom reads. */
-  bloomFilters = 0;
+  /** Numbers of values that only a redis-server with their module reads. */
+  readonly moduleValues = new Map<RedisModule, number>();
 
   constructor(keyspace: Keyspace, options: DumpOptions) {
     super(keyspace, options.hasKeys);
@@ -76,7 +76,8 @@ export class Dump extends KeyWalk {
         continue;
       }
       if (isDated) this.datedHashes++;
-      if (this.#keyspace.type(h) === ValueType.bloom) this.bloomFilters++;
+      const { module } = this.#keyspace.definition(h);
+      if (module !== undefined) this.moduleValues.set(module, (this.moduleValues.get(module) ?? 0) + 1);
       putKey(this.#keyspace, this.#output, this.#values, h);
       while (!this.#values.isDone) this.#values.more();
     }

@@ -63,7 +63,7 @@ interface Replica extends Follower {
   /** Stream offset after the last command, sent or held back. */
   toldOffset: number;
   /** Values in its dump that not every server reads. */
-  readonly newerValues: Pick<Dump, 'datedHashes' | 'bloomFilters'>;
+  readonly newerValues: Pick<Dump, 'datedHashes' | 'moduleValues'>;
   /** Offset that the replica has acknowledged. */
   acknowledgedOffset: number;
   /** Time of the last acknowledgement; 0: none. */
@@ -178,11 +178,11 @@ export class Replicas implements ReplicaApi<SessionView> {
     if (this.#all.size === 0) this.#beyondIndex = this.#offset - this.#server.group.status().lastIndex;
     this.stream.remove(replica);
     if (replica.heardMs !== 0 || replica.traits.isFileOnly === true) return;
-    const { datedHashes: hashes, bloomFilters: filters } = replica.newerValues;
-    if (filters > 0)
+    const { datedHashes: hashes, moduleValues } = replica.newerValues;
+    for (const [{ countField, neededServer, plural }, count] of moduleValues)
       this.#server.log.warn(
-        { client: session.socket.remoteAddr, id: session.id, filters },
-        'a replica disconnected during a full sync that has Bloom filters: these need Redis 8 with RedisBloom',
+        { client: session.socket.remoteAddr, id: session.id, [countField]: count },
+        `a replica disconnected during a full sync that has ${plural}: these need ${neededServer}`,
       );
     if (hashes > 0)
       this.#server.log.warn(

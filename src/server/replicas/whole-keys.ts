@@ -2,7 +2,7 @@
 import { MiB } from '../../base/limits.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { EFFECTS_SINCE, type Word } from '../../commands/effects/effects.ts';
-import { partsOf } from '../../commands/parts/cut.ts';
+import { hasParts, partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PARTS_SINCE } from '../../commands/parts/part.ts';
 import { isItem, trailerOf } from '../../commands/string/items.ts';
 import { hasMinusZero } from '../../commands/zset/values.ts';
@@ -68,7 +68,7 @@ export const isPart = (words: readonly Word[]): boolean => words[0] === 'HOLDFAS
 
 /** Returns whether the value travels in parts. A long key is in every part, so it raises the limit. */
 export const isLarge = (keyspace: Keyspace, h: Handle, partBytes = PART_BYTES): boolean =>
-  keyspace.memoryUsage(h) > partBytes + 2 * keyspace.keyLength(h);
+  keyspace.memoryUsage(h) > partBytes + 2 * keyspace.keyLength(h) && hasParts(keyspace, h);
 
 /** A tree of few members would stay a listpack if it came in parts, and lose a score of −0. RESTORE keeps its form. */
 function needsPayload(keyspace: Keyspace, h: Handle): boolean {

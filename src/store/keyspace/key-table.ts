@@ -16,7 +16,7 @@ import { digestChunks, type Lanes } from './digest.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
 import { LongDigests } from './long-digests.ts';
 import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
-import type { Encoding, Handle, ValueType } from './types.ts';
+import { assertEncoding, type Encoding, type Handle, type ValueType } from './types.ts';
 import { PACKED_BYTES_MAX } from './value-kinds.ts';
 
 /** Ratio of a packed value's room to its need above which the value is moved. */
@@ -293,6 +293,7 @@ export class KeyTable {
    */
   repack(h: Handle, encoding: Encoding, room: number, fill: (h: Handle, next: Handle) => void): Handle {
     const { memory, records } = this.internals;
+    assertEncoding(records.type(h), encoding);
     const isExternal = room > INLINE_VALUE_BYTES_MAX;
     const next = this.outline(h, isExternal ? 4 : room, isExternal ? memory.allocate(room) : 0);
     records.writeMeta(next, records.type(h), encoding, isExternal, records.clock(h), room);

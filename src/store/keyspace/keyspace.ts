@@ -43,7 +43,7 @@ export class Keyspace {
   readonly hashKey: Uint8Array;
   /** Values in this keyspace, by ValueType. */
   readonly #values: (TypeValues | undefined)[] = [];
-  readonly #names: string[] = [];
+  readonly #definitions: (ValueTypeDefinition | undefined)[] = [];
   readonly #internals: KeyspaceContext;
   readonly #span: ByteSpan = { bytes: new Uint8Array(0), start: 0, end: 0 };
   /** Databases by number, the visible ones first; SWAPDB exchanges two of them. */
@@ -66,8 +66,10 @@ export class Keyspace {
     this.types = options.types;
     this.hashKey = options.hashKey;
     for (const definition of this.types) {
+      const other = this.#definitions[definition.type];
+      assert(other === undefined, () => `the types ${other?.name} and ${definition.name} have different numbers`);
       this.#values[definition.type] = definition.open(this.#internals);
-      this.#names[definition.type] = definition.name;
+      this.#definitions[definition.type] = definition;
     }
     for (let i = 0; i < options.databases; i++) this.#all.push(new Database(i, this.#internals));
     this.hidden = new HiddenDatabases(this.#all, this.#internals);
@@ -203,9 +205,14 @@ export class Keyspace {
     return this.#internals.records.encoding(h);
   }
 
+  /** Returns the definition of the key's type. */
+  definition(h: Handle): ValueTypeDefinition {
+    return this.#definitions[this.type(h)]!;
+  }
+
   /** Returns the name for TYPE. */
   typeName(h: Handle): string {
-    return this.#names[this.type(h)]!;
+    return this.definition(h).name;
   }
 
   /** Returns the name for OBJECT ENCODING. */

@@ -6,7 +6,8 @@
 //   1      position in the dense order                           (store/memory/dictionary.ts)
 //   2      bits 0–3 word where the key begins, 4–15 its length or 0xfff, 16–31 version: record number
 //   3      version: log index modulo 2^32
-//   4      bits 0–2 type, 3–6 encoding, 7 external, 8–31 access clock
+//   4      bits 0–2 type, 3–6 encoding, 7 external, 8–31 access clock. With type 7, bits 3–6 are the number of an
+//          extended type (types.ts)
 //   5      length of the value in bytes (8 for an int)
 //   [6–8]  only if the key has a deadline: deadline in ms, low and high; position among the keys with a deadline.
 //          The key then begins at word 9 or 10, else at 6 or 7
@@ -29,7 +30,7 @@ import { KEY_LENGTH_LONG, KEY_LENGTH_SHIFT, KEY_WORD_MASK } from '../memory/line
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
 import { digestChunks } from './digest.ts';
 import { RecordDigests } from './record-digest.ts';
-import { Encoding, ENCODING_SHIFT, type Handle, typeAndEncodingOf, ValueType } from './types.ts';
+import { Encoding, ENCODING_SHIFT, EXTENDED, type Handle, TYPE_MASK, typeAndEncodingOf, ValueType } from './types.ts';
 import { ROOT_BYTES_HIGH, ROOT_BYTES_LOW, ROOT_COUNT, type ValueKind, ValueKinds } from './value-kinds.ts';
 
 const HASH = 0;
@@ -84,11 +85,14 @@ export class Records {
   }
 
   type(h: Handle): ValueType {
-    return (this.#word(h, META) & 7) as ValueType;
+    const meta = this.#word(h, META);
+    const type = meta & TYPE_MASK;
+    return (type === EXTENDED ? meta & (EXTERNAL - 1) : type) as ValueType;
   }
 
   encoding(h: Handle): Encoding {
-    return ((this.#word(h, META) >>> ENCODING_SHIFT) & 0xf) as Encoding;
+    const meta = this.#word(h, META);
+    return (meta & TYPE_MASK) === EXTENDED ? Encoding.raw : (((meta >>> ENCODING_SHIFT) & 0xf) as Encoding);
   }
 
   /** Returns type and encoding as one number, as the digest uses them. */

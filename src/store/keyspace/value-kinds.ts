@@ -34,7 +34,7 @@
 // elements at a time (`freeSome`), by later changes, each at least as much as it takes, and in idle time.
 import { BIG_BYTES } from '../memory/allocator.ts';
 import type { Lanes } from './digest.ts';
-import type { Encoding, ValueType } from './types.ts';
+import { assertEncoding, type Encoding, typeAndEncodingOf, type ValueType } from './types.ts';
 
 export const ROOT_COUNT = 0;
 export const ROOT_DIGEST_LOW = 1;
@@ -91,7 +91,8 @@ export class ValueKinds {
   readonly #kinds: (ValueKind | undefined)[] = new Array<ValueKind | undefined>(KINDS).fill(undefined);
 
   register(type: ValueType, encoding: Encoding, kind: ValueKind): void {
-    this.#kinds[type | (encoding << 3)] = kind;
+    assertEncoding(type, encoding);
+    this.#kinds[typeAndEncodingOf(type, encoding)] = kind;
   }
 
   /** Returns the kind for bits 0–6 of a record's word 4. */
@@ -100,6 +101,7 @@ export class ValueKinds {
   }
 
   find(type: ValueType, encoding: Encoding): ValueKind | undefined {
-    return this.of(type | (encoding << 3));
+    assertEncoding(type, encoding);
+    return this.of(typeAndEncodingOf(type, encoding));
   }
 }

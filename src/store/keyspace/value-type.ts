@@ -1,12 +1,13 @@
 // Interface of a value type for code that handles every type alike: TYPE, OBJECT, DEBUG DIGEST, snapshots and DUMP.
-// Each type is a folder of `src/commands` that implements it in its type.ts; `src/commands/all.ts` lists them, and no
-// other code names a type.
+// Each type implements it in its type.ts: Redis's own in a folder of `src/commands`, the others in their feature. The core
+// knows a feature's type by this interface alone.
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from './database.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
 import type { ByteSpan, Handle, ValueType } from './types.ts';
 
 export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
+  /** One of ValueType, or `extendedType(n)`. The number is part of the digest: never change it. */
   readonly type: ValueType;
   /** Name for TYPE. */
   readonly name: string;
@@ -14,13 +15,30 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
   readonly rdbTypes: readonly number[];
   /** RDB types that RESTORE accepts only from machine version 3 on. */
   readonly rdbTypesOfVersion3?: readonly number[];
-  /** Id with which Redis's values of this type begin, if a module provides it there. Readers start behind it. */
-  readonly moduleId?: Uint8Array;
+  /** Set if a module provides this type in Redis. */
+  readonly module?: RedisModule;
   /** Machine version from which RESTORE accepts such a module's values. */
   readonly machineVersion?: number;
+  /** Write, in upper case, that adds each of `TypeValues.parts`. ACL rules about it hold for HOLDFAST PART too. */
+  readonly partCommand?: string;
   /** Creates the values of this type for one keyspace, and registers their kinds (value-kinds.ts). */
   open(internals: KeyspaceContext): Values;
   reader(values: Values, options: ReadOptions): ValueReader | ValueLoader;
+}
+
+/** Facts about the module that provides a type in Redis. */
+export interface RedisModule {
+  /** Id with which the module's values begin in RDB. Readers start behind it. */
+  readonly id: Uint8Array;
+  /** False if Redis refuses COPY of such a value. Replicas then get the copy whole. */
+  readonly hasCopy: boolean;
+  /** False if Redis's DEBUG DIGEST covers only the type of such a value. */
+  readonly hasDigest: boolean;
+  /** Words for the log line about a replica that can't load the values: their name, and the server that can. */
+  readonly plural: string;
+  readonly neededServer: string;
+  /** Field of that line with the number of values. */
+  readonly countField: string;
 }
 
 /** Values of one type in one keyspace. */
@@ -37,6 +55,13 @@ export interface TypeValues {
   elements(h: Handle): Iterable<ByteSpan>;
   /** Parts of each element; 0 if the number varies. */
   readonly partsOfElement: number;
+  /** True if elements are few and long, so that a script pays for going through a value by its bytes. */
+  readonly isChargedByBytes?: true;
+  /**
+   * Cuts a large value of a type with `partCommand`: yields that command's arguments behind the key, copied, with about
+   * `partBytes` each time. The value must be a valid one after each part. A feature's type without this travels whole.
+   */
+  parts?(h: Handle, partBytes: number): Iterable<ReadonlyArray<string | number | Uint8Array>>;
   /**
    * Command that adds elements at the end: its arguments are the key and the elements' parts. undefined: there is none,
    * and values are sent whole, by RESTORE.

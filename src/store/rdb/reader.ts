@@ -109,7 +109,7 @@ export class RdbReader {
           templates: this.#templates,
         }));
       for (const rdbType of definition.rdbTypes) this.#readers.set(rdbType, reader);
-      if (definition.moduleId !== undefined) this.#moduleReaders.push([definition.moduleId, reader]);
+      if (definition.module !== undefined) this.#moduleReaders.push([definition.module.id, reader]);
     }
     this.#leavesOut = options.leavesOut === true;
     this.#mayBeFollowed = options.mayBeFollowed === true;

@@ -21,7 +21,7 @@ const LONG = 'x'.repeat(1 << 20);
 const SHORT_MS = 500;
 /** Bound of a call with some work for each of COUNT elements. */
 const LINEAR_MS = 2000;
-/** Bound of a call that spends BLOOM_PROBES_MAX: below record-seconds-max. */
+/** Bound of a call that spends RECORD_WORK_MAX: below record-seconds-max. */
 const BLOOM_MS = 15_000;
 const TOO_MUCH = 'too much work on Bloom filters';
 const ITEM = '1'.repeat(1_000_000);

@@ -1,6 +1,6 @@
 // The limit to the work of Bloom commands. Most tests lower it; test/e2e/cost.test.ts measures the real one.
 import { describe, expect, test } from 'vitest';
-import { BLOOM_PROBES_MAX } from '../../../src/base/limits.ts';
+import { RECORD_WORK_MAX } from '../../../src/base/limits.ts';
 import { bloomCommands } from '../../../src/features/bloom/machine/commands.ts';
 import { Harness } from '../../commands/harness.ts';
 import type { ReplyValue } from '../../commands/recorded-reply.ts';
@@ -14,7 +14,7 @@ const LONG_CHAIN = ['CAPACITY', 1, 'EXPANSION', 1, 'ITEMS'];
 function limitedTo(probesMax: number): Harness {
   const node = new Harness();
   node.run('BF.INSERT', 'k', ...LONG_CHAIN, ...numbered(100));
-  node.context.probes.probesMax = probesMax;
+  node.context.work.unitsMax = probesMax;
   return node;
 }
 
@@ -80,7 +80,7 @@ describe('a transaction', () => {
   /** Calls that pay for all rows of the chain and do nothing, since their cursor is behind its end. */
   const READ = ['BF.SCANDUMP', 'k', 2 ** 40];
   const WRITE = ['BF.LOADCHUNK', 'k', 2 ** 40, ''];
-  const CALLS_MAX = Math.floor(BLOOM_PROBES_MAX / (10 * ROWS));
+  const CALLS_MAX = Math.floor(RECORD_WORK_MAX / (10 * ROWS));
 
   async function start(): ReturnType<typeof pair> {
     const started = await pair();

@@ -33,7 +33,10 @@ const HEADER_CURSOR = 1;
 const PROBE_STEPS = 4;
 const ROW_STEPS = 40;
 const BYTES_PER_STEP = 4;
-/** Prices in probes (probe-budget.ts): of a row that is read, and of one that is created or printed. */
+/**
+ * Prices in probes, which are the units of WorkBudget: of a row that is read, and of one that is created or printed. An
+ * item may cost half a million probes on a long chain of sub-filters.
+ */
 const ROW_PROBES = 10;
 const DEAR_ROW_PROBES = 100;
 /** Bytes that are hashed, and new ones that are zeroed, in the time of a probe. */
@@ -55,7 +58,7 @@ function chainOrReply(context: CommandContext, key: Handle): Chain | undefined {
 /** Does what `chainOrReply` does, for a command that goes through all rows and has to pay for them. */
 function rowsOrReply(context: CommandContext, key: Handle, rowProbes = ROW_PROBES): Chain | undefined {
   const chain = chainOrReply(context, key);
-  if (chain === undefined || context.probes.begin(context).spend(chain.length * rowProbes)) return chain;
+  if (chain === undefined || context.work.begin(context).spend(chain.length * rowProbes)) return chain;
   return void context.reply.error(tooMuchWork);
 }
 
@@ -74,7 +77,7 @@ function create(context: CommandContext, shape: Shape | undefined): Handle | str
   const { subFilters } = shape;
   const bytes = sumOf(subFilters, 'bytes');
   if (sizeOf(subFilters.length, bytes) > context.settings['proto-max-bulk-len']) return tooLarge;
-  if (!context.probes.begin(context).spend(creationProbes(subFilters.length, bytes))) return tooMuchWork;
+  if (!context.work.begin(context).spend(creationProbes(subFilters.length, bytes))) return tooMuchWork;
   const filters = filtersOf(context);
   const key = filters.create(context.db, spanAt(context.args, 1));
   const chain = filters.open(key);
@@ -118,7 +121,7 @@ function chargeItems(context: CommandContext, chain: Chain, first: number): void
  * has paid for hashing the first. Returns how many replies that were.
  */
 function addItems(context: CommandContext, key: Handle, chain: Chain, first: number): number {
-  const { args, db, probes, reply } = context;
+  const { args, db, reply, work } = context;
   /** Position of the last item that was added, or 0. */
   let added = 0;
   let refusal: string | undefined;
@@ -126,7 +129,7 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
   /** Probes of the chain that the budget has paid. */
   let paid = 0;
   for (; i < args.count && refusal !== full && refusal !== tooMuchWork; i++) {
-    const isAfforded = i === first || probes.spend(chain.probes - paid + hashingProbes(args, i));
+    const isAfforded = i === first || work.spend(chain.probes - paid + hashingProbes(args, i));
     paid = chain.probes;
     if (!isAfforded) {
       refusal = tooMuchWork;
@@ -148,13 +151,13 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
     if (added === 0) db.beginChange(key);
     if (growth !== undefined) {
       append(context, chain, growth);
-      probes.spend(creationProbes(1, growth.bytes));
+      work.spend(creationProbes(1, growth.bytes));
     }
     chain.addLast();
     added = i;
     reply.boolean(true);
   }
-  probes.spend(chain.probes - paid);
+  work.spend(chain.probes - paid);
   chargeItems(context, chain, first);
   if (added === 0) return i - first;
   db.endChange(key);
@@ -167,7 +170,7 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
 function insert(context: CommandContext, { reservation, first }: Insertion, repliesArray: boolean): void {
   const { args, reply } = context;
   // A filter that is created gets its first item, so that the propagated command makes the same one.
-  if (!context.probes.begin(context).spend(hashingProbes(args, first))) return reply.error(tooMuchWork);
+  if (!context.work.begin(context).spend(hashingProbes(args, first))) return reply.error(tooMuchWork);
   const found = context.lookupWrite(1);
   const key = found === 0 && reservation !== undefined ? create(context, newShape(reservation)) : found;
   if (typeof key === 'string') return reply.error(key);
@@ -189,13 +192,13 @@ function handleInsert(context: CommandContext): void {
 /** Returns 1 for each item from argument 2 on that the chain may have; undefined if the budget has no room for all. */
 function findItems(context: CommandContext, chain: Chain): Uint8Array | undefined {
   const { args } = context;
-  const probes = context.probes.begin(context);
+  const work = context.work.begin(context);
   const found = new Uint8Array(args.count - 2);
   let i = 2;
-  for (; i < args.count && probes.spend(hashingProbes(args, i)); i++) {
+  for (; i < args.count && work.spend(hashingProbes(args, i)); i++) {
     const before = chain.probes;
     found[i - 2] = Number(chain.has(args.bytes, args.start(i), args.end(i)));
-    probes.spend(chain.probes - before);
+    work.spend(chain.probes - before);
   }
   chargeItems(context, chain, 2);
   return i === args.count ? found : undefined;
@@ -299,7 +302,7 @@ function handleLoadchunk(context: CommandContext): void {
   if (place === undefined) return reply.error('ERR invalid offset - no link found');
   if (place.offset + length > chain.subFilter(place.subFilter).bytes)
     return reply.error('ERR invalid chunk - Too big for current filter');
-  if (!context.probes.spend(hashingProbes(args, 3))) return reply.error(tooMuchWork);
+  if (!context.work.spend(hashingProbes(args, 3))) return reply.error(tooMuchWork);
   if (length > 0) {
     db.beginChange(key);
     chain.overwrite(place.subFilter, place.offset, spanAt(args, 3));
@@ -318,7 +321,7 @@ const write = family({
   propagates: asSent,
   events: onlyNewEvent,
 });
-const read = family({ ...shared, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] });
+const read = family({ ...shared, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'], repliesAlike: true });
 
 const PER_ITEM = 'O(K) for each item, where K is the number of hashes of all sub-filters';
 const PER_SUB_FILTER = 'O(N) where N is the number of sub-filters';

@@ -42,6 +42,7 @@ function chainKind(memory: Memory): ValueKind {
 
 export class BloomFilters implements TypeValues {
   readonly partsOfElement = 1;
+  readonly isChargedByBytes = true;
   readonly addedBy = undefined;
   readonly #records: Records;
   readonly #chain: Chain;
@@ -73,6 +74,17 @@ export class BloomFilters implements TypeValues {
   /** Yields the bits of each sub-filter. */
   *elements(h: Handle): Iterable<ByteSpan> {
     for (let i = 0; i < this.count(h); i++) yield this.open(h).bitsOf(i);
+  }
+
+  /** Yields what BF.SCANDUMP replies, in smaller chunks. A chunk's cursor is 1 + the position of its end. */
+  *parts(h: Handle, partBytes: number): Iterable<readonly [cursor: number, chunk: Uint8Array]> {
+    let cursor = 1;
+    yield [cursor, headerOf(this.open(h).shape)];
+    for (const { bytes, start, end } of this.elements(h))
+      for (let at = start; at < end; at += partBytes) {
+        const chunk = bytes.slice(at, Math.min(end, at + partBytes));
+        yield [(cursor += chunk.length), chunk];
+      }
   }
 
   digest(h: Handle, digest: ValueDigest): void {

@@ -7,8 +7,16 @@ export const bloomType: ValueTypeDefinition<BloomFilters> = {
   type: ValueType.bloom,
   name: 'MBbloom--',
   rdbTypes: [],
-  moduleId: MODULE_ID,
+  module: {
+    id: MODULE_ID,
+    hasCopy: false,
+    hasDigest: false,
+    plural: 'Bloom filters',
+    neededServer: 'Redis 8 with RedisBloom',
+    countField: 'filters',
+  },
   machineVersion: 5,
+  partCommand: 'BF.LOADCHUNK',
   open: (internals) => new BloomFilters(internals),
   reader: (filters) => new FilterReader(filters),
 };

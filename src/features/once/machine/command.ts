@@ -58,7 +58,7 @@ function whyNotTaken(table: CommandTable, spec: CommandSpec, args: Args, isQueue
     case 'read':
       if (!isQueued) return 'it only reads, and needs no id';
       // Outside scripts, a cursor follows the layout of a node's own tables.
-      return repliesAlikeEverywhere(table.fullName(spec)) && !spec.name.endsWith('scan')
+      return repliesAlikeEverywhere(spec, table.fullName(spec)) && !spec.name.endsWith('scan')
         ? undefined
         : 'its reply depends on the node';
     case 'session':
