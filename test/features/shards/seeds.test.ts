@@ -8,7 +8,7 @@ import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { CommonItems } from '../../../src/features/shards/server/common-items.ts';
 import type { ShardAnswer } from '../../../src/features/shards/server/other-shards.ts';
 import { ManualNode } from '../../server/manual-node.ts';
-import { NO_LINK, reloaded, replies } from '../slots/manual-shards.ts';
+import { NO_NETWORK, reloaded, replies } from '../slots/manual-shards.ts';
 
 const user = (line: string): string[] => ['--user', ...line.split(' ')];
 
@@ -44,7 +44,7 @@ class Sharing {
 
   start(name: string, directives: readonly string[], start: Start = {}): ManualNode {
     const { slots = '', hasSeeds = true, version = MACHINE_VERSION, clockErrorMs = 0 } = start;
-    ManualNode.shard = { name, firstSlots: SlotSet.ofText(slots), link: NO_LINK };
+    ManualNode.shard = { name, firstSlots: SlotSet.ofText(slots), network: NO_NETWORK };
     ManualNode.othersVersion = version;
     const node = ManualNode.leader(...directives); // at most 20: the lists above
     [ManualNode.shard, ManualNode.othersVersion] = [undefined, MACHINE_VERSION];

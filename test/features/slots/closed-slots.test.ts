@@ -9,7 +9,7 @@ import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { expiredKey } from '../../../src/server/expiry.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
-import { ManualShards, NO_LINK, replies } from './manual-shards.ts';
+import { ManualShards, NO_NETWORK, replies } from './manual-shards.ts';
 
 const SLOT = slotOfName('b');
 const GET_B = "return(redis.call('GET','b'))";
@@ -215,7 +215,7 @@ test.each([
   { slots: '0-16383', hasSeeds: true, hasKeys: false, serves: false },
   { slots: '0-8191', hasSeeds: false, hasKeys: false, serves: false },
 ])('a follower that is configured as a shard before its leader: %j', ({ slots, hasSeeds, hasKeys, serves }) => {
-  ManualNode.shard = { name: 'a', firstSlots: SlotSet.ofText(slots), hasSeeds, link: NO_LINK };
+  ManualNode.shard = { name: 'a', firstSlots: SlotSet.ofText(slots), hasSeeds, network: NO_NETWORK };
   // At this version the node logs no slots while it leads at first.
   ManualNode.othersVersion = SHARDS_SINCE - 1;
   const node = ManualNode.follower();

@@ -4,9 +4,10 @@ import type { Machine } from '../../../src/engine/machine/machine.ts';
 import type { ShardId } from '../../../src/features/shards/machine/lines.ts';
 import { ROSTER_SINCE } from '../../../src/features/shards/machine/roster.ts';
 import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
-import type { ShardLink, Word } from '../../../src/features/shards/server/slots/shard-options.ts';
+import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
+import type { Word } from '../../../src/server/links/connection.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
 
@@ -31,8 +32,8 @@ export function reloaded(machine: Machine): Machine {
   return restore.end();
 }
 
-/** Link of a shard that knows no other. */
-export const NO_LINK: ShardLink = {
+/** Network of a shard that knows no other. */
+export const NO_NETWORK: ShardNetwork = {
   names: () => [],
   clusters: () => [],
   hasAllSeeds: () => true,
@@ -49,7 +50,7 @@ export class ManualShards {
   /** `slots`: the first slots of each shard, by its name. `seeded`: the shards that ask before they open these. */
   constructor(slots: Readonly<Record<string, string>>, seeded: readonly string[] = []) {
     for (const [name, text] of Object.entries(slots)) {
-      const link = {
+      const network = {
         names: () => Object.keys(slots).filter((other) => other !== name),
         ask: (to: string, words: readonly Word[], done: Sent['done']) => void this.sent.push({ to, words, done }),
         clusters: () =>
@@ -60,7 +61,7 @@ export class ManualShards {
           void this.#polls.push({ to: to.name, words, done }),
         hasAllSeeds: () => true,
       };
-      ManualNode.shard = { name, firstSlots: SlotSet.ofText(text), hasSeeds: seeded.includes(name), link };
+      ManualNode.shard = { name, firstSlots: SlotSet.ofText(text), hasSeeds: seeded.includes(name), network };
       const node = ManualNode.leader('--enable-debug-command', 'yes');
       ManualNode.shard = undefined;
       node.server.slots.redirect = (slot) => `MOVED ${slot} ${node.machine.ownership.givenTo(slot) ?? '?'}`;

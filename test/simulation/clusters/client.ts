@@ -1,7 +1,7 @@
 // Simulated client of several clusters. It sends one operation at a time, often to a node that does not lead, and tells
 // the ledger what it was answered. ledger.ts describes the keys.
 import type { Prng } from '../../../src/base/prng.ts';
-import type { Word } from '../../../src/features/shards/server/slots/shard-options.ts';
+import type { Word } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { Simulator } from '../simulator.ts';

@@ -1,8 +1,8 @@
 // A simulated connection to one node, for clients and for other shards.
 import type { Prng } from '../../../src/base/prng.ts';
-import type { Word } from '../../../src/features/shards/server/slots/shard-options.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { plain, ReplyParser } from '../../../src/resp/reply-parser.ts';
+import type { Word } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import type { Life } from '../node.ts';
 import type { Scheduler } from '../scheduler.ts';

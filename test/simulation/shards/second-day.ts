@@ -5,7 +5,7 @@ import { disputedName, NOBODY } from '../../../src/features/shards/machine/lines
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
 import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { Ownership } from '../../../src/features/shards/machine/state.ts';
-import type { Word } from '../../../src/features/shards/server/slots/shard-options.ts';
+import type { Word } from '../../../src/server/links/connection.ts';
 import { Client, type Steps } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 import type { Shard, ShardSimulator } from './shard-simulator.ts';

@@ -17,7 +17,8 @@ import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import type { Ownership } from '../../../src/features/shards/machine/state.ts';
 import { listedShards } from '../../../src/features/shards/server/listed-shards.ts';
 import type { ShardReport } from '../../../src/features/shards/server/report.ts';
-import type { ShardLink, Word } from '../../../src/features/shards/server/slots/shard-options.ts';
+import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
+import type { Word } from '../../../src/server/links/connection.ts';
 import { Clusters, logMachine } from '../clusters/clusters.ts';
 import { Connection } from '../clusters/connection.ts';
 import { Ledger } from '../clusters/ledger.ts';
@@ -153,7 +154,7 @@ export class ShardSimulator extends Clusters {
       committed: (entry) => this.#committed(this.all.get(id)!, entry),
       serverOptions: (life) => ({
         clusterId: id,
-        shard: { name, firstSlots, hasSeeds: seeds.length > 0, link: this.#link(id, life) },
+        shard: { name, firstSlots, hasSeeds: seeds.length > 0, network: this.#network(id, life) },
       }),
       started: ({ machine: { ownership }, node, server }) => {
         if (!node.hasData) return;
@@ -173,7 +174,7 @@ export class ShardSimulator extends Clusters {
   }
 
   /** Addresses spread as reports do: to whoever is called, and from a related cluster to its caller. */
-  #link(id: string, life: Life): ShardLink {
+  #network(id: string, life: Life): ShardNetwork {
     const own = (): Shard => this.all.get(id)!;
     const others = (): Shard[] => [...own().known].filter((other) => other !== own());
     const listed = (): Map<string, { readonly shard: Shard }> =>

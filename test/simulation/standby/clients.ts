@@ -4,7 +4,7 @@
 //   once           a retry of an id gets its first reply, unless a forced promotion has lost the first attempt;
 //                  no id is refused
 import type { Prng } from '../../../src/base/prng.ts';
-import type { Word } from '../../../src/features/shards/server/slots/shard-options.ts';
+import type { Word } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
 import { Client, type Commands, type Outcome, RETRY_MS, type Steps, type World } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';

@@ -1,6 +1,6 @@
 // Operator of two regions: has one follow the other, orders switchovers and forced promotions, and makes a fenced region
 // follow again. It sees the committed logs, but its orders take the way of any client's, so they may be lost or late.
-import type { Word } from '../../../src/features/shards/server/slots/shard-options.ts';
+import type { Word } from '../../../src/server/links/connection.ts';
 import type { Steps } from '../clusters/client.ts';
 import { StandbyClient } from './clients.ts';
 import type { RegionLog } from './region-log.ts';

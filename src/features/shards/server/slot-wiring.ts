@@ -26,7 +26,7 @@ export function shardOptionsOf(server: ServerHost, others: OtherShards): ShardOp
     firstSlots: SlotSet.of(options.config.values['shard-slots']),
     hasSeeds: options.config.values['shard-seeds'].length > 0,
     ownId: () => ownRosterId(server),
-    link: {
+    network: {
       names: () => others.names(),
       ask,
       clusters: () => others.clusters(),

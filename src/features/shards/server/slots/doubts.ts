@@ -4,25 +4,27 @@
 // for a move, and all agreed which clusters are the shards. Every shard is asked twice; equal answers show that all of
 // them held at one moment. Of two shards that doubt the same slot, one gives it up, and the other opens it only after that.
 import type { Job } from '../../../../base/job.ts';
+import type { JobHost } from '../../../../server/links/jobs.ts';
 import { disputedName, holderOf, NOBODY } from '../../machine/lines.ts';
 import { ownedByAny, type OwnershipRecord, parseOwnership, receiversBeyond } from '../../machine/record.ts';
 import { presentIn, standingIn } from '../../machine/roster.ts';
 import { SlotSet } from '../../machine/slot-set.ts';
 import type { Ownership } from '../../machine/state.ts';
-import type { Errands } from './errands.ts';
+import { askShard, logHandover } from './job-steps.ts';
+import type { ShardNetwork } from './shard-options.ts';
 
 /** Returns why the doubt cannot be ended now, or undefined after a step was logged. */
-export function* askOthers(ownership: Ownership, errands: Errands): Job<string | undefined> {
+export function* askOthers(server: JobHost, network: ShardNetwork, ownership: Ownership): Job<string | undefined> {
   const { changes, doubt, name, roster } = ownership;
-  const known = errands.link.names();
+  const known = network.names();
   if (doubt === undefined) return undefined;
   if (known === undefined || roster.isNew) return 'the other shards are not known yet; check shard-seeds';
   const own = ownership.record!;
   const names = new Set([...known.filter((other) => !roster.absent.includes(other)), ...presentIn(own)]);
   for (const other of names) if (other === name || roster.holderOf(other) === NOBODY) names.delete(other);
-  const first = yield* collect(errands, own, names);
+  const first = yield* collect(network, own, names);
   if (typeof first === 'string') return first;
-  const second = yield* collect(errands, own, names);
+  const second = yield* collect(network, own, names);
   if (typeof second === 'string') return second;
   const moving = second.find((other, i) => other.changes !== first[i]?.changes || other.giving?.isClosed === true);
   if (moving !== undefined) return `shard ${moving.name} is moving slots`;
@@ -38,15 +40,15 @@ export function* askOthers(ownership: Ownership, errands: Errands): Job<string |
     lost = lost.with(shared.without(kept));
   }
   if (lost.isEmpty && rival !== undefined) return `shard ${rival} has yet to give up its older copy of some slots`;
-  yield* errands.log('SETTLE', changes, lost.text);
+  yield* logHandover(server, 'SETTLE', changes, lost.text);
   return undefined;
 }
 
 /** Asks each shard in `names`, to which it adds those that the answers name. Returns errors as text. */
-function* collect(errands: Errands, own: OwnershipRecord, names: Set<string>): Job<OwnershipRecord[] | string> {
+function* collect(network: ShardNetwork, own: OwnershipRecord, names: Set<string>): Job<OwnershipRecord[] | string> {
   const records: OwnershipRecord[] = [];
   for (const name of names) {
-    const reply = yield* errands.ask(name, ['SLOTS']);
+    const reply = yield* askShard(network, name, ['SLOTS']);
     const record = parseOwnership(reply);
     if (record?.name !== name) return `shard ${name} does not answer: ${reply.slice(0, 200)}`;
     const fault = disagreement(own, record);

@@ -11,13 +11,14 @@ import { Errors } from '../../../../commands/errors.ts';
 import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
 import type { EffectStream } from '../../../../server/effects/effect-stream.ts';
 import type { ServerHost } from '../../../../server/host.ts';
+import type { Word } from '../../../../server/links/connection.ts';
 import { type JobHost, REST_MS, sleep } from '../../../../server/links/jobs.ts';
 import type { Giving, Move } from '../../machine/record.ts';
 import type { SlotSet } from '../../machine/slot-set.ts';
 import type { Ownership } from '../../machine/state.ts';
 import { addressesOf, TIME_BEHIND } from '../../machine/steps.ts';
-import type { Errands } from './errands.ts';
-import type { Word } from './shard-options.ts';
+import { askShard, logHandover } from './job-steps.ts';
+import type { ShardNetwork } from './shard-options.ts';
 import { type CopyStep, type Failure, SlotCopy, STEP_SIZE, TOO_BUSY } from './slot-copy.ts';
 import type { SlotGate } from './slot-gate.ts';
 
@@ -47,16 +48,16 @@ export type GiverHost = JobHost &
 
 export class Giver {
   readonly #server: GiverHost;
-  readonly #errands: Errands;
+  readonly #network: ShardNetwork;
   /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
   #slotsMax = Infinity;
   /** Set for one attempt after the receiver has not understood parts, since it is below machine version 7. */
   #sendsWhole = false;
   stepSize = STEP_SIZE;
 
-  constructor(server: GiverHost, errands: Errands) {
+  constructor(server: GiverHost, network: ShardNetwork) {
     this.#server = server;
-    this.#errands = errands;
+    this.#network = network;
   }
 
   get #ownership(): Ownership {
@@ -69,7 +70,7 @@ export class Giver {
     const driver = `${engine.origin.node}:${engine.origin.boot}`;
     // Times keep the numbers rising even after this shard was restored to an earlier state.
     const attempt = Math.max(this.#ownership.lastAttempt + 1, engine.logClock.nowMs());
-    yield* this.#errands.log('BEGIN', attempt, this.#batchOf(move.slots).text, driver);
+    yield* logHandover(this.#server, 'BEGIN', attempt, this.#batchOf(move.slots).text, driver);
     const { giving } = this.#ownership;
     if (giving?.attempt !== attempt || giving.driver !== driver) return;
     const mayCut = engine.machine.version >= PARTS_SINCE && !this.#sendsWhole;
@@ -86,7 +87,7 @@ export class Giver {
     if (failure === TOO_BUSY) this.#slotsMax = Math.ceil(giving.slots.size / 2);
     if (failure !== undefined) return yield* this.settle(giving, failure);
     this.#slotsMax *= 2;
-    yield* this.#errands.log('END', attempt, 'opened', 'RETRY', '');
+    yield* logHandover(this.#server, 'END', attempt, 'opened', 'RETRY', '');
     this.#server.log.info({ to: giving.to, slots: giving.slots.text }, 'slots have moved to another shard');
   }
 
@@ -100,8 +101,7 @@ export class Giver {
   *#handOver(giving: Giving<SlotSet>, copy: SlotCopy): Job<Failure | undefined> {
     const { engine, slots: gate } = this.#server;
     const { attempt, slots, to } = giving;
-    const isKnown =
-      this.#ownership.roster.holderOf(to) !== undefined || this.#errands.link.names()?.includes(to) !== false;
+    const isKnown = this.#ownership.roster.holderOf(to) !== undefined || this.#network.names()?.includes(to) !== false;
     if (!isKnown) return { text: `no shard is named ${to}`, isFinal: true };
     const address = [...addressesOf(this.#ownership, to), attempt];
     let steps = 0;
@@ -123,7 +123,7 @@ export class Giver {
     if (failure !== undefined) return failure;
 
     gate.closing(slots);
-    yield* this.#errands.log('CLOSE', attempt);
+    yield* logHandover(this.#server, 'CLOSE', attempt);
     if (this.#ownership.giving?.attempt !== attempt || !this.#ownership.giving.isClosed) return NOT_CLOSED;
     const lastFailure =
       (yield* sendAll(() => copy.nextKeys(true), send)) ??
@@ -169,7 +169,7 @@ export class Giver {
       const { giving, move } = this.#ownership;
       if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
       if (copy.failure !== undefined) return copy.failure;
-      const reply = yield* this.#errands.ask(to, words());
+      const reply = yield* askShard(this.#network, to, words());
       if (reply === 'OK') return undefined;
       untilMs ??= this.#server.monotonicMs() + PATIENCE_MS;
       const isFinal = FINAL.test(reply);
@@ -184,7 +184,12 @@ export class Giver {
     const { log } = this.#server;
     let verdict = 'none';
     for (let tries = 0; this.#ownership.giving?.attempt === attempt; tries++) {
-      const reply = yield* this.#errands.ask(to, ['HANDOVER', 'REFUSE', ...addressesOf(this.#ownership, to), attempt]);
+      const reply = yield* askShard(this.#network, to, [
+        'HANDOVER',
+        'REFUSE',
+        ...addressesOf(this.#ownership, to),
+        attempt,
+      ]);
       if (!reply.startsWith('-')) verdict = reply;
       if (verdict !== 'none' || !this.#ownership.giving?.isClosed) break;
       if (tries === 0)
@@ -193,7 +198,7 @@ export class Giver {
     }
     const isNews = verdict !== 'opened' && this.#ownership.move !== undefined && failure.text !== this.#ownership.fault;
     if (isNews) log.warn({ to, slots: slots.text, reason: failure.text }, 'an attempt to move slots has failed');
-    yield* this.#errands.log('END', attempt, verdict, failure.isFinal ? 'STOP' : 'RETRY', failure.text);
+    yield* logHandover(this.#server, 'END', attempt, verdict, failure.isFinal ? 'STOP' : 'RETRY', failure.text);
     if (failure !== INTERRUPTED && verdict !== 'opened') yield* sleep(this.#server, REST_MS);
   }
 }

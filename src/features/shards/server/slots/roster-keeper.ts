@@ -1,6 +1,6 @@
 // Keeps a shard's roster (src/features/shards/machine/roster.ts), as its leader: reads the other clusters' slot states, copies
 // their lines, and carries out an order to replace a cluster. Each decision may rest on old answers; apply judges it.
-import type { Job } from '../../../../base/job.ts';
+import { begun, type Job } from '../../../../base/job.ts';
 import { SLOTS } from '../../../../base/slot-ranges.ts';
 import { type JobHost, sleep } from '../../../../server/links/jobs.ts';
 import {
@@ -17,8 +17,9 @@ import { ownedByAny, type OwnershipRecord, parseOwnership, type RosterRecord } f
 import { standingIn } from '../../machine/roster.ts';
 import { SlotSet } from '../../machine/slot-set.ts';
 import type { Ownership } from '../../machine/state.ts';
-import type { Errands } from './errands.ts';
+import { logHandover } from './job-steps.ts';
 import { regrouped } from './regroup.ts';
+import type { ShardNetwork } from './shard-options.ts';
 
 const TICK_MS = 50;
 /** Intervals between questions to a cluster: normally, and while either side waits for the other. */
@@ -48,7 +49,7 @@ const isEager = (record: RosterRecord & { readonly name: string; readonly doubt?
 
 export class RosterKeeper {
   readonly #server: JobHost;
-  readonly #errands: Errands;
+  readonly #network: ShardNetwork;
   readonly #ownId: () => string;
   readonly #contacts = new Map<string, Contact>();
   /** Term in which this node leads, and since when. */
@@ -56,10 +57,10 @@ export class RosterKeeper {
   /** Why a copy, or a cluster with an order to replace another, does not serve yet. */
   obstacle: string | undefined;
 
-  constructor(server: JobHost, errands: Errands, ownId: () => string) {
+  constructor(server: JobHost, network: ShardNetwork, ownId: () => string) {
     this.#ownId = ownId;
     this.#server = server;
-    this.#errands = errands;
+    this.#network = network;
   }
 
   get #ownership(): Ownership {
@@ -70,8 +71,8 @@ export class RosterKeeper {
   *tick(): Job {
     const { engine } = this.#server;
     if (engine.term !== this.#leads.term) this.#leads = { term: engine.term, sinceMs: this.#server.monotonicMs() };
-    if (this.#ownership.roster.id === undefined) return yield* this.#errands.log('IDENTIFY', this.#ownId());
-    const clusters = this.#errands.link.clusters();
+    if (this.#ownership.roster.id === undefined) return yield* logHandover(this.#server, 'IDENTIFY', this.#ownId());
+    const clusters = this.#network.clusters();
     this.#poll(clusters ?? []);
     if (clusters !== undefined) yield* this.#act(clusters);
     yield* sleep(this.#server, TICK_MS);
@@ -97,7 +98,7 @@ export class RosterKeeper {
       const isUrgent = waits || isStarting || (record !== undefined && isEager(record));
       if (contact.isAsked || nowMs - contact.askedMs < (isUrgent ? EAGER_MS : POLL_MS)) continue;
       [contact.isAsked, contact.askedMs] = [true, nowMs];
-      this.#errands.link.askCluster(cluster, ['HOLDFAST', 'SLOTS'], (reply) => {
+      this.#network.askCluster(cluster, ['HOLDFAST', 'SLOTS'], (reply) => {
         contact.isAsked = false;
         const answer = parseOwnership(reply);
         if (answer?.name === cluster.name && (answer.id ?? cluster.id) === cluster.id)
@@ -132,12 +133,12 @@ export class RosterKeeper {
     const claimed = ownedByAny(answers).with(this.#ownership.owned);
     return (
       clusters.every(({ name }) => answers.some((answer) => answer.name === name)) &&
-      (this.#errands.link.hasAllSeeds() || (answers.length > 0 && claimed.size === SLOTS))
+      (this.#network.hasAllSeeds() || (answers.length > 0 && claimed.size === SLOTS))
     );
   }
 
   *#learn(news: readonly Line[]): Job {
-    yield* this.#errands.log('LEARN', JSON.stringify(news));
+    yield* logHandover(this.#server, 'LEARN', JSON.stringify(news));
     for (const { name, ids } of news) {
       const cluster = ids.at(-1)!;
       if (ids.length === 1 || this.#ownership.roster.holderOf(name) !== cluster) continue;
@@ -150,11 +151,12 @@ export class RosterKeeper {
   *#replace(id: string, isForced: boolean): Job {
     const { name, roster } = this.#ownership;
     const words = ['HOLDFAST', 'HANDOVER', 'FENCE', name, id, roster.id!];
-    const reply = id === NOBODY ? '' : yield* this.#errands.askCluster({ name, id }, words);
+    const reply =
+      id === NOBODY ? '' : yield* begun<string>((done) => this.#network.askCluster({ name, id }, words, done));
     this.obstacle = reply.startsWith('-')
       ? `the cluster ${id} has not logged its fence: ${reply.slice(1, 200)}`
       : undefined;
-    if (isForced || id === NOBODY) yield* this.#errands.log('SUCCEED');
+    if (isForced || id === NOBODY) yield* logHandover(this.#server, 'SUCCEED');
     else yield* sleep(this.#server, EAGER_MS);
   }
 
@@ -171,7 +173,7 @@ export class RosterKeeper {
     this.obstacle = typeof lines === 'string' ? lines : undefined;
     if (typeof lines === 'string') return;
     if (lines.length === 1 && this.#server.monotonicMs() - this.#leads.sinceMs < ALONE_MS) return;
-    yield* this.#errands.log('REGROUP', JSON.stringify(lines));
+    yield* logHandover(this.#server, 'REGROUP', JSON.stringify(lines));
     if (this.#ownership.standing === undefined)
       this.#server.log.info(
         { shards: lines.map(({ name }) => name).join(' ') },
@@ -187,11 +189,11 @@ export class RosterKeeper {
       const { name } = holder;
       const isAbsent = roster.absent.includes(name);
       if (isAbsent && records.some(({ id }) => id === holder.id))
-        return yield* this.#errands.log('ABSENT', changes, name, 0);
+        return yield* logHandover(this.#server, 'ABSENT', changes, name, 0);
       const heardMs = Math.max(this.#leads.sinceMs, this.#contacts.get(clusterKey(holder))?.heardMs ?? -Infinity);
       if (isAbsent || name === own || heardMs > sinceMs) continue;
       if (records.reduce((slots, record) => slots.with(SlotSet.ofText(record.open)), open).size === SLOTS)
-        return yield* this.#errands.log('ABSENT', changes, name, 1);
+        return yield* logHandover(this.#server, 'ABSENT', changes, name, 1);
     }
   }
 }

@@ -1,11 +1,10 @@
 // Name and first slots of a shard, and its way to the others.
+import type { Word } from '../../../../server/links/connection.ts';
 import type { ShardId } from '../../machine/lines.ts';
 import type { SlotSet } from '../../machine/slot-set.ts';
 
-/** Word of a command; text is ASCII. */
-export type Word = string | number | Uint8Array;
-
-export interface ShardLink {
+/** Way of the jobs to all other shards. Real: ../slot-wiring.ts. Text in commands is ASCII. */
+export interface ShardNetwork {
   /** Returns the names of all other shards; undefined while they are not known yet. */
   names(): readonly string[] | undefined;
   /**
@@ -27,7 +26,7 @@ export interface ShardOptions {
   readonly firstSlots: SlotSet;
   /** True if it has addresses of other shards, which it then asks before it opens its first slots. */
   readonly hasSeeds?: boolean;
-  readonly link: ShardLink;
+  readonly network: ShardNetwork;
   /** Returns the id of this cluster for the roster; the cluster id if absent. */
   readonly ownId?: () => string;
 }

@@ -10,6 +10,7 @@ import { keySlot } from '../../../../commands/cluster/slots.ts';
 import { hasMinusZero } from '../../../../commands/zset/values.ts';
 import type { Machine } from '../../../../engine/machine/machine.ts';
 import type { EffectStream } from '../../../../server/effects/effect-stream.ts';
+import type { Word } from '../../../../server/links/connection.ts';
 import type { Handle } from '../../../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../../../store/keyspace/keyspace-context.ts';
@@ -17,7 +18,6 @@ import type { Keyspace } from '../../../../store/keyspace/keyspace.ts';
 import { KeyFileWriter } from '../../machine/key-file.ts';
 import type { SlotSet } from '../../machine/slot-set.ts';
 import { LargeKeys } from './large-keys.ts';
-import type { Word } from './shard-options.ts';
 
 /** Size of a step: a few milliseconds of work on either side. A larger value goes in parts. */
 export interface StepSize {

@@ -6,8 +6,8 @@ import { SHARDS_SINCE } from '../../machine/commands.ts';
 import { ROSTER_SINCE } from '../../machine/roster.ts';
 import { strandedKeysFault } from '../../machine/steps.ts';
 import { askOthers } from './doubts.ts';
-import { Errands } from './errands.ts';
 import { Giver, type GiverHost } from './giver.ts';
+import { logHandover } from './job-steps.ts';
 import { RosterKeeper } from './roster-keeper.ts';
 import type { ShardOptions } from './shard-options.ts';
 
@@ -23,7 +23,6 @@ export class SlotKeeper {
   readonly #shard: ShardOptions;
   /** Jobs that may wait for other shards, and jobs that other shards may wait for. */
   readonly #jobs: readonly LeaderJobs[];
-  readonly #errands: Errands;
   readonly giver: Giver;
   readonly #roster: RosterKeeper;
   /** Why the doubt has not ended, as of the last questions. */
@@ -37,7 +36,6 @@ export class SlotKeeper {
   constructor(server: GiverHost, shard: ShardOptions) {
     this.#server = server;
     this.#shard = shard;
-    this.#errands = new Errands(server, shard.link);
     this.#jobs = [
       new LeaderJobs(server, {
         next: () => this.#outwardJob(),
@@ -46,8 +44,8 @@ export class SlotKeeper {
       new LeaderJobs(server, { next: () => this.#inwardJob() }),
       new LeaderJobs(server, { next: () => this.#rosterJob() }),
     ];
-    this.#roster = new RosterKeeper(server, this.#errands, shard.ownId ?? (() => server.options.clusterId));
-    this.giver = new Giver(server, this.#errands);
+    this.#roster = new RosterKeeper(server, shard.network, shard.ownId ?? (() => server.options.clusterId));
+    this.giver = new Giver(server, shard.network);
   }
 
   stop(): void {
@@ -112,14 +110,16 @@ export class SlotKeeper {
 
   #inwardJob(): Job | undefined {
     const { announcedSilenceMs, name, strays, taking } = this.#server.engine.machine.ownership;
-    if (strays !== undefined) return this.#errands.log('SWEEP');
+    if (strays !== undefined) return logHandover(this.#server, 'SWEEP');
     if (taking === undefined) return undefined;
     const { attempt, from, steps } = taking;
     const nowMs = this.#server.monotonicMs();
     if (attempt !== this.#taking.attempt || steps !== this.#taking.steps)
       this.#taking = { attempt, steps, seenMs: nowMs };
     const isPatient = nowMs - this.#taking.seenMs < TAKING_IDLE_MS + announcedSilenceMs;
-    return isPatient || this.#isStepArriving(nowMs) ? undefined : this.#errands.log('REFUSE', name, from, attempt);
+    return isPatient || this.#isStepArriving(nowMs)
+      ? undefined
+      : logHandover(this.#server, 'REFUSE', name, from, attempt);
   }
 
   /** Returns whether another shard is in the middle of a command: a step may take long on a slow link. */
@@ -139,7 +139,8 @@ export class SlotKeeper {
       machine.following.writeRefusal === undefined
         ? strandedKeysFault(machine, firstSlots)?.replace(/^ERR /, '')
         : 'it takes no writes: promote it first';
-    if (reason === undefined) return yield* this.#errands.log(hasSeeds ? 'JOIN' : 'SHARD', name, firstSlots.text);
+    if (reason === undefined)
+      return yield* logHandover(this.#server, hasSeeds ? 'JOIN' : 'SHARD', name, firstSlots.text);
     if (this.#isNews(reason))
       this.#server.log.error({ shard: name, reason }, 'this cluster cannot become a shard, and serves no keys');
     yield* sleep(this.#server, REST_MS);
@@ -151,7 +152,7 @@ export class SlotKeeper {
     const startedMs = this.#server.monotonicMs();
     const claimed = ownership.owned;
     while (ownership.doubt !== undefined && ownership.giving === undefined) {
-      const reason = (this.#doubtReason = yield* askOthers(ownership, this.#errands));
+      const reason = (this.#doubtReason = yield* askOthers(this.#server, this.#shard.network, ownership));
       if (reason === undefined) continue;
       if (this.#server.monotonicMs() - startedMs >= DOUBT_TOLD_MS && this.#isNews(reason))
         log.warn({ reason }, 'slots stay closed until all other shards have answered');
