@@ -64,7 +64,7 @@ export async function benchLogOnly(options, peers) {
   const memory = await measureMemory(options, peers);
   console.log('Resident memory in MB, right after keys of 20 bytes with values of 100 were written at full speed\n');
   printTable(
-    ['keys', 'leader', 'log only', 'log only, peak'],
+    ['keys', 'leader', 'witness', 'witness, peak'],
     memory.map(({ keys, dataMb, logOnlyMb, logOnlyPeakMb }) => [
       String(keys),
       ...[dataMb, logOnlyMb, logOnlyPeakMb].map((value) => fixed(value, 0)),

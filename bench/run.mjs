@@ -44,7 +44,7 @@ const RUN = {
   tls: benchTls,
   once: benchOnce,
   memcached: benchMemcached,
-  'log-only': benchLogOnly,
+  witness: benchLogOnly,
   watching: benchWatching,
   changes: benchChanges,
   memory: benchMemory,

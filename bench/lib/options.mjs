@@ -13,7 +13,7 @@ export const BENCHES = [
   'tls',
   'once',
   'memcached',
-  'log-only',
+  'witness',
   'watching',
   'changes',
   'memory',
@@ -42,7 +42,7 @@ const NUMBERS = {
   scale: { fallback: 1, min: 1e-4, whole: false },
   /** Members of the board; 5 M times scale unless given. */
   members: { fallback: undefined, min: 1000, whole: true },
-  /** Keys for the benches snapshot, restart, join, log-only and soak; 5 M times scale unless given. */
+  /** Keys for the benches snapshot, restart, join, witness and soak; 5 M times scale unless given. */
   keys: { fallback: undefined, min: 1000, whole: true },
   /** Number of snapshots under load, of restarts of each kind, or of members added. */
   repeats: { fallback: 3, min: 1, whole: true },
@@ -87,7 +87,8 @@ export function parseOptions(words) {
     ...Object.fromEntries(Object.entries(NUMBERS).map(([name, { fallback }]) => [name, fallback])),
   };
   for (let i = 0; i < words.length; i++) {
-    const word = words[i];
+    // log-only is the former name of that bench.
+    const word = words[i] === 'log-only' ? 'witness' : words[i];
     if (word === 'all') options.benches.push(...BENCHES.filter((name) => !ALONE.includes(name)));
     else if (BENCHES.includes(word)) options.benches.push(word);
     else if (word === '--out' || word === '--dist' || word === '--base') {

@@ -150,9 +150,10 @@ const KINDS = {
     command: withMemcachedPort(3),
   },
   'holdfast-2-log': {
-    title: 'Holdfast, two nodes and one with the log only',
+    title: 'Holdfast, two nodes and a witness',
     offset: 17,
     nodes: 3,
+    // The former name of --witnesses, which an older build given by --base knows too.
     command: holdfast(3, '--log-only', '1'),
   },
   'holdfast-3x2': {

@@ -3,15 +3,18 @@ import { randomInt } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
+import { ChaosShards } from '../features/shards/cli/chaos.ts';
+import { LOCAL_SHARDS_MAX } from '../features/shards/cli/local.ts';
+import { ChaosPair } from '../features/standby/cli/chaos.ts';
 import { VERSION } from '../node/version.ts';
-import { takeFlag, takeOption } from '../platform/options.ts';
+import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
 import { findSqlite, NO_SQLITE } from '../platform/sqlite.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
 import { FAULT_NAMES, type FaultName } from './chaos/faults.ts';
 import { type BeginLine, type EndLine, HistoryFile, readHistory } from './chaos/history-file.ts';
 import { isLinkFault, LINK_FAULT_NAMES } from './chaos/link-faults.ts';
-import { hasSecondHost, SECOND_HOST } from './chaos/network.ts';
+import { hasSecondHost, HOST, SECOND_HOST } from './chaos/network.ts';
 import { ChaosNodes } from './chaos/nodes.ts';
 import { reportPage } from './chaos/report-page.ts';
 import { RunDatabase } from './chaos/run-database.ts';
@@ -24,11 +27,8 @@ import {
   type Tested,
   type WorkloadName,
 } from './chaos/run.ts';
-import { ChaosShards } from './chaos/shards.ts';
-import { ChaosPair } from './chaos/standby.ts';
 import { Target, type TargetCommands } from './chaos/target.ts';
 import { freePorts } from './embedded/free-ports.ts';
-import { LOCAL_SHARDS_MAX } from './embedded/local-shards.ts';
 import { type ClusterPlan, logOnlyMax, SECRET_FILE } from './embedded/nodes.ts';
 
 const UNITS = { '': 1000, s: 1000, m: 60_000, h: 3_600_000 } as const;
@@ -101,7 +101,7 @@ function targetOf(args: string[], faults: string | undefined, nodes: string | un
 function workloadsOf(named: string | undefined, isTarget: boolean, hasShards: boolean): readonly WorkloadName[] {
   const names = listOf('workloads', named, WORKLOAD_NAMES);
   if (named !== undefined && hasShards && names.includes('changes'))
-    throw wrong('the workload changes cannot be used with --shards: each shard has its own feed');
+    throw wrong('the workload changes cannot be used with --shards: each shard has its own change stream');
   // A target may be a redis-server, which has no HOLDFAST ONCE.
   const unfit = isTarget ? 'once' : hasShards ? 'changes' : undefined;
   return names.filter((name) => named !== undefined || name !== unfit);
@@ -115,11 +115,25 @@ function faultsOf(named: string | undefined, hasLinks: boolean): readonly AnyFau
   return listOf<AnyFaultName>('faults', named, hasLinks ? [...FAULT_NAMES, ...LINK_FAULT_NAMES] : FAULT_NAMES);
 }
 
-async function startNodes(given: Omit<ClusterPlan, 'port'>, shards: number, hasLinks: boolean): Promise<Tested> {
-  const hasStandby = hasLinks && shards === 0;
+/**
+ * Returns the address of the proxies between clusters; undefined: no proxies. A node announces its real port to other
+ * clusters, which leads to its proxy only if that has the same port on another address. A standby also works without.
+ */
+async function linkHostOf(hasStandby: boolean, shards: number): Promise<string | undefined> {
+  if (!hasStandby && shards === 0) return undefined;
+  if (await hasSecondHost()) return SECOND_HOST;
+  return hasStandby ? HOST : undefined;
+}
+
+async function startNodes(
+  given: Omit<ClusterPlan, 'port'>,
+  shards: number,
+  linkHost: string | undefined,
+): Promise<Tested> {
+  const hasStandby = linkHost !== undefined && shards === 0;
   const plan = { ...given, port: await freePorts(given.nodes * (hasStandby ? 2 : Math.max(shards, 1))) };
-  if (hasStandby) return ChaosPair.start(plan);
-  return shards > 0 ? ChaosShards.start(plan, shards, hasLinks) : ChaosNodes.start(plan);
+  if (hasStandby) return ChaosPair.start(plan, linkHost);
+  return shards > 0 ? ChaosShards.start(plan, shards, linkHost) : ChaosNodes.start(plan);
 }
 
 /** Returns whether nothing was violated. */
@@ -138,17 +152,18 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const named = takeOption(args, 'workloads');
   const dir = takeOption(args, 'dir') ?? './chaos';
   const target = targetOf(args, faults, givenNodes);
-  const logOnly = numberOf('log-only', takeOption(args, 'log-only') ?? '0', 0, logOnlyMax(nodeCount));
+  const witnessOption = optionName(args, 'witnesses', 'log-only');
+  const logOnly = numberOf(witnessOption, takeOption(args, witnessOption) ?? '0', 0, logOnlyMax(nodeCount));
   const givenShards = takeOption(args, 'shards');
   const shards = givenShards === undefined ? 0 : numberOf('shards', givenShards, 2, LOCAL_SHARDS_MAX);
   const hasStandby = takeFlag(args, 'standby');
-  if (hasStandby && shards > 0) throw wrong('--standby cannot be used with --shards: a shard cannot be followed');
-  const hasLinks = hasStandby || (shards > 0 && (await hasSecondHost()));
+  if (hasStandby && shards > 0) throw wrong('--standby cannot be used with --shards: a shard cannot have a standby');
+  const linkHost = await linkHostOf(hasStandby, shards);
   const workloads = workloadsOf(named, target !== undefined, shards > 0);
   const options: RunOptions = {
     seed,
     durationMs,
-    faults: target !== undefined ? target.faults : faultsOf(faults, hasLinks),
+    faults: target !== undefined ? target.faults : faultsOf(faults, linkHost !== undefined),
     workloads,
   };
   const folder = makeFolder(dir, seed);
@@ -157,7 +172,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
       ? await startNodes(
           { dir: folder, nodes: nodeCount, logOnly, snapshots: false, directives: args },
           shards,
-          hasLinks,
+          linkHost,
         )
       : await Target.of(target.addresses, target.commands);
   const stop = (): void => void nodes.end().then(() => process.exit(1));

@@ -392,7 +392,7 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
     const needed = neededBytes(bytes, hasSnapshotter, AT_REST);
     if (needed > memoryBytes) return [problem(check, `${there}, and ${text} ${whose} ${sizeText(needed)}; ${advice}`)];
   }
-  if (!values['member-data']) return [ok(check, `${there}, enough for a member with the log only`)];
+  if (!values['member-data']) return [ok(check, `${there}, enough for a witness`)];
   if (ceilingBytes > 0 && maxMemoryBytes > ceilingBytes)
     return [
       problem(
@@ -562,7 +562,7 @@ function copies({ values, members: others }: Facts): Finding[] {
   // A node that has yet to join knows no members.
   if (logOnly.length === 0 || others.length === 0) return [];
   const count = others.length + 1 - logOnly.length;
-  const text = `members with data: ${count}; with the log only: ${logOnly.join(', ')}`;
+  const text = `members with data: ${count}; witnesses: ${logOnly.join(', ')}`;
   return [
     count < DATA_VOTERS_MIN
       ? problem(check, `${text}; add a member with data, so that clients are still served when one fails`)
@@ -572,7 +572,7 @@ function copies({ values, members: others }: Facts): Finding[] {
 
 function objectStore({ values, configuredStore, store }: Facts): Finding[] {
   const check = 'object store';
-  if (!values['member-data']) return [ok(check, 'a member with the log only uses none')];
+  if (!values['member-data']) return [ok(check, 'a witness uses none')];
   if (configuredStore === undefined || store === undefined)
     return [
       note(

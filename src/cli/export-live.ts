@@ -70,7 +70,7 @@ async function exportAsClient(
     destination: await openExportTarget(source, target, flushes),
     operator,
     cutsOver,
-    copied: () => `all data are copied to ${partsText(target)}; following ${partsText(source)}`,
+    copied: () => `all data are copied to ${partsText(target)}; replicating from ${partsText(source)}`,
     check: ({ leftOut: [first] }, server) => {
       if (first !== undefined)
         throw new OperationalError('CONFIG', `${server} is newer than this command, and has ${leftOutText(first)}`);
@@ -165,7 +165,7 @@ class Export {
         );
         isTold = true;
       }
-      this.line.show(() => `following: ${sizeText(behind)} behind`);
+      this.line.show(() => `replicating: ${sizeText(behind)} behind`);
       if (this.#cutsOver || this.#order.isGiven) return;
     }
   }

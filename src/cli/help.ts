@@ -1,5 +1,5 @@
 // Help texts: the overview of all commands, and the details for `holdfast COMMAND --help`.
-import { featureCommands } from '../features/all-cli.ts';
+import { featureCommandNamed, featureCommands } from '../features/all-cli.ts';
 import { VERSION } from '../node/version.ts';
 import { type Help, TARGET } from './command.ts';
 
@@ -15,13 +15,13 @@ or, instead of these, a node's configuration: [FILE] [--directive value ...].`;
 
 const CORE_COMMANDS = {
   local: {
-    usage: ['[--nodes N] [--log-only N] [--shards S] [--port P] [--dir D] [--tls] [--directive value ...]'],
+    usage: ['[--nodes N] [--witnesses N] [--shards S] [--port P] [--dir D] [--tls] [--directive value ...]'],
     summary: 'run a cluster on this machine, for trials and development',
     text: `Starts N nodes as separate processes, reports when they are ready, restarts a node that is killed or fails, and stops
 them all on Ctrl-C. The first start creates the data directories; later starts reuse them.
 
   --nodes N             1 to 7 nodes (3)
-  --log-only N          the last N nodes have the log only, and no data; fewer than half of all (0)
+  --witnesses N         the last N nodes are witnesses, which keep the log and no data; fewer than half of all (0)
   --shards S            S shards of N nodes each, with equal parts of the slots, for clients in cluster mode (none). A higher
                         number at a later start adds shards without slots
   --port P              client ports P, P+1, … (6379); peer ports are 10000 higher; 0: any free ports
@@ -93,7 +93,7 @@ ${FILE}`,
 
   alive                 the process answers
   ready                 the node takes clients (the default)
-  voting                the member votes, knows a leader and has caught up; also for one with the log only
+  voting                the member votes, knows a leader and has caught up; also for a witness
 
 ${FILE}`,
   },
@@ -107,7 +107,7 @@ the node's data directory. It prints the new user's password, which works on all
   },
   snapshotter: {
     usage: ['[FILE] [--directive value ...]'],
-    summary: 'follow the log, archive it and make snapshots (serve starts one by default)',
+    summary: 'tail the log, archive it and make snapshots (serve starts one by default)',
     text: `\`serve\` starts this process for a node that has an object-store. To run it elsewhere, give it the node's configuration
 with cluster-id set, and set \`snapshotter no\` on the nodes.
 
@@ -132,7 +132,7 @@ The member keeps its data directory and its vote. This is not needed when only t
     summary: 'remove a member from the cluster',
     text: `${TARGET}
   --force               remove it even while a new member is catching up, and the cluster would tolerate one failure less;
-                        or if a single member with data would be left beside one with the log only
+                        or if a single member with data would be left beside a witness
 
 The removed node stops by itself.`,
   },
@@ -141,7 +141,7 @@ The removed node stops by itself.`,
     summary: 'set the number of members',
     text: `Nodes that run \`holdfast start\` join the cluster while it has fewer than N members. If it has more, the leader removes
 those with data and the highest names, one at a time, and this command returns once they are gone. Run it before you
-stop them. Members with the log only count too.
+stop them. Witnesses count too.
 
   --wait-seconds S      give up after this time; a size that was set stays (120)
 ${TARGET}`,
@@ -234,7 +234,7 @@ if the machine has no memory for that. Exits with 1 if KEY did not exist then, o
   --limit N             (show) print at most N elements of a key (100)
   --raw                 (show) print only the bytes of a string
   --as OTHER            (restore) under another name; with --match, * stands for the old name: 'old:*'
-  --ttl S               (restore) expire in S seconds, 0: never. Without it a key keeps its deadline, and is left out
+  --ttl S               (restore) expire in S seconds, 0: never. Without it a key keeps its expiry time, and is left out
                         if that has passed
   --replace             (restore) overwrite a key that exists now; without it that key is left out
   --dry-run             (restore) only print what would be done
@@ -256,11 +256,11 @@ ${TARGET}`,
     text: `From a file: reads and checks the whole file, then sends its keys as writes. FILE is a dump (dump.rdb), the folder
 appendonlydir or its manifest, or the single appendonly.aof that Redis wrote before 7.0.
 
-From a live server (redis://, or rediss:// for TLS; redis-server 7 or 8, Valkey up to 9, Holdfast): follows it as a
-replica and shows the lag. Any node of a Redis Cluster stands for all its masters, and any member of a shard for all
+From a live server (redis://, or rediss:// for TLS; redis-server 7 or 8, Valkey up to 9, Holdfast): replicates from it
+and shows the lag. Any node of a Redis Cluster stands for all its masters, and any member of a shard for all
 shards, whatever slots they have. To cut over, type 'cut over' and Enter, or send kill -USR2; --cut-over does it as soon
 as the lag is small. Writes are then paused in the whole source, and the command exits with 0 once the last one has
-arrived. An interrupted import resumes if it is run again within an hour. Failovers are followed; if slots move on
+arrived. An interrupted import resumes if it is run again within an hour. The import survives failovers; if slots move on
 either side, the import stops and needs --flush.
 
 ${TARGET}
@@ -276,7 +276,7 @@ ${TARGET}
     ],
     summary: 'replicate all data to a live server or cluster of Redis or Valkey',
     text: `Copies all data and then every change, and shows the lag. One server for one cluster becomes a replica of the member
-named by --from, and must be able to reach that address. From shards, or into a Redis Cluster, this command follows all
+named by --from, and must be able to reach that address. From shards, or into a Redis Cluster, this command reads from all
 shards and writes to all masters, whatever slots they have; it stops if slots move or a master is lost.
 
 To cut over, type 'cut over' and Enter, or send kill -USR2; --cut-over does it as soon as the lag is small. Writes are
@@ -289,7 +289,7 @@ ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
   },
   chaos: {
     usage: [
-      '[--duration 60s] [--nodes N] [--log-only N] [--shards S | --standby] [--seed N] [--faults LIST] [--workloads LIST] [--dir D] [--directive value ...]',
+      '[--duration 60s] [--nodes N] [--witnesses N] [--shards S | --standby] [--seed N] [--faults LIST] [--workloads LIST] [--dir D] [--directive value ...]',
       '--target HOST:PORT,... [--start COMMAND --stop COMMAND] [--duration 60s] [--seed N] [--workloads LIST] [--dir D]',
       '--report HISTORY',
     ],
@@ -299,7 +299,7 @@ guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run
 
   --duration T          how long to inject faults: 90, 90s, 30m, 2h (60s)
   --nodes N             1 to 7 nodes (3)
-  --log-only N          the last N nodes have the log only, and no data; fewer than half of all (0)
+  --witnesses N         the last N nodes are witnesses, which keep the log and no data; fewer than half of all (0)
   --shards S            S shards of N nodes each, with slots moving all the time; each fault strikes one shard (none)
   --standby             a primary and a standby of N nodes each, which switch over all the time
   --seed N              selects the faults and commands (a random seed, which is printed)
@@ -339,7 +339,8 @@ export function overview(): string {
   );
 }
 
-export function helpOf(name: string): string | undefined {
+export function helpOf(given: string): string | undefined {
+  const name = featureCommandNamed(given)?.name ?? given;
   const help = COMMANDS.get(name);
   if (help === undefined) return undefined;
   const { usage, summary, text } = help;

@@ -53,7 +53,7 @@ export async function importLive(words: string[]): Promise<void> {
     operator,
     cutsOver,
     copied: (keys) =>
-      `${keys === undefined ? 'resuming the import' : `${keys} keys were copied`}; following ${partsText(source)}`,
+      `${keys === undefined ? 'resuming the import' : `${keys} keys were copied`}; replicating from ${partsText(source)}`,
     check: (report, server) => {
       if (report.leftOut.length === 0) return;
       if (!skips) throw unsupported(server, report);
@@ -100,7 +100,7 @@ async function demandSource(control: RespClient): Promise<void> {
   if (!FOLLOWED.test(program)) {
     throw new OperationalError(
       'CONFIG',
-      `${control.address} is ${program}, and only redis-server 7 and 8 and Valkey up to 9 can be followed ` +
+      `${control.address} is ${program}, and only redis-server 7 and 8 and Valkey up to 9 can be imported ` +
         'live; import a dump instead: redis-cli --rdb dump.rdb, then holdfast import dump.rdb',
     );
   }

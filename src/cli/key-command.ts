@@ -19,7 +19,7 @@ const NAMED_MAX = 10;
 /** Reasons why a key is left out. */
 const LEFT_OUT = {
   exists: 'exists now; --replace overwrites it, --as gives the old value another name',
-  key: 'has expired since; --ttl S gives it a new deadline, --ttl 0 none',
+  key: 'has expired since; --ttl S gives it a new TTL, --ttl 0 none',
   fields: 'has only fields that have expired since; key show prints them',
 } as const;
 

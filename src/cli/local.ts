@@ -3,10 +3,16 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
-import { takeFlag, takeOption } from '../platform/options.ts';
+import {
+  demandShards,
+  LOCAL_SHARDS_MAX,
+  planShards,
+  shardName,
+  untilShardsMeet,
+} from '../features/shards/cli/local.ts';
+import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
-import { demandShards, LOCAL_SHARDS_MAX, planShards, shardName, untilShardsMeet } from './embedded/local-shards.ts';
 import { logOnlyMax, planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
 
 const READY_MS_MAX = 60_000;
@@ -28,7 +34,8 @@ function wholeNumber(text: string | undefined, fallback: number, name: string, m
 export async function local(words: readonly string[]): Promise<void> {
   const args = [...words];
   const nodes = wholeNumber(takeOption(args, 'nodes'), 3, 'nodes', 1, 7);
-  const logOnly = wholeNumber(takeOption(args, 'log-only'), 0, 'log-only', 0, logOnlyMax(nodes));
+  const witnessOption = optionName(args, 'witnesses', 'log-only');
+  const logOnly = wholeNumber(takeOption(args, witnessOption), 0, witnessOption, 0, logOnlyMax(nodes));
   const shards = wholeNumber(takeOption(args, 'shards'), 0, 'shards', 1, LOCAL_SHARDS_MAX);
   const all = nodes * Math.max(shards, 1);
   const wanted = wholeNumber(takeOption(args, 'port'), 6379, 'port', 0, 65_535 - PEER_PORT_OFFSET - all);

@@ -122,7 +122,7 @@ export async function members(args: readonly string[]): Promise<void> {
     const leader = fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('leader');
     const rows = (await membersAt(client)).map((member) => [
       member.name,
-      member.hasData ? member.role : `${member.role}, log only`,
+      member.hasData ? member.role : `${member.role}, witness`,
       `${member.host}:${member.peerPort}/${member.clientPort}`,
       String(member.matchIndex),
       member.connected ? 'connected' : 'not connected',

@@ -20,6 +20,17 @@ export function takeOption(args: string[], name: string): string | undefined {
   return value;
 }
 
+/** Returns the name by which the words give an option that earlier releases called `formerName`. */
+export function optionName(args: readonly string[], name: string, formerName: string): string {
+  if (!args.includes(`--${formerName}`)) return name;
+  if (args.includes(`--${name}`))
+    throw new OperationalError(
+      'CONFIG',
+      `command line: --${formerName} is the former name of --${name}; give only one`,
+    );
+  return formerName;
+}
+
 /** Takes `--wait-seconds N` out of the words, and returns milliseconds. */
 export function takeWaitMs(args: string[], defaultSeconds: number): number {
   const seconds = takeOption(args, 'wait-seconds') ?? String(defaultSeconds);

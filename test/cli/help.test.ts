@@ -1,6 +1,7 @@
 // Every command explains itself, wherever the question stands.
 import { expect, test } from 'vitest';
 import { helpAsked, helpOf, overview } from '../../src/cli/help.ts';
+import { featureCommands } from '../../src/features/all-cli.ts';
 
 const COMMANDS = [
   'local',
@@ -9,6 +10,8 @@ const COMMANDS = [
   'doctor',
   'rescue',
   'snapshotter',
+  'standby',
+  'promote',
   'addnode',
   'movenode',
   'removenode',
@@ -22,6 +25,7 @@ const COMMANDS = [
   'import',
   'export',
   'chaos',
+  'shards',
   'version',
 ];
 
@@ -31,6 +35,17 @@ test('all commands are in the overview, and each has a page of its own', () => {
     expect(helpOf(name)).toMatch(new RegExp(`^[A-Z].*\\.\\n\\nusage: holdfast ${name}\\b`));
   }
   expect(helpOf('toString')).toBeUndefined();
+});
+
+test("features' commands stand among the others in the overview", () => {
+  const listed = [...overview().matchAll(/^ {2}holdfast (\S+)/gm)].map(([, name]) => name!);
+  expect(listed.filter((name) => COMMANDS.includes(name))).toEqual(COMMANDS);
+  for (const { name, help } of featureCommands) expect(listed.includes(name), name).toBe(help !== undefined);
+});
+
+test('the former name of a command leads to its page, and is not listed', () => {
+  expect(helpOf('follow')).toMatch(/usage: holdfast standby /);
+  expect(overview()).not.toContain('holdfast follow');
 });
 
 test.each([

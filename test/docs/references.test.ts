@@ -143,6 +143,7 @@ describe('what the documentation names is there', () => {
       'by',
       'escaped',
       'log-only',
+      'witnesses',
       'audit',
       'duration',
       'follow',

@@ -43,7 +43,7 @@ test('holdfast changes --follow goes on at another node, and a restarted node ha
   const start = await now(leader);
   const follower = new HoldfastProcess(['changes', '--follow', '--values', '--to', at(leader), '--or', at(second)]);
   onTestFinished(() => follower.kill('SIGKILL'));
-  await follower.says(/following the changes/);
+  await follower.says(/reading the change stream/);
   await count(leader, 100);
   await until('the other nodes to record', async () => (await third.info('stats')).get('changes_buffer_bytes') !== '0');
   leader.running.kill('SIGKILL');

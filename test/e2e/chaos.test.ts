@@ -58,7 +58,7 @@ test(
     onTestFinished(() => removeWhole(dir));
     const isLong = process.env['CHAOS_SECONDS'] !== undefined;
     const extent = isLong ? ['--duration', `${SECONDS}s`] : ['--duration', '10s', '--faults', 'kill-leader,link-cut'];
-    const options = ['--standby', '--log-only', '1', ...extent, '--dir', dir];
+    const options = ['--standby', '--witnesses', '1', ...extent, '--dir', dir];
     const { exit, output } = await runHoldfast(['chaos', ...options], PATIENCE_MS);
     console.log(output);
     expect(exit.code, output).toBe(0);
@@ -88,6 +88,8 @@ test.each([
   [['--faults', 'kill,link-cut'], 'the fault link-cut needs --standby'],
   [['--standby', '--shards', '2'], '--standby cannot be used with --shards'],
   [['--workloads', 'work'], "'work' is unknown"],
+  [['--witnesses', '2'], "--witnesses must be a whole number from 0 to 1, not '2'"],
+  [['--log-only', '2'], "--log-only must be a whole number from 0 to 1, not '2'"],
   [['--nodes', '9'], "--nodes must be a whole number from 1 to 7, not '9'"],
 ])('%j is refused', async (words, message) => {
   const { exit, output } = await runHoldfast(['chaos', ...words]);

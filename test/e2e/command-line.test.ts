@@ -70,6 +70,16 @@ test('a mistake on the command line names the directive', async () => {
   expect(await fails('serve', path.join(scratch(), 'missing.conf'))).toMatch(/missing\.conf/);
 });
 
+test('follow and --log-only, the former names of standby and --witnesses, still work', async () => {
+  for (const command of ['standby', 'follow'])
+    expect(await fails(command, '127.0.0.1:1')).toMatch(/standby needs --to host:port/);
+  for (const option of ['--witnesses', '--log-only'])
+    expect(await fails('local', option, '2')).toContain(`${option} must be a whole number from 0 to 1, not '2'`);
+  expect(await fails('local', '--witnesses', '1', '--log-only', '1')).toMatch(
+    /former name of --witnesses; give only one/,
+  );
+});
+
 test('version and help', async () => {
   expect((await runHoldfast(['version'])).output).toMatch(/^\d+\.\d+\.\d+\n$/);
   expect((await runHoldfast([])).output).toMatch(/holdfast init .*\n[^]*holdfast serve /);

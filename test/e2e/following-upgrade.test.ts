@@ -116,7 +116,7 @@ test(
     await expectChangesArrive(west, east, random);
     retries.push(await writeOnce(east, 'in the changes'));
 
-    const older = `${addressOf(east.node(0))} has machine version 6, and cannot follow this cluster`;
+    const older = `${addressOf(east.node(0))} has machine version 6, and cannot replicate from this cluster`;
     const output = await promote(west);
     expect(output).toContain(`warning: ${older}`);
     expect(output).toContain('will answer IDEXPIRED to all ids for once-retention');

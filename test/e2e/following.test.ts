@@ -58,14 +58,14 @@ test(
   { timeout: TIMEOUT_MS },
   async () => {
     // In a long run the backlog lasts for the kills, and not for a cut.
-    const options = { directives: [...DEBUG, '--follow-backlog-bytes', '2mb'], ownStores: SECONDS > 0 };
+    const options = { directives: [...DEBUG, '--standby-backlog-bytes', '2mb'], ownStores: SECONDS > 0 };
     const [east, west] = await Promise.all([startCluster(options), startCluster(options)]);
     const way = new Way();
     const addresses = await Promise.all(east.nodes.map((node) => way.to(node)));
     const load = new Load(east.nodes, { writersPerNode: 1, lanesPerWriter: 3, valueBytes: SECONDS > 0 ? 200 : 0 });
     load.start();
     await load.more(300);
-    expect(await holdfast('follow', addresses.join(), '--to', addressOf(west.node(0)))).toContain('it serves reads');
+    expect(await holdfast('standby', addresses.join(), '--to', addressOf(west.node(0)))).toContain('it serves reads');
     const catchUpMs: number[] = [];
     const recover = async (): Promise<void> => {
       const startMs = performance.now();
@@ -176,7 +176,7 @@ test('planned changes of places lose and repeat nothing', { timeout: TIMEOUT_MS 
     startCluster({ directives: DEBUG }),
     startCluster({ directives: DEBUG }),
   ]);
-  await holdfast('follow', addressOf(primary.node(0)), '--to', addressOf(follower.node(0)));
+  await holdfast('standby', addressOf(primary.node(0)), '--to', addressOf(follower.node(0)));
   const application = new Application([primary, follower]);
   application.start();
   onTestFinished(() => application.stop().catch(() => undefined));
@@ -238,8 +238,8 @@ test('a forced promotion fences the old primary when it returns; the link has TL
       'tls-key-file': key,
       'tls-ca-cert-file': ca.cert,
       requirepass: name,
-      'follow-user': 'region',
-      'follow-password': secret,
+      'standby-user': 'region',
+      'standby-password': secret,
       'slowlog-log-slower-than': '0',
     }).flatMap(([directive, value]) => [`--${directive}`, value]);
     const cluster = await startCluster({ nodes: 1, directives });
@@ -247,7 +247,7 @@ test('a forced promotion fences the old primary when it returns; the link has TL
   };
   const [east, west] = await Promise.all([start('east'), start('west')]);
   const at = ({ node }: typeof east): string[] => ['--to', addressOf(node), '--password', node.password!];
-  const follow = ['follow', east.tls, '--primary-tls', ...at(west)];
+  const follow = ['standby', east.tls, '--primary-tls', ...at(west)];
   const refused = await runHoldfast(follow);
   expect([refused.exit.code, refused.output]).toEqual([1, expect.stringMatching(/WRONGPASS.*follow-password/)]);
   await east.node.ask(
@@ -276,7 +276,7 @@ test('a forced promotion fences the old primary when it returns; the link has TL
   east.node.start();
   await until('the fence', async () => (await fieldOf(east.node, 'follow_role')) === 'fenced');
   await expect(east.node.ask('SET', 'k', 2)).rejects.toThrow(`was replaced by the primary at ${west.tls}`);
-  outputs.push(await holdfast('follow', west.tls, '--primary-tls', '--flush', ...at(east))); // at most 4
+  outputs.push(await holdfast('standby', west.tls, '--primary-tls', '--flush', ...at(east))); // at most 4
   expect(await east.node.ask('GET', 'k')).toBe('1');
 
   for (const { node } of [east, west])

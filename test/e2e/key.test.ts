@@ -65,7 +65,7 @@ test('deleted keys come back as they were, and nothing is overwritten unasked', 
   expect(await key('restore', 'k:expired', ...at, '--as', 'k:kept', '--replace', '--ttl', '5000')).toMatch(/^0 rest/);
   expect(await client.ask('GET', 'k:kept')).toBe('v');
   expect(await client.ask('TTL', 'k:kept')).toBeGreaterThan(1000);
-  expect(await key('show', 'k:stream', ...at)).toMatch(/^0 k:stream: stream of 1, no deadline\n {2}1-1 a "b c"\n/);
+  expect(await key('show', 'k:stream', ...at)).toMatch(/^0 k:stream: stream of 1, no TTL\n {2}1-1 a "b c"\n/);
   expect(await key('show', 'k:kept', '--at', '-0s')).toMatch(/^1 .*it was in database 2/);
   expect(await key('show', 'k:kept', ...at, '--memory', '1mb')).toMatch(/^1 .*no room for a second copy/);
 

@@ -53,7 +53,7 @@ describe.skipIf(oracleMissing !== undefined)('a live export', () => {
     expect(await ended(startExport(first, server), 1)).toContain('is not empty; --flush deletes its data');
     await Promise.all([first.ask('SET', low, 1), second.ask('SET', high, 1)]);
     const run = startExport(first, server, '--flush');
-    await run.says(/all data are copied .* following the 2 shards of/);
+    await run.says(/all data are copied .* replicating from the 2 shards of/);
     const from = run.output.length;
     await second.ask('CLIENT', 'KILL', 'TYPE', 'replica');
     await run.says(/is lost[^]*all data are copied/, { from });

@@ -55,7 +55,7 @@ describe.skipIf(oracleMissing !== undefined)('a live import', () => {
     await write();
     const first = startImport(source.masters[1]!, entry());
     await write();
-    await first.says(/keys were copied; following the 3 masters of/);
+    await first.says(/keys were copied; replicating from the 3 masters of/);
     await Promise.all([
       write(),
       shards
@@ -129,7 +129,7 @@ describe.skipIf(oracleMissing !== undefined)('a live import', () => {
     await taker.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'IMPORTING', giver.id);
     await giver.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'MIGRATING', taker.id);
     await giver.client.ask('MIGRATE', '127.0.0.1', taker.port, key, 0, 60_000);
-    expect(await ended(run, 1)).toMatch(/Keys can't be followed while their slots move, so nothing was cut over/);
+    expect(await ended(run, 1)).toMatch(/Keys can't be replicated while their slots move, so nothing was cut over/);
     expect(await ended(startImport(giver, entry(), '--flush'), 1)).toMatch(/slot \d+ is migrating from or to/);
 
     // The move is called off, so the slots are as before, and only the streams show what has happened.

@@ -103,7 +103,7 @@ test.skipIf(oracleMissing !== undefined)(
     await write(source, random, 50);
     const run = startImport(source, cluster);
     await write(source, random, 20);
-    await run.says(/following/, { timeoutMs: 100_000 });
+    await run.says(/replicating from/, { timeoutMs: 100_000 });
     await write(source, random, 50);
     await (await cluster.leader()).kill9();
     await source.one('SWAPDB', 0, 1);
@@ -143,7 +143,7 @@ test.each([1, 3])(
           ),
         );
     });
-    await run.says(/following/);
+    await run.says(/replicating from/);
     await until('writes through every node', () => answered.every((count) => count > 500));
     run.kill('SIGUSR2');
     await expectEnd(run, 0);
@@ -207,7 +207,7 @@ test.for(OTHERS)('%s moves in under writes', async (program, context) => {
   await writeNewer(source, random);
   const run = startImport(source, cluster);
   await write(source, random, 20);
-  await run.says(/following/);
+  await run.says(/replicating from/);
   await source.one('SWAPDB', 0, 1);
   await write(source, random, 50);
   await writeNewer(source, random);
@@ -237,7 +237,7 @@ test.skipIf(oracleMissing !== undefined)(
     const length = (): Promise<unknown> => cluster.node(0).ask('LLEN', 'events');
     await source.one('RPUSH', 'events', 1, 2, 3);
     const first = startImport(source, cluster);
-    await first.says(/following/);
+    await first.says(/replicating from/);
     await source.wire([
       ['XADD', 'stream', 'MAXLEN', '~', 5, 'LIMIT', 10, '*', 'f', 'v'],
       ['DEL', 'stream'],
@@ -272,7 +272,7 @@ test.skipIf(oracleMissing !== undefined)(
       startCluster({ nodes: 1 }),
     ]);
     const first = startImport(source, cluster);
-    await first.says(/following/);
+    await first.says(/replicating from/);
     expect(await source.one('VADD', 'vectors')).toBe(':1\r\n');
     await expectEnd(first, 1);
     expect(first.output).toMatch(/answered VADD vectors with: ERR unknown command/);
@@ -305,7 +305,7 @@ test('an older server is refused, with what to do instead', async () => {
   const { exit, output } = await runHoldfast(['import', `redis://127.0.0.1:${port}`, '--to', '127.0.0.1:1']);
   expect(exit.code).toBe(1);
   expect(output).toMatch(
-    /is redis-server 6\.2\.14, and only redis-server 7 and 8 and Valkey up to 9 can be followed live; import a dump instead/,
+    /is redis-server 6\.2\.14, and only redis-server 7 and 8 and Valkey up to 9 can be imported live; import a dump instead/,
   );
 });
 

@@ -71,9 +71,9 @@ test('clients and operators are told what it is, and no client is sent there', a
   await expect(leader.ask('HOLDFAST', 'TRANSFER', 'n3')).rejects.toThrow(/has the log only/);
 
   const to = ['--to', addressOf(leader)];
-  expect((await runHoldfast(['members', ...to])).output).toMatch(/n3 +voter, log only /);
+  expect((await runHoldfast(['members', ...to])).output).toMatch(/n3 +voter, witness /);
   const { output: checked } = await runHoldfast(['doctor', ...log.directives]);
-  expect(checked).toMatch(/ok +copies +members with data: 2; with the log only: n3/);
+  expect(checked).toMatch(/ok +copies +members with data: 2; witnesses: n3/);
   expect(checked).toMatch(/ok +members +n1, n2 answered/);
   expect((await runHoldfast(['removenode', follower.name, ...to])).output).toContain(
     `only ${leader.name} would have the data`,

@@ -95,7 +95,7 @@ test.skipIf(oracleMissing !== undefined)('a Redis Cluster moves into shards, whi
   await counters.goOn('copy');
 
   const run = startImport(source.masters[0]!, entry);
-  await run.says(/following the 3 masters/);
+  await run.says(/replicating from the 3 masters/);
   const client = connect(entry);
   await client.ping();
   await counters.goOn('cut-over');

@@ -2,9 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { KiB } from '../../src/base/limits.ts';
-import { OUTSIDE } from '../../src/cli/chaos/network.ts';
+import { OUTSIDE, SECOND_HOST } from '../../src/cli/chaos/network.ts';
 import type { ChaosNodes } from '../../src/cli/chaos/nodes.ts';
-import { ChaosShards } from '../../src/cli/chaos/shards.ts';
+import { ChaosShards } from '../../src/features/shards/cli/chaos.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { tempDir } from './lib/cluster.ts';
 import { freePorts } from './lib/ports.ts';
@@ -15,7 +15,7 @@ test.skipIf(process.platform !== 'linux')('a key moves although its step takes t
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
   const plan = { dir, nodes: 1, port: await freePorts(2), snapshots: false, directives: [] };
-  const shards = await ChaosShards.start(plan, 2, true);
+  const shards = await ChaosShards.start(plan, 2, SECOND_HOST);
   onTestFinished(() => shards.end());
   const [giver, receiver] = shards.groups as [ChaosNodes, ChaosNodes];
   await shards.settle();

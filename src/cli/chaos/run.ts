@@ -4,8 +4,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
+import { Changes, type Feeds } from '../../features/changes/cli/chaos-workload.ts';
+import { Once } from '../../features/once/cli/chaos-workload.ts';
+import { ChaosShards } from '../../features/shards/cli/chaos.ts';
+import { ChaosPair } from '../../features/standby/cli/chaos.ts';
 import { Bank } from './bank.ts';
-import { Changes, type Feeds } from './changes.ts';
 import { ChaosClient, type Outcome } from './client.ts';
 import { Expiry } from './expiry.ts';
 import { FAULTS, killLeader, type FaultName } from './faults.ts';
@@ -15,10 +18,7 @@ import { append, counter, hash, leaderboard, register, set, transactions } from 
 import { disturbLinks, isLinkFault, type LinkFaultName } from './link-faults.ts';
 import { NotDone } from './member-faults.ts';
 import { ChaosNodes, type Cluster } from './nodes.ts';
-import { Once } from './once.ts';
 import { Queue } from './queue.ts';
-import { ChaosShards } from './shards.ts';
-import { ChaosPair } from './standby.ts';
 import type { Finding, Notes, Workload } from './workload.ts';
 
 export const WORKLOADS = {

@@ -68,7 +68,7 @@ export class PastKeys {
     return { h, deadlineMs, expiredFields: dropped };
   }
 
-  /** Returns "hash of 3, no deadline". */
+  /** Returns "hash of 3, no TTL". */
   describe(h: Handle, nowMs: number): string {
     const { keyspace } = this;
     const type = keyspace.type(h);
@@ -76,7 +76,7 @@ export class PastKeys {
     const deadlineMs = keyspace.expiryMs(h);
     const deadline =
       deadlineMs === NO_EXPIRY
-        ? 'no deadline'
+        ? 'no TTL'
         : `${this.#hasExpired(h, nowMs) ? 'expired' : 'expires'} at ${timeText(Math.min(deadlineMs, DATE_MS_MAX))}`;
     return `${keyspace.typeName(h)} of ${size}, ${deadline}`;
   }

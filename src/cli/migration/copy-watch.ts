@@ -214,7 +214,7 @@ class CutOver {
     const rate = rateText(Math.max(0, offset - first.offset), nowMs - first.atMs);
     this.#plan.operator.line.show(
       () =>
-        `following: ${sizeText(offset - here)} (${(behindMs / 1000).toFixed(1)} s) behind${here >= offset ? '' : `, the source writes ${rate}`}`,
+        `replicating: ${sizeText(offset - here)} (${(behindMs / 1000).toFixed(1)} s) behind${here >= offset ? '' : `, the source writes ${rate}`}`,
     );
     return behindMs;
   }

@@ -206,7 +206,10 @@ export class ExportTarget implements Destination {
     mirror.flush();
     const [refused] = mirror.refused.all;
     if (refused !== undefined)
-      throw new OperationalError('PEER', `this process can't follow the source: ${leftOutText(refused)}. ${AGAIN}`);
+      throw new OperationalError(
+        'PEER',
+        `this process can't replicate from the source: ${leftOutText(refused)}. ${AGAIN}`,
+      );
   }
 
   #serverOf(key: string): RespClient {

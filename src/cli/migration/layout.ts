@@ -38,7 +38,7 @@ export class SlotsMoved extends OperationalError {
   constructor(what: string) {
     super(
       'PEER',
-      `${what}. Keys can't be followed while their slots move, so nothing was cut over. Let the resharding end, then ` +
+      `${what}. Keys can't be replicated while their slots move, so nothing was cut over. Let the resharding end, then ` +
         'run this command again with --flush',
     );
   }

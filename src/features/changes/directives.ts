@@ -6,7 +6,7 @@ export const changesDirectives = {
   'changes-buffer-bytes': memory(64 * MiB, MiB, Number.MAX_SAFE_INTEGER, {
     group: 'clients',
     runtime: true,
-    docs: 'Memory for the newest changes while a client follows HOLDFAST CHANGES. Older ones need a replay of the log.',
+    docs: 'Memory for the newest changes while a client reads the change stream (HOLDFAST CHANGES). Older ones need a replay of the log.',
   }),
   'changes-idle-seconds': int(300, 2, 2 ** 31 - 1, {
     group: 'clients',

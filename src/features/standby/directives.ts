@@ -5,13 +5,20 @@ import { memory, text } from '../../server/config/config-kinds.ts';
 const options = { group: 'network', runtime: true } as const;
 
 export const followDirectives = {
-  'follow-user': text('', {
+  'standby-user': text('', {
     ...options,
-    docs: "User that this node logs in as at the cluster's primary or its followers (holdfast follow); empty: default.",
+    formerName: 'follow-user',
+    docs: "User that this node logs in as at the cluster's primary or its standbys (holdfast standby); empty: default.",
   }),
-  'follow-password': text('', { ...options, sensitive: true, docs: 'The password of follow-user; empty: no login.' }),
-  'follow-backlog-bytes': memory(256 * MiB, MiB, Number.MAX_SAFE_INTEGER, {
+  'standby-password': text('', {
     ...options,
-    docs: 'Memory for the newest changes while another cluster follows this one. One that is further behind needs a new copy.',
+    formerName: 'follow-password',
+    sensitive: true,
+    docs: 'The password of standby-user; empty: no login.',
+  }),
+  'standby-backlog-bytes': memory(256 * MiB, MiB, Number.MAX_SAFE_INTEGER, {
+    ...options,
+    formerName: 'follow-backlog-bytes',
+    docs: 'Memory for the newest changes while this cluster has a standby. A standby that is further behind needs a new copy.',
   }),
 };

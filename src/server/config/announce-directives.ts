@@ -18,7 +18,7 @@ const port = (docs: string, ...aliases: string[]) =>
 
 export const announceDirectives = {
   'cluster-announce-ip': host(
-    'Address of this node that all nodes tell clients, in MOVED and CLUSTER. Nodes still reach each other by peers. ' +
+    'Address of this node that all nodes announce to clients, in MOVED and CLUSTER. Nodes still reach each other by peers. ' +
       'Empty: replica-announce-ip, or else the host in peers.',
   ),
   'cluster-announce-port': port(
@@ -38,7 +38,7 @@ export const announceDirectives = {
       'unknown-endpoint: MOVED and CLUSTER give only a port, and clients keep the host that they have dialled.',
   }),
   'replica-announce-ip': host(
-    'Address or host name of this node that all nodes tell clients, in SENTINEL, ROLE, INFO replication and MOVING. ' +
+    'Address or host name of this node that all nodes announce to clients, in SENTINEL, ROLE, INFO replication and MOVING. ' +
       'Empty: the same as in MOVED.',
     'slave-announce-ip',
   ),

@@ -33,6 +33,8 @@ export interface Directive<T> {
   /** Lines of the file add up instead of replacing each other. */
   readonly accumulates: boolean;
   readonly aliases: readonly string[];
+  /** Alias that was the directive's only name in earlier releases. */
+  readonly formerName?: string;
   readonly docs: string;
   readonly expected: string;
   /** `before`: the value so far, for directives that add to it or change a part. */
@@ -69,6 +71,7 @@ export interface Options {
   readonly sensitive?: boolean;
   readonly shownAsInRedis?: boolean;
   readonly aliases?: readonly string[];
+  readonly formerName?: string;
 }
 
 export interface Peer {
@@ -103,13 +106,13 @@ export function declare<T>(defaultValue: T, options: Options, codec: Codec<T>): 
     hidden: false,
     sensitive: false,
     shownAsInRedis: false,
-    aliases: [],
     fixed: false,
     multiple: false,
     accumulates: false,
     lines: (value) => [[codec.format(value)]],
     ...options,
     ...codec,
+    aliases: [...(options.aliases ?? []), ...(options.formerName === undefined ? [] : [options.formerName])],
     defaultValue,
   };
 }

@@ -22,6 +22,7 @@ import {
   directive,
   directiveNamed,
   directiveNamesAndAliases,
+  isFormerName,
   type ConfigMistake,
   type ConfigValues,
   type DirectiveName,
@@ -36,6 +37,8 @@ export interface ConfigChange {
   readonly replicated: ReadonlyArray<readonly [ReplicatedSettingName, number]>;
   /** Redis's directives without a meaning here, and values that ask for less than Holdfast does. */
   readonly passedOver: ReadonlyArray<readonly [string, string]>;
+  /** Directives that the client called by their former name. */
+  readonly formerlyNamed: readonly DirectiveName[];
 }
 
 export type ConfigListener = (changed: ReadonlySet<DirectiveName>, values: Readonly<ConfigValues>) => void;
@@ -80,6 +83,8 @@ export class Config {
   readonly #given: ReadonlySet<DirectiveName>;
   /** Values that the environment gave, as CONFIG GET shows them. */
   readonly #ofEnvironment: ReadonlyMap<DirectiveName, string>;
+  /** Directives that the operator has called by their former name, at the start or since. */
+  readonly #formerlyNamed: Set<DirectiveName>;
   readonly #listeners: ConfigListener[] = [];
   /** Values for directives without a meaning here, since programs read back what they set. */
   readonly #passedOver = new Map<string, string>();
@@ -100,6 +105,7 @@ export class Config {
     this.files = files;
     this.users = loaded.users;
     this.#given = new Set(loaded.sources.keys());
+    this.#formerlyNamed = new Set(loaded.formerlyNamed);
     this.#ofEnvironment = new Map(
       [...loaded.ofEnvironment].map((name) => [name, directive(name).format(loaded.values[name])]),
     );
@@ -200,7 +206,7 @@ export class Config {
 
   /** Checks a whole CONFIG SET before anything changes. A string is the error reply. */
   check(pairs: ReadonlyArray<readonly [string, string]>): ConfigChange | string {
-    const own: Array<readonly [DirectiveName, string]> = [];
+    const own: Array<readonly [name: DirectiveName, text: string, given: string]> = [];
     const passedOver = new Map<string, string>();
     const named = new Set<string>();
     let refused: string | undefined;
@@ -217,7 +223,7 @@ export class Config {
       }
       if (name !== undefined) {
         if (!directive(name).runtime && !this.#isInForce(name, text)) refused ??= failed(given, IMMUTABLE);
-        own.push([name, text]);
+        own.push([name, text, given]);
         continue;
       }
       const fate = fateOf(given, [text]);
@@ -230,12 +236,12 @@ export class Config {
     if (refused !== undefined) return refused;
     const local: Partial<ConfigValues> = {};
     const replicated: Array<readonly [ReplicatedSettingName, number]> = [];
-    for (const [name, text] of own) {
+    for (const [name, text, given] of own) {
       if (!directive(name).runtime) continue;
       const parsed = this.#parse(name, text);
       if (!parsed.ok) {
         if (IMMUTABLE_IN_REDIS.has(name)) return failed(name, `${IMMUTABLE}: ${parsed.error}`);
-        if (!isAlsoTaken(name, [text])) return failed(name, parsed.error);
+        if (!isAlsoTaken(name, [text])) return failed(isFormerName(given) ? given.toLowerCase() : name, parsed.error);
         passedOver.set(name, text);
         continue;
       }
@@ -251,7 +257,8 @@ export class Config {
     const values = { ...this.#values, ...local };
     const mistake = relationMistakes(values)[0] ?? this.verify(local, values);
     if (mistake !== undefined) return failed(mistake.directive, mistake.problem);
-    return { local, replicated, passedOver: [...passedOver] };
+    const formerlyNamed = own.filter(([, , given]) => isFormerName(given)).map(([name]) => name);
+    return { local, replicated, passedOver: [...passedOver], formerlyNamed };
   }
 
   #parse(name: DirectiveName, text: string): Parsed<unknown> {
@@ -279,6 +286,7 @@ export class Config {
     for (const given of this.#passedOver.keys())
       if (Object.hasOwn(change.local, directiveNamed(given) ?? given)) this.#passedOver.delete(given);
     for (const [name, value] of change.passedOver) this.#passedOver.set(name, value);
+    for (const name of change.formerlyNamed) this.#formerlyNamed.add(name);
     const changed = new Set<DirectiveName>();
     for (const name of DIRECTIVE_NAMES) {
       const { format } = directive(name);
@@ -308,6 +316,7 @@ export class Config {
         this.#file,
         (name) => (name === 'log-disk-bytes-max' && isFollowed ? directive(name).defaultValue : this.#current(name)),
         new Set(untouched),
+        this.#formerlyNamed,
       );
       return undefined;
     } catch (thrown) {

@@ -551,7 +551,7 @@ const cluster = {
     group: 'cluster',
     runtime: true,
     aliases: ['min-slaves-max-lag'],
-    docs: 'Maximum seconds since such a member was last heard from. 0: min-replicas-to-write is disabled.',
+    docs: 'Maximum seconds since the last contact with such a member. 0: min-replicas-to-write is disabled.',
   }),
   'cluster-enabled': bool(false, {
     group: 'cluster',

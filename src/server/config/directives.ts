@@ -35,6 +35,12 @@ export function directiveNamed(name: string): DirectiveName | undefined {
   return byName.get(name.toLowerCase());
 }
 
+/** Returns whether this is a name that a directive had in earlier releases. */
+export function isFormerName(given: string): boolean {
+  const name = directiveNamed(given);
+  return name !== undefined && directive(name).formerName === given.toLowerCase();
+}
+
 export function* directiveNamesAndAliases(): Iterable<readonly [string, DirectiveName]> {
   for (const entry of byName) yield entry;
 }

@@ -5,7 +5,7 @@ export const memberDirectives = {
   'member-data': bool(true, {
     group: 'cluster',
     docs:
-      'no: this member keeps only the log. It votes and acknowledges writes, but has no data and no snapshotter, and ' +
+      'no: this member is a witness. It keeps the log, votes and acknowledges writes, but has no data and no snapshotter, and ' +
       'answers only INFO. It is fixed when the data directory is made.',
   }),
 };

@@ -115,5 +115,5 @@ test.each([
     }
   }
   const [first] = await findingsOn('changes', new Careless());
-  expect(first?.text).toMatch(/^change \d+ of the list is \d+, but the feed has \d+$/);
+  expect(first?.text).toMatch(/^change \d+ of the list is \d+, but the change stream has \d+$/);
 });

@@ -125,7 +125,7 @@ describe('CONFIG GET', () => {
     expect(Object.keys(get('*'))).toEqual(
       [...directiveNamesAndAliases()]
         .map(([name]) => name)
-        .filter((name) => name !== 'cluster-secret' && name !== 'follow-password')
+        .filter((name) => !['cluster-secret', 'standby-password', 'follow-password'].includes(name))
         .filter((name) => name !== 'failpoint'),
     );
     expect(get('failpoint')).toEqual({ failpoint: 'x 1' });
@@ -157,7 +157,12 @@ describe('maxmemory and its policy', () => {
         ['maxmemory', '5'],
         ['maxmemory-policy', 'volatile-ttl'],
       ]),
-    ).toEqual({ local: { maxmemory: 5, 'maxmemory-policy': 'volatile-ttl' }, replicated: [], passedOver: [] });
+    ).toEqual({
+      local: { maxmemory: 5, 'maxmemory-policy': 'volatile-ttl' },
+      replicated: [],
+      passedOver: [],
+      formerlyNamed: [],
+    });
   });
 
   test("then they are the cluster's, whatever the file says, which only seeds them", () => {
@@ -182,6 +187,7 @@ describe('maxmemory and its policy', () => {
         ['maxmemory-samples', 9],
       ],
       passedOver: [],
+      formerlyNamed: [],
     });
     settings['maxmemory-policy'] = 4;
     expect(config.get(['maxmemory-policy'])).toEqual([['maxmemory-policy', 'volatile-ttl']]);
@@ -218,6 +224,7 @@ describe('CONFIG SET', () => {
         ['list-max-listpack-size', -5],
       ],
       passedOver: [],
+      formerlyNamed: [],
     });
     expect(config.values.maxmemory).toBe(0);
   });

@@ -2,19 +2,20 @@
 // directives from their declarations, so they cover later ones.
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../../src/node/load-config.ts';
-import { directive, DIRECTIVE_NAMES } from '../../../src/server/config/directives.ts';
+import { directive, DIRECTIVE_NAMES, directiveNamed } from '../../../src/server/config/directives.ts';
 import { Client } from '../../features/memcached/cache-node.ts';
 import { ManualNode } from '../manual-node.ts';
 import { MemoryFiles } from '../memory-files.ts';
 
 const SECRET = 'hunter2-hunter2';
-const SECRETS = DIRECTIVE_NAMES.filter((name) => directive(name).sensitive);
+const NAMES = DIRECTIVE_NAMES.flatMap((name) => [name, ...directive(name).aliases]);
+const SECRETS = NAMES.filter((name) => directive(directiveNamed(name)!).sensitive);
 const OF_REDIS = ['requirepass', 'masterauth', 'tls-key-file-pass'];
 const OWN = SECRETS.filter((name) => !OF_REDIS.includes(name));
 
 test('a directive whose name sounds like a secret is declared one', () => {
-  expect(DIRECTIVE_NAMES.filter((name) => /pass(word)?$|secret|auth$/.test(name))).toEqual(SECRETS);
-  expect(OWN).toEqual(expect.arrayContaining(['cluster-secret', 'follow-password']));
+  expect(NAMES.filter((name) => /pass(word)?$|secret|auth$/.test(name))).toEqual(SECRETS);
+  expect(OWN).toEqual(expect.arrayContaining(['cluster-secret', 'standby-password', 'follow-password']));
 });
 
 test.each(OWN)('CONFIG GET gives %s only by name, to a user with all rights', (name) => {

@@ -9,7 +9,7 @@ import { family } from '../../../src/commands/spec.ts';
 import { CommandTable } from '../../../src/commands/table.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseRequestInto } from '../../../src/resp/multibulk.ts';
-import { DIRECTIVE_NAMES, directive } from '../../../src/server/config/directives.ts';
+import { directive, directiveNamesAndAliases } from '../../../src/server/config/directives.ts';
 import { secretsOf } from '../../../src/server/config/secrets.ts';
 import { parseReply } from '../../commands/recorded-reply.ts';
 import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
@@ -292,10 +292,10 @@ describe('with commands that take their time', () => {
 
 test('the value of every directive that is a secret is one for the logs too', () => {
   const table = new CommandTable(allCommands);
-  for (const name of DIRECTIVE_NAMES) {
+  for (const [name, declared] of directiveNamesAndAliases()) {
     const args = new Args();
     const bytes = resp(['CONFIG', 'SET', 'maxmemory', '1', name, 'x']);
     parseRequestInto(args, bytes, 0, bytes.length);
-    expect([name, ...secretsOf(table.lookup(args)!, args)]).toEqual(directive(name).sensitive ? [name, 5] : [name]);
+    expect([name, ...secretsOf(table.lookup(args)!, args)]).toEqual(directive(declared).sensitive ? [name, 5] : [name]);
   }
 });

@@ -69,7 +69,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
         if (!node.hasData) return;
         server.expiry.active = searchesExpired;
         if (hasSmallBacklog)
-          Object.assign(server.options.config.values, { 'follow-backlog-bytes': SMALL_BACKLOG_BYTES });
+          Object.assign(server.options.config.values, { 'standby-backlog-bytes': SMALL_BACKLOG_BYTES });
       },
     });
   }

@@ -83,7 +83,7 @@ export async function changesCommand(args: readonly string[]): Promise<void> {
       const changes = itemsOf(found);
       const lines = changes.map((change, i) => lineOf(change, changes[i + 1])).join('');
       position = textOf(next!);
-      if (!hasBegun && follows) process.stderr.write(`holdfast: following the changes at ${client.address}\n`);
+      if (!hasBegun && follows) process.stderr.write(`holdfast: reading the change stream at ${client.address}\n`);
       hasBegun = true;
       if (lines !== '' && !process.stdout.write(lines)) await once(process.stdout, 'drain');
       if (!follows && jsonOf(more!) === 0) return undefined;

@@ -8,7 +8,7 @@ export const changesCli: readonly FeatureCommand[] = [
     help: {
       after: 'key',
       usage: ['[--from P] [--follow] [--match PATTERN] [--db N] [--values] --to HOST:PORT [--or HOST:PORT,...]'],
-      summary: 'print every change of a key as a line of JSON',
+      summary: 'print the change stream: every change of a key as a line of JSON',
       text: `Prints the changes in log order. To go on later, keep the position of a line that has "last": true.
 
   --from P              a position, to print the changes after it; or a time with its zone, such as 2026-01-31T12:00:00Z

@@ -40,7 +40,7 @@ remove takes a running shard without slots out for good. forget does so for one 
   --into SHARD          serves those slots, empty
 
 replace makes the restored copy at --to its shard, once the old cluster has logged its fence.
-  --force               do not wait for the fence; the old cluster may take writes until it hears of this
+  --force               do not wait for the fence; the old cluster may take writes until it learns of this
   --wait-seconds N      longest wait for each step of remove, forget and replace (60)
 
 backup marks one moment in the logs of all shards, waits until it is archived, and writes the marks to FILE.

@@ -62,7 +62,7 @@ async function survey(request: Request): Promise<Survey> {
   for (let look = 1; ; look++) {
     const found = await surveyOnce(request);
     if (typeof found !== 'string') return found;
-    if (look === LOOKS) throw new OperationalError('PEER', `${found}; mend that first`);
+    if (look === LOOKS) throw new OperationalError('PEER', `${found}; fix that first`);
     await sleep(LOOK_MS);
   }
 }

@@ -59,7 +59,7 @@ async function measureShard(target: RespAddress, owner: Owner): Promise<Float64A
       fault = thrown;
     }
   }
-  throw new OperationalError('PEER', `shard ${name} does not tell the memory of its slots: ${errorText(fault)}`, {
+  throw new OperationalError('PEER', `shard ${name} does not report the memory of its slots: ${errorText(fault)}`, {
     cause: fault,
   });
 }

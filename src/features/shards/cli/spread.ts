@@ -128,7 +128,7 @@ function demandHealth(reports: readonly ShardReport[]): void {
     const unwell = members.find(({ health }) => health !== 'online');
     const fault =
       leader === 0 ? 'has no leader that answers' : unwell && `has a member that is down or joining, ${unwell.name}`;
-    if (fault !== undefined) throw new OperationalError('PEER', `shard ${name} ${fault}; mend that first`);
+    if (fault !== undefined) throw new OperationalError('PEER', `shard ${name} ${fault}; fix that first`);
   }
 }
 

@@ -90,7 +90,7 @@ async function oldClusterText(target: RespAddress, id: string): Promise<string> 
   const unfenced = await lastObstacle(2000, async () => ((await isFenced()) ? undefined : ''));
   return unfenced === undefined
     ? `the cluster ${id} is fenced, and keeps its data; stop it when you no longer need them`
-    : `the cluster ${id} is not known to be fenced: if it runs, it takes writes until it hears of this, and those are lost. Keep clients away from there.`;
+    : `the cluster ${id} is not known to be fenced: if it runs, it takes writes until it learns of this, and those are lost. Keep clients away from there.`;
 }
 
 function takeName(args: readonly string[], verb: string): [name: string, words: string[]] {
@@ -165,7 +165,7 @@ export async function forgetShard(args: readonly string[]): Promise<void> {
   if (!unsure.isEmpty && !isForced)
     throw failure(
       `nothing was changed. Forgetting ${name} gives up its keys in the slots ${unsure.text}. Where no other shard has them, ${fate}. If ${name} ` +
-        'still runs, it takes writes until it hears of this, and those are lost. Add --force to go on, or restore it ' +
+        'still runs, it takes writes until it learns of this, and those are lost. Add --force to go on, or restore it ' +
         'and run holdfast shards replace',
     );
   await order(target, heir, 'REMOVESHARD', name, 'FORCE');

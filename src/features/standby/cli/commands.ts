@@ -1,4 +1,4 @@
-// Runs `holdfast follow` and `holdfast promote`. The clusters do the work: each command logs one wish, and then only
+// Runs `holdfast standby` and `holdfast promote`. The clusters do the work: each command logs one wish, and then only
 // watches, so it may end at any moment and run again.
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
@@ -50,7 +50,7 @@ class AnyMember {
     const target = await takeTarget(words);
     if (target === undefined)
       throw wrong(
-        `${verb} needs --to host:port, a member of the cluster that is to ${verb === 'follow' ? 'follow' : 'take over'}`,
+        `${verb} needs --to host:port, a member of the cluster that is to become the ${verb === 'standby' ? 'standby' : 'primary'}`,
       );
     if (words.length > 0) throw wrong(`${verb} does not take '${words[0]}'`);
     const client = await RespClient.connect(target);
@@ -115,11 +115,11 @@ export async function follow(args: readonly string[]): Promise<void> {
   const [primary = '', ...words] = args;
   // The text is not repeated, since it may be a URL with a password.
   if (!addressesFrom(primary)?.length)
-    throw wrong("follow needs the primary's address first: follow host:port[,host:port ...] --to host:port");
+    throw wrong("standby needs the primary's address first: standby host:port[,host:port ...] --to host:port");
   const options = [...(takeFlag(words, 'primary-tls') ? ['TLS'] : []), ...(takeFlag(words, 'flush') ? ['FLUSH'] : [])];
-  await AnyMember.during(words, 'follow', async (cluster) => {
+  await AnyMember.during(words, 'standby', async (cluster) => {
     await cluster.ask(['FOLLOW', primary, ...options]);
-    print(`this cluster now follows ${primary}, also if you end this command. Waiting until it has all data.`);
+    print(`this cluster is now a standby of ${primary}, also if you end this command. Waiting until it has all data.`);
     const { state, nowMs } = await cluster.watch(
       COPY_LOOK_MS,
       ({ state: { role } }) =>
@@ -128,7 +128,7 @@ export async function follow(args: readonly string[]): Promise<void> {
           (role.position?.cluster === role.primary.id && role.isStaging !== true && role.needsCopy !== true)),
     );
     if (state.role.kind !== 'follower')
-      throw new OperationalError('PEER', `this cluster has stopped following: its role is now ${state.role.kind}`);
+      throw new OperationalError('PEER', `this cluster is no longer a standby: its role is now ${state.role.kind}`);
     const seconds = (Math.max(0, nowMs - state.role.asOfMs) / 1000).toFixed(1);
     print(`it serves reads, and is ${seconds} s behind. INFO following shows how it goes on.`);
   });
@@ -184,7 +184,7 @@ export async function promote(args: readonly string[]): Promise<void> {
 function olderText(other: OtherCluster, ownVersion: number): string | undefined {
   if ((other.machineVersion ?? ownVersion) >= ownVersion) return undefined;
   return (
-    `${nameOf(other)} has machine version ${other.machineVersion}, and cannot follow this cluster, which has ` +
+    `${nameOf(other)} has machine version ${other.machineVersion}, and cannot replicate from this cluster, which has ` +
     `${ownVersion}. Upgrade it: until then it gets no changes, and is no standby.`
   );
 }
@@ -228,9 +228,9 @@ async function otherSideText(cluster: AnyMember, { kind, of }: Takeover): Promis
     return `${name} refuses writes, and keeps its data. ${older}`;
   if (kind === 'planned')
     return isSettled(report)
-      ? `${name} follows this cluster.`
+      ? `${name} is a standby of this cluster.`
       : `${name} refuses writes, but has not reached this cluster yet: INFO following there says why.`;
-  const next = `To make it a follower${older === undefined ? '' : ', upgrade it first'}: holdfast follow ${report.addresses[0] ?? 'HOST:PORT'} --to ${name} --flush`;
+  const next = `To make it a standby${older === undefined ? '' : ', upgrade it first'}: holdfast standby ${report.addresses[0] ?? 'HOST:PORT'} --to ${name} --flush`;
   return isSettled(report)
     ? `${name} is fenced, and keeps its data. ${next}`
     : `${name} is not fenced yet: ${report.state.problem ?? 'no answer'}. This cluster keeps trying; until then keep clients away from there. ${next}`;

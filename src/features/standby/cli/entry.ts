@@ -3,16 +3,17 @@ import { type FeatureCommand, TARGET } from '../../../cli/command.ts';
 
 export const standbyCli: readonly FeatureCommand[] = [
   {
-    name: 'follow',
+    name: 'standby',
+    formerName: 'follow',
     help: {
       after: 'snapshotter',
       usage: ['PRIMARY:PORT[,...] --to HOST:PORT [--flush] [--primary-tls] [--user U] [--askpass] [--tls ...]'],
-      summary: 'make a cluster keep a copy of another, and serve reads',
+      summary: 'make a cluster a standby of another: it keeps a copy, and serves reads',
       text: `The cluster at HOST copies the one at PRIMARY, and then keeps up with it by itself. It refuses writes until \`holdfast promote\`.
-Its nodes log in at the primary with their directives follow-user and follow-password. With one address they learn the
+Its nodes log in at the primary with their directives standby-user and standby-password. With one address they learn the
 primary's other members; with several they use only those.
 
-  --flush               replace the data that the cluster has, also if it follows that primary already
+  --flush               replace the data that the cluster has, also if it is a standby of that primary already
   --primary-tls         PRIMARY's port is a tls-port; the nodes use their own certificate and tls-ca-cert-file
 ${TARGET}`,
     },
@@ -23,14 +24,15 @@ ${TARGET}`,
     help: {
       after: 'snapshotter',
       usage: ['--to HOST:PORT [--timeout SECONDS | --force | --detach] [--user U] [--askpass] [--tls ...]'],
-      summary: 'make a following cluster the primary',
-      text: `The primary stops taking writes, the rest arrives, the cluster at HOST takes writes, and the old primary follows it.
-Nothing is lost. If the command is interrupted, the clusters finish by themselves; run it again to see the result.
+      summary: 'make a standby the primary: a switchover, or with --force a failover',
+      text: `In a switchover the primary stops taking writes, the rest arrives, and the standby at HOST takes writes. The old primary
+becomes its standby. Nothing is lost.
+If the command is interrupted, the clusters finish by themselves; run it again to see the result.
 
-  --timeout SECONDS     change nothing unless the follower catches up within this time (30)
-  --force               the primary is lost: take over now, without the writes that have not arrived. The old primary is
+  --timeout SECONDS     change nothing unless the standby catches up within this time (30)
+  --force               the primary is lost: fail over now, without the writes that have not arrived. The old primary is
                         fenced as soon as it can be reached
-  --detach              only stop following: both clusters then take writes
+  --detach              only stop replicating: both clusters then take writes
   --incomplete          with --force or --detach: even in the middle of a copy
 ${TARGET}`,
     },

@@ -25,7 +25,7 @@ export function* withNode<Result>(
   use: (remote: Connection) => Job<Result>,
 ): Job<Result> {
   if (dial === undefined) throw new OperationalError('CONFIG', 'this node cannot connect to other clusters');
-  const { 'follow-user': user, 'follow-password': password } = config.values;
+  const { 'standby-user': user, 'standby-password': password } = config.values;
   const login = { user: user === '' ? undefined : user, password, passwordFrom: 'the directive follow-password' };
   const remote = dial(address, { isTls, login, connectMsMax: CONNECT_MS_MAX, silenceMsMax: SILENCE_MS_MAX });
   try {

@@ -88,7 +88,7 @@ export class FollowSource {
       role.kind === 'primary' && role.followers.some(({ heardMs }) => machine.timeMs - heardMs < BACKLOG_MS);
     if (this.#backlog?.isLost === true || (!isFollowed && handover === undefined)) this.#dropBacklog();
     if (isFollowed && this.#backlog?.isRecording !== true)
-      this.#backlog = new Backlog(machine, effects, () => options.config.values['follow-backlog-bytes'], this.#failed);
+      this.#backlog = new Backlog(machine, effects, () => options.config.values['standby-backlog-bytes'], this.#failed);
   }
 
   /** Reports a change that the backlog has missed. */

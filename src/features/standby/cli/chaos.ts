@@ -1,16 +1,15 @@
 // Runs a primary and its standby under test, has them switch over all the time, and disturbs the link between them.
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { must } from '../../base/assert.ts';
-import { errorText } from '../../base/errors.ts';
-import type { Prng } from '../../base/prng.ts';
-import type { FollowReport } from '../../features/standby/machine/state.ts';
-import { RespClient } from '../../node/resp-client.ts';
-import { type ClusterPlan, SECRET_FILE } from '../embedded/nodes.ts';
-import type { Member } from './client.ts';
-import { NotDone, until } from './member-faults.ts';
-import { hasSecondHost, HOST, SECOND_HOST } from './network.ts';
-import { ChaosNodes, type Cluster } from './nodes.ts';
+import { must } from '../../../base/assert.ts';
+import { errorText } from '../../../base/errors.ts';
+import type { Prng } from '../../../base/prng.ts';
+import type { Member } from '../../../cli/chaos/client.ts';
+import { NotDone, until } from '../../../cli/chaos/member-faults.ts';
+import { ChaosNodes, type Cluster } from '../../../cli/chaos/nodes.ts';
+import { type ClusterPlan, SECRET_FILE } from '../../../cli/embedded/nodes.ts';
+import { RespClient } from '../../../node/resp-client.ts';
+import type { FollowReport } from '../machine/state.ts';
 
 const NAMES = ['east', 'west'] as const;
 const BETWEEN_SWITCHOVERS_MS = { min: 1000, max: 10_000 };
@@ -49,11 +48,9 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
     this.names = groups.flatMap(({ names }, i) => [...names, SECRET_FILE].map((name) => path.join(NAMES[i]!, name)));
   }
 
-  /** Resolves when the second cluster has a copy of the first. */
-  static async start(all: ClusterPlan): Promise<ChaosPair> {
+  /** Resolves when the second cluster has a copy of the first. `linkHost`: address of the proxies between them. */
+  static async start(all: ClusterPlan, linkHost: string): Promise<ChaosPair> {
     const groups: ChaosNodes[] = [];
-    // A node tells the other cluster its own port, which leads to its proxy only if that has the same port.
-    const linkHost = (await hasSecondHost()) ? SECOND_HOST : HOST;
     try {
       for (const [i, name] of NAMES.entries()) {
         const plan = { ...all, dir: path.join(all.dir, name), port: all.port + i * all.nodes };
@@ -61,7 +58,7 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
       }
       const pair = new ChaosPair(groups);
       const [primary, standby] = groups as [ChaosNodes, ChaosNodes];
-      await until('the standby to follow', async () => {
+      await until('the second cluster to become a standby', async () => {
         await standby.askLeader('HOLDFAST', 'FOLLOW', primary.outerAddresses.join());
         return true;
       });

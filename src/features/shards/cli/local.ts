@@ -2,13 +2,13 @@
 // its own, and their ports lie in one row.
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { OperationalError } from '../../base/errors.ts';
-import { shareOfSlots, slotRangesText } from '../../base/slot-ranges.ts';
-import { filesWithoutEnvironment } from '../../node/config-files.ts';
-import { loadConfig } from '../../node/load-config.ts';
-import { RespClient } from '../../node/resp-client.ts';
-import { ownClientAddress } from '../../node/snapshotter-members.ts';
-import { type ClusterPlan, holdsNodes, type NodePlan, planNodes, SECRET_FILE } from './nodes.ts';
+import { OperationalError } from '../../../base/errors.ts';
+import { shareOfSlots, slotRangesText } from '../../../base/slot-ranges.ts';
+import { type ClusterPlan, holdsNodes, type NodePlan, planNodes, SECRET_FILE } from '../../../cli/embedded/nodes.ts';
+import { filesWithoutEnvironment } from '../../../node/config-files.ts';
+import { loadConfig } from '../../../node/load-config.ts';
+import { RespClient } from '../../../node/resp-client.ts';
+import { ownClientAddress } from '../../../node/snapshotter-members.ts';
 
 export const LOCAL_SHARDS_MAX = 16;
 

@@ -1,9 +1,9 @@
 // Workload that increments a counter only by HOLDFAST ONCE. Any client sends an id again, on any node, until it is
 // answered, and now and then afterwards. In the end the counter equals the number of ids, and each id has its own
 // reply.
-import type { Prng } from '../../base/prng.ts';
-import type { Caller, Outcome } from './client.ts';
-import { ask, insist, type Notes, type Workload } from './workload.ts';
+import type { Prng } from '../../../base/prng.ts';
+import type { Caller, Outcome } from '../../../cli/chaos/client.ts';
+import { ask, insist, type Notes, type Workload } from '../../../cli/chaos/workload.ts';
 
 const KEY = 'once:counter';
 /** Chance to repeat one of the last ids, although it is answered or still on its way. */

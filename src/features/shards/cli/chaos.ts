@@ -1,18 +1,18 @@
 // Runs several shards under test, and keeps slots moving between them.
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { must } from '../../base/assert.ts';
-import { errorText } from '../../base/errors.ts';
-import type { Prng } from '../../base/prng.ts';
-import { parseSlotRanges, slotCount, slotRangesText, type SlotRange, SLOTS } from '../../base/slot-ranges.ts';
-import { slotProblems } from '../../features/shards/cli/list.ts';
-import type { OwnershipRecord } from '../../features/shards/machine/record.ts';
-import { shardName, shardPlan } from '../embedded/local-shards.ts';
-import type { ClusterPlan } from '../embedded/nodes.ts';
-import type { Member } from './client.ts';
-import { until } from './member-faults.ts';
-import { HOST, SECOND_HOST } from './network.ts';
-import { ChaosNodes, type Cluster } from './nodes.ts';
+import { must } from '../../../base/assert.ts';
+import { errorText } from '../../../base/errors.ts';
+import type { Prng } from '../../../base/prng.ts';
+import { parseSlotRanges, slotCount, slotRangesText, type SlotRange, SLOTS } from '../../../base/slot-ranges.ts';
+import type { Member } from '../../../cli/chaos/client.ts';
+import { until } from '../../../cli/chaos/member-faults.ts';
+import { HOST } from '../../../cli/chaos/network.ts';
+import { ChaosNodes, type Cluster } from '../../../cli/chaos/nodes.ts';
+import type { ClusterPlan } from '../../../cli/embedded/nodes.ts';
+import type { OwnershipRecord } from '../machine/record.ts';
+import { slotProblems } from './list.ts';
+import { shardName, shardPlan } from './local.ts';
 
 const LOOK_MS = 50;
 /** Part of its first slots that a shard always keeps, so that its clients show whether it serves. */
@@ -38,16 +38,13 @@ export class ChaosShards implements Pick<Cluster, 'members' | 'serving' | 'names
     this.names = groups.map((_, shard) => shardName(shard));
   }
 
-  /**
-   * Resolves when all nodes serve. With `isLinked` the shards reach each other through proxies. A node tells other shards
-   * its real port, so the proxies need an address of their own.
-   */
-  static async start(all: ClusterPlan, shards: number, isLinked: boolean): Promise<ChaosShards> {
+  /** Resolves when all nodes serve. With a `linkHost` the shards reach each other through proxies at that address. */
+  static async start(all: ClusterPlan, shards: number, linkHost: string | undefined): Promise<ChaosShards> {
     const groups: ChaosNodes[] = [];
     try {
       for (let shard = 0; shard < shards; shard++) {
-        const plan = shardPlan(all, { shard, shards, dealtTo: shards }, all.port, isLinked ? SECOND_HOST : HOST);
-        groups.push(await ChaosNodes.start(plan, isLinked ? SECOND_HOST : undefined));
+        const plan = shardPlan(all, { shard, shards, dealtTo: shards }, all.port, linkHost ?? HOST);
+        groups.push(await ChaosNodes.start(plan, linkHost));
       }
     } catch (thrown) {
       await new ChaosShards(groups).end();

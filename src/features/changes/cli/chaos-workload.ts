@@ -1,10 +1,10 @@
 // Workload that appends numbers to a list, while one consumer reads the feed of changes from whichever node its client
 // is on. In the end the consumer has seen exactly the list: each number once, in order. With a standby each cluster
 // has a consumer, which stays with it through all switchovers.
-import type { Prng } from '../../base/prng.ts';
-import type { Caller } from './client.ts';
-import type { Answer } from './models.ts';
-import { ask, insist, type Notes, type Workload } from './workload.ts';
+import type { Prng } from '../../../base/prng.ts';
+import type { Caller } from '../../../cli/chaos/client.ts';
+import type { Answer } from '../../../cli/chaos/models.ts';
+import { ask, insist, type Notes, type Workload } from '../../../cli/chaos/workload.ts';
 
 const NAME = 'changes';
 const LIST = 'changes:list';
@@ -72,7 +72,7 @@ class Consumer {
     if (name === 'RPUSH') for (const element of elements) this.#seen.push(String(element));
     // A new copy replaces the list as a whole.
     else if (this.#own !== undefined) this.#seen = Array.from({ length: Number(change[At.size] ?? 0) });
-    else this.#violated(`the feed has a change that nobody made: ${JSON.stringify(change)}`);
+    else this.#violated(`the change stream has a change that nobody made: ${JSON.stringify(change)}`);
   }
 
   compare(list: readonly string[]): void {
@@ -81,8 +81,8 @@ class Consumer {
     const at = list.findIndex((number, i) => i >= seen.length || number !== (seen[i] ?? number));
     const known = seen.filter((number) => number !== undefined);
     if (at >= 0)
-      this.#violated(`change ${at + 1} of the list is ${list[at]}, but the feed has ${seen[at] ?? 'no more'}`);
-    else if (new Set(known).size < known.length) this.#violated('the feed has a change twice');
+      this.#violated(`change ${at + 1} of the list is ${list[at]}, but the change stream has ${seen[at] ?? 'no more'}`);
+    else if (new Set(known).size < known.length) this.#violated('the change stream has a change twice');
   }
 
   #violated(text: string): void {
