@@ -133,7 +133,10 @@ describe('the pages for operators', () => {
 
   test('limits are those of src/base/limits.ts, all of them', () => {
     const written = Object.fromEntries(
-      table(limitsPage, 'Limit', 'Value', 'Of what').map(([name, value = '']) => [bare(name), bytesOf(value)]),
+      table(limitsPage + formats, 'Limit', 'Value', 'Of what').map(([name, value = '']) => [
+        bare(name),
+        bytesOf(value),
+      ]),
     );
     const declared = Object.fromEntries(
       Object.entries(limits).filter(([name]) => !['KiB', 'MiB', 'GiB'].includes(name)),

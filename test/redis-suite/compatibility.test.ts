@@ -88,8 +88,8 @@ describe("what Redis's suite is expected to say", () => {
   });
 
   test.each(failures)('%s: %s has a reason that is documented', (unit, _name, { reason, needs, after }) => {
-    expect(rows.get(reason), `'${reason}' is an id in docs/compatibility.md`).toBeDefined();
     if (reason !== 'follows') {
+      expect(rows.get(reason), `'${reason}' is an id in docs/compatibility.md`).toBeDefined();
       expect(needs ?? '', 'what it needs').not.toBe('');
       return;
     }

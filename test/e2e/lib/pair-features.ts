@@ -443,7 +443,7 @@ export const FEATURES = {
   Standby: standby,
   Shards: shards,
   Witness: witness,
-  Feed: feed,
+  Changes: feed,
   Replica: replica,
   Import: liveImport,
   ONCE: once,

@@ -1,4 +1,4 @@
-// Changes of places, planned and forced, at each crash point of docs/standby.md and under random faults.
+// Changes of places, planned and forced, at each crash point of docs/protocols.md and under random faults.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { Follow } from '../../../src/features/standby/server/follow.ts';

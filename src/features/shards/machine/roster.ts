@@ -1,5 +1,5 @@
 // Which cluster has each shard's name, and where this cluster stands among them: machine state, from version 8.
-// docs/shards.md#how-shards-know-each-other describes the rules.
+// docs/protocols.md#the-roster-of-shards describes the rules.
 //
 // What must hold: without force, a line grows beyond a cluster only in that cluster's own log. That record is its fence,
 // so no other shard can hear of a successor while the cluster still serves.

@@ -1,4 +1,4 @@
-// Slots that are a shard's own, and its part in moves: machine state. docs/slot-moves.md describes the protocol. Steps
+// Slots that are a shard's own, and its part in moves: machine state. docs/protocols.md describes the protocol. Steps
 // may be applied late, twice or for an attempt that is over, so each checks its attempt and otherwise changes nothing.
 //
 // What must hold, for a move from shard A to shard B:

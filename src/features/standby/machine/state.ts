@@ -1,4 +1,4 @@
-// Role of this cluster towards others, as machine state. docs/standby.md has the protocol and its crash points.
+// Role of this cluster towards others, as machine state. docs/protocols.md has the protocol and its crash points.
 //
 // What must hold:
 // - Only a primary takes writes. The data of any other cluster change by steps alone.

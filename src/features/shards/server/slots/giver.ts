@@ -1,5 +1,5 @@
 // Gives slots to another shard, one batch in each attempt: copies their keys while they are served, closes them, sends
-// the last changes, and has the receiver open them. docs/slot-moves.md has the steps and every point of a crash.
+// the last changes, and has the receiver open them. docs/protocols.md has the steps and every point of a crash.
 //
 // What must hold:
 // - OPEN is sent only by the process that began the attempt, after it has applied CLOSE and the receiver has
