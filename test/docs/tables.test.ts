@@ -9,7 +9,7 @@ import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts'
 import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import { FRAME_HEADER_BYTES as WAL_FRAME_HEADER_BYTES } from '../../src/log/disk/wal-frame.ts';
-import { defaultValues } from '../../src/server/config/directives.ts';
+import { defaultValues, peerPortOf } from '../../src/server/config/directives.ts';
 import { DIGEST_CHUNK_BYTES } from '../../src/store/keyspace/digest.ts';
 import { KEY_BYTES_MAX } from '../../src/store/keyspace/record.ts';
 import { BIG_BYTES } from '../../src/store/memory/allocator.ts';
@@ -186,7 +186,7 @@ describe('the pages for operators', () => {
 
   test('docs/security.md: the default port and the offset of the peers', () => {
     expect(page('docs/security.md')).toContain(`\`port\`, ${defaultValues().port}`);
-    expect(read('src/server/config/directives.ts')).toContain('clientPortOf(values) + 10_000');
+    expect(page('docs/security.md')).toContain(`\`port\` + ${peerPortOf(defaultValues()) - defaultValues().port};`);
   });
 });
 
