@@ -44,11 +44,6 @@ export const entryTimeMs = (entry: Uint8Array): number => readUint53(entry, 24);
 export const entryRecordCount = (entry: Uint8Array): number => readUint32(entry, 32);
 export const entryRecordBytes = (entry: Uint8Array): number => readUint32(entry, 36);
 
-/** Raises the time of an entry that is not sealed yet. */
-export function setEntryTimeMs(entry: Uint8Array, timeMs: number): void {
-  writeUint53(entry, 24, timeMs);
-}
-
 /** Writes an open header to entry[0, 40). `entry` is the whole entry, with its records in place. */
 export function writeEntryHeader(
   entry: Uint8Array,

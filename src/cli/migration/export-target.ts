@@ -13,7 +13,7 @@ import { isDatedHash } from '../../commands/hash/values.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../node/resp-client.ts';
 import { tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';
-import { plainKey } from '../../server/replicas/plain-keys.ts';
+import { wholeKeyCommands } from '../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
@@ -219,7 +219,7 @@ export class ExportTarget implements Destination {
   async #sendWhole(key: string): Promise<void> {
     const { keyspace } = this.#mirrors[this.#sourceOwners[slotOfName(key)]!]!;
     const server = this.#serverOf(key);
-    for (const words of plainKey(keyspace, { name: key, handle: find(keyspace, key) }))
+    for (const words of wholeKeyCommands(keyspace, { name: key, handle: find(keyspace, key) }, { kind: 'redis' }))
       this.#demand(server, commandFrame(words));
     if (server.full) await this.#settle();
   }

@@ -1,11 +1,11 @@
-// Chooses the commands by which an import creates a key. A large value goes in parts, which stay hidden until the last
-// command, unless the target is too old for that or the user may not send them.
+// Asks the target of an import whether it takes a large value in parts, which stay hidden until the last command. A
+// target that is too old, or a user without the right, gets the commands of the value's type instead.
 import { randomBytes } from 'node:crypto';
 import { PARTS_MISSING } from '../../commands/parts/commands.ts';
 import { copyOf } from '../../commands/parts/part.ts';
 import { errorOf, type Word } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
-import { commandsInParts, commandsOfKey, isLarge } from '../../server/replicas/whole-keys.ts';
+import { isLarge, keyAt, wholeKeyCommands } from '../../server/replicas/whole-keys.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 
@@ -24,13 +24,15 @@ export class KeyCommands {
 
   async of(h: Handle): Promise<Iterable<readonly Word[]>> {
     const keyspace = this.#keyspace;
-    if (!isLarge(keyspace, h)) return commandsOfKey(keyspace, h);
-    const key = copyOf(keyspace.keySpan(h));
+    const isInParts = isLarge(keyspace, h) && (await this.#mayCut(copyOf(keyspace.keySpan(h))));
+    return wholeKeyCommands(keyspace, keyAt(keyspace, h), { kind: 'import', id: isInParts ? this.#id : undefined });
+  }
+
+  async #mayCut(key: Uint8Array): Promise<boolean> {
     // Another id, since parts of the last key may still wait in the caller's batch.
-    if (errorOf(await this.#installNothing(key, `${this.#id}-probe`)) !== PARTS_MISSING)
-      return commandsOfKey(keyspace, h);
+    if (errorOf(await this.#installNothing(key, `${this.#id}-probe`)) !== PARTS_MISSING) return false;
     this.#key = key;
-    return commandsInParts(keyspace, h, this.#id);
+    return true;
   }
 
   /** Frees the parts of a value that the target has refused half-way, so that another try has room. */

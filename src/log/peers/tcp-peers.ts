@@ -231,12 +231,6 @@ export class TcpPeers implements Transport, ObserverTransport {
     this.#introduceAgain({ ...this.#self, incarnation, rejoining: true });
   }
 
-  /** Does the same as setRejoining, for a node that has learned which cluster it belongs to. */
-  setClusterId(clusterId: string): void {
-    if (this.#self.clusterId !== clusterId)
-      this.#introduceAgain({ ...this.#self, clusterId: checkedClusterId(clusterId) });
-  }
-
   /** Number of connections in their handshake, for INFO and tests. */
   get pendingConnections(): number {
     return this.#pending.size;

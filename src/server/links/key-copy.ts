@@ -10,7 +10,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { KeyWalk } from '../replicas/key-walk.ts';
 import type { Follower, ReplicaStream, Told } from '../replicas/stream.ts';
-import { keyForHoldfast } from '../replicas/whole-keys.ts';
+import { keyAt, wholeKeyCommands } from '../replicas/whole-keys.ts';
 import { PAGE_BYTES, PAGE_WORK_MS } from './steps.ts';
 import { unitBytes } from './units.ts';
 
@@ -107,7 +107,8 @@ export class KeyCopy implements Follower {
   }
 
   #putKey(db: number, h: Handle): void {
-    for (const words of keyForHoldfast(this.#keyspace, this.#host.engine.machine.version, h, 'copy'))
+    const to = { kind: 'holdfast', machineVersion: this.#host.engine.machine.version, id: 'copy' } as const;
+    for (const words of wholeKeyCommands(this.#keyspace, keyAt(this.#keyspace, h), to))
       this.#put({ db, frame: commandFrame(words) });
   }
 

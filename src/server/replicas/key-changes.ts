@@ -11,7 +11,7 @@ import { parseMultibulk } from '../../resp/multibulk.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { EffectStream } from '../effects/effect-stream.ts';
-import { plainKey } from './plain-keys.ts';
+import { wholeKeyCommands } from './whole-keys.ts';
 
 export interface KeyChange {
   /** Undefined: all databases. */
@@ -71,7 +71,8 @@ export class KeyChangeListener extends EffectStream {
     for (const key of all) {
       if ((key.wholeFor & Audience.feed) === 0) continue;
       if (ownership.isForeign(key.name))
-        for (const words of plainKey(effects.keyspace, key)) tell(key, words, key.isGone ? 'DEPARTED' : 'ARRIVED');
+        for (const words of wholeKeyCommands(effects.keyspace, key, { kind: 'redis' }))
+          tell(key, words, key.isGone ? 'DEPARTED' : 'ARRIVED');
       else tell(key, effects.cause === undefined ? wordsOf(args) : ['DEL', key.name], cause);
     }
   };

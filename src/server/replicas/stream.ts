@@ -13,8 +13,7 @@ import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { EffectHearer, EffectStream } from '../effects/effect-stream.ts';
 import type { KeyWalk } from './key-walk.ts';
-import { plainKey } from './plain-keys.ts';
-import { keyForHoldfast } from './whole-keys.ts';
+import { type KeyReceiver, wholeKeyCommands } from './whole-keys.ts';
 
 export interface Told {
   /** Undefined: any database. */
@@ -156,11 +155,10 @@ export class ReplicaStream implements EffectHearer {
       if (!this.has(follower)) return;
       if (audience === Audience.redis && key.handle !== 0 && keyspace.memoryUsage(key.handle) > WHOLE_BYTES_MAX)
         throw new Error('a changed value is too large to be sent to a replica');
-      const commands =
-        audience === Audience.redis || key.handle === 0
-          ? plainKey(keyspace, key)
-          : keyForHoldfast(keyspace, machineVersion, key.handle, 'change');
-      for (const words of commands) this.#gather(hearer, { db: key.db, frame: commandFrame(words) });
+      const to: KeyReceiver =
+        audience === Audience.redis ? { kind: 'redis' } : { kind: 'holdfast', machineVersion, id: 'change' };
+      for (const words of wholeKeyCommands(keyspace, key, to))
+        this.#gather(hearer, { db: key.db, frame: commandFrame(words) });
       endKey();
     };
     const command: EffectSink['command'] = (db, { bytes }, start, end) => {

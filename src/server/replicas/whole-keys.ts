@@ -1,7 +1,8 @@
-// Commands that create a key in another server.
+// Turns a key into the commands that create it in another server.
 import { MiB } from '../../base/limits.ts';
 import { payloadOf } from '../../commands/dump/payload.ts';
 import { EFFECTS_SINCE, type Word } from '../../commands/effects/effects.ts';
+import { hashesOf, isDatedHash } from '../../commands/hash/values.ts';
 import { hasParts, partsOf } from '../../commands/parts/cut.ts';
 import { copyOf, PART_BYTES, PARTS_SINCE } from '../../commands/parts/part.ts';
 import { isItem, trailerOf } from '../../commands/string/items.ts';
@@ -16,46 +17,119 @@ import type { TypeValues } from '../../store/keyspace/value-type.ts';
 /** Most elements in one of Redis's commands; larger values take several. */
 const PART_ELEMENTS = 256;
 
+type Words = readonly Word[];
+
+export interface NamedKey {
+  /** Text is latin1. */
+  readonly name: Word;
+  /** 0: the key does not exist. */
+  readonly handle: Handle;
+}
+
+/** Receiver of a key. Each understands, or may run, other commands. */
+export type KeyReceiver =
+  /** Redis or Valkey, if it has the key's features. A value goes whole, whatever its size. */
+  | { readonly kind: 'redis' }
+  /** Consumer of the change stream: gets what Redis gets, but a string as SET. */
+  | { readonly kind: 'consumer' }
+  /** Holdfast, with all that a client can observe. From machine version 7 on, a large value goes in parts. */
+  | { readonly kind: 'holdfast'; readonly machineVersion: number; readonly id: PartsId; readonly partBytes?: number }
+  /** Holdfast through a user's login, so RESTORE is the last resort. Without `id` nothing goes in parts. */
+  | { readonly kind: 'import'; readonly id: PartsId | undefined };
+
 /**
- * Yields the commands that recreate a key on a Holdfast of machine version 7 or later, with all that a client can
- * observe, in place of any key of that name. The keyspace must not change until the last one is taken.
- *
- * A small key is one command. A large one is many HOLDFAST PART (`isPart`), and then HOLDFAST INSTALL. A memcached item
- * gets one more command.
- *
- * Parts change nothing that a client can see, and depend on no key and no selected database. So the commands of one
- * record may be cut into several steps: first all its parts, in their order, in any number of steps that leave the
- * position before the record; then one step with the installs and all other commands, in their order, which moves the
- * position. After a break the record is sent again from its first part.
- *
- * `id` names the hidden value, in at most 128 bytes. Values that may wait for their installs at the same time need
- * different ids, such as their ordinals in the record. Part 0 replaces what an earlier attempt has left under its id.
+ * Name of a hidden value, in at most 128 bytes. Values that may wait for their installs at the same time need different
+ * ids, such as their ordinals in the record. Part 0 replaces what an earlier attempt has left under its id.
  */
-export function* wholeKeyCommands(
-  keyspace: Keyspace,
-  h: Handle,
-  id: string | number,
-  partBytes = PART_BYTES,
-): Generator<readonly Word[]> {
-  if (isLarge(keyspace, h, partBytes) && !needsPayload(keyspace, h)) yield* commandsInParts(keyspace, h, id, partBytes);
-  else if (keyspace.values(keyspace.type(h)).isSetWhole === true) yield* commandsOfKey(keyspace, h);
+type PartsId = string | number;
+
+export const keyAt = (keyspace: Keyspace, handle: Handle): NamedKey => ({
+  name: copyOf(keyspace.keySpan(handle)),
+  handle,
+});
+
+/**
+ * Yields the commands that give the key its present state at the receiver, in place of any key of that name. The
+ * keyspace must not change until the last one is taken.
+ *
+ * A value in parts is many HOLDFAST PART (`isPart`), and then HOLDFAST INSTALL. Parts change nothing that a client can
+ * see, and depend on no key and no selected database. So the commands of one record may be cut into several steps:
+ * first all its parts, in their order, in any number of steps that leave the position before the record; then one step
+ * with the installs and all other commands, in their order, which moves the position. After a break the record is sent
+ * again from its first part.
+ */
+export function wholeKeyCommands(keyspace: Keyspace, key: NamedKey, to: KeyReceiver): Iterable<Words> {
+  const h = key.handle;
+  if (h === 0) return [['DEL', key.name]];
+  switch (to.kind) {
+    case 'redis':
+      return forRedis(keyspace, key);
+    case 'consumer':
+      return isSetWhole(keyspace, h) ? byTypeCommands(keyspace, key) : forRedis(keyspace, key);
+    case 'holdfast':
+      if (to.machineVersion < PARTS_SINCE) return forOlderHoldfast(keyspace, key);
+      return forHoldfast(keyspace, key, to.id, to.partBytes ?? PART_BYTES);
+    case 'import':
+      if (to.id === undefined || !isLarge(keyspace, h)) return byTypeCommands(keyspace, key);
+      return inParts(keyspace, key, to.id, PART_BYTES);
+  }
+}
+
+const isSetWhole = (keyspace: Keyspace, h: Handle): boolean => keyspace.values(keyspace.type(h)).isSetWhole === true;
+
+function forRedis(keyspace: Keyspace, { name, handle: h }: NamedKey): readonly Words[] {
+  const deadlineMs = keyspace.expiryMs(h);
+  if (!isDatedHash(keyspace, h))
+    return [
+      ['RESTORE', name, deadlineMs === NO_EXPIRY ? 0 : deadlineMs, payloadOf(keyspace, h, true), 'REPLACE', 'ABSTTL'],
+    ];
+  return [
+    ['DEL', name],
+    ...datedHash(keyspace, name, h),
+    ...(deadlineMs === NO_EXPIRY ? [] : [['PEXPIREAT', name, deadlineMs]]),
+  ];
+}
+
+/** Serves hashes whose fields have deadlines: Redis and Valkey have different payloads for them. */
+function datedHash(keyspace: Keyspace, name: Word, h: Handle): readonly Words[] {
+  const hashes = hashesOf(keyspace);
+  const fields: Word[] = [];
+  const dated = new Map<number, Uint8Array[]>();
+  for (hashes.walk(h); hashes.next();) {
+    const deadlineMs = hashes.deadline();
+    const field = copyOf(hashes.field());
+    fields.push(field, copyOf(hashes.value()));
+    if (deadlineMs === 0) continue;
+    const others = dated.get(deadlineMs);
+    if (others === undefined) dated.set(deadlineMs, [field]);
+    else others.push(field);
+  }
+  return [
+    ['HSET', name, ...fields],
+    ...Array.from(dated, ([deadlineMs, names]) => ['HPEXPIREAT', name, deadlineMs, 'FIELDS', names.length, ...names]),
+  ];
+}
+
+/** A value that does not go in parts is one command. A memcached item gets one more. */
+function* forHoldfast(keyspace: Keyspace, key: NamedKey, id: PartsId, partBytes: number): Generator<Words> {
+  const h = key.handle;
+  if (isLarge(keyspace, h, partBytes) && !needsPayload(keyspace, h)) yield* inParts(keyspace, key, id, partBytes);
+  else if (isSetWhole(keyspace, h)) yield* byTypeCommands(keyspace, key);
   else {
     // RESTORE reads the deadline 0 as none.
     const deadlineMs = keyspace.expiryMs(h) === NO_EXPIRY ? 0 : Math.max(1, keyspace.expiryMs(h));
-    yield ['RESTORE', copyOf(keyspace.keySpan(h)), deadlineMs, payloadOf(keyspace, h), 'REPLACE', 'ABSTTL'];
+    yield ['RESTORE', key.name, deadlineMs, payloadOf(keyspace, h), 'REPLACE', 'ABSTTL'];
   }
   if (isItem(keyspace, h)) yield trailerCommand(keyspace, h, EFFECTS_SINCE);
 }
 
-/** Does what `wholeKeyCommands` does, in commands that a cluster of this machine version has. */
-export function* keyForHoldfast(
-  keyspace: Keyspace,
-  machineVersion: number,
-  h: Handle,
-  id: string | number,
-): Generator<readonly Word[]> {
-  if (machineVersion >= PARTS_SINCE) yield* wholeKeyCommands(keyspace, h, id);
-  else for (const commands of [commandsOfKey(keyspace, h), commandsOfFlags(keyspace, h)]) yield* commands;
+/** A memcached item keeps only its flags and its stale mark. */
+function* forOlderHoldfast(keyspace: Keyspace, key: NamedKey): Generator<Words> {
+  const h = key.handle;
+  yield* byTypeCommands(keyspace, key);
+  if (!isItem(keyspace, h)) return;
+  const { flags, marks } = trailerOf(keyspace, h, false);
+  if (flags !== 0 || (marks & ItemMark.stale) !== 0) yield trailerCommand(keyspace, h, EFFECTS_SINCE - 1);
 }
 
 /** Lowest speed at which values are cut into parts, on a busy machine. The node is silent meanwhile. */
@@ -64,7 +138,7 @@ const CUT_BYTES_PER_MS = (4 * MiB) / 1000;
 /** Returns the longest time that cutting values of this memory may take. */
 export const cutMs = (bytes: number): number => Math.floor(bytes / CUT_BYTES_PER_MS);
 
-export const isPart = (words: readonly Word[]): boolean => words[0] === 'HOLDFAST' && words[1] === 'PART';
+export const isPart = (words: Words): boolean => words[0] === 'HOLDFAST' && words[1] === 'PART';
 
 /** Returns whether the value travels in parts. A long key is in every part, so it raises the limit. */
 export const isLarge = (keyspace: Keyspace, h: Handle, partBytes = PART_BYTES): boolean =>
@@ -79,26 +153,23 @@ function needsPayload(keyspace: Keyspace, h: Handle): boolean {
   return true;
 }
 
-/** Yields HOLDFAST PART and INSTALL, whatever the value's size. They need no right to RESTORE. */
-export function* commandsInParts(
+function* inParts(
   keyspace: Keyspace,
-  h: Handle,
-  id: string | number,
-  partBytes = PART_BYTES,
-): Generator<readonly Word[]> {
-  const key = copyOf(keyspace.keySpan(h));
+  { name: key, handle: h }: NamedKey,
+  id: PartsId,
+  partBytes: number,
+): Generator<Words> {
   let count = 0;
-  for (const part of partsOf(keyspace, h, partBytes + key.length))
+  for (const part of partsOf(keyspace, h, partBytes + keyspace.keyLength(h)))
     yield ['HOLDFAST', 'PART', key, id, count++, ...part];
   yield ['HOLDFAST', 'INSTALL', key, id, count, keyspace.expiryMs(h)];
 }
 
 /**
- * Returns Redis's own commands that create the key, in place of an existing one. A large value is visible before it is
- * whole, or is one command: this is for small values, and for clusters below machine version 7.
+ * Yields the commands of the value's type, such as SET and HSET; RESTORE only if they cannot create it. A large value
+ * is visible before it is whole, or is one command.
  */
-export function* commandsOfKey(keyspace: Keyspace, h: Handle): Generator<readonly Word[]> {
-  const key = copyOf(keyspace.keySpan(h));
+function* byTypeCommands(keyspace: Keyspace, { name: key, handle: h }: NamedKey): Generator<Words> {
   const expiryMs = keyspace.expiryMs(h);
   const values = keyspace.values(keyspace.type(h));
   if (values.addedBy !== undefined && values.isSetWhole === true) {
@@ -106,7 +177,7 @@ export function* commandsOfKey(keyspace: Keyspace, h: Handle): Generator<readonl
       values.addedBy,
       key,
       ...Array.from(values.elements(h), copyOf),
-      ...(expiryMs === -1 ? [] : ['PXAT', expiryMs]),
+      ...(expiryMs === NO_EXPIRY ? [] : ['PXAT', expiryMs]),
     ];
     return;
   }
@@ -115,18 +186,11 @@ export function* commandsOfKey(keyspace: Keyspace, h: Handle): Generator<readonl
   if (values.addedBy === undefined || values.isSentWhole?.(h) === true)
     yield ['RESTORE', key, 0, payloadOf(keyspace, h)];
   else yield* parts([values.addedBy, key], values, h);
-  if (expiryMs !== -1) yield ['PEXPIREAT', key, expiryMs];
-}
-
-/** Returns the commands that give another Holdfast an item's flags and stale mark, once it has the value. */
-export function commandsOfFlags(keyspace: Keyspace, h: Handle): ReadonlyArray<readonly Word[]> {
-  if (!isItem(keyspace, h)) return [];
-  const { flags, marks } = trailerOf(keyspace, h, false);
-  return flags === 0 && (marks & ItemMark.stale) === 0 ? [] : [trailerCommand(keyspace, h, EFFECTS_SINCE - 1)];
+  if (expiryMs !== NO_EXPIRY) yield ['PEXPIREAT', key, expiryMs];
 }
 
 /** Returns commands that begin with `head`, and add all elements of the value. */
-export function* parts(head: readonly Word[], values: TypeValues, h: Handle): Generator<readonly Word[]> {
+export function* parts(head: Words, values: TypeValues, h: Handle): Generator<Words> {
   let words: Word[] = [...head];
   let bytes = 0;
   let places = 0;

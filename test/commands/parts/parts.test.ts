@@ -7,10 +7,11 @@ import { Crc64 } from '../../../src/base/crc64.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { payloadOf } from '../../../src/commands/dump/payload.ts';
 import { PARTS_IDLE_MS } from '../../../src/commands/parts/commands.ts';
+import { PARTS_SINCE } from '../../../src/commands/parts/part.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { logStep } from '../../../src/server/links/steps.ts';
-import { isPart, wholeKeyCommands } from '../../../src/server/replicas/whole-keys.ts';
+import { isPart, keyAt, wholeKeyCommands } from '../../../src/server/replicas/whole-keys.ts';
 import { SnapshotRestore } from '../../../src/snapshots/machine-snapshot.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
 import { ValueType } from '../../../src/store/keyspace/types.ts';
@@ -51,7 +52,8 @@ class Node {
   commandsOf(key: string): Array<readonly Word[]> {
     const { keyspace } = this.machine;
     const h = keyspace.database(0).find(Buffer.from(key, 'latin1'), 0, key.length);
-    return [...wholeKeyCommands(keyspace, h, 'id', TINY_PART_BYTES)];
+    const to = { kind: 'holdfast', machineVersion: PARTS_SINCE, id: 'id', partBytes: TINY_PART_BYTES } as const;
+    return [...wholeKeyCommands(keyspace, keyAt(keyspace, h), to)];
   }
 }
 

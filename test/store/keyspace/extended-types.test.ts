@@ -4,9 +4,10 @@ import { Prng } from '../../../src/base/prng.ts';
 import { valueTypes } from '../../../src/commands/all.ts';
 import { partSubcommands } from '../../../src/commands/parts/commands.ts';
 import { partsOf } from '../../../src/commands/parts/cut.ts';
+import { PARTS_SINCE } from '../../../src/commands/parts/part.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { isItem } from '../../../src/commands/string/items.ts';
-import { wholeKeyCommands } from '../../../src/server/replicas/whole-keys.ts';
+import { keyAt, wholeKeyCommands } from '../../../src/server/replicas/whole-keys.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { Encoding, EXTENDED_TYPES_MAX, extendedType, type Handle } from '../../../src/store/keyspace/types.ts';
 import type { ValueTypeDefinition } from '../../../src/store/keyspace/value-type.ts';
@@ -44,9 +45,9 @@ describe.each(FREE)('extended type %i', (number) => {
 
   test('without parts a large value travels whole', () => {
     const [source, target] = [new Harness({ types }), new Harness({ types })];
-    const commands = [
-      ...wholeKeyCommands(source.keyspace, create(source.keyspace, number, 'k', 'v'.repeat(500)), 1, 24),
-    ];
+    const key = keyAt(source.keyspace, create(source.keyspace, number, 'k', 'v'.repeat(500)));
+    const to = { kind: 'holdfast', machineVersion: PARTS_SINCE, id: 1, partBytes: 24 } as const;
+    const commands = [...wholeKeyCommands(source.keyspace, key, to)];
     expect(commands.map(([name]) => name)).toEqual(['RESTORE']);
     expect(target.runList(commands[0]!)).toBe('OK');
     expect(target.keyspace.digest()).toEqual(source.keyspace.digest());

@@ -9,16 +9,15 @@
 import { KiB, MiB } from '../../../base/limits.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import type { ChangedKey } from '../../../commands/effects/changed-keys.ts';
-import { Audience, type Effects, isFor, type Word } from '../../../commands/effects/effects.ts';
+import { Audience, type Effects, isFor } from '../../../commands/effects/effects.ts';
 import { stringsOf } from '../../../commands/string/values.ts';
 import type { Machine } from '../../../engine/machine/machine.ts';
 import type { Args } from '../../../resp/args.ts';
 import { FrameBuffer } from '../../../resp/frame-buffer.ts';
 import type { EffectHearer } from '../../../server/effects/effect-stream.ts';
-import { plainKey } from '../../../server/replicas/plain-keys.ts';
+import { wholeKeyCommands } from '../../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
-import { NO_EXPIRY } from '../../../store/keyspace/record.ts';
-import { ValueType } from '../../../store/keyspace/types.ts';
+import { type Handle, ValueType } from '../../../store/keyspace/types.ts';
 import { type ChangeBuffer, Has } from './change-buffer.ts';
 
 export const COMMANDS_BYTES_MAX = 8 * MiB;
@@ -43,17 +42,11 @@ function writeName(out: FrameBuffer, args: Args): void {
   for (let i = end - args.length(0); i < end; i++) if (bytes[i]! >= 0x41 && bytes[i]! <= 0x5a) bytes[i]! |= 0x20;
 }
 
-/** Returns commands that give the key its present state; none if it is too large. */
-function wholeKey(keyspace: Keyspace, key: ChangedKey): ReadonlyArray<readonly Word[]> {
-  const h = key.handle;
-  if (h === 0) return plainKey(keyspace, key);
+function isTooLarge(keyspace: Keyspace, h: Handle): boolean {
+  if (h === 0) return false;
   const type = keyspace.type(h);
-  if (keyspace.memoryUsage(h) > WHOLE_BYTES_MAX) return [];
-  if (type !== ValueType.string)
-    return keyspace.values(type).count(h) > WHOLE_ELEMENTS_MAX ? [] : plainKey(keyspace, key);
-  const { bytes, start, end } = stringsOf(keyspace).span(h);
-  const deadlineMs = keyspace.expiryMs(h);
-  return [['SET', key.name, bytes.subarray(start, end), ...(deadlineMs === NO_EXPIRY ? [] : ['PXAT', deadlineMs])]];
+  if (keyspace.memoryUsage(h) > WHOLE_BYTES_MAX) return true;
+  return type !== ValueType.string && keyspace.values(type).count(h) > WHOLE_ELEMENTS_MAX;
 }
 
 /** Returns whether the feed gets none of the write's commands. This must not depend on who else listens. */
@@ -116,9 +109,9 @@ export class ChangeRecorder implements EffectHearer {
 
   #writeWhole(event: string | undefined, key: ChangedKey): void {
     const own = this.#own;
-    const commands = this.buffer.openBytes < COMMANDS_BYTES_MAX ? wholeKey(this.keyspace, key) : [];
-    if (commands.length === 0) this.#write(event, key, own, 0, 0);
-    for (const words of commands) {
+    if (this.buffer.openBytes >= COMMANDS_BYTES_MAX || isTooLarge(this.keyspace, key.handle))
+      return this.#write(event, key, own, 0, 0);
+    for (const words of wholeKeyCommands(this.keyspace, key, { kind: 'consumer' })) {
       own.command(words);
       this.#write(event, key, own, 0, own.length);
       own.clear();

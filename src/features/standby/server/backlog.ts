@@ -13,7 +13,7 @@ import { FrameBuffer } from '../../../resp/frame-buffer.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { EffectHearer, EffectStream } from '../../../server/effects/effect-stream.ts';
 import { PAGE_BYTES, PAGE_WORK_MS, STEP_BYTES_MAX } from '../../../server/links/steps.ts';
-import { isPart, keyForHoldfast } from '../../../server/replicas/whole-keys.ts';
+import { isPart, wholeKeyCommands } from '../../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
 
 /** Leaves room for the records before it in a page. */
@@ -180,7 +180,8 @@ export class Backlog implements EffectHearer, EffectSink {
     if (!this.#takes(key.handle === 0 ? 0 : this.#keyspace.memoryUsage(key.handle))) return;
     this.#select(key.db);
     if (key.handle === 0) return block.frames.command(['DEL', key.name]);
-    for (const words of keyForHoldfast(this.#keyspace, this.#machine.version, key.handle, this.#wholeKeys++)) {
+    const to = { kind: 'holdfast', machineVersion: this.#machine.version, id: this.#wholeKeys++ } as const;
+    for (const words of wholeKeyCommands(this.#keyspace, key, to)) {
       if (!isPart(words)) block.frames.command(words);
       else this.#addPart(commandFrame(words));
     }

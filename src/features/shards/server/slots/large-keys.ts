@@ -7,6 +7,7 @@
 import { MiB } from '../../../../base/limits.ts';
 import type { ChangedKey } from '../../../../commands/effects/changed-keys.ts';
 import { Audience, type Effects } from '../../../../commands/effects/effects.ts';
+import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
 import { commandFrame } from '../../../../resp/frame.ts';
 import type { EffectHearer } from '../../../../server/effects/effect-stream.ts';
 import { cutMs, wholeKeyCommands } from '../../../../server/replicas/whole-keys.ts';
@@ -114,7 +115,9 @@ export class LargeKeys implements EffectHearer {
     const key = Buffer.from(name, 'latin1');
     const h = this.#keyspace.database(0).find(key, 0, key.length);
     if (h === 0) return this.#owner.dropped(name);
-    for (const words of wholeKeyCommands(this.#keyspace, h, 'move', Math.ceil(this.#stepBytes / 2))) {
+    const partBytes = Math.ceil(this.#stepBytes / 2);
+    const to = { kind: 'holdfast', machineVersion: PARTS_SINCE, id: 'move', partBytes } as const;
+    for (const words of wholeKeyCommands(this.#keyspace, { name: key, handle: h }, to)) {
       const frame = commandFrame(words);
       this.#waiting.push({ frame, isEffect: false });
       this.#partBytes += frame.length;
