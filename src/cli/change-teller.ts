@@ -2,6 +2,7 @@
 import { type ApplySink, NO_CLIENTS } from '../engine/machine/apply-sink.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import type { WaitingSession } from '../engine/machine/waiters.ts';
+import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { timeText } from '../platform/terminal.ts';
 import { shownText } from '../server/info/auditor.ts';
 import { type KeyChange, KeyChangeListener } from '../server/replicas/key-changes.ts';
@@ -22,6 +23,8 @@ const connectionOf = ({ node, boot, session }: WaitingSession): string => `${nod
 /** Reports each change once, even if a machine begins again. */
 export class Teller implements Onlooker {
   readonly from: RestoreTarget | undefined;
+  /** Members from outside the log, which names none until they first change. */
+  knownMembers: readonly DataDirMember[] = [];
   readonly #name: string | undefined;
   readonly #writers: AuditedWriters;
   readonly #tell: (row: ChangeRow) => void;
@@ -90,7 +93,8 @@ export class Teller implements Onlooker {
     const isAsked = this.#name === undefined || change.name === undefined || change.name === this.#name;
     if (index <= this.#toldIndex || !isAsked) return;
     const { node, session, user } = this.#origin;
-    const member = machine.configuration?.configuration.members.find(({ id }) => id === node);
+    const isSender = ({ id }: DataDirMember): boolean => id === node;
+    const member = machine.configuration?.configuration.members.find(isSender) ?? this.knownMembers.find(isSender);
     const writer = this.#writers.find(this.#origin);
     this.#tell(
       rowOf(change, machine.keyspace, machine.timeMs, index, {

@@ -10,7 +10,7 @@ import { chooseStore } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
 import { momentOf, takeOption } from '../platform/options.ts';
 import { restoreLines, timeText, warningsTo } from '../platform/terminal.ts';
-import { END, type Onlooker, Restore, type RestoreEvents, type RestoreTarget } from '../snapshots/restore.ts';
+import { END, Restore, type RestoreEvents, type RestoreTarget } from '../snapshots/restore.ts';
 import { Survivor } from '../snapshots/survivor.ts';
 import { AuditedWriters } from './audited-writers.ts';
 import { ChangeFile, readChanges, rowText } from './change-rows.ts';
@@ -101,7 +101,7 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
 async function follow(
   words: string[],
   to: RestoreTarget | undefined,
-  onlooker: Onlooker,
+  onlooker: Teller,
   writers: AuditedWriters,
   events: RestoreEvents,
   out: (text: string) => void,
@@ -114,7 +114,8 @@ async function follow(
   const restoring = (store: ObjectStore, clusterId: string): Restore =>
     new Restore(store, clusterId, table, logger, timeText, onlooker);
   if (nodeDir === undefined) {
-    const { store, clusterId, auditFile = '' } = await chooseStore(words);
+    const { store, clusterId, auditFile = '', known = [] } = await chooseStore(words);
+    onlooker.knownMembers = known;
     try {
       await writers.readIfPossible(auditFile, out);
       await restoring(store, clusterId).run(to ?? END, events);
@@ -124,6 +125,7 @@ async function follow(
     return;
   }
   const node = await openSurvivingNode(path.resolve(nodeDir), words, logger);
+  onlooker.knownMembers = node.identity.members;
   try {
     const archive = node.store === undefined ? undefined : restoring(node.store, node.identity.clusterId);
     const { remarks } = await new Survivor({ log: node.log, seeds: node.seeds, archive, table, logger, onlooker }).run(

@@ -72,6 +72,17 @@ export function firstMembers(values: Readonly<ConfigValues>, clusterId: string):
   return identity === undefined && values.peers.length > 0 ? membersOf(values) : undefined;
 }
 
+/**
+ * Returns members whose ids are certain, for a log that names none. `peers` may have been edited since the first start,
+ * and its ids with it, so it counts only if the cluster's id was derived from it.
+ */
+export function knownMembers(values: Readonly<ConfigValues>, clusterId: string): readonly DataDirMember[] {
+  const identity = identityIn(values);
+  if (identity !== undefined) return identity.clusterId === clusterId ? identity.members : [];
+  const members = membersOf(values);
+  return derivedClusterId(members) === clusterId ? members : [];
+}
+
 /** Returns the cluster id if none is configured: the same on every node with the same members. */
 export function derivedClusterId(members: readonly Member[]): string {
   const text = members.map((member) => `${member.name}=${member.host}:${member.peerPort}`).join(',');

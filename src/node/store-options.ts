@@ -4,6 +4,7 @@ import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { GiB } from '../base/limits.ts';
+import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { takeOption } from '../platform/options.ts';
 import { hasOwnStore, type LoadedConfig } from '../server/config/config-file.ts';
@@ -12,7 +13,7 @@ import { listClusters } from '../snapshots/catalog.ts';
 import { hasBackup } from '../snapshots/cluster-records.ts';
 import type { RestoredMember } from '../snapshots/restore-files.ts';
 import { openObjectStore, parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
-import { firstMembers, identityIn } from './cluster-layout.ts';
+import { firstMembers, identityIn, knownMembers } from './cluster-layout.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { environmentConfig } from './environment-config.ts';
 import { loadConfig } from './load-config.ts';
@@ -61,6 +62,8 @@ export interface StoreChoice {
   readonly keyFile: string;
   /** Members at the cluster's first start, if known. */
   readonly members?: readonly RestoredMember[] | undefined;
+  /** Members whose ids the named configuration gives for certain. */
+  readonly known?: readonly DataDirMember[];
   /** Audit log in the named configuration; '' if it has none. */
   readonly auditFile?: string;
 }
@@ -90,7 +93,14 @@ export async function chooseStore(words: string[]): Promise<StoreChoice> {
   const store = await openStore(own.url, keyFile ?? own.keyFile);
   const clusterId = cluster ?? clusterIdOf(values) ?? (await onlyCluster(store));
   const members = firstMembers(values, clusterId);
-  return { store, clusterId, keyFile: keyFile ?? own.keyFile, members, auditFile: values['audit-log'] };
+  return {
+    store,
+    clusterId,
+    keyFile: keyFile ?? own.keyFile,
+    members,
+    known: knownMembers(values, clusterId),
+    auditFile: values['audit-log'],
+  };
 }
 
 /**

@@ -8,6 +8,8 @@ import { Prng } from '../../src/base/prng.ts';
 import { type ChangeRow, keyValue, rowOf } from '../../src/cli/change-rows.ts';
 import { logCommand } from '../../src/cli/log-command.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
+import { writeIdentity } from '../../src/log/disk/identity-file.ts';
+import { derivedClusterId, numbered } from '../../src/node/cluster-layout.ts';
 import { findSqlite, NO_SQLITE } from '../../src/platform/sqlite.ts';
 import { KeyChangeListener } from '../../src/server/replicas/key-changes.ts';
 import { segmentKey } from '../../src/snapshots/catalog.ts';
@@ -58,10 +60,10 @@ async function written(...commands: ReadonlyArray<readonly unknown[]>): Promise<
   return stored(log);
 }
 
-async function stored(log: LogModel): Promise<Written> {
+async function stored(log: LogModel, clusterId = 'c'): Promise<Written> {
   const dir = path.join(tempDir(), 'objects');
   const store = await openDirectoryStore(dir);
-  await store.put(segmentKey('c', 1, log.lastIndex), [...encodeSegment('c', log.entries)]);
+  await store.put(segmentKey(clusterId, 1, log.lastIndex), [...encodeSegment(clusterId, log.entries)]);
   store.close();
   return { log, store: ['--store', dir] };
 }
@@ -124,6 +126,36 @@ describe('log query --key', () => {
     );
     expect(await refusal(...store, '--key', 'k', '--to', '99')).toContain('ends at entry 4, before 99');
     expect(await refusal('--in', 'x', '--out', 'y', '--key', 'k')).toContain('--in FILE accepts only');
+  });
+});
+
+describe('the node of a change, while the members have never changed and the log names none', () => {
+  const PEERS = ['--peers', 'west=localhost:2,east=localhost:1', '--node-id', 'west'];
+  const members = numbered([
+    { name: 'west', host: 'localhost', peerPort: 2, clientPort: 3 },
+    { name: 'east', host: 'localhost', peerPort: 1, clientPort: 3 },
+  ]);
+
+  /** Returns the node that the query prints for a write of node 1. */
+  async function printed(clusterId: string, dir: string, ...directives: readonly string[]): Promise<unknown> {
+    const log = new LogModel(new Prng(1));
+    log.run(0, ['SET', 'k', 1], 1);
+    const { store } = await stored(log, clusterId);
+    const [line] = await run('--key', 'k', '--object-store', store[1]!, '--dir', dir, ...directives);
+    return / {2}(\S+) client 1 /.exec(line!)?.[1];
+  }
+
+  test('has its name from the data directory of that cluster, and of no other', async () => {
+    const dir = tempDir();
+    const identity = { clusterId: 'c', nodeName: 'west', nodeId: 2, incarnation: 'a'.repeat(32), members };
+    writeIdentity(dir, { ...identity, rejoining: null, bootstrap: {}, settingAside: null });
+    expect(await printed('c', dir)).toBe('east');
+    expect(await printed('other', dir, '--cluster', 'other')).toBe('1');
+  });
+
+  test('has its name from peers, if the id of the cluster shows that these were its first members', async () => {
+    expect(await printed(derivedClusterId(members), tempDir(), ...PEERS)).toBe('east');
+    expect(await printed('c', tempDir(), ...PEERS)).toBe('1');
   });
 });
 

@@ -73,4 +73,7 @@ test('deleted keys come back as they were, and nothing is overwritten unasked', 
     const words = ['log', 'query', '--key', 'k:kept', '--store', store, '--key-file', keys, '--audit', audit];
     return /FLUSHDB {2}-> gone {2}by ada \(cleanup at 127\.0\.0\.1:\d+\)/.test((await runHoldfast(words)).output);
   });
+  await node.kill9();
+  const ofDisk = ['log', 'query', '--key', 'k:kept', '--from-node', node.dir, '--store', store, '--key-file', keys];
+  expect((await runHoldfast(ofDisk)).output).toContain(`  ${node.name} client `);
 }, 400_000);
