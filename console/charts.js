@@ -46,6 +46,7 @@ export class Chart {
     );
     /** @type {import('uplot').AlignedData} */
     this.data = [[], ...options.lines.map(() => [])];
+    this.rangeSeconds = 0;
     /** @type {import('uplot') | undefined} */
     this.plot = undefined;
     this.sizes = new ResizeObserver(() => this.#fit());
@@ -60,8 +61,12 @@ export class Chart {
     this.plot?.destroy();
   }
 
-  /** @param {number[]} times @param {(line: Line) => (number | null)[]} valuesOf */
-  show(times, valuesOf) {
+  /**
+   * @param {number[]} times @param {number} rangeSeconds the chosen time range
+   * @param {(line: Line) => (number | null)[]} valuesOf
+   */
+  show(times, rangeSeconds, valuesOf) {
+    this.rangeSeconds = rangeSeconds;
     this.data = [times, ...this.options.lines.map(valuesOf)];
     if (this.plot === undefined) this.#fit();
     else this.plot.setData(this.data);
@@ -107,6 +112,8 @@ export class Chart {
         // Leave room on the right for half a time label.
         padding: [8, 24, 0, 0],
         scales: {
+          // uPlot would give a single sample an axis of 1,000 days.
+          x: { range: (_, min, max) => (this.data[0].length === 1 ? [min - this.rangeSeconds, min] : [min, max]) },
           y: log
             ? {
                 distr: 3,

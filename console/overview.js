@@ -12,6 +12,8 @@ const RANGES = /** @type {const} */ ([
   ['Day', 24],
   ['Week', 168],
 ]);
+/** Length of the first range, which has the live samples. */
+const LIVE_SECONDS = 15 * 60;
 const COLOURS = ['one', 'two', 'three', 'four', 'five', 'six', 'seven'];
 /** @typedef {Record<string, number[]>} Fields */
 /** @typedef {(fields: Fields) => (number | null)[]} Pick */
@@ -162,16 +164,17 @@ export function overview(app) {
     if (hours > 0) samples = new Samples();
     const byNode = samples.add({ [app.who.node]: answer, ...answer.others });
     const times = byNode[app.who.node]?.['time'] ?? [];
+    const seconds = hours === 0 ? LIVE_SECONDS : hours * 3600;
     if (isOfAll) {
       const names = Object.keys(byNode).sort();
       draw(names.join(), () => chartsOfAll(names));
       for (const chart of charts)
-        chart.show(times, ({ pick, node = '' }) =>
+        chart.show(times, seconds, ({ pick, node = '' }) =>
           aligned(times, byNode[node]?.['time'] ?? [], pick(byNode[node] ?? {})),
         );
     } else {
       draw('', ownCharts);
-      for (const chart of charts) chart.show(times, ({ pick }) => pick(byNode[app.who.node] ?? {}));
+      for (const chart of charts) chart.show(times, seconds, ({ pick }) => pick(byNode[app.who.node] ?? {}));
     }
     const isKept = app.who.historyIsNotKept === '';
     note.textContent =

@@ -186,6 +186,20 @@ test.skipIf(browserMissing !== undefined)(
       7,
     );
     await picture('overview');
+    const axisOf = (times: readonly number[]): Promise<number[]> =>
+      browser.eval(`import(new URL('charts.js', document.querySelector('script[type=module]').src)).then(async ({ Chart }) => {
+        const chart = new Chart({ title: '', text: String, lines: [{ label: '', colour: 'one' }] });
+        document.body.append(chart.node);
+        chart.show(${JSON.stringify(times)}, 900, () => ${JSON.stringify(times)});
+        // uPlot sets its scales in a microtask.
+        await null;
+        const { min, max } = chart.plot.scales.x;
+        chart.close();
+        chart.node.remove();
+        return [min, max];
+      })`);
+    expect(await axisOf([5000]), 'a single sample ends the chosen range').toEqual([4100, 5000]);
+    expect(await axisOf([5000, 5060])).toEqual([5000, 5060]);
     await browser.click('.choice button', 'All nodes');
     await until('a value of each node', () =>
       browser.eval<boolean>(
