@@ -1,6 +1,6 @@
 // SYNC and PSYNC on a connection: what is sent in which order, what a replica may ask, and when it is closed.
 // test/replicas has the data.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManualNode, resp, type ManualSocket } from '../manual-node.ts';
 
 const wire = (...commands: string[]): string =>
@@ -77,6 +77,21 @@ test('one that does not read is closed by the limit of its class', () => {
   for (let i = 0; i < 12; i++) write(node, `SET k${i} ${'x'.repeat(100_000)}`);
   expect(replica.closing).toBe(true);
   expect(node.server.replicas.stream.size).toBe(0);
+});
+
+test('a replica that leaves before it has loaded the values of a module is logged, with what it needs', () => {
+  const node = ManualNode.leader();
+  write(node, 'BF.ADD a x', 'BF.ADD b x', 'SET c 1');
+  const warn = vi.spyOn(node.server.log, 'warn');
+  onTestFinished(() => warn.mockRestore());
+  follow(node);
+  node.server.replicas.left(node.server.sessions.get(2)!);
+  expect(warn.mock.calls).toEqual([
+    [
+      expect.objectContaining({ filters: 2 }),
+      'a replica disconnected during a full sync that has Bloom filters: these need Redis 8 with RedisBloom',
+    ],
+  ]);
 });
 
 test('REPLCONF rdb-only: the file, and the end', () => {
