@@ -452,7 +452,9 @@ export class PeerAdmission {
       if (!this.#changesProposed.has(peer.nodeId) || logged !== peer.incarnation) {
         this.#host.raft.mute(peer.nodeId);
         this.#host.raft.resetProgress(peer.nodeId);
-        const before = this.#incarnations.isLogOnly(peer.nodeId) ? { wasLogOnly: true } : {};
+        const before: Partial<IncarnationChange> = this.#incarnations.isLogOnly(peer.nodeId)
+          ? { wasLogOnly: true }
+          : {};
         this.#proposeMembership({ op: 'replace', node: peer.nodeId, incarnation: peer.incarnation, ...before });
       }
     } else if (logged === undefined && !this.#changesProposed.has(peer.nodeId)) {
