@@ -4,8 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import { allCommands } from '../commands/all.ts';
-import { CommandTable } from '../commands/table.ts';
+import { DEFINITION } from '../features/all.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
 import { momentOf, takeOption } from '../platform/options.ts';
@@ -109,10 +108,9 @@ async function follow(
   const nodeDir = takeOption(words, 'from-node');
   const url = takeOption(words, 'store');
   if (url !== undefined) words.push('--from', url);
-  const table = new CommandTable(allCommands);
   const logger = warningsTo(out);
   const restoring = (store: ObjectStore, clusterId: string): Restore =>
-    new Restore(store, clusterId, table, logger, timeText, onlooker);
+    new Restore(store, clusterId, DEFINITION, logger, timeText, onlooker);
   if (nodeDir === undefined) {
     const { store, clusterId, auditFile = '', known = [] } = await chooseStore(words);
     onlooker.knownMembers = known;
@@ -128,10 +126,14 @@ async function follow(
   onlooker.knownMembers = node.identity.members;
   try {
     const archive = node.store === undefined ? undefined : restoring(node.store, node.identity.clusterId);
-    const { remarks } = await new Survivor({ log: node.log, seeds: node.seeds, archive, table, logger, onlooker }).run(
-      to,
-      events,
-    );
+    const { remarks } = await new Survivor({
+      log: node.log,
+      seeds: node.seeds,
+      archive,
+      definition: DEFINITION,
+      logger,
+      onlooker,
+    }).run(to, events);
     for (const text of remarks) out(text);
   } finally {
     node.close();

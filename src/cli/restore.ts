@@ -9,9 +9,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { ConfigurationAt } from '../base/configuration.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
-import { allCommands } from '../commands/all.ts';
-import { CommandTable } from '../commands/table.ts';
 import { digestText, type Machine } from '../engine/machine/machine.ts';
+import { DEFINITION } from '../features/all.ts';
+import { ownershipOf } from '../features/shards/machine/part.ts';
 import { membersIn } from '../node/cluster-layout.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
@@ -103,7 +103,7 @@ async function ofStore(
 ): Promise<Beginning | undefined> {
   const { store, clusterId, members } = await chooseStore(words);
   try {
-    const restoring = new Restore(store, clusterId, new CommandTable(allCommands), warningsTo(out), timeText);
+    const restoring = new Restore(store, clusterId, DEFINITION, warningsTo(out), timeText);
     out(`cluster ${clusterId} in ${store.location}`);
     if (dryRun) {
       out(planText(await restoring.plan(target)));
@@ -132,7 +132,6 @@ async function ofNode(
   out: Out,
 ): Promise<Beginning | undefined> {
   const logger = warningsTo(out);
-  const table = new CommandTable(allCommands);
   const node = await openSurvivingNode(nodeDir, words, logger);
   try {
     const {
@@ -144,8 +143,8 @@ async function ofNode(
     if (store !== undefined) out(`with that cluster's data in ${store.location}`);
     if (dryRun) return undefined;
     assertEmpty(dir);
-    const archive = store === undefined ? undefined : new Restore(store, clusterId, table, logger, timeText);
-    const survivor = new Survivor({ log: node.log, seeds: node.seeds, archive, table, logger });
+    const archive = store === undefined ? undefined : new Restore(store, clusterId, DEFINITION, logger, timeText);
+    const survivor = new Survivor({ log: node.log, seeds: node.seeds, archive, definition: DEFINITION, logger });
     const survived = await survivor.run(target, events);
     out(survivedText(survived));
     return {
@@ -336,10 +335,10 @@ function writeDirectories(
   return [
     `created ${dirs.join(', ')} for the new cluster ${clusterId}, ${sizeText(writer.bytes)} each, digest ` +
       `${meta.digest}`,
-    machine.ownership.isSharded
-      ? `it is a copy of shard ${machine.ownership.name}. It opens its slots once it has met copies of all other shards; to put it among running ones, start it and run holdfast shards replace`
+    ownershipOf(machine).isSharded
+      ? `it is a copy of shard ${ownershipOf(machine).name}. It opens its slots once it has met copies of all other shards; to put it among running ones, start it and run holdfast shards replace`
       : `start it here with: holdfast local --nodes ${members.length} --dir ${root}`,
-    `${machine.ownership.isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE; or holdfast start FILE`,
+    `${ownershipOf(machine).isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast init FILE, holdfast serve FILE; or holdfast start FILE`,
     membersText(members),
   ];
 }

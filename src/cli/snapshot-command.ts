@@ -4,9 +4,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import { allCommands } from '../commands/all.ts';
-import { CommandTable } from '../commands/table.ts';
 import { Machine } from '../engine/machine/machine.ts';
+import { DEFINITION } from '../features/all.ts';
 import { errorOf, RespClient } from '../node/resp-client.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
@@ -204,13 +203,12 @@ class Verification {
 
   /** Returns undefined if the snapshot is damaged. */
   async #begin(start: SoundSnapshot | undefined, report: ReplayReport): Promise<Machine | undefined> {
-    const table = new CommandTable(allCommands);
-    if (start === undefined) return new Machine(table, report, () => 0);
+    if (start === undefined) return new Machine(DEFINITION, report, () => 0);
     const { manifest, folder } = start;
     const startedMs = performance.now();
     const rateOf = (bytes: number): string => rateText(bytes, performance.now() - startedMs);
     try {
-      const machine = await loadSnapshot(this.#store, manifest, { table, report }, (done, total) =>
+      const machine = await loadSnapshot(this.#store, manifest, { definition: DEFINITION, report }, (done, total) =>
         this.#line.show(() => bar(done, total, `snapshot ${manifest.index}`, rateOf(done))),
       );
       this.#line.clear();

@@ -1,7 +1,4 @@
-// Lists all value types and commands. New ones are added only here.
-import { bloomCommands } from '../features/bloom/machine/commands.ts';
-import { bloomType } from '../features/bloom/machine/type.ts';
-import { memcachedCommand } from '../features/memcached/machine/commands.ts';
+// Lists the core's value types and commands, but for HOLDFAST, to which features add subcommands.
 import type { ValueTypeDefinition } from '../store/keyspace/value-type.ts';
 import { aclCommand } from './acl/commands.ts';
 import { clusterCommands } from './cluster/commands.ts';
@@ -19,7 +16,6 @@ import { fieldExpiryCommands } from './hash/expiry.ts';
 import { hashReadCommands } from './hash/reads.ts';
 import { hashType } from './hash/type.ts';
 import { hashWalkCommands } from './hash/walk.ts';
-import { holdfastCommands } from './holdfast/commands.ts';
 import { saveCommands } from './holdfast/snapshots.ts';
 import { keyCommands } from './keys/commands.ts';
 import { databaseCommands } from './keys/databases.ts';
@@ -68,17 +64,16 @@ import { zsetRangeCommands } from './zset/ranges.ts';
 import { zsetType } from './zset/type.ts';
 import { zsetWalkCommands } from './zset/walk.ts';
 
-export const valueTypes: readonly ValueTypeDefinition[] = [
+export const coreTypes: readonly ValueTypeDefinition[] = [
   stringType,
   hashType,
   listType,
   setType,
   streamType,
   zsetType,
-  bloomType,
 ];
 
-export const allCommands: readonly CommandSpec[] = [
+export const coreCommands: readonly CommandSpec[] = [
   ...stringCommands,
   ...stringPartCommands,
   ...counterCommands,
@@ -110,14 +105,11 @@ export const allCommands: readonly CommandSpec[] = [
   monitorCommand,
   ...replicationCommands,
   ...sentinelCommands,
-  ...holdfastCommands(valueTypes),
-  memcachedCommand,
   ...debugCommands,
   ...bitCommands,
   ...bitfieldCommands,
   ...hyperLogLogCommands,
   ...geoCommands,
-  ...bloomCommands,
   ...hashReadCommands,
   ...hashWriteCommands,
   ...hashWalkCommands,

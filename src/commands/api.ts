@@ -2,12 +2,11 @@
 // because commands may not import src/server, which implements them.
 import type { MemberChange } from '../base/interfaces/link.ts';
 import type { LogPlace } from '../base/log-place.ts';
-import type { ChangesApi } from '../features/changes/machine/command.ts';
-import type { FollowApi } from '../features/standby/machine/api.ts';
+import type { Registry } from '../base/registry.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { AccountApi } from './acl/api.ts';
-import type { OtherShardsApi, RoleApi, ShardApi, SharingApi } from './cluster/topology.ts';
+import type { RoleApi, TopologyApi } from './cluster/topology.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { PublishedRecord } from './holdfast/publishing.ts';
 import type { Migration } from './keys/migrate.ts';
@@ -85,8 +84,8 @@ export interface SessionApi {
   readonly id: number;
   readonly info: ClientInfo;
   authenticated: boolean;
-  /** The client is a node of another shard. */
-  readonly isShard: boolean;
+  /** The client is a node of another cluster, and has proved the cluster-secret. */
+  readonly isLink: boolean;
   name: string;
   db: number;
   /** Also changes the reply that is being written: HELLO answers in the new version. */
@@ -349,27 +348,25 @@ export interface ServerApi {
   readonly runId: string;
   readonly startedAtMs: number;
   readonly table: CommandTable;
+  /** Objects that features offer to their own commands. */
+  readonly apis: Registry<object>;
   readonly accounts: AccountApi<SessionApi>;
   readonly blocked: BlockedApi;
-  readonly changes: ChangesApi;
   readonly clients: ClientsApi;
   readonly config: ConfigApi;
   readonly debug: DebugApi;
-  readonly follow: FollowApi;
   readonly group: GroupApi;
-  /** Undefined unless this cluster is a shard. */
-  readonly otherShards: OtherShardsApi | undefined;
   readonly pause: PauseApi;
   readonly pubsub: PubSubApi;
   readonly replicas: ReplicaApi<SessionApi>;
   readonly roles: RoleApi;
-  readonly shards: ShardApi;
-  /** Undefined unless this cluster is a shard. */
-  readonly sharing: SharingApi | undefined;
   readonly shutdown: ShutdownApi;
   readonly snapshots: SnapshotApi;
+  readonly topology: TopologyApi;
   readonly tracking: TrackingApi;
   readonly watching: WatchApi;
+  /** Reports a message that a client of this node publishes on a channel. */
+  published(channel: Uint8Array, message: Uint8Array): void;
   wallMs(): number;
   monotonicMs(): number;
   after(delayMs: number, callback: () => void): void;

@@ -6,10 +6,8 @@
 // - `reply`, `session` and `server` never influence the state. Write handlers never use `session` or `server`.
 import { must } from '../base/assert.ts';
 import type { Prng } from '../base/prng.ts';
+import { Registry } from '../base/registry.ts';
 import type { ReplicatedSettings } from '../base/replicated-settings.ts';
-import { Ownership } from '../features/shards/machine/state.ts';
-import type { Following } from '../features/standby/machine/following.ts';
-import type { FollowedIds } from '../features/standby/machine/ids.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
@@ -23,6 +21,8 @@ import { WorkBudget } from './common/work-budget.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
 import { Publishing } from './holdfast/publishing.ts';
+import type { MachinePart } from './machine-part.ts';
+import { ALWAYS_WRITABLE, EVERY_SLOT, type Redirect, type RoleRules, type SlotRules } from './rules.ts';
 import type { Scripting } from './scripting/state.ts';
 import { Stamps } from './stamps.ts';
 
@@ -76,21 +76,7 @@ export interface ApplyListener {
   missed(context: CommandContext, bytes: Uint8Array, start: number, end: number): void;
 }
 
-/** Ids of HOLDFAST ONCE, as a move of slots changes them. */
-export interface MovingIds {
-  forgetBefore(timeMs: number): void;
-  /** Refuses older ids from now on, since another shard has forgotten them. */
-  refuseBefore(timeMs: number): void;
-  /** Adds another shard's entries to the span with this number. Returns an error text if that is not possible. */
-  adopt(span: number, entries: Uint8Array): string | undefined;
-}
-
-interface MachineIds extends MovingIds, FollowedIds {
-  /** Returns the ids of the copy that a standby is staging. */
-  staging(): MachineIds;
-  /** Replaces the ids by the staged ones. The time before which some may be lacking stays. */
-  installStaged(): void;
-}
+const NO_PARTS = new Registry<MachinePart>();
 
 export class CommandContext {
   readonly keyspace: Keyspace;
@@ -119,22 +105,20 @@ export class CommandContext {
   publishing = new Publishing();
   scripting: Scripting | undefined = undefined;
   users: Users | undefined = undefined;
-  ownership = new Ownership();
-  /** Slot of the keys of the running command or transaction, in a shard. Scripts may use no other. */
+  /** Parts of the machine's state, in which a feature's handlers find its own. */
+  parts = NO_PARTS;
+  slots: SlotRules = EVERY_SLOT;
+  role: RoleRules = ALWAYS_WRITABLE;
+  /** Slot of the keys of the running command or transaction, if `slots.isPartial`. Scripts may use no other. */
   slot = NO_SLOT;
-  /** Returns the error for a slot that is not open here. Its text differs between nodes. Set only in a shard. */
-  redirect: ((slot: number, session: number) => string) | undefined = undefined;
-  /** Slot that a script without declared keys has asked for in vain, and that is or was this shard's. */
+  /** Undefined where the reply must be the same on every node. */
+  redirect: Redirect | undefined = undefined;
+  /** Slot that a script without declared keys has asked for in vain, and that is or was this cluster's. */
   missedSlot = NO_SLOT;
-  /** apply: another shard sent the record. Set only in a shard. */
-  isFromShard = false;
-  /** apply: empty keyspace that the keys of a move are read into first, kept for the next step. */
-  spareKeyspace: Keyspace | undefined = undefined;
-  /** apply: ids of HOLDFAST ONCE. */
-  onceIds: MachineIds | undefined = undefined;
+  /** apply: a node of another cluster sent the record (SessionApi.isLink). Set only if `slots.isPartial`. */
+  isFromLink = false;
   /** apply: times of the last changes of users, libraries and settings. */
   stamps = new Stamps();
-  following: Following | undefined = undefined;
   /** User whose rights are checked; undefined if it may do everything. */
   user: User | undefined = undefined;
   /**
@@ -152,7 +136,7 @@ export class CommandContext {
   isInScript = false;
   /** apply: the command is a read in a transaction, which runs only on its client's node. */
   isLocalRead = false;
-  /** apply: set by a script that has called a write. HOLDFAST ONCE clears it before its command. */
+  /** apply: set by a script that has called a write. A record with an id clears it before its command. */
   hasScriptWritten = false;
   /** apply: memory was short when the record was accepted. For scripts, since only some need more. */
   isShortOfMemory = false;

@@ -15,10 +15,22 @@ export type { CommandClass, CommandFlag, InsideExec, KeyRange } from './declarat
 
 export type Handler = (context: CommandContext) => void;
 
+/** Form of a command that gives an id to the write inside it. The id goes into the envelope of that write's record. */
+export interface Wrapper {
+  /** Number of words before the inner command. The last of them is the id. */
+  readonly words: number;
+  /** Error between MULTI and EXEC, for all inner commands but EXEC. */
+  readonly inMultiError: string;
+  idError(bytes: Uint8Array, start: number, end: number): string | undefined;
+  /** Returns the error for a command that it does not take, alone or in a transaction. */
+  innerError(spec: CommandSpec, fullName: string, args: Args, isQueued: boolean): string | undefined;
+}
+
 interface Behaviour {
   readonly handler: Handler;
   /** Command that replaces this one for some arguments, for example one of another class. */
   readonly instead?: { readonly when: (args: Args) => boolean; readonly spec: CommandSpec };
+  readonly wraps?: Wrapper;
   /** Session command that waits for earlier replies without holding up the connection. */
   readonly inTurn?: boolean;
   /** Returns the words (latin1) for the log in place of the client's, which may hold a password; or an error text. */
@@ -94,6 +106,7 @@ function specOf(
     logsIn: fields.logsIn,
     secretsFrom: fields.secretsFrom,
     instead: fields.instead,
+    wraps: fields.wraps,
     inTurn: fields.inTurn,
     forLog: fields.forLog,
     alone: fields.alone,

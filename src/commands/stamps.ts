@@ -8,6 +8,7 @@
 //   deletions within DELETED_BYTES_MAX, so no flood of libraries makes the machine forget a deleted user.
 // - There is at most one origin, and it gives way only to an earlier one.
 import { MiB } from '../base/limits.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from './machine-part.ts';
 
 export const STAMPS_SINCE = 6;
 export const ORIGINS_SINCE = 8;
@@ -72,7 +73,7 @@ const noStamps = (): Record<StampKind, KindStamps> => ({
   origin: new KindStamps(),
 });
 
-export class Stamps implements Iterable<Stamp> {
+export class Stamps implements Iterable<Stamp>, MachinePart {
   #kinds = noStamps();
   /** Number that rises with each change on this node. Apply does not depend on it. */
   changes = 0;
@@ -117,14 +118,19 @@ export class Stamps implements Iterable<Stamp> {
     this.changes++;
   }
 
-  restore(stamps: readonly Stamp[]): void {
+  save(): SavedParts {
+    const stamps = [...this];
+    return { fields: stamps.length === 0 ? {} : { stamps } };
+  }
+
+  load({ fields: { stamps = [] } }: PartSource): void {
+    if (!Array.isArray(stamps) || !stamps.every(isStamp)) throw sidecarFault('its times of changes are damaged');
     this.#kinds = noStamps();
     this.changes++;
     for (const stamp of stamps) this.put(stamp);
   }
 
-  /** For the digest. */
-  get text(): string {
+  get digestText(): string {
     let text = '';
     for (const { kind, name, timeMs, isDeleted, isTaken } of this)
       text += `stamp=${kind},${name},${timeMs},${isDeleted},${isTaken};`;
@@ -132,7 +138,7 @@ export class Stamps implements Iterable<Stamp> {
   }
 }
 
-export function isStamp(value: unknown): value is Stamp {
+function isStamp(value: unknown): value is Stamp {
   const { kind, name, timeMs, isDeleted, isTaken } = Object(value) as Record<string, unknown>;
   return (
     STAMP_KINDS.some((known) => known === kind) &&

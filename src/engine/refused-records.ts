@@ -49,7 +49,7 @@ export function withoutGrowth(records: Uint8Array, count: number, machine: Machi
     at = view.end;
     const isExec = view.kind === RecordKind.exec;
     const isCommand = view.kind === RecordKind.command && parseRequestInto(args, records, view.payload, view.end);
-    const isRepeated = view.hasId && machine.once.has(view.user, records, view.idStart, view.payload);
+    const isRepeated = view.hasId && machine.ids.has(view.user, records, view.idStart, view.payload);
     if (!isRepeated && (isExec ? execMayGrow(view, table) : isCommand && mayGrow(table))) {
       const text = encoder.encode(isExec ? `EXECABORT Transaction discarded because of: ${error}` : error);
       kept.begin(RecordKind.refused, view.protocol, view.db, view, view.session, view.sequence);

@@ -1,12 +1,9 @@
 // Loads the configuration with its users. Their rules name commands, so this file needs the code of all commands, which
 // config-file.ts does not: a member with the log only saves that memory.
 import { errorText } from '../base/errors.ts';
-import { allCommands } from '../commands/all.ts';
-import { CommandTable } from '../commands/table.ts';
+import { DEFINITION } from '../features/all.ts';
 import { readConfig, type ConfigFiles, type LoadedConfig } from '../server/config/config-file.ts';
 import { firstRulesOf, readUserFile, readUsers } from '../server/config/user-lines.ts';
-
-let table: CommandTable | undefined;
 
 /** Throws OperationalError CONFIG with all mistakes, one a line. */
 export function loadConfig(files: ConfigFiles, file: string | undefined, args: readonly string[]): LoadedConfig {
@@ -16,7 +13,7 @@ export function loadConfig(files: ConfigFiles, file: string | undefined, args: r
     if (aclfile !== '' && users.length > 0)
       mistakes.push(`${users[0]!.where}: user: users must be defined here or in the aclfile, not in both`);
     const firstRules = firstRulesOf(values);
-    table ??= new CommandTable(allCommands);
+    const { table } = DEFINITION;
     try {
       const read =
         aclfile === ''

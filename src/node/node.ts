@@ -10,10 +10,9 @@ import type { ClientListener } from '../base/interfaces/client-listener.ts';
 import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { REPLICATED_SETTING_NAMES } from '../base/replicated-settings.ts';
-import { allCommands } from '../commands/all.ts';
-import { CommandTable } from '../commands/table.ts';
 import { Engine } from '../engine/engine.ts';
 import { Machine, type MachineReport } from '../engine/machine/machine.ts';
+import { DEFINITION, FEATURES } from '../features/all.ts';
 import { EngineMarks, nameCurrent } from '../log/disk/apply-marks.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
@@ -254,7 +253,7 @@ export class Node {
   }
 
   #makeMachine(): Machine {
-    const machine = new Machine(new CommandTable(allCommands), this.#machineReport(), this.#accessClockMs, { discard });
+    const machine = new Machine(DEFINITION, this.#machineReport(), this.#accessClockMs, { discard });
     machine.debugFault = debugRecordFault(this.#loaded.values['node-id']);
     return machine;
   }
@@ -281,6 +280,7 @@ export class Node {
     return new Server({
       config,
       table: machine.table,
+      features: FEATURES,
       clock: this.#clock,
       entropy: this.#entropy,
       logger: this.#logger,
@@ -360,7 +360,7 @@ export class Node {
         tls: this.#tls?.forPeers(),
         logger: this.#logger,
       }),
-      table: machine.table,
+      definition: machine.definition,
       report: this.#machineReport(),
       accessClockMs: this.#accessClockMs,
       discard,
@@ -377,7 +377,9 @@ export class Node {
     return createClientListener(
       {
         ...listenerOptionsOf(values),
-        morePorts: [values['sentinel-port'], values['memcached-port']].filter((port) => port !== 0),
+        morePorts: [values['sentinel-port'], ...server.services.map(({ protocol }) => protocol?.port ?? 0)].filter(
+          (port) => port !== 0,
+        ),
       },
       server,
       {

@@ -6,9 +6,8 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { BackupPoint } from '../base/inquiry.ts';
-import { allCommands } from '../commands/all.ts';
-import { CommandTable } from '../commands/table.ts';
-import { digestText, type Machine } from '../engine/machine/machine.ts';
+import { digestText } from '../engine/machine/machine.ts';
+import { DEFINITION } from '../features/all.ts';
 import { syncPath, writeSynced } from '../platform/fsync.ts';
 import { type LoggerOptions, PinoLogger } from '../platform/logger.ts';
 import { timeText } from '../platform/terminal.ts';
@@ -26,22 +25,15 @@ export interface RestoreOrder {
   readonly logger: Omit<LoggerOptions, 'thread'>;
 }
 
-/** Returns what the cluster was, if another one may have taken over its writes. */
-function dependentKind({ following, ownership }: Machine): string | undefined {
-  if (ownership.isSharded) return 'a shard';
-  const { kind } = following.state.role;
-  return kind === 'primary' ? undefined : kind === 'follower' ? 'a standby' : 'a primary that was replaced';
-}
-
 async function restore(order: RestoreOrder): Promise<BackupPoint> {
   const { clusterId, index, folder } = order;
   const store = await openNodeStore(order.store);
   const logger = new PinoLogger({ ...order.logger, thread: 'engine' });
-  const restoring = new Restore(store, clusterId, new CommandTable(allCommands), logger, timeText);
+  const restoring = new Restore(store, clusterId, DEFINITION, logger, timeText);
   const { machine } = await restoring.run(index === undefined ? END : { kind: 'index', index }, {
     progress: () => undefined,
   });
-  const kind = dependentKind(machine);
+  const kind = machine.parts.all.find((part) => part.dependentKind !== undefined)?.dependentKind;
   if (kind !== undefined)
     throw new OperationalError(
       'CONFIG',

@@ -10,8 +10,7 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import { LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
-import { allCommands } from '../commands/all.ts';
-import { CommandTable } from '../commands/table.ts';
+import { DEFINITION } from '../features/all.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
@@ -104,7 +103,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
     clock,
     entropy,
     logger,
-    table: new CommandTable(allCommands),
+    definition: DEFINITION,
     release: VERSION,
     encryptionKeyId: encryptionKeyId(values),
     sha256: (bytes) => createHash('sha256').update(bytes).digest('hex'),

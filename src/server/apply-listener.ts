@@ -1,5 +1,5 @@
-// Tells this node's clients what apply changes: subscribers, clients that cache, replicas, monitors, the feed of
-// changes; and keeps statistics for operators.
+// Tells this node's clients what apply changes: subscribers, clients that cache, replicas, monitors and the features'
+// observers; and keeps statistics for operators.
 //
 // What must hold: a fault here closes the connections of clients that may have missed something, and never reaches
 // apply: nodes with other clients must have the same state. Only damaged memory of the keyspace ends the node, as it
@@ -7,20 +7,21 @@
 import { LocalFault } from '../base/assert.ts';
 import type { ApplyListener, CommandContext } from '../commands/context.ts';
 import { pushKeyPositions } from '../commands/table.ts';
-import type { SessionView, ServerHost } from './host.ts';
+import type { ServerHost } from './host.ts';
 import { KeyEvents } from './pubsub/key-events.ts';
+import type { SessionView } from './sessions/session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  | 'changes'
   | 'effects'
   | 'engine'
   | 'failed'
-  | 'follow'
+  | 'observers'
+  | 'published'
   | 'pubsub'
   | 'replicas'
+  | 'services'
   | 'sessions'
-  | 'sharing'
   | 'stats'
   | 'tracking'
   | 'watching'
@@ -85,7 +86,7 @@ function keyEvents({ effects, engine, pubsub, tracking }: Host, failed: (thrown:
       changed: (key, by) => tracking.changed(key, by),
       allChanged: () => tracking.invalidateAll(),
       classes: () => machine.settings['notify-keyspace-events'],
-      isForeign: (key) => machine.ownership.isForeign(key),
+      isForeign: (key) => machine.slots.isForeign(key),
       tell: (channel, message, everywhere) => pubsub[everywhere ? 'publish' : 'tellOwn']('channel', channel, message),
       failed,
     },
@@ -102,7 +103,7 @@ export function guarded(run: () => void, failed: (thrown: unknown) => void): voi
 }
 
 export function applyListener(server: Host, faults: ListenerFaults): ApplyListener {
-  const { changes, effects, follow, pubsub, replicas, tracking, watching } = server;
+  const { effects, observers, pubsub, replicas, services, tracking, watching } = server;
   const { stream } = replicas;
   const reads = new ReadNotes(server);
   const events = keyEvents(server, faults.ofChanges);
@@ -110,8 +111,7 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
     watch: (keyspace) => {
       guarded(() => events.watch(keyspace), faults.ofChanges);
       guarded(() => replicas.watch(keyspace), replicas.failed);
-      guarded(() => follow.source.watch(), replicas.failed);
-      guarded(() => changes.watch(), changes.failed);
+      for (const service of services) service.betweenRecords?.();
       effects.watch(keyspace);
     },
     starts: (context) => {
@@ -128,7 +128,7 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       const { loading, machine, origin } = server.engine;
       if (loading) return hearers;
       if (kind === 'channel' && machine.isRecordOf(origin))
-        guarded(() => server.sharing?.publications.add(channel, message), faults.ofChanges);
+        guarded(() => server.published(channel, message), faults.ofChanges);
       guarded(() => (hearers = pubsub.tellOwn(kind, channel, message)), faults.ofChanges);
       return hearers;
     },
@@ -137,7 +137,8 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
     },
     ran: (context, cause) => {
       effects.ran(context, cause);
-      follow.source.ran(context);
+      const { all } = observers;
+      for (let i = 0; i < all.length; i++) all[i]!.ran(context);
       if (context.sessionId !== 0 && (context.isInScript || context.command?.group === 'scripting'))
         server.stats.crossSlot.ranScript(context);
       if (tracking.clients > 0 && context.sessionId !== 0)
@@ -159,7 +160,8 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       } catch (thrown) {
         faults.ofChanges(thrown);
       }
-      follow.source.recordEnded();
+      const { all } = observers;
+      for (let i = 0; i < all.length; i++) all[i]!.recordEnded();
     },
     missed: (context, bytes, start, end) => {
       try {

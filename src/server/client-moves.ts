@@ -19,10 +19,11 @@ import { addressOf } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Shard, ShardNode } from '../commands/cluster/topology.ts';
 import type { CommandSpec } from '../commands/spec.ts';
-import type { ServerHost, SessionView } from './host.ts';
+import type { ServerHost } from './host.ts';
 import { ANSWER_MS_MAX } from './peer-questions.ts';
 import { push } from './pubsub/client-feeds.ts';
 import { SessionMode } from './sessions/session-modes.ts';
+import type { SessionView } from './sessions/session-view.ts';
 
 type Host = Pick<
   ServerHost,
@@ -38,7 +39,7 @@ type Host = Pick<
   | 'profiles'
   | 'questions'
   | 'sessions'
-  | 'shards'
+  | 'topology'
   | 'wallMs'
 >;
 
@@ -136,7 +137,7 @@ export class ClientMoves {
   #tellHandover(session: SessionView): void {
     const isUnderWay = this.#handovers > 0;
     if (this.#warned.has(session) === isUnderWay) return;
-    const shards = JSON.stringify([this.#server.options.config.values.shard || '1']);
+    const shards = JSON.stringify([this.#server.topology.name || '1']);
     this.#warned[isUnderWay ? 'add' : 'delete'](session);
     const frame = isUnderWay
       ? pushFrame('FAILING_OVER', [this.#newId(), HANDOVER_SECONDS, shards])
@@ -185,14 +186,14 @@ export class ClientMoves {
   }
 
   async #begin(move: Move): Promise<void> {
-    const { sessions, shards } = this.#server;
+    const { sessions, topology } = this.#server;
     const offers = (await this.#askOffers(move.deadlineMs)).filter(
       ({ takesWrites = this.#forwards }) => takesWrites || !this.#takesWrites,
     );
     const samples = new Map(Array.from(sessions.values(), (session) => [session.socket.localAddr, session]));
     await Promise.all(
       Array.from(samples, async ([address, session]) => {
-        const shard = await new Promise<Shard>((resolve) => shards.look(session, 'last', resolve));
+        const shard = await new Promise<Shard>((resolve) => topology.look(session, 'last', resolve));
         move.targets.set(address, targetsOf(shard, offers, session.socket));
         const self = [shard.master, ...shard.replicas].find(({ isSelf }) => isSelf);
         if (self?.isAnnounced === true) move.ownPorts.set(address, self.port);

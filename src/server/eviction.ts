@@ -1,6 +1,6 @@
 // Keeps memory near `maxmemory`: judges writes that may need more, and has keys evicted. The leader chooses them by
-// reading the keyspace; a log record deletes them on every node. A second instance does the same for
-// `memcached-maxmemory`: it counts and evicts only the keys of one database. A third refuses writes above the memory
+// reading the keyspace; a log record deletes them on every node. A feature may add an instance that counts
+// and evicts only the keys of one database. Another refuses writes above the memory
 // ceiling, and never evicts.
 //
 // Invariants:
@@ -16,10 +16,8 @@ import { positionKeyOf } from '../commands/keys/importing.ts';
 import { isFlushKey } from '../commands/string/items.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
-import { isClosedKey } from '../features/shards/machine/closed-slots.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
-import type { Config } from './config/config.ts';
 import { submitKeys, type NamedKey } from './info/key-records.ts';
 
 /** Limits in force at any time. */
@@ -31,20 +29,6 @@ export interface MemoryLimit {
   /** Database that the limit is for; undefined: all. */
   readonly database?: number;
 }
-
-/** Returns the limit of memcached-database. Keys record either the time or the frequency of their use. */
-export const cacheLimit = (config: Config): MemoryLimit => ({
-  get maxmemory() {
-    return config.values['memcached-maxmemory'];
-  },
-  get maxmemoryPolicy() {
-    return config.maxmemoryPolicy.endsWith('lfu') ? 'allkeys-lfu' : 'allkeys-lru';
-  },
-  get maxmemorySamples() {
-    return config.maxmemorySamples;
-  },
-  database: config.values['memcached-database'],
-});
 
 interface Candidate {
   readonly db: Database;
@@ -188,7 +172,7 @@ export class Eviction {
     this.#ceilingBytes = Math.max(bytes, Math.min(this.#ceilingBytes, heldBytes));
     const excess = heldBytes + this.#wantedBytes - bytes;
     // A follower deletes only what its primary deletes.
-    const decides = engine.isLeader && engine.machine.following.writeRefusal === undefined;
+    const decides = engine.isLeader && engine.machine.role.writeRefusal === undefined;
     const may = decides && !engine.congested && !engine.logQuota.isFull && bytes > 0 && policy !== 'noeviction';
     if (may && excess > 0) {
       if (this.#slice(excess)) {
@@ -260,7 +244,7 @@ export class Eviction {
         this.#leaving.has(key) ||
         isFlushKey(keyspace, db, key) ||
         key === position ||
-        isClosedKey(this.#engine.machine, key) ||
+        this.#engine.machine.slots.isClosedKey(this.#engine.machine.keyspace, key) ||
         candidates.some((candidate) => candidate.key === key)
       ) {
         misses++;

@@ -13,7 +13,6 @@ import { BATCH_TARGET_BYTES } from '../base/limits.ts';
 import { isImporting } from '../commands/keys/importing.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RecordKind, type RecordBuilder } from '../engine/machine/record-codec.ts';
-import { isClosedKey } from '../features/shards/machine/closed-slots.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { submitKeys, type NamedKey } from './info/key-records.ts';
@@ -99,11 +98,11 @@ export class Expiry {
 
   /** Returns whether another server says when a key is deleted: the primary, or the source of an import. */
   #isLeftToSource(keyspace: Keyspace, nowMs: number): boolean {
-    return this.#engine.machine.following.writeRefusal !== undefined || isImporting(keyspace, nowMs);
+    return this.#engine.machine.role.writeRefusal !== undefined || isImporting(keyspace, nowMs);
   }
 
   #skips(key: Handle): boolean {
-    return this.#leaving.has(key) || isClosedKey(this.#engine.machine, key);
+    return this.#leaving.has(key) || this.#engine.machine.slots.isClosedKey(this.#engine.machine.keyspace, key);
   }
 
   /** Returns true if it ended early although many keys had expired. */

@@ -1,5 +1,7 @@
-// Interfaces through which the server's parts see it and its connections. server.ts and session.ts implement them; the
-// parts import neither.
+// Interfaces through which the server's parts and features see it. server.ts implements them, and no part imports that.
+import type { MachineFeature } from '../engine/machine/definition.ts';
+import type { OtherClusters } from './cluster-report.ts';
+import type { ActiveList, ApplyObserver, CommandCheck, OtherProtocol, Service } from './service.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { Endpoint } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
@@ -14,22 +16,17 @@ import type { Audit } from '../commands/acl/audited.ts';
 import type { Refused, Where } from '../commands/acl/refusals.ts';
 import type { Scope, User } from '../commands/acl/user.ts';
 import type { BlockedApi, GroupApi, PauseApi, ServerApi, SessionApi, WatchApi } from '../commands/api.ts';
-import type { SharingApi } from '../commands/cluster/topology.ts';
+import type { TopologyApi } from '../commands/cluster/topology.ts';
 import type { CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
 import type { Migration } from '../commands/keys/migrate.ts';
 import type { ReplicaApi, StockReplica } from '../commands/server/replication.ts';
-import type { CommandSpec } from '../commands/spec.ts';
+import type { CommandSpec, Wrapper } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
-import type { ChangesApi } from '../features/changes/machine/command.ts';
-import type { OtherShards } from '../features/shards/server/other-shards.ts';
-import type { ShardOptions } from '../features/shards/server/slots/shard-options.ts';
-import type { FollowApi } from '../features/standby/machine/api.ts';
 import type { Args } from '../resp/args.ts';
-import type { CommandSource, RequestDecoder } from '../resp/decoder.ts';
+import type { RequestDecoder } from '../resp/decoder.ts';
 import type { ReplyPool } from '../resp/reply-pool.ts';
-import type { ReplySocket } from '../resp/reply-writer.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { Announced, Audience } from './announced.ts';
@@ -46,14 +43,19 @@ import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
 import type { HeldBack } from './sessions/held-back.ts';
-import type { ReplyOrder } from './sessions/reply-order.ts';
-import type { HasModes } from './sessions/session-modes.ts';
-import type { QueuedCommands, Transaction } from './sessions/transaction.ts';
+import type { SessionView } from './sessions/session-view.ts';
+import type { QueuedCommands } from './sessions/transaction.ts';
 import type { Snapshots } from './snapshots.ts';
+
+export interface Feature extends MachineFeature {
+  /** Starts the feature's work on a node, before any entry is applied. */
+  readonly start?: (server: ServerHost) => Service;
+}
 
 export interface ServerOptions {
   readonly config: Config;
   readonly table: CommandTable;
+  readonly features: readonly Feature[];
   readonly clock: Clock;
   readonly entropy: Entropy;
   readonly logger: Logger;
@@ -83,57 +85,12 @@ export interface ServerOptions {
   readonly spareBytes?: () => number;
   /** Undefined if this node cannot replay the log. */
   readonly openReplayer?: OpenReplayer | undefined;
-  /** Makes this node a shard's without the directives for that, as in the simulation. */
-  readonly shard?: ShardOptions | undefined;
   /** A client asks for a clean stop. */
   readonly onShutdown: () => void;
   /** The cluster has more members than its size, and will remove this one; or that no longer holds. */
   readonly onSurplus?: (isSurplus: boolean) => void;
   /** Consensus has stopped: on request if the reason is empty, else because this member was removed. */
   readonly onStopped: (reason: string) => void;
-}
-
-/** Wait of one command for the cluster's current users. Once it is over, a refusal is final. */
-export interface UsersLook {
-  isOver: boolean;
-}
-
-export interface SessionView extends SessionApi, HasModes {
-  readonly socket: ClientSocket;
-  readonly decoder: CommandSource;
-  readonly order: ReplyOrder;
-  readonly transaction: Transaction;
-  readonly createdMs: number;
-  lastActiveMs: number;
-  /** The default user before the login. */
-  account: User;
-  readonly lastSpec: CommandSpec | undefined;
-  inExec: boolean;
-  usersLook: UsersLook | undefined;
-  readonly closing: boolean;
-  readonly closingWhenAnswered: boolean;
-  drain(): void;
-  readonly inputHasEnded: boolean;
-  /** Bytes of replies not yet handed to the socket. */
-  readonly unsentBytes: number;
-  /** True while the client waits for no reply and is not within a command or a transaction. */
-  readonly isQuiet: boolean;
-  /** MULTI or WATCH has come, and nothing has ended it. */
-  readonly isInTransaction: boolean;
-  overSoftLimitSinceMs: number;
-  /** Input waits until the client reads its replies. */
-  readonly waitsForReader: boolean;
-  readonly outputAllowance: number;
-  allowOutput(bytes: number): void;
-  /** Notes that the client has seen the present state. */
-  sawState(): void;
-  readonly writer: Reply;
-  /** Returns the writer for an earlier command's reply, in the protocol of that time. */
-  writerFor(silent: boolean, protocol?: number): Reply;
-  /** Called when a reply that the connection waited for is there. */
-  progressed(): void;
-  /** Drops unsent replies. */
-  close(): void;
 }
 
 /** Runs commands that bypass the log. */
@@ -180,19 +137,6 @@ export interface CommandWatcher extends WatchApi {
   configured(): void;
 }
 
-/** Judges the slots of commands, in a shard. */
-export interface SlotJudge {
-  /** False for a group without shards, whose commands need no judgement. */
-  readonly isActive: boolean;
-  /** Returns the error for a slot that is not open here. Also called inside apply, so it must not throw. */
-  redirect: (slot: number, session: SessionView | undefined) => string;
-  refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined;
-  /** Returns whether a command without a refusal must wait, because its slot is closed. */
-  holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
-  /** Returns the error for a read that is about to run. */
-  readFault(session: SessionView, slot: number): string | undefined;
-}
-
 /** Server, as its parts see it. Each part picks the members that it needs. */
 export interface ServerHost extends ServerApi {
   readonly options: ServerOptions;
@@ -221,8 +165,10 @@ export interface ServerHost extends ServerApi {
   readonly gate: {
     /** Returns the error of a command that must not run. */
     refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined;
-    onceRefusal(
+    /** Does the same for the command inside a wrapper. Its id is args.bytes[idStart, idEnd). */
+    innerRefusal(
       session: SessionView,
+      wrapper: Wrapper,
       spec: CommandSpec | undefined,
       args: Args,
       idStart: number,
@@ -241,7 +187,10 @@ export interface ServerHost extends ServerApi {
     member(id: number): MemberAddress | undefined;
   };
   readonly snapshots: Snapshots;
-  readonly slots: SlotJudge;
+  readonly topology: TopologyApi & { others: OtherClusters | undefined };
+  readonly services: readonly Service[];
+  readonly checks: ActiveList<CommandCheck>;
+  readonly observers: ActiveList<ApplyObserver>;
   readonly pause: PauseApi & {
     readonly size: number;
     has(session: number): boolean;
@@ -258,21 +207,6 @@ export interface ServerHost extends ServerApi {
     };
   };
   readonly effects: EffectStream;
-  readonly changes: ChangesApi & {
-    readonly bufferBytes: number;
-    watch(): void;
-    readonly failed: (thrown: unknown) => void;
-  };
-  readonly follow: FollowApi & {
-    /** Returns whether a write must wait until the followers were asked who the primary is. */
-    holds(spec: CommandSpec): boolean;
-    readonly source: {
-      readonly backlogBytes: number;
-      watch(): void;
-      ran(context: CommandContext): void;
-      recordEnded(): void;
-    };
-  };
   /** Highest memory use of the keyspace seen so far. */
   readonly memoryPeak: number;
   /** Longest pauses of the two threads; undefined in a simulated node. */
@@ -291,7 +225,7 @@ export interface ServerHost extends ServerApi {
     readonly ownBytes: number;
     readonly lowest: { readonly bytes: number; readonly member: string };
     readonly isReached: boolean;
-    standbyFault(dataBytes?: number): string | undefined;
+    copyFault(dataBytes?: number): string | undefined;
     findLowest(): void;
   };
   readonly profiles: {
@@ -301,19 +235,8 @@ export interface ServerHost extends ServerApi {
     endpoint(member: Pick<MemberAddress, 'id' | 'host' | 'clientPort'>, audience: Audience, isTls: boolean): Endpoint;
     renewOwn(): void;
   };
-  readonly memcached: {
-    /** Returns whether the client came in by memcached-port. */
-    has(socket: ClientSocket): boolean;
-    /** Returns the translator for the session of such a client. */
-    connect(session: SessionView): (CommandSource & ReplySocket) | undefined;
-  };
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
-  readonly otherShards: OtherShards | undefined;
-  readonly slotKeeper: { readonly waitingReason: string | undefined } | undefined;
-  readonly sharing:
-    | (SharingApi & { readonly items: { readonly digest: string }; readonly publications: { readonly lost: number } })
-    | undefined;
   readonly moves: {
     /** Announces a handover of leadership. Returns the function that announces its end. */
     handingOver(): () => void;
@@ -331,6 +254,8 @@ export interface ServerHost extends ServerApi {
     readonly failed: (thrown: unknown) => void;
   };
   readonly inputScheduler: { isOver(nowMs: number): boolean; leave(session: SessionView): void };
+  /** Returns the protocol of a client that does not speak RESP. */
+  protocolOf(socket: ClientSocket): OtherProtocol | undefined;
   newDecoder(): RequestDecoder;
   isOverOutputLimit(session: SessionView, bytes: number): boolean;
   /** Closes a connection after a fault that concerns only its client. */

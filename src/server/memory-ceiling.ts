@@ -19,7 +19,7 @@ const WARN_MS = 600_000;
  * Excess at which a standby stops. Writes under way take a primary a little above its ceiling, and a standby with the
  * same ceiling must get past them to the deletions that follow.
  */
-const standbySlackBytes = (ceilingBytes: number): number => Math.max(4 * MiB, ceilingBytes / 20);
+const copySlackBytes = (ceilingBytes: number): number => Math.max(4 * MiB, ceilingBytes / 20);
 
 export class MemoryCeiling {
   readonly #server: Host;
@@ -37,7 +37,7 @@ export class MemoryCeiling {
 
   /** Limit for the keyspace, by which writes are judged. */
   readonly limit: MemoryLimit = limitOf(() =>
-    this.#isInForce ? Math.max(1, this.lowest.bytes - this.#server.engine.machine.once.ids.bytes) : 0,
+    this.#isInForce ? Math.max(1, this.lowest.bytes - this.#server.engine.machine.ids.bytes) : 0,
   );
 
   get #isInForce(): boolean {
@@ -53,8 +53,8 @@ export class MemoryCeiling {
   }
 
   get #heldBytes(): number {
-    const { keyspace, once } = this.#server.engine.machine;
-    return keyspace.usedBytes - keyspace.pendingFreeBytes + once.ids.bytes;
+    const { ids, keyspace } = this.#server.engine.machine;
+    return keyspace.usedBytes - keyspace.pendingFreeBytes + ids.bytes;
   }
 
   get isReached(): boolean {
@@ -70,10 +70,10 @@ export class MemoryCeiling {
     return `the memory ceiling of node ${this.lowest.member} (${Math.floor(this.lowest.bytes / MiB)} MiB)`;
   }
 
-  /** Returns why a standby cannot hold this much of its primary's data; by default, more than it has. */
-  standbyFault(dataBytes = this.#heldBytes): string | undefined {
+  /** Returns why this cluster cannot hold this much of a primary's data; by default, more than it has. */
+  copyFault(dataBytes = this.#heldBytes): string | undefined {
     const { bytes } = this.lowest;
-    if (bytes === 0 || dataBytes <= bytes + standbySlackBytes(bytes)) return undefined;
+    if (bytes === 0 || dataBytes <= bytes + copySlackBytes(bytes)) return undefined;
     return `the primary's data exceed ${this.#name}: give that node more memory`;
   }
 

@@ -31,23 +31,23 @@ function growingBytes({ mayGrow, bytes }: Transaction, spec: CommandSpec, args: 
 export interface MemoryJudges {
   /** Judges by maxmemory. */
   readonly eviction: Eviction;
-  /** Judges the writes to memcached-database once more, by its own limit. */
-  readonly cache: Eviction;
+  /** Judge the writes to one database once more, each by its own limit. */
+  readonly caches: readonly Eviction[];
   /** Judges by the lowest memory ceiling, and never evicts. */
   readonly ceiling: Eviction;
 }
 
 export class MemoryGate<W extends WritingSession> {
   readonly #eviction: Eviction;
-  readonly #cache: Eviction;
+  readonly #caches: readonly Eviction[];
   readonly #ceiling: Eviction;
   readonly #ceilingError: () => string;
   readonly #resume: (writer: W) => void;
   #waiting: Waiter<W>[] = [];
 
-  constructor({ eviction, cache, ceiling }: MemoryJudges, ceilingError: () => string, resume: (writer: W) => void) {
+  constructor({ eviction, caches, ceiling }: MemoryJudges, ceilingError: () => string, resume: (writer: W) => void) {
     this.#eviction = eviction;
-    this.#cache = cache;
+    this.#caches = caches;
     this.#ceiling = ceiling;
     this.#ceilingError = ceilingError;
     this.#resume = resume;
@@ -59,9 +59,9 @@ export class MemoryGate<W extends WritingSession> {
     if (bytes === 0) return undefined;
     if (this.#eviction.segmentsAreFull) return Errors.segmentsFull;
     if (this.#ceiling.isFull(bytes)) return this.#ceilingError();
-    return this.#eviction.isFull(bytes) || (this.#cache.covers(db) && this.#cache.isFull(bytes))
-      ? Errors.oom
-      : undefined;
+    if (this.#eviction.isFull(bytes)) return Errors.oom;
+    for (const cache of this.#caches) if (cache.covers(db) && cache.isFull(bytes)) return Errors.oom;
+    return undefined;
   }
 
   /** Returns whether the command must wait for `resume`. */
@@ -78,11 +78,9 @@ export class MemoryGate<W extends WritingSession> {
   }
 
   #mustWait({ db }: W, bytes: number): boolean {
-    return (
-      this.#eviction.mustWait(bytes) ||
-      this.#ceiling.mustWait(bytes) ||
-      (this.#cache.covers(db) && this.#cache.mustWait(bytes))
-    );
+    if (this.#eviction.mustWait(bytes) || this.#ceiling.mustWait(bytes)) return true;
+    for (const cache of this.#caches) if (cache.covers(db) && cache.mustWait(bytes)) return true;
+    return false;
   }
 
   open(): void {

@@ -6,7 +6,8 @@
 // - A connection that has not asked stays: its writes are forwarded wherever the leader is.
 // - None is closed that waits for a reply, or is within a command or a transaction.
 import type { RoleApi, ServerMode } from '../commands/cluster/topology.ts';
-import type { SessionView, ServerHost } from './host.ts';
+import type { ServerHost } from './host.ts';
+import type { SessionView } from './sessions/session-view.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'options' | 'sessions'>;
 

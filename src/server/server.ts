@@ -11,6 +11,7 @@ import type { MemberVersion } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_COUNT_MAX } from '../base/limits.ts';
+import { Registry } from '../base/registry.ts';
 import type { DebugApi, ServerApi, SessionApi } from '../commands/api.ts';
 import { valuesFault } from '../commands/dump/check.ts';
 import { Errors } from '../commands/errors.ts';
@@ -19,15 +20,6 @@ import type { MemoryFigures } from '../commands/server/memory.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { EngineHost } from '../engine/engine-options.ts';
 import type { Engine } from '../engine/engine.ts';
-import { ChangeFeed } from '../features/changes/server/feed.ts';
-import { MemcachedPort } from '../features/memcached/server/port.ts';
-import type { OtherShards } from '../features/shards/server/other-shards.ts';
-import { endForeignSubscriptions } from '../features/shards/server/shard-channels.ts';
-import { redirectOf, shardOptionsOf } from '../features/shards/server/slot-wiring.ts';
-import { SlotGate } from '../features/shards/server/slots/slot-gate.ts';
-import { SlotKeeper } from '../features/shards/server/slots/slot-keeper.ts';
-import { makeOtherShards, Sharing } from '../features/shards/server/wiring.ts';
-import { Follow } from '../features/standby/server/follow.ts';
 import { RequestDecoder } from '../resp/decoder.ts';
 import { GuardedReply } from '../resp/guarded-reply.ts';
 import { ReplyPool, ReplyTooLong } from '../resp/reply-pool.ts';
@@ -37,9 +29,9 @@ import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from '.
 import { ClientMoves } from './client-moves.ts';
 import { RunningConfig } from './config/running-config.ts';
 import { EffectStream } from './effects/effect-stream.ts';
-import { cacheLimit, Eviction } from './eviction.ts';
+import { Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
-import type { SessionView, ServerHost, ServerOptions } from './host.ts';
+import type { ServerHost, ServerOptions } from './host.ts';
 import { ClusterStatus } from './info/cluster-status.ts';
 import { CommandWatch } from './info/command-watch.ts';
 import { infoSource, memoryOf } from './info/info-source.ts';
@@ -55,6 +47,7 @@ import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import { Replicas } from './replicas/replicas.ts';
 import { Roles } from './roles.ts';
+import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
 import { Accounts } from './sessions/accounts.ts';
 import { Admission } from './sessions/admission.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
@@ -66,10 +59,11 @@ import { HeldBack } from './sessions/held-back.ts';
 import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
 import { SessionMode } from './sessions/session-modes.ts';
+import type { SessionView } from './sessions/session-view.ts';
 import { Session } from './sessions/session.ts';
-import { ShardView } from './shard-view.ts';
 import { Shutdown } from './shutdown.ts';
 import { Snapshots } from './snapshots.ts';
+import { Topology } from './topology.ts';
 
 /** First machine version whose members understand messages between engines. */
 const PEER_ENGINES_SINCE = 3;
@@ -104,17 +98,16 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly clients: ClientList = new ClientList(this);
   readonly config: RunningConfig = new RunningConfig(this);
   readonly pause: ClientPause = new ClientPause(this);
-  readonly memcached: MemcachedPort = new MemcachedPort(this);
   readonly shutdown: Shutdown;
   readonly group: ClusterStatus;
   readonly profiles: MemberProfiles;
   readonly ceiling: MemoryCeiling = new MemoryCeiling(this);
-  readonly shards: ShardView;
-  readonly otherShards: OtherShards | undefined;
-  readonly slots: SlotGate;
-  /** Undefined for a group without shards. */
-  readonly slotKeeper: SlotKeeper | undefined;
-  readonly sharing: Sharing | undefined;
+  readonly topology: Topology = new Topology(this);
+  readonly apis = new Registry<object>();
+  /** Set by `attach`. */
+  services: readonly Service[] = [];
+  readonly checks = new ActiveList<CommandCheck>();
+  readonly observers = new ActiveList<ApplyObserver>();
   readonly roles: Roles;
   readonly moves: ClientMoves;
   readonly snapshots: Snapshots;
@@ -123,8 +116,6 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly watching: CommandWatch;
   readonly effects: EffectStream;
   readonly replicas: Replicas;
-  readonly changes: ChangeFeed;
-  readonly follow: Follow = new Follow(this);
   #nextSession = 1;
   /** Writer for the reply of the record being applied, and its client. */
   readonly #reply = new GuardedReply((thrown) => this.failed(this.#answered!, thrown));
@@ -150,27 +141,12 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       () => this.monotonicMs(),
     );
     this.replicas = new Replicas(this);
-    this.changes = new ChangeFeed(this);
     this.version = options.version;
     this.runId = options.runId;
     this.startedAtMs = this.wallMs();
     this.shutdown = new Shutdown(options);
     this.group = new ClusterStatus(this, options.members);
     this.profiles = new MemberProfiles(this);
-    this.shards = new ShardView(this);
-    this.otherShards = makeOtherShards(this);
-    const others = this.otherShards;
-    const shard = options.shard ?? (others && shardOptionsOf(this, others));
-    this.slots = new SlotGate(this, shard);
-    this.slotKeeper = shard && new SlotKeeper(this, shard);
-    if (others !== undefined) {
-      this.slots.redirect = (slot, session) => redirectOf(this, others, slot, session);
-      this.slots.onChange = () => {
-        others.announce();
-        endForeignSubscriptions(this);
-      };
-    }
-    this.sharing = others && new Sharing(this, others);
     this.roles = new Roles(this);
     this.moves = new ClientMoves(this);
     this.snapshots = new Snapshots({
@@ -191,34 +167,36 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Call it once, before anything else. */
   attach(engine: Engine): void {
     this.#engine = engine;
+    this.services = this.options.features.flatMap(({ start }) => start?.(this) ?? []);
     engine.machine.scripting.stats = this.stats;
-    engine.machine.redirect = (slot, session) => this.slots.redirect(slot, this.sessions.get(session));
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
     engine.machine.listener = applyListener(this, this.#faults);
     this.accounts.attached();
     const eviction = new Eviction(engine, entropy, clock, config, () => this.flush());
-    const cache = new Eviction(engine, entropy, clock, cacheLimit(config), () => this.flush());
+    const caches = this.services.flatMap(({ memoryLimit }) =>
+      memoryLimit === undefined ? [] : new Eviction(engine, entropy, clock, memoryLimit, () => this.flush()),
+    );
     const ceiling = new Eviction(engine, entropy, clock, this.ceiling.limit, () => this.flush());
     this.ceiling.renew();
     config.onChange(() => this.ceiling.renew());
     // The forwarding node has judged the write too, but perhaps by old figures, and only the leader evicts.
     engine.isOutOfMemory = () => {
-      if (engine.isLeader) cache.look();
+      if (engine.isLeader) for (const cache of caches) cache.look();
       return eviction.isFull(0) || ceiling.isFull(0);
     };
     engine.outOfMemoryError = () => (ceiling.isFull(0) ? this.ceiling.error : Errors.oom);
     this.expiry = new Expiry(engine, entropy, clock, () => config.values['active-expire-effort']);
     this.memory = new MemoryGate(
-      { eviction, cache, ceiling },
+      { eviction, caches, ceiling },
       () => this.ceiling.error,
       (session) => this.resumeSoon(session),
     );
     this.#maintenance = new Maintenance(
       engine,
       this.expiry,
-      [eviction, cache, ceiling],
+      [eviction, ...caches, ceiling],
       clock,
       () => this.stats.commands,
       () => this.snapshots.wantsCheckpoint,
@@ -245,8 +223,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   stop(): void {
     this.#stopped = true;
-    this.slotKeeper?.stop();
-    this.follow.stop();
+    for (const service of this.services) service.stop?.();
   }
 
   // --- clients (ClientEvents)
@@ -331,6 +308,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.replicas.left(session);
   }
 
+  protocolOf(socket: ClientSocket): OtherProtocol | undefined {
+    return this.services.find(({ protocol }) => protocol?.has(socket))?.protocol;
+  }
+
   newDecoder(): RequestDecoder {
     return new RequestDecoder({
       bulkBytesMax: this.engine.machine.settings['proto-max-bulk-len'],
@@ -370,6 +351,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       callback();
       this.flush();
     });
+  }
+
+  published(channel: Uint8Array, message: Uint8Array): void {
+    for (const service of this.services) service.published?.(channel, message);
   }
 
   migrate(migration: Migration, done: (text: string) => void): void {
@@ -462,7 +447,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.pubsub.connected(engines);
     this.questions.connected(engines);
     this.profiles.connected(engines);
-    this.changes.peersMet();
+    for (const service of this.services) service.peersMet?.();
   }
 
   fromEngine(from: number, payload: Uint8Array): void {
@@ -474,17 +459,15 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     const { machine } = this.engine;
     if (machine.bootstrapped) machine.listener?.watch(machine.keyspace);
     guarded(() => this.pubsub.applied(), this.#faults.ofChanges);
-    this.follow.look();
     this.accounts.cron();
-    this.slots.applied();
-    this.slotKeeper?.look();
+    for (const service of this.services) service.applied?.();
   }
 
   stateChanged(): void {
     this.blocked.compare(this.monotonicMs());
     this.blocked.reads.stateChanged();
-    this.shards.stateChanged();
-    this.otherShards?.stateChanged();
+    this.topology.stateChanged();
+    for (const service of this.services) service.stateChanged?.();
     this.roles.stateChanged();
     for (const session of this.sessions.values()) this.resumeSoon(session);
     this.flush();
@@ -517,7 +500,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Resumes waiting sessions, then sends all replies. */
   flush(): void {
     this.memory.open();
-    this.changes.serve();
+    for (const service of this.services) service.beforeFlush?.();
     this.blocked.reads.serve();
     this.blocked.settle();
     if (this.#resuming.length > 0) this.inputScheduler.open();
@@ -557,16 +540,12 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#maintenance!.cron(now);
     this.config.cron();
     this.pause.cron(now);
-    this.slots.cron(now);
-    this.slotKeeper?.look();
     if (this.engine.machine.bootstrapped) this.memoryPeak = Math.max(this.memoryPeak, this.keyspace.usedBytes);
     if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();
     this.group.cron(now);
     this.ceiling.cron(now);
     this.profiles.cron(now);
-    this.shards.cron(now);
-    this.otherShards?.cron(now);
-    this.sharing?.items.cron(now);
+    this.topology.cron(now);
     this.roles.cron();
     this.accounts.cron();
     this.#admission.cron(now);
@@ -575,9 +554,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.pubsub.cron(now);
     this.tracking.trim();
     this.replicas.cron(now);
-    this.changes.cron(now);
-    this.memcached.cron();
-    this.follow.cron(now);
+    for (const service of this.services) service.tick?.(now);
     this.watching.latency.took('aof-fsync-always', this.engine.timings.takeSlowestSyncMs());
     if (values.timeout > 0) {
       for (const session of this.sessions.values()) {

@@ -9,9 +9,10 @@
 import { assert } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Sums } from '../base/interfaces/byte-sums.ts';
+import { sidecarFault } from '../commands/machine-part.ts';
 import { BASE_REDIS_VERSION } from '../commands/server/redis-version.ts';
 import { fitsItem, isItem, setTrailer, trailerOf } from '../commands/string/items.ts';
-import type { CommandTable } from '../commands/table.ts';
+import type { MachineDefinition } from '../engine/machine/definition.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
 import { ValueType } from '../store/keyspace/types.ts';
@@ -22,7 +23,7 @@ import { RdbReader, WRONG_CHECKSUM } from '../store/rdb/reader.ts';
 import type { RdbReport } from '../store/rdb/report.ts';
 import { RdbWriter } from '../store/rdb/writer.ts';
 import { hiddenFields, HiddenReader } from './hidden-data.ts';
-import { decodeSidecar, encodeSidecar, KeyList, KeyListReader, type Sidecar, sidecarFault } from './sidecar.ts';
+import { decodeSidecar, encodeSidecar, KeyList, KeyListReader, type Sidecar } from './sidecar.ts';
 import { VarintReader, VarintWriter } from './varints.ts';
 
 /** Versions per log entry (store/keyspace/versions.ts). */
@@ -161,7 +162,7 @@ export class SnapshotRestore {
   readonly #accessClockMs: () => number;
 
   constructor(
-    table: CommandTable,
+    definition: MachineDefinition,
     report: MachineReport,
     accessClockMs: () => number,
     sidecar: Uint8Array,
@@ -176,7 +177,7 @@ export class SnapshotRestore {
     }
     // Access clocks count seconds: one reading per chunk is enough.
     const loading = this.#loading;
-    this.#machine = new Machine(table, report, () => loading.ms ?? accessClockMs(), { discard: options.discard });
+    this.#machine = new Machine(definition, report, () => loading.ms ?? accessClockMs(), { discard: options.discard });
     this.#machine.restore(this.#sidecar.state);
     this.#accessClockMs = accessClockMs;
     this.#isSummedElsewhere = options.isSummedElsewhere;

@@ -12,12 +12,10 @@ import { entryIndex, entryKind, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
+import type { JointBackup } from '../commands/machine-part.ts';
 import { dropParts } from '../commands/parts/hidden.ts';
 import type { ApplySink } from '../engine/machine/apply-sink.ts';
 import { digestText, Machine, type MachineState } from '../engine/machine/machine.ts';
-import { endTransfer } from '../engine/machine/transfers.ts';
-import type { Copy } from '../features/shards/machine/record.ts';
-import { noteUnsentIds } from '../features/standby/machine/records.ts';
 import { readSegmentHeader, ARCHIVE_HEADER_BYTES, type SegmentHeader } from './archive-segments.ts';
 import { DamagedSegment, damageOf, openSegment } from './archiver.ts';
 import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegment } from './catalog.ts';
@@ -96,7 +94,7 @@ export class Restore {
   constructor(
     store: ObjectStore,
     clusterId: string,
-    table: MachineMaking['table'],
+    definition: MachineMaking['definition'],
     logger: Logger,
     timeText: (ms: number) => string,
     onlooker?: Onlooker,
@@ -105,7 +103,7 @@ export class Restore {
     this.#onlooker = onlooker;
     this.#store = store;
     this.#clusterId = clusterId;
-    this.#making = { table, report: new ReplayReport(logger) };
+    this.#making = { definition, report: new ReplayReport(logger) };
     this.#logger = logger;
   }
 
@@ -310,7 +308,7 @@ export class Restore {
 
   /** Loads the plan's snapshot. undefined: it is damaged, and the next plan leaves it out. */
   async #load({ snapshot }: RestorePlan, events: RestoreEvents): Promise<Machine | undefined> {
-    if (snapshot === undefined) return new Machine(this.#making.table, this.#making.report, () => 0);
+    if (snapshot === undefined) return new Machine(this.#making.definition, this.#making.report, () => 0);
     try {
       return await loadSnapshot(this.#store, snapshot.manifest, this.#making, (done, total) =>
         events.progress('loading', done, total),
@@ -429,29 +427,10 @@ function oldestStart(segments: readonly StoredSegment[], sound: readonly SoundSn
   return segments.some(({ firstIndex }) => firstIndex === 1) ? undefined : sound.at(-1);
 }
 
-/**
- * Prepares a restored machine for a new cluster, which has no clients and has published nothing. The old published
- * record names an object of the old cluster, which the new one must neither hand to members nor keep. The new members
- * are in restore.json. It is a primary without followers.
- */
-export function beginNewCluster(machine: Machine, shardCopy?: Copy): void {
-  const { role } = machine.following.state;
-  if (role.kind === 'follower' && role.isPartial)
-    throw new OperationalError(
-      'CONFIG',
-      `at that moment the cluster had only a part of a copy of its primary: choose ${
-        role.lastWhole === undefined
-          ? 'an earlier or a later one'
-          : `--to-index ${role.lastWhole.index}, or a later one`
-      }`,
-    );
-  if (role.kind === 'follower') noteUnsentIds(machine);
-  machine.once.ids.refuseLacked();
-  machine.following.restore(undefined);
+/** Prepares a restored machine for a new cluster, whose members are in restore.json. */
+export function beginNewCluster(machine: Machine, backup?: JointBackup): void {
+  for (const part of machine.parts.all) part.beginCluster?.(backup);
   machine.configuration = undefined;
-  machine.publishing.restore(undefined);
-  machine.waiters.clear();
-  machine.ownership.restored(machine.timeMs, shardCopy);
-  endTransfer(machine);
+  machine.endTransfer();
   dropParts(machine.keyspace, () => true);
 }

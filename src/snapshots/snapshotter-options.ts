@@ -5,7 +5,7 @@ import type { LogFeed } from '../base/interfaces/log-feed.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Publisher } from '../base/interfaces/publisher.ts';
-import type { CommandTable } from '../commands/table.ts';
+import type { MachineDefinition } from '../engine/machine/definition.ts';
 import type { RetentionRules } from './catalog.ts';
 import type { SnapshotFacts, SnapshotSource } from './stored-snapshot.ts';
 
@@ -31,7 +31,7 @@ export interface SnapshotterOptions {
   readonly clock: Clock;
   readonly entropy: Entropy;
   readonly logger: Logger;
-  readonly table: CommandTable;
+  readonly definition: MachineDefinition;
   readonly release: string;
   readonly encryptionKeyId: string | null;
   /** Returns the hash in hex. */

@@ -206,8 +206,8 @@ export class SnapshotterRun {
   }
 
   async #restore(catalog: Catalog): Promise<Machine> {
-    const { store, logger, table, sha256 } = this.#options;
-    const making = { table, report: this.#report };
+    const { store, logger, definition, sha256 } = this.#options;
+    const making = { definition, report: this.#report };
     // The store may end before the log begins, if a snapshotter with another store has cut the log meanwhile.
     const beyond = reachOf(catalog) <= this.#memory.cutAt ? await this.#loadSeed() : undefined;
     if (beyond !== undefined) return beyond;
@@ -231,16 +231,16 @@ export class SnapshotterRun {
         );
       }
     }
-    return (await this.#loadSeed()) ?? new Machine(table, this.#report, () => 0);
+    return (await this.#loadSeed()) ?? new Machine(definition, this.#report, () => 0);
   }
 
   /** Loads a snapshot from outside the store that ends behind `cutAt`, if there is one. */
   async #loadSeed(): Promise<Machine | undefined> {
-    const { logger, table, seeds } = this.#options;
+    const { logger, definition, seeds } = this.#options;
     const machine = await loadSeed(
       (await seeds?.()) ?? [],
       this.#memory.cutAt,
-      { table, report: this.#report },
+      { definition, report: this.#report },
       logger,
       this.#counting,
     );
@@ -453,8 +453,8 @@ export class SnapshotterRun {
 
   /** Loads the written snapshot, whose machine replaces the one that wrote it. */
   async #verify({ manifest, folder, keys }: WrittenSnapshot, attempt: string): Promise<void> {
-    const { store, table, clusterId } = this.#options;
-    const making = { table, report: this.#report };
+    const { store, definition, clusterId } = this.#options;
+    const making = { definition, report: this.#report };
     // The garbage collector would keep the old copy until the new one is loaded, and the machine has room for only one.
     must(this.#machine).keyspace.abandon();
     this.#machine = undefined;

@@ -5,7 +5,7 @@
 // - Objects are used only if their length, SHA-256, CRCs and digest are those of the manifest.
 import { OperationalError } from '../base/errors.ts';
 import { type ByteSource, type ObjectStore, readObject } from '../base/interfaces/object-store.ts';
-import type { CommandTable } from '../commands/table.ts';
+import type { MachineDefinition } from '../engine/machine/definition.ts';
 import { digestText, type Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
 import { type Catalog, snapshotFolder, type StoredSnapshot } from './catalog.ts';
 import { SnapshotRestore, SnapshotWriter } from './machine-snapshot.ts';
@@ -15,7 +15,7 @@ export const PartName = { data: 'data', state: 'state' } as const;
 const OBJECT_OF = { data: 'data.rdb', state: 'state' } as const;
 
 export interface MachineMaking {
-  readonly table: CommandTable;
+  readonly definition: MachineDefinition;
   readonly report: MachineReport;
 }
 
@@ -150,7 +150,7 @@ export async function loadMachine(
   making: MachineMaking,
   onBytes: (bytes: number, total: number) => void = () => {},
 ): Promise<Machine> {
-  const restore = new SnapshotRestore(making.table, making.report, () => 0, await source.sidecar());
+  const restore = new SnapshotRestore(making.definition, making.report, () => 0, await source.sidecar());
   let bytes = 0;
   for await (const chunk of await source.rdb()) {
     restore.feed(chunk);

@@ -44,7 +44,7 @@ export interface SurvivorOptions {
   /** Snapshots on the node's disk, newest first. */
   readonly seeds: readonly Seed[];
   readonly archive: Restore | undefined;
-  readonly table: MachineMaking['table'];
+  readonly definition: MachineMaking['definition'];
   readonly logger: Logger;
   /** Observer of the applied entries; the same as the archive's, if there is one. */
   readonly onlooker?: Onlooker;
@@ -79,7 +79,7 @@ export class Survivor {
 
   constructor(options: SurvivorOptions) {
     this.#options = options;
-    this.#making = { table: options.table, report: new ReplayReport(options.logger) };
+    this.#making = { definition: options.definition, report: new ReplayReport(options.logger) };
   }
 
   /** Restores the state at the target; undefined: at the end. */
@@ -177,7 +177,7 @@ export class Survivor {
     }
     if (log.base.index === 0)
       return {
-        machine: new Machine(this.#making.table, this.#making.report, () => 0),
+        machine: new Machine(this.#making.definition, this.#making.report, () => 0),
         from: 'the first entry of the log',
       };
     const why =

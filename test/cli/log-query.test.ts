@@ -8,19 +8,20 @@ import { Prng } from '../../src/base/prng.ts';
 import { type ChangeRow, keyValue, rowOf } from '../../src/cli/change-rows.ts';
 import { logCommand } from '../../src/cli/log-command.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { writeIdentity } from '../../src/log/disk/identity-file.ts';
 import { derivedClusterId, numbered } from '../../src/node/cluster-layout.ts';
 import { findSqlite, NO_SQLITE } from '../../src/platform/sqlite.ts';
 import { KeyChangeListener } from '../../src/server/replicas/key-changes.ts';
+import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { segmentKey } from '../../src/snapshots/catalog.ts';
 import { Restore } from '../../src/snapshots/restore.ts';
-import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { hex, holdfast, select, sqliteMissing } from '../lib/sqlite-node.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 import { archived } from '../snapshots/archived.ts';
-import { LogModel, silentLogger, table } from '../snapshots/log-model.ts';
+import { LogModel, silentLogger } from '../snapshots/log-model.ts';
 import { MemoryStore } from '../snapshots/memory-store.ts';
 
 beforeEach(() => {
@@ -217,7 +218,7 @@ describe('whatever was written', () => {
           return NO_CLIENTS;
         },
       };
-      await new Restore(store, 'c', table, silentLogger, String, onlooker).run(
+      await new Restore(store, 'c', DEFINITION, silentLogger, String, onlooker).run(
         { kind: 'index', index: log.lastIndex },
         { progress: () => {} },
       );

@@ -8,13 +8,14 @@ import { planNodes } from '../../src/cli/embedded/nodes.ts';
 import { init } from '../../src/cli/init.ts';
 import { restore } from '../../src/cli/restore.ts';
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
 import { decodeRestoreMeta, RestoreFile } from '../../src/snapshots/restore-files.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { tempDir } from '../lib/temp-dir.ts';
 import { archived, type Archived } from '../snapshots/archived.ts';
-import { silentReport, table } from '../snapshots/log-model.ts';
+import { silentReport } from '../snapshots/log-model.ts';
 
 interface World extends Archived {
   readonly dir: string;
@@ -52,7 +53,7 @@ async function refusal(...args: readonly string[]): Promise<string> {
 
 function load(dir: string): Machine {
   const loading = new SnapshotRestore(
-    table,
+    DEFINITION,
     silentReport,
     () => 0,
     fs.readFileSync(path.join(dir, RestoreFile.sidecar)),

@@ -5,14 +5,15 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { snapshotCommand } from '../../src/cli/snapshot-command.ts';
+import { DEFINITION } from '../../src/features/all.ts';
+import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { readCatalog } from '../../src/snapshots/catalog.ts';
 import { Restore } from '../../src/snapshots/restore.ts';
-import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { flipBit, tempDir } from '../lib/temp-dir.ts';
 import { archived, type Archived } from '../snapshots/archived.ts';
-import { LogModel, silentLogger, table } from '../snapshots/log-model.ts';
+import { LogModel, silentLogger } from '../snapshots/log-model.ts';
 
 async function world(): Promise<Archived & { readonly dir: string }> {
   const dir = tempDir();
@@ -73,7 +74,7 @@ test('verify finds a segment that is whole and belongs to another log, as a rest
   const { output, failure } = await run('verify', '--all', '--from', dir);
   expect(failure).toMatch(/^1 of the above does not verify/);
   expect(output).toContain(`${key}: verification failed: ${key}: entry ${firstIndex} has term `);
-  const restoring = new Restore(store, 'c', table, silentLogger, String).run(
+  const restoring = new Restore(store, 'c', DEFINITION, silentLogger, String).run(
     { kind: 'index', index: lastIndex },
     { progress: () => {} },
   );

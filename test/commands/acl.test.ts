@@ -1,6 +1,7 @@
 // Users and rules: the same words go to this node and to a live redis-server.
 import { expect, test } from 'vitest';
 import { Users } from '../../src/commands/acl/users.ts';
+import { loadParts } from '../../src/engine/machine/parts.ts';
 import { ManualNode } from '../server/manual-node.ts';
 import { besideRedis } from './beside-redis.ts';
 
@@ -123,11 +124,11 @@ test.each([['%R~*', '%W~*'], ['(%RW~* ~b)'], ['(~a) +get)'], ['(~a))'], ['~a)', 
     const users = new Users();
     users.set('alice', rules);
     const again = new Users();
-    again.restore(users.record);
-    expect(again.text).toBe(users.text);
+    loadParts([again], users.save());
+    expect(again.digestText).toBe(users.digestText);
     // Where one node has started from a snapshot, the next rule has to do the same on it.
     expect(again.set('alice', ['~c'])).toBe(users.set('alice', ['~c']));
-    expect(again.text).toBe(users.text);
+    expect(again.digestText).toBe(users.digestText);
   },
 );
 
@@ -147,15 +148,15 @@ test('neither rules nor users without end', () => {
 test('what a snapshot keeps makes the same users, and nothing is kept where none was set', () => {
   const users = new Users();
   users.ownPassword = 'f'.repeat(64);
-  expect([users.record, users.text]).toEqual([undefined, '']);
+  expect([users.record, users.digestText]).toEqual([undefined, '']);
   users.set('alice', ['on', '>secret', '+@all', '-@dangerous', '+select|0', '%R~a*', '~b', '(+get', '&x', '~c)']);
   users.set('bob', []);
   users.delete('bob');
   const again = new Users();
   again.set('carol', ['on', 'nopass']);
-  again.restore(users.record);
-  expect(again.text).toBe(users.text);
+  loadParts([again], users.save());
+  expect(again.digestText).toBe(users.digestText);
   expect(again.all.map(({ name }) => name)).toEqual(['alice', 'default']);
   expect(again.find('alice')?.accepts('secret')).toBe(true);
-  expect(users.text).not.toContain('f'.repeat(64));
+  expect(users.digestText).not.toContain('f'.repeat(64));
 });

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { OneNode } from './one-node.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
@@ -13,8 +13,8 @@ const [first, second, third] = ['1', '2', '3'].map((digit) => digit.repeat(40));
 
 describe('the group of three, n1 leading, n3 out of reach', () => {
   const ask = (...words: string[]): ReplyValue => {
-    const node = new SessionHarness({ specs: allCommands });
-    node.server.shards.clusterEnabled = true;
+    const node = new SessionHarness({ specs: DEFINITION.table.specs });
+    node.server.topology.clusterEnabled = true;
     node.run('cluster', ...words);
     return node.deferred();
   };

@@ -2,8 +2,8 @@
 import fs from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { type NewerServer, REDIS_8, VALKEY_9, whyMissing } from '../../scripts/newer-servers.mjs';
-import { allCommands } from '../../src/commands/all.ts';
 import { REDIS_VERSION } from '../../src/commands/server/redis-version.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Oracle } from './oracle.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 import { SessionHarness } from './session-harness.ts';
@@ -98,7 +98,7 @@ const missing = whyMissing(REDIS_8) ?? whyMissing(VALKEY_9);
 describe.skipIf(missing !== undefined)(
   `beside Redis 8.8 and Valkey 9.1${missing ? ` (skipped: ${missing})` : ''}`,
   () => {
-    const node = new SessionHarness({ specs: allCommands });
+    const node = new SessionHarness({ specs: DEFINITION.table.specs });
     const ours = describedBy(node.run('command', 'docs')!, node.run('command')!);
     let redis: Map<string, Described>;
     let valkey: Map<string, Described>;
@@ -147,7 +147,7 @@ describe.skipIf(missing !== undefined)(
 );
 
 test('COMMAND DOCS gives an argument the fields of Redis, and each key its key spec', () => {
-  const docs = new SessionHarness({ specs: allCommands }).run('command', 'docs', 'zunionstore');
+  const docs = new SessionHarness({ specs: DEFINITION.table.specs }).run('command', 'docs', 'zunionstore');
   const [destination, , keys, weights] = list(mapOf(mapOf(docs).get('zunionstore')).get('arguments'));
   expect([destination, keys, weights].map((argument) => Object.fromEntries(mapOf(argument)))).toEqual([
     { name: 'destination', type: 'key', display_text: 'destination', key_spec_index: 0 },

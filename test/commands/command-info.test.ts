@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { isNotInRedis } from './newer-than-redis.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 import { sessionCommands, SessionHarness } from './session-harness.ts';
 
 const everything: readonly CommandSpec[] = [
-  ...allCommands,
-  ...sessionCommands.filter(({ name }) => !allCommands.some((one) => one.name === name)),
+  ...DEFINITION.table.specs,
+  ...sessionCommands.filter(({ name }) => !DEFINITION.table.specs.some((one) => one.name === name)),
 ];
 
 const node = (protocol: 2 | 3 = 2): SessionHarness => new SessionHarness({ specs: everything, protocol });

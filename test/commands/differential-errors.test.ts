@@ -2,8 +2,8 @@
 // options, errors of subcommands, HELLO, CLIENT, CONFIG, COMMAND, OBJECT, the edges of MULTI and WATCH. The replies
 // must be the same bytes, but for the differences named here, which are in docs/compatibility.md.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { NOT_IN_REDIS } from './newer-than-redis.ts';
 import { OneNode } from './one-node.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
@@ -1892,7 +1892,7 @@ function wrongArities(): string[] {
     }
     for (const sub of spec.subcommands ?? []) if (!NOT_IN_REDIS.has(spec.name)) add(sub, [...words, sub.name]);
   };
-  for (const spec of allCommands) add(spec, [spec.name]);
+  for (const spec of DEFINITION.table.specs) add(spec, [spec.name]);
   return scripts;
 }
 

@@ -1,15 +1,14 @@
 // What does not fit into one block of memory is refused before it is in the log, with words that name the limit it went
 // over.
 import { expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
 import { ELEMENT_BYTES_MAX } from '../../src/commands/list/reader.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import { MEMBER_BYTES_MAX } from '../../src/commands/zset/values.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../src/store/keyspace/field-table.ts';
 
 const MIB = 2 ** 20;
-const table = new CommandTable(allCommands);
+const table = DEFINITION.table;
 
 /** The command's words and one more of this length, of which there are no bytes: only its length is looked at. */
 function faultOf(command: string, lastBytes: number): string | undefined {

@@ -5,13 +5,12 @@ import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import { Users } from '../../src/commands/acl/users.ts';
-import { allCommands, valueTypes } from '../../src/commands/all.ts';
 import { CommandContext } from '../../src/commands/context.ts';
 import { Scripting } from '../../src/commands/scripting/state.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
-import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
-import { Following } from '../../src/features/standby/machine/following.ts';
+import { Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import type { ValueTypeDefinition } from '../../src/store/keyspace/value-type.ts';
@@ -45,12 +44,12 @@ export class Harness {
   constructor(options: HarnessOptions = {}) {
     this.keyspace = new Keyspace({
       databases: options.databases ?? 16,
-      types: options.types ?? valueTypes,
+      types: options.types ?? DEFINITION.types,
       hashKey: new Uint8Array(16).fill(7),
       clockMs: () => this.accessClockMs,
     });
     this.reply = new RecordedReply(options.protocol ?? 2);
-    this.table = new CommandTable(options.specs ?? allCommands);
+    this.table = options.specs === undefined ? DEFINITION.table : new CommandTable(options.specs);
     this.context = new CommandContext(
       this.keyspace,
       this.settings,
@@ -61,7 +60,11 @@ export class Harness {
     this.context.machineVersion = MACHINE_VERSION;
     this.context.scripting = new Scripting(this.table);
     this.context.users = new Users();
-    this.context.following = new Following({ timeMs: 0, version: 0, place: { index: 0, record: 0 } });
+    this.context.parts = new Machine(
+      DEFINITION,
+      { handlerThrew: () => undefined, diverged: () => undefined },
+      () => 0,
+    ).parts;
   }
 
   /**

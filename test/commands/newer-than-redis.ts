@@ -1,6 +1,5 @@
 // The commands that redis-server 7.0, the tests' oracle, lacks, each with the reason why Holdfast has it.
-import { allCommands } from '../../src/commands/all.ts';
-import { CommandTable } from '../../src/commands/table.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
 import { parseRequestInto } from '../../src/resp/multibulk.ts';
@@ -30,7 +29,7 @@ export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
 /** Returns true for such a command, and for its subcommands. */
 export const isNotInRedis = (name: string): boolean => NOT_IN_REDIS.has(name) || NOT_IN_REDIS.has(name.split('|')[0]!);
 
-const table = new CommandTable(allCommands);
+const table = DEFINITION.table;
 
 /** Returns whether a call uses an option that came after Redis 7.0. */
 export function usesLaterOption(words: readonly (string | number)[]): boolean {

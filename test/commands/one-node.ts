@@ -7,10 +7,9 @@ import type { ConsensusMessage, EngineLink, EngineMessage } from '../../src/base
 import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
-import { allCommands } from '../../src/commands/all.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { Machine } from '../../src/engine/machine/machine.ts';
+import { DEFINITION, FEATURES } from '../../src/features/all.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
 import { Config } from '../../src/server/config/config.ts';
@@ -186,7 +185,7 @@ export class OneNode {
     const threw = (command: string, _index: number, error: unknown): void => {
       throw new Error(`${command} threw: ${String(error)}`);
     };
-    const machine = new Machine(new CommandTable(allCommands), { handlerThrew: threw, diverged: () => undefined }, () =>
+    const machine = new Machine(DEFINITION, { handlerThrew: threw, diverged: () => undefined }, () =>
       clock.monotonicMs(),
     );
     const config = new Config(loaded, new MemoryFiles(), machine);
@@ -202,6 +201,7 @@ export class OneNode {
       nodeVersion: 'test',
     };
     this.server = new Server({
+      features: FEATURES,
       config,
       table: machine.table,
       clock,

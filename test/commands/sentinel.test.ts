@@ -1,12 +1,12 @@
 // SENTINEL on a group of three, n1 leading, n3 out of reach: the names and the order of the fields are those of
 // redis-server 7.0 --sentinel.
 import { describe, expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import type { ReplyValue } from './recorded-reply.ts';
 import { SessionHarness } from './session-harness.ts';
 
 const ask = (...words: string[]): ReplyValue => {
-  const node = new SessionHarness({ specs: allCommands });
+  const node = new SessionHarness({ specs: DEFINITION.table.specs });
   const reply = node.run('sentinel', ...words);
   return reply === undefined ? node.deferred() : reply;
 };

@@ -2,6 +2,7 @@
 // when a deferred reply is written.
 import type { MemberChange } from '../../src/base/interfaces/link.ts';
 import { Prng } from '../../src/base/prng.ts';
+import { Registry } from '../../src/base/registry.ts';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import type { AccountApi } from '../../src/commands/acl/api.ts';
 import { User, UserState } from '../../src/commands/acl/user.ts';
@@ -24,8 +25,6 @@ import { connectionCommands } from '../../src/commands/connection/commands.ts';
 import { transactionCommands } from '../../src/commands/connection/transactions.ts';
 import { CommandContext } from '../../src/commands/context.ts';
 import { Errors } from '../../src/commands/errors.ts';
-import { valueTypes } from '../../src/commands/all.ts';
-import { holdfastCommands } from '../../src/commands/holdfast/commands.ts';
 import type { Migration } from '../../src/commands/keys/migrate.ts';
 import { serverAdminCommands } from '../../src/commands/server/admin.ts';
 import { commandInfoCommands } from '../../src/commands/server/command-info.ts';
@@ -37,6 +36,10 @@ import { moduleCommands } from '../../src/commands/server/modules.ts';
 import type { ReplicaApi } from '../../src/commands/server/replication.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
+import { DEFINITION } from '../../src/features/all.ts';
+import { CHANGES_API } from '../../src/features/changes/machine/command.ts';
+import { SHARDS_API } from '../../src/features/shards/machine/api.ts';
+import { STANDBY_API } from '../../src/features/standby/machine/api.ts';
 import { ALONE } from '../../src/features/standby/machine/state.ts';
 import { Args } from '../../src/resp/args.ts';
 import { CommandLog } from '../../src/server/info/command-log.ts';
@@ -53,7 +56,7 @@ export const sessionCommands: readonly CommandSpec[] = [
   ...serverAdminCommands,
   ...configCommands,
   ...transactionCommands,
-  ...holdfastCommands(valueTypes),
+  DEFINITION.table.lookupName('holdfast')!,
   ...debugCommands,
   ...memoryCommands,
   ...moduleCommands,
@@ -62,7 +65,7 @@ export const sessionCommands: readonly CommandSpec[] = [
 export class FakeSession implements SessionApi {
   readonly id: number;
   authenticated = true;
-  readonly isShard = false;
+  readonly isLink = false;
   name = '';
   db = 0;
   protocol: 2 | 3 = 2;
@@ -210,10 +213,11 @@ export class FakeServer implements ServerApi {
   readonly runId = 'a'.repeat(40);
   readonly startedAtMs = 0;
   requirePass = '';
-  readonly otherShards = undefined;
-  readonly sharing = undefined;
-  readonly changes = { read: () => void this.calls.push('changes') };
-  readonly follow: ServerApi['follow'] = {
+  readonly apis = new Registry<object>();
+  readonly published = (): void => undefined;
+  readonly shardsApi = this.apis.add(SHARDS_API, { links: undefined });
+  readonly changes = this.apis.add(CHANGES_API, { read: () => void this.calls.push('changes') });
+  readonly follow = this.apis.add(STANDBY_API, {
     begin: (_wish, done) => done(undefined),
     report: (_session, nowMs) => ({
       cluster: 'c',
@@ -224,7 +228,7 @@ export class FakeServer implements ServerApi {
       state: ALONE,
     }),
     pull: () => 'GONE',
-  };
+  });
   readonly tracking = new Tracking<FakeSession>({
     client: (id) => this.sessions.find((session) => session.id === id),
     isSubscribed: () => false,
@@ -299,7 +303,7 @@ export class FakeServer implements ServerApi {
     const user = new User('default', 0, new UserState());
     return {
       userOf: () => user,
-      logInShard: () => undefined,
+      logInLink: () => undefined,
       logIn: (session, name, password) => {
         const isRight =
           name === 'default' &&
@@ -324,13 +328,14 @@ export class FakeServer implements ServerApi {
     this.calls.push(`migrate ${migration.keys.length} to ${migration.host}:${migration.port}`);
     done('OK');
   }
-  readonly shards = {
+  readonly topology = {
+    name: '',
     masterName: 'mymaster',
     clusterEnabled: false,
     ownId: '1'.repeat(40),
     shardId: '0'.repeat(40),
     lookAtAll: (session: SessionApi, done: (shards: readonly Shard[]) => void): void =>
-      this.shards.look(session, 'next', (shard) => done([shard])),
+      this.topology.look(session, 'next', (shard) => done([shard])),
     look: (_session: SessionApi, _leader: 'next' | 'last', done: (shard: Shard) => void): void => {
       const nodes = this.status.members.map((member, i): ShardNode => ({
         id: String(i + 1).repeat(40),

@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { aclCategoriesOf, CommandTable, keyFlagsOf, keySpecCount, pushKeyPositions } from '../../src/commands/table.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { KEY_BYTES_MAX } from '../../src/store/keyspace/record.ts';
 import { isNotInRedis, NOT_IN_REDIS } from './newer-than-redis.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 
-const table = new CommandTable(allCommands);
+const table = DEFINITION.table;
 
 function argsOf(...words: string[]): Args {
   const args = new Args();
@@ -108,7 +108,7 @@ describe('lookup', () => {
   });
 
   test('a name twice, or not in lower case, is a mistake', () => {
-    const [spec] = allCommands;
+    const [spec] = DEFINITION.table.specs;
     expect(() => new CommandTable([spec!, spec!])).toThrow('twice');
     expect(() => new CommandTable([{ ...spec!, name: 'Get' }])).toThrow('lower case');
   });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
 import { keySpecCount } from '../../src/commands/table.ts';
 import { type Argument, parseUsage } from '../../src/commands/usage.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Harness } from './harness.ts';
 
 describe('the notation of usages', () => {
@@ -59,7 +59,7 @@ const CREATE: Readonly<Record<string, string>> = {
 };
 
 describe('the usages in the table', () => {
-  const commands = allCommands
+  const commands = DEFINITION.table.specs
     .flatMap(
       (spec) =>
         spec.subcommands?.map((sub) => ({ spec: sub, name: [spec.name, sub.name] })) ?? { spec, name: [spec.name] },

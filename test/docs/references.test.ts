@@ -3,9 +3,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
 import { describe, expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import { helpOf } from '../../src/cli/help.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { directiveNamed } from '../../src/server/config/directives.ts';
 import { anchors, codeSpans, fences, links, page, pages, prose, read, root } from './markdown.ts';
 
@@ -220,7 +219,7 @@ describe('what the documentation names is there', () => {
   });
 
   test('subcommands and read levels of HOLDFAST', () => {
-    const commands = new CommandTable(allCommands);
+    const commands = DEFINITION.table;
     const found = all(matches(/HOLDFAST ([A-Z]+)/g));
     expect(found.length).toBeGreaterThan(3);
     expect(wrong(found, (name) => commands.lookupName(`holdfast|${name.toLowerCase()}`) !== undefined)).toEqual([]);
@@ -255,7 +254,7 @@ describe('the README', () => {
   });
 
   test('names no command of a type that is not there as if it were', () => {
-    const commands = new CommandTable(allCommands);
+    const commands = DEFINITION.table;
     const shell = fences(readme, 'sh').join('\n');
     const used = [...shell.matchAll(/redis-cli -p \S+ ([a-z]+)/g)].map((match) => match[1] ?? '');
     expect(used.length).toBeGreaterThan(4);

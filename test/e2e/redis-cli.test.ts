@@ -5,7 +5,7 @@ import path from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { REDIS_8, whyMissing } from '../../scripts/newer-servers.mjs';
-import { allCommands } from '../../src/commands/all.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { sharedCluster } from './lib/cluster.ts';
 import { until } from './lib/until.ts';
 
@@ -39,7 +39,7 @@ describe.skipIf(missing !== undefined)('redis-cli', () => {
 
   test('HELP of redis-cli 8.8 prints the arguments of every command', (context) => {
     if (whyMissing(REDIS_8) !== undefined) return context.skip(whyMissing(REDIS_8));
-    const usages = allCommands.flatMap(
+    const usages = DEFINITION.table.specs.flatMap(
       ({ name, usage, subcommands }) =>
         subcommands?.map((sub) => ({ name: `${name} ${sub.name}`, usage: sub.usage })) ?? { name, usage },
     );

@@ -8,9 +8,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { readObject } from '../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { init } from '../../src/cli/init.ts';
-import { allCommands } from '../../src/commands/all.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import { digestText } from '../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { openSegment } from '../../src/snapshots/archiver.ts';
 import { readCatalog, segmentChain } from '../../src/snapshots/catalog.ts';
@@ -29,7 +28,7 @@ const SLOW_MS = 180_000;
 const TIMEOUT_MS = 2 * SLOW_MS + ROUNDS * 30_000;
 const KEYS = 5000;
 const making = {
-  table: new CommandTable(allCommands),
+  definition: DEFINITION,
   report: {
     handlerThrew: (command: string) => {
       throw new Error(`${command} threw`);

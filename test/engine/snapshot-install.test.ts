@@ -1,6 +1,7 @@
 // The engine takes over a machine that was made of a snapshot: what clients of this node see before, at and after that.
 import { afterEach, describe, expect, test } from 'vitest';
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
 import { ManualNode } from '../server/manual-node.ts';
 
@@ -34,7 +35,7 @@ function copyOf(machine: Machine): Machine {
   const writer = new SnapshotWriter(machine, 0);
   const chunks: Uint8Array[] = [];
   for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) chunks.push(chunk);
-  const restore = new SnapshotRestore(machine.table, report, () => 0, writer.sidecar());
+  const restore = new SnapshotRestore(DEFINITION, report, () => 0, writer.sidecar());
   for (const chunk of chunks) restore.feed(chunk);
   return restore.end();
 }

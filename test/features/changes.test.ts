@@ -4,6 +4,7 @@ import { MiB } from '../../src/base/limits.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { parseReplies, plain, type RespValue } from '../../src/resp/reply-parser.ts';
 import { OneNode } from '../commands/one-node.ts';
+import { feedOf } from '../lib/features.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { ManualNode, type ManualSocket, resp } from '../server/manual-node.ts';
 import { RARE, type Word, WRITES } from '../snapshots/any-command.ts';
@@ -216,7 +217,7 @@ describe('the buffer', () => {
   test('is bounded, and a position before it gets the oldest, from which nothing is missing', () => {
     const feed = new Followed('--changes-buffer-bytes', '1mb');
     for (let i = 0; i < 200; i++) feed.write(`SET ${i} ${'x'.repeat(10_000)}`);
-    expect(feed.node.server.changes.bufferBytes).toBeLessThanOrEqual(MiB);
+    expect(feedOf(feed.node.server).bufferBytes).toBeLessThanOrEqual(MiB);
     feed.position = /^-GONE .* the oldest position is (\S+)/.exec(feed.ask(feed.position))![1]!;
     const keys = [...feed.read(), ...feed.read()].map((change) => Number(change[5]));
     expect(keys.length).toBeGreaterThan(80);
@@ -224,13 +225,13 @@ describe('the buffer', () => {
   });
 
   test('is there only while somebody follows', () => {
-    expect(ManualNode.leader().server.changes.recorder).toBeUndefined();
+    expect(feedOf(ManualNode.leader().server).recorder).toBeUndefined();
     const feed = new Followed('--changes-idle-seconds', '2');
     feed.ask('$ BLOCK 3000');
     feed.node.clock.pass(4000);
-    expect(feed.node.server.changes.recorder).toBeDefined();
+    expect(feedOf(feed.node.server).recorder).toBeDefined();
     feed.node.clock.pass(2000);
-    expect(feed.node.server.changes.recorder).toBeUndefined();
+    expect(feedOf(feed.node.server).recorder).toBeUndefined();
   });
 });
 

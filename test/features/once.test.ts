@@ -7,7 +7,9 @@ import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
 import { withoutGrowth } from '../../src/engine/refused-records.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { OnceIds } from '../../src/features/once/machine/ids.ts';
+import { onceOf } from '../../src/features/once/machine/records.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { ManualNode, type ManualSocket, resp } from '../server/manual-node.ts';
@@ -55,7 +57,7 @@ function restored(machine: Machine): Machine {
   const chunks: Uint8Array[] = [];
   for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) chunks.push(chunk);
   const fail = (what: unknown): never => expect.fail(String(what));
-  const restore = new SnapshotRestore(machine.table, { handlerThrew: fail, diverged: fail }, () => 0, writer.sidecar());
+  const restore = new SnapshotRestore(DEFINITION, { handlerThrew: fail, diverged: fail }, () => 0, writer.sidecar());
   for (const chunk of chunks) restore.feed(chunk);
   return restore.end();
 }
@@ -185,7 +187,7 @@ describe('the gate', () => {
       expect(a.once(id('x'), command)).toMatch(/^-ERR '.*' is not allowed in HOLDFAST ONCE/);
     expect(a.once(id('x'), 'NOTHING')).toMatch(/^-ERR unknown command 'NOTHING'/);
     expect(a.once(id('x'), 'INCR')).toMatch(/^-ERR wrong number of arguments for 'incr'/);
-    expect(node.machine.once.ids.count).toBe(0);
+    expect(onceOf(node.machine).ids.count).toBe(0);
   });
 
   test('judges rights, and finds keys, by the inner command', () => {
@@ -252,10 +254,10 @@ describe('forgetting', () => {
     expect(a.once(id('x'), 'INCR n')).toBe(':1\r\n');
     node.clock.pass(6000);
     expect(a.once(id('x'), 'INCR n')).toMatch(/^-IDEXPIRED /);
-    expect(node.machine.once.ids).toMatchObject({ count: 0, bytes: 0 });
+    expect(onceOf(node.machine).ids).toMatchObject({ count: 0, bytes: 0 });
     a.ask('CONFIG SET once-retention 600');
     expect(a.once(id('x'), 'INCR n')).toMatch(/^-IDEXPIRED /);
-    expect(restored(node.machine).once.ids.forgottenBeforeMs).toBe(node.machine.once.ids.forgottenBeforeMs);
+    expect(onceOf(restored(node.machine)).ids.forgottenBeforeMs).toBe(onceOf(node.machine).ids.forgottenBeforeMs);
     expect(a.ask('GET n')).toBe('$1\r\n1\r\n');
   });
 
@@ -300,7 +302,7 @@ test('a record that the members refuse leaves its id free', () => {
   writer.onError = (text) => errors.push(text);
   machine.apply(entry, machine.appliedIndex + 1, 2, machine.timeMs, { ...NO_CLIENTS, begin: () => writer });
   expect(errors).toEqual([expect.stringMatching(/^REFUSED /)]);
-  expect(machine.once.ids.count).toBe(0);
+  expect(onceOf(machine).ids.count).toBe(0);
 });
 
 test.each([2, 3])(
@@ -341,7 +343,7 @@ test.each([2, 3])(
       expect([node.machine.digest(), twin.digest()], where).toEqual([digest, digest]);
       if (i % 60 === 59) twin = restored(node.machine);
     }
-    expect(node.machine.once.ids.count).toBeGreaterThan(50);
+    expect(onceOf(node.machine).ids.count).toBeGreaterThan(50);
     expect(node.threw).toEqual([]);
   },
 );

@@ -3,8 +3,7 @@ import { expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import type { LogFeed } from '../../src/base/interfaces/log-feed.ts';
 import { GiB } from '../../src/base/limits.ts';
-import { allCommands } from '../../src/commands/all.ts';
-import { CommandTable } from '../../src/commands/table.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { PastLog } from '../../src/features/changes/node/past-log.ts';
 import type { OlderAnswer } from '../../src/features/changes/server/older-changes.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
@@ -27,7 +26,7 @@ function ask(dataBytes: number): Promise<OlderAnswer> {
     seeds: () => [],
     openFeed: () => cutFeed,
     availableBytes: () => GiB,
-    table: new CommandTable(allCommands),
+    definition: DEFINITION,
     clock: new NodeClock(),
     logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
   });

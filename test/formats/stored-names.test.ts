@@ -8,6 +8,7 @@ import type { SnapshotterProgress } from '../../src/base/interfaces/publisher.ts
 import type { Refusal } from '../../src/base/refusals.ts';
 import type { BeginLine, CallLine, FaultLine } from '../../src/cli/chaos/history-file.ts';
 import { Machine } from '../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import type { OwnershipRecord } from '../../src/features/shards/machine/record.ts';
 import type { ShardReport } from '../../src/features/shards/server/report.ts';
 import type { Follower, FollowReport, PageHead } from '../../src/features/standby/machine/state.ts';
@@ -16,7 +17,7 @@ import { decodePeerMessage, encodeHeld, encodeSnapshotHead } from '../../src/log
 import { encodeRefusal } from '../../src/log/consensus/refusals.ts';
 import { encodePieceAnswer, encodePieceRequest } from '../../src/log/peers/piece-messages.ts';
 import type { RunOptions } from '../simulation/simulator.ts';
-import { silentReport, table } from '../snapshots/log-model.ts';
+import { silentReport } from '../snapshots/log-model.ts';
 import { restored, sinkInto, snapshotOf } from '../snapshots/twins.ts';
 
 /** Log entry in base64. `head` is that of the sidecar after the entry, and includes the machine's digest. */
@@ -42,7 +43,7 @@ function headOf(machine: Machine): string {
 test.each((jsonIn('./fixtures/logs.json') as LoggedEntry[][]).map((log, number) => ({ log, number: number + 1 })))(
   'log $number leads to the same sidecars and digests as when it was written',
   ({ log }) => {
-    const machine = new Machine(table, silentReport, () => 0);
+    const machine = new Machine(DEFINITION, silentReport, () => 0);
     for (const [i, { term, timeMs, entry, head }] of log.entries()) {
       machine.apply(Buffer.from(entry, 'base64'), i + 1, term, timeMs, sinkInto([]));
       if (head === undefined) continue;

@@ -9,6 +9,7 @@ import { OperationalError } from '../../src/base/errors.ts';
 import { LOG_START, type LogBase } from '../../src/base/log-base.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { restore } from '../../src/cli/restore.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { initDataDir, openDataDir, setDamagedLogAside } from '../../src/log/disk/data-dir.ts';
 import { openWalLog } from '../../src/log/disk/wal-log.ts';
 import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
@@ -17,7 +18,7 @@ import { openDirectoryStore } from '../../src/snapshots/stores/directory-store.t
 import { freshSeed } from '../lib/seeds.ts';
 import { flipBit, segmentsOf, tempDir } from '../lib/temp-dir.ts';
 import { archived } from '../snapshots/archived.ts';
-import { LogModel, silentReport, table } from '../snapshots/log-model.ts';
+import { LogModel, silentReport } from '../snapshots/log-model.ts';
 
 /** A stopped node with these entries, one frame each; it knew `commit` to be committed. */
 async function stoppedNode(
@@ -79,7 +80,7 @@ async function refusal(...args: readonly string[]): Promise<string> {
 /** What a node of the new cluster would begin with. */
 function restoredTo(dir: string): number {
   const loading = new SnapshotRestore(
-    table,
+    DEFINITION,
     silentReport,
     () => 0,
     fs.readFileSync(path.join(dir, 'n1', RestoreFile.sidecar)),

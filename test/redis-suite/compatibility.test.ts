@@ -4,10 +4,9 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
-import { allCommands } from '../../src/commands/all.ts';
 import { SAMPLE_SIZE_MAX } from '../../src/commands/common/random-sample.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import { MEMBER_BYTES_MAX } from '../../src/commands/zset/values.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { DIRECTIVE_NAMES, directive } from '../../src/server/config/directives.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../src/store/keyspace/field-table.ts';
 import { FREED_AT_ONCE_MAX, PACKED_BYTES_MAX } from '../../src/store/keyspace/value-kinds.ts';
@@ -99,7 +98,7 @@ describe("what Redis's suite is expected to say", () => {
   });
 
   test('a command that it needs is not there, or the list is out of date', () => {
-    const table = new CommandTable(allCommands);
+    const table = DEFINITION.table;
     const present = failures
       .filter(([, , { reason }]) => reason === 'command-of-another-issue')
       .map(([, , { needs }]) => needs!)

@@ -17,17 +17,18 @@ import type { Logger } from '../../src/base/interfaces/logger.ts';
 import type { TokenVerifier } from '../../src/base/interfaces/tokens.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
-import { allCommands } from '../../src/commands/all.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
 import { Engine } from '../../src/engine/engine.ts';
+import { defineMachine } from '../../src/engine/machine/definition.ts';
 import { Machine, MACHINE_VERSION, type KeyspaceMemory } from '../../src/engine/machine/machine.ts';
+import { FEATURES } from '../../src/features/all.ts';
 import type { ShardOptions } from '../../src/features/shards/server/slots/shard-options.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
 import type { ServerOptions } from '../../src/server/host.ts';
 import { Server } from '../../src/server/server.ts';
+import { featuresWith } from '../lib/features.ts';
 import { MemoryFiles } from './memory-files.ts';
 
 export const BOOT = 7;
@@ -255,7 +256,7 @@ export class ManualNode {
     const random = new Prng(1, 2);
     const { hashKey } = ManualNode;
     this.machine = new Machine(
-      new CommandTable(allCommands, ManualNode.moreCommands),
+      defineMachine([...FEATURES, { commands: ManualNode.moreCommands }]),
       {
         handlerThrew: (command, _index, error) => this.threw.push(`${command}: ${String(error)}`),
         diverged: () => undefined,
@@ -284,7 +285,7 @@ export class ManualNode {
       process: () => facts,
       audit: (event) => void this.audited.push(event),
       ...(ManualNode.tokens === undefined ? {} : { tokens: ManualNode.tokens }),
-      shard: ManualNode.shard,
+      features: featuresWith(ManualNode.shard),
       onShutdown: () => undefined,
       onStopped: () => undefined,
       ...ManualNode.serverOptions,

@@ -3,10 +3,9 @@
 import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
 import { isBefore, type LogPlace } from '../../src/base/log-place.ts';
 import type { Prng } from '../../src/base/prng.ts';
-import { allCommands } from '../../src/commands/all.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { Machine } from '../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import type { ChangesQuery, ChangesStart } from '../../src/features/changes/machine/command.ts';
 import type { Page } from '../../src/features/changes/server/change-buffer.ts';
 import { ChangeWriter } from '../../src/features/changes/server/change-writer.ts';
@@ -108,7 +107,7 @@ export class Consumer {
 
   #page(start: ChangesStart, untilIndex: number): Page | undefined {
     const report = { handlerThrew: () => undefined, diverged: () => undefined };
-    const replay = (this.#replay ??= new ChangeReplay(new Machine(new CommandTable(allCommands), report, () => 0)));
+    const replay = (this.#replay ??= new ChangeReplay(new Machine(DEFINITION, report, () => 0)));
     for (;;) {
       const page = replay.page({ start, untilIndex });
       const index = replay.machine.appliedIndex + 1;

@@ -8,12 +8,10 @@ import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
 import type { ConsensusLink } from '../../src/base/interfaces/link.ts';
 import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { Prng } from '../../src/base/prng.ts';
-import { allCommands } from '../../src/commands/all.ts';
-import { publishedText } from '../../src/commands/holdfast/publishing.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../src/engine/machine/machine.ts';
+import { DEFINITION, FEATURES } from '../../src/features/all.ts';
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/held-records.ts';
 import { LogOnlyEngine } from '../../src/log/consensus/log-only-engine.ts';
@@ -315,6 +313,7 @@ export class Life {
     );
     const electionMs = sim.options.electionTicks * sim.options.tickMs;
     this.server = new Server({
+      features: FEATURES,
       config,
       clock,
       logger,
@@ -409,7 +408,7 @@ export class Life {
   #machine(): Machine {
     const { node } = this;
     const { sim } = node;
-    const machine = new Machine(new CommandTable(allCommands), this.report, () => node.time.monotonicMs());
+    const machine = new Machine(DEFINITION, this.report, () => node.time.monotonicMs());
     node.bugs.machine?.(machine);
     machine.debugFault = (_kind, name) => sim.fatal.applied(this, name);
     const adopt = machine.adopt.bind(machine);
@@ -467,7 +466,7 @@ export class Life {
           machine.appliedIndex,
           open.entry,
           machine.bootstrapped ? digestText(machine.digest()) : '',
-          publishedText(newest),
+          machine.publishing.digestText,
         );
       else sim.pausedEntries++;
       if (newest !== before) {

@@ -6,6 +6,7 @@ import type { LeaseCellReader } from '../../src/base/interfaces/lease-cell.ts';
 import type { ConsensusLink } from '../../src/base/interfaces/link.ts';
 import { writeUint32 } from '../../src/base/uint.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
+import { loadParts } from '../../src/engine/machine/parts.ts';
 import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';
 import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
@@ -154,9 +155,9 @@ function withoutPublishedInDigest(machine: Machine): void {
   const digest = machine.digest.bind(machine);
   machine.digest = () => {
     const { newest } = machine.publishing;
-    machine.publishing.restore(undefined);
+    machine.publishing.beginCluster();
     const without = digest();
-    machine.publishing.restore(newest);
+    loadParts([machine.publishing], { fields: { published: newest } });
     return without;
   };
 }

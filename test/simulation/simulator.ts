@@ -53,7 +53,7 @@ export interface ClusterPart {
   readonly wallSkewMs: number;
   trace(text: string): void;
   committed(entry: Uint8Array): void;
-  serverOptions(life: Life): Pick<Partial<ServerOptions>, 'clusterId' | 'dial' | 'shard'>;
+  serverOptions(life: Life): Pick<Partial<ServerOptions>, 'clusterId' | 'dial' | 'features'>;
   started(life: Life): void;
 }
 

@@ -7,11 +7,12 @@ import { must } from '../../src/base/assert.ts';
 import type { SnapshotReference } from '../../src/base/interfaces/link.ts';
 import type { LogBase } from '../../src/base/log-base.ts';
 import type { Prng } from '../../src/base/prng.ts';
-import { publishedText, type PublishedRecord } from '../../src/commands/holdfast/publishing.ts';
+import type { PublishedRecord } from '../../src/commands/holdfast/publishing.ts';
 import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../src/engine/machine/record-codec.ts';
 import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
 import type { Life } from './node.ts';
 import type { SeededBugs, Simulator } from './simulator.ts';
@@ -111,7 +112,7 @@ export class Snapshots {
       digest,
       rdb,
       sidecar: writer.sidecar(),
-      published: publishedText(machine.publishing.newest),
+      published: machine.publishing.digestText,
     });
     this.#sim.trace(`snapshot ${key} is stored, digest ${digest}`);
     this.#sim.scheduler.after(prng.unit() * 200, () => publish(key));
@@ -226,17 +227,12 @@ export class Snapshots {
   }
 
   #load(life: Life, stored: Stored): Machine {
-    const restore = new SnapshotRestore(
-      life.machine.table,
-      life.report,
-      () => life.node.time.monotonicMs(),
-      stored.sidecar,
-    );
+    const restore = new SnapshotRestore(DEFINITION, life.report, () => life.node.time.monotonicMs(), stored.sidecar);
     for (const chunk of stored.rdb) restore.feed(chunk);
     const machine = restore.end();
     const database = machine.keyspace.database(0);
     if (this.#bugs.snapshotsLose === 'key' && database.size > 0) database.remove(database.at(0));
-    if (this.#bugs.snapshotsLose === 'published') machine.publishing.restore(undefined);
+    if (this.#bugs.snapshotsLose === 'published') machine.publishing.beginCluster();
     const [manifestKey] = must([...this.#stored].find(([, one]) => one === stored));
     const reference = encodeReference({ manifestKey, manifestSha256: stored.digest.repeat(4) });
     this.#loaded.set(life, { index: stored.index, term: machine.appliedTerm, reference });

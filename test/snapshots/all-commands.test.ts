@@ -68,7 +68,7 @@ const DAMAGES: readonly (readonly [string, (machine: Machine) => void])[] = [
     },
   ],
   ['the last checkpoint', (machine) => (machine.lastCheckpointIndex = 0)],
-  ['what is published', ({ publishing }) => publishing.restore(undefined)],
+  ['what is published', ({ publishing }) => publishing.beginCluster()],
   ['a setting', ({ settings }) => (settings['zset-max-listpack-entries'] += 1)],
   [
     'the order of keys',

@@ -2,9 +2,10 @@
 import { createHash } from 'node:crypto';
 import type { ObjectStore } from '../../src/base/interfaces/object-store.ts';
 import { Prng } from '../../src/base/prng.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Snapshotter } from '../../src/snapshots/snapshotter.ts';
 import { FastClock } from './fast-clock.ts';
-import { LogModel, silentLogger, table } from './log-model.ts';
+import { LogModel, silentLogger } from './log-model.ts';
 import { MemoryStore } from './memory-store.ts';
 
 export interface Archived<Store extends ObjectStore = ObjectStore> {
@@ -33,7 +34,7 @@ export async function archived<Store extends ObjectStore>(
     publisher: log.publisher,
     clock,
     logger: silentLogger,
-    table,
+    definition: DEFINITION,
     release: 'test',
     encryptionKeyId: null,
     sha256: (bytes) => createHash('sha256').update(bytes).digest('hex'),

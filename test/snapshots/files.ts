@@ -1,16 +1,16 @@
 // RDB files for tests: ours whole, loaded in any pieces, and hand-made ones byte by byte.
 import { Crc64 } from '../../src/base/crc64.ts';
 import type { Prng } from '../../src/base/prng.ts';
-import { valueTypes } from '../../src/commands/all.ts';
 import { hashesOf } from '../../src/commands/hash/values.ts';
 import { zsetsOf } from '../../src/commands/zset/values.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
 import type { RdbReadOptions, RdbReport } from '../../src/store/rdb/report.ts';
 import { RdbWriter } from '../../src/store/rdb/writer.ts';
 
 export function newKeyspace(databases = 16): Keyspace {
-  return new Keyspace({ databases, types: valueTypes, hashKey: new Uint8Array(16).fill(9) });
+  return new Keyspace({ databases, types: DEFINITION.types, hashKey: new Uint8Array(16).fill(9) });
 }
 
 export function write(keyspace: Keyspace, aux: ReadonlyArray<readonly [string, string]> = []): Uint8Array {

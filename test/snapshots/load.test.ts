@@ -2,13 +2,14 @@
 // is worth, and that nothing comes out of a file whose checksum is not known to be right.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { LocalSums } from '../../src/snapshots/install/byte-sums.ts';
 import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
 import { RdbStrings } from '../../src/store/rdb/strings.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { contents, FileBuilder, load, newKeyspace, write } from './files.ts';
-import { LogModel, silentReport, table } from './log-model.ts';
+import { LogModel, silentReport } from './log-model.ts';
 import { snapshotOf } from './twins.ts';
 
 const fresh = freshSeed();
@@ -124,7 +125,7 @@ describe('a snapshot whose checksum is added up elsewhere', () => {
   function restore({ rdb, sidecar }: { rdb: Uint8Array; sidecar: Uint8Array }, summed = rdb): unknown {
     const sums = new LocalSums(new RdbStrings());
     for (let at = 0; at < summed.length; at += 999) sums.addNow(summed.subarray(at, at + 999));
-    const restoring = new SnapshotRestore(table, silentReport, () => 0, sidecar, { isSummedElsewhere: true });
+    const restoring = new SnapshotRestore(DEFINITION, silentReport, () => 0, sidecar, { isSummedElsewhere: true });
     restoring.feed(rdb);
     return restoring.end(sums.finishNow()).digest();
   }
@@ -132,7 +133,7 @@ describe('a snapshot whose checksum is added up elsewhere', () => {
   test('comes back, and not without the checksum', () => {
     const made = snapshot(fresh);
     expect(restore(made), `seed ${fresh}`).toEqual(made.digest);
-    const restoring = new SnapshotRestore(table, silentReport, () => 0, made.sidecar, { isSummedElsewhere: true });
+    const restoring = new SnapshotRestore(DEFINITION, silentReport, () => 0, made.sidecar, { isSummedElsewhere: true });
     restoring.feed(made.rdb);
     expect(() => restoring.end()).toThrow('checksums must be provided');
   });
@@ -142,7 +143,7 @@ describe('a snapshot whose checksum is added up elsewhere', () => {
     log.write(60);
     const { rdb, sidecar } = snapshotOf(log.machine);
     let nowMs = 50_000;
-    const restoring = new SnapshotRestore(table, silentReport, () => nowMs, sidecar);
+    const restoring = new SnapshotRestore(DEFINITION, silentReport, () => nowMs, sidecar);
     restoring.feed(rdb);
     nowMs = 90_000;
     const { keyspace } = restoring.end();

@@ -11,19 +11,18 @@ import type {
   SnapshotterProgress,
 } from '../../src/base/interfaces/publisher.ts';
 import type { Prng } from '../../src/base/prng.ts';
-import { allCommands } from '../../src/commands/all.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { makeBootstrapEntry } from '../../src/engine/machine/bootstrap.ts';
 import { digestText, Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { fillCommands } from './fill.ts';
 
 const HEADROOM = 40;
 const ORIGIN = { node: 1, boot: 1 };
 const START_MS = 1_700_000_000_000;
 
-export const table = new CommandTable(allCommands);
+export const table = DEFINITION.table;
 export const silentReport = {
   handlerThrew: (command: string, _: number, thrown: unknown) => {
     throw new Error(`${command} threw`, { cause: thrown });
@@ -38,7 +37,7 @@ export class LogModel {
   readonly entries: Uint8Array[] = [];
   /** By index: the machine's digest once that entry is applied; '' before the bootstrap entry. */
   readonly digests: string[] = [''];
-  readonly machine = new Machine(table, silentReport, () => 0);
+  readonly machine = new Machine(DEFINITION, silentReport, () => 0);
   readonly published: PublishedSnapshot[] = [];
   /** Entries up to this one are no longer in the log. */
   cut = 0;

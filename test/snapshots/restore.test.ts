@@ -1,19 +1,20 @@
 // Going back to a moment: whatever the moment, the result is exactly the log's prefix.
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { deleteAll, readCatalog, type StoredSegment } from '../../src/snapshots/catalog.ts';
 import { decodeRestoreMeta, encodeRestoreMeta } from '../../src/snapshots/restore-files.ts';
 import { Restore, type Restored, type RestoreTarget } from '../../src/snapshots/restore.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { archived, type Archived } from './archived.ts';
-import { silentLogger, table } from './log-model.ts';
+import { silentLogger } from './log-model.ts';
 import { MemoryStore } from './memory-store.ts';
 
 const timeText = (ms: number): string => new Date(ms).toISOString();
 const events = { progress: () => {} };
 
 const restoreTo = ({ store }: Archived, target: RestoreTarget): Promise<Restored> =>
-  new Restore(store, 'c', table, silentLogger, timeText).run(target, events);
+  new Restore(store, 'c', DEFINITION, silentLogger, timeText).run(target, events);
 const refusal = async (world: Archived, target: RestoreTarget): Promise<string> => {
   const thrown: unknown = await restoreTo(world, target).then(
     () => undefined,
@@ -171,7 +172,7 @@ describe('a restore', () => {
   test('plans without reading the data', async () => {
     const world = await archived(freshSeed(), new MemoryStore());
     const index = world.log.published[1]!.index + 2;
-    const plan = await new Restore(world.store, 'c', table, silentLogger, timeText).plan({ kind: 'index', index });
+    const plan = await new Restore(world.store, 'c', DEFINITION, silentLogger, timeText).plan({ kind: 'index', index });
     expect(plan.snapshot?.index).toBe(world.log.published[1]!.index);
     expect(plan.segments.at(-1)!.lastIndex).toBeGreaterThanOrEqual(index);
     expect(plan.segments.at(-1)!.firstIndex).toBeLessThanOrEqual(index);

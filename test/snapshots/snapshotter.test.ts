@@ -7,20 +7,20 @@ import { OperationalError } from '../../src/base/errors.ts';
 import type { ObjectStore } from '../../src/base/interfaces/object-store.ts';
 import type { Publisher } from '../../src/base/interfaces/publisher.ts';
 import { Prng } from '../../src/base/prng.ts';
-import { allCommands } from '../../src/commands/all.ts';
 import type { CommandContext } from '../../src/commands/context.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { digestText, Machine } from '../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../src/features/all.ts';
+import { readSegment } from '../../src/snapshots/archive-segments.ts';
 import { readCatalog, segmentChain } from '../../src/snapshots/catalog.ts';
 import { SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
 import { encodeManifest } from '../../src/snapshots/manifest.ts';
-import { readSegment } from '../../src/snapshots/archive-segments.ts';
 import type { SnapshotterOptions, SnapshotterRules } from '../../src/snapshots/snapshotter-options.ts';
 import { Snapshotter } from '../../src/snapshots/snapshotter.ts';
 import { loadSnapshot, soundSnapshots } from '../../src/snapshots/stored-snapshot.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { FastClock } from './fast-clock.ts';
-import { LogModel, silentLogger, silentReport, table } from './log-model.ts';
+import { LogModel, silentLogger, silentReport } from './log-model.ts';
 import { Crash, FAULTS, type Fault, Faults, FaultyStore, MemoryStore } from './memory-store.ts';
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
@@ -61,7 +61,7 @@ class World {
       publisher,
       clock: this.clock,
       logger: silentLogger,
-      table,
+      definition: DEFINITION,
       release: 'test',
       encryptionKeyId: null,
       sha256,
@@ -126,7 +126,7 @@ class World {
     const catalog = await readCatalog(this.store, 'c');
     const sound = soundSnapshots(catalog).reverse();
     for (const { manifest } of sound) {
-      const machine = await loadSnapshot(this.store, manifest, { table, report: silentReport });
+      const machine = await loadSnapshot(this.store, manifest, { definition: DEFINITION, report: silentReport });
       expect(digestText(machine.digest())).toBe(this.log.digests[manifest.index]);
     }
     const newest = this.log.published.at(-1);
@@ -165,7 +165,7 @@ function withPut(store: ObjectStore, put: ObjectStore['put']): ObjectStore {
 function flippingTable(): CommandTable {
   let isDone = false;
   return new CommandTable(
-    allCommands.map((spec) =>
+    DEFINITION.table.specs.map((spec) =>
       spec.name !== 'set'
         ? spec
         : {
@@ -308,7 +308,7 @@ describe('the snapshotter', () => {
           return log.publisher.report(progress);
         },
       };
-      const { ended } = world.start(world.store, publisher, { table: flippingTable() });
+      const { ended } = world.start(world.store, publisher, { definition: { ...DEFINITION, table: flippingTable() } });
       const thrown = await ended;
       expect(thrown).toMatchObject({
         code: 'SNAPSHOT',
@@ -466,7 +466,9 @@ describe('the snapshotter', () => {
     await world.stop(started);
     const newest = soundSnapshots(await readCatalog(world.store, 'c'))[0]!;
     expect(
-      digestText((await loadSnapshot(world.store, newest.manifest, { table, report: silentReport })).digest()),
+      digestText(
+        (await loadSnapshot(world.store, newest.manifest, { definition: DEFINITION, report: silentReport })).digest(),
+      ),
     ).toBe(world.log.digests[newest.index]);
   });
 
@@ -530,7 +532,7 @@ describe('the snapshotter', () => {
     await world.until('published again', started, () => world.publishedIndex >= wanted);
     await world.stop(started);
     const { manifest } = soundSnapshots(await readCatalog(world.store, 'c'))[0]!;
-    const machine = await loadSnapshot(world.store, manifest, { table, report: silentReport });
+    const machine = await loadSnapshot(world.store, manifest, { definition: DEFINITION, report: silentReport });
     expect(digestText(machine.digest())).toBe(world.log.digests[manifest.index]);
   });
 

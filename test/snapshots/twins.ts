@@ -3,14 +3,13 @@
 // that may be seen.
 import { EntryKind, makeEntry } from '../../src/base/entry.ts';
 import { Prng } from '../../src/base/prng.ts';
-import { allCommands } from '../../src/commands/all.ts';
-import { CommandContext } from '../../src/commands/context.ts';
 import type { SessionApi } from '../../src/commands/api.ts';
+import { CommandContext } from '../../src/commands/context.ts';
 import type { CommandClass } from '../../src/commands/spec.ts';
-import { CommandTable } from '../../src/commands/table.ts';
 import { makeBootstrapEntry } from '../../src/engine/machine/bootstrap.ts';
 import { digestText, Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { NO_WATCH, RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
 import { RecordedReply } from '../commands/recorded-reply.ts';
@@ -25,8 +24,8 @@ const READS_EACH = 150;
 
 /** Full names of the table's commands of this class. */
 export function namesOf(wanted: CommandClass): string[] {
-  const commands = new CommandTable(allCommands);
-  return allCommands
+  const commands = DEFINITION.table;
+  return DEFINITION.table.specs
     .flatMap((spec) => [spec, ...(spec.subcommands ?? [])])
     .filter((spec) => spec.subcommands === undefined && spec.class === wanted)
     .map((spec) => commands.fullName(spec))
@@ -34,7 +33,7 @@ export function namesOf(wanted: CommandClass): string[] {
 }
 
 export function newMachine(): Machine {
-  const machine = new Machine(table, silentReport, () => 0);
+  const machine = new Machine(DEFINITION, silentReport, () => 0);
   const settings = [
     ['hash-max-listpack-entries', 6],
     ['zset-max-listpack-entries', 6],
@@ -79,7 +78,7 @@ export function snapshotOf(machine: Machine): { rdb: Uint8Array; sidecar: Uint8A
 }
 
 export function restored({ rdb, sidecar }: { rdb: Uint8Array; sidecar: Uint8Array }, random = new Prng(1)): Machine {
-  const restore = new SnapshotRestore(table, silentReport, () => 0, sidecar);
+  const restore = new SnapshotRestore(DEFINITION, silentReport, () => 0, sidecar);
   for (let at = 0; at < rdb.length;) {
     const size = random.between(1, 10_000);
     restore.feed(rdb.subarray(at, at + size));
@@ -166,7 +165,7 @@ export class Twins {
     const from = random.pick(this.#machines);
     let next = restored(snapshotOf(from), random);
     if (random.chance(0.5)) {
-      const behind = random.chance(0.5) ? new Machine(table, silentReport, () => 0) : newMachine();
+      const behind = random.chance(0.5) ? new Machine(DEFINITION, silentReport, () => 0) : newMachine();
       behind.adopt(next);
       next = behind;
     }

@@ -1,11 +1,11 @@
 // No command escapes the cost test (test/e2e/cost.test.ts) because redis-server lacks it. Other tests compare
 // NOT_IN_REDIS with a live redis-server.
 import { expect, test } from 'vitest';
-import { allCommands } from '../../src/commands/all.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { isNotInRedis } from '../commands/newer-than-redis.ts';
 import { OWN_BOUNDS } from '../e2e/lib/own-bounds.ts';
 
-const withoutPeer = allCommands
+const withoutPeer = DEFINITION.table.specs
   .flatMap((spec) => spec.subcommands?.map((sub) => ({ ...sub, name: `${spec.name}|${sub.name}` })) ?? [spec])
   .filter(({ name }) => isNotInRedis(name));
 

@@ -7,9 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MiB } from '../../base/limits.ts';
-import { allCommands } from '../../commands/all.ts';
-import { CommandTable } from '../../commands/table.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
+import { DEFINITION } from '../../features/all.ts';
 import type { StoreChoice } from '../../node/store-options.ts';
 import { dieFirstWithoutMemory, spareBytes } from '../../platform/spare-memory.ts';
 import { sizeText, timeText } from '../../platform/terminal.ts';
@@ -49,7 +48,7 @@ export async function pastState({ store, clusterId }: StoreChoice, order: PastOr
   const { bytesMax, liveIndex, logger, onlooker, progress, target, waitMs } = order;
   os.setPriority(Math.max(os.getPriority(), os.constants.priority.PRIORITY_BELOW_NORMAL));
   dieFirstWithoutMemory();
-  const restoring = new Restore(store, clusterId, new CommandTable(allCommands), logger, timeText, onlooker);
+  const restoring = new Restore(store, clusterId, DEFINITION, logger, timeText, onlooker);
   const startedMs = performance.now();
   while (liveIndex !== undefined && !(await restoring.hasArchived(target, liveIndex))) {
     const waitedMs = performance.now() - startedMs;

@@ -6,9 +6,9 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { OperationalError } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
-import { valueTypes } from '../../commands/all.ts';
 import { keySlot, slotOfName } from '../../commands/cluster/slots.ts';
 import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../commands/keys/importing.ts';
+import { DEFINITION } from '../../features/all.ts';
 import type { SlotSet } from '../../features/shards/machine/slot-set.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../node/resp-client.ts';
 import { tableText } from '../../platform/terminal.ts';
@@ -156,7 +156,11 @@ export class ImportTarget implements Destination {
   }
 
   newKeyspace(): Keyspace {
-    return new Keyspace({ databases: this.databases, types: valueTypes, hashKey: new Uint8Array(randomBytes(16)) });
+    return new Keyspace({
+      databases: this.databases,
+      types: DEFINITION.types,
+      hashKey: new Uint8Array(randomBytes(16)),
+    });
   }
 
   #position({ places }: OpenLane, phase: ImportPosition['phase'], step = 0): ImportPosition {

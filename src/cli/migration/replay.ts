@@ -4,12 +4,11 @@
 // command may extend the deadline. `dropExpired` removes expired ones at the end.
 import { ENTRY_HEADER_BYTES, EntryKind, writeEntryHeader } from '../../base/entry.ts';
 import { MiB } from '../../base/limits.ts';
-import { allCommands } from '../../commands/all.ts';
-import { CommandTable } from '../../commands/table.ts';
 import { type ApplySink, NO_CLIENTS } from '../../engine/machine/apply-sink.ts';
 import { makeBootstrapEntry } from '../../engine/machine/bootstrap.ts';
 import { Machine, MACHINE_VERSION } from '../../engine/machine/machine.ts';
 import { NO_WATCH, RecordBuilder, RecordKind } from '../../engine/machine/record-codec.ts';
+import { DEFINITION } from '../../features/all.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
@@ -35,7 +34,7 @@ export class Replay {
   constructor(databases: number, hashKey: Uint8Array, nowMs: number) {
     this.#nowMs = nowMs;
     // Failures inside a command become its error reply, which `refused` notes.
-    this.#machine = new Machine(new CommandTable(allCommands), { handlerThrew: () => {}, diverged: () => {} }, () => 0);
+    this.#machine = new Machine(DEFINITION, { handlerThrew: () => {}, diverged: () => {} }, () => 0);
     this.#machine.apply(
       makeBootstrapEntry({ databases, hashKey, settings: [] }, nowMs, MACHINE_VERSION),
       1,

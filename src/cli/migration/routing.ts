@@ -1,8 +1,8 @@
 // Finds what the commands of a replication stream touch, where source or target has several parts, and divides a command
 // among the parts of a target.
-import { allCommands } from '../../commands/all.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { CommandTable, pushKeyPositions } from '../../commands/table.ts';
+import { DEFINITION } from '../../features/all.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
@@ -31,7 +31,7 @@ const args = new Args();
 function keyPositions(bytes: Uint8Array): number[] {
   const positions: number[] = [];
   if (!parseRequestInto(args, bytes, 0, bytes.length)) return positions;
-  const spec = (table ??= new CommandTable(allCommands)).lookup(args);
+  const spec = (table ??= DEFINITION.table).lookup(args);
   if (spec !== undefined) pushKeyPositions(spec, args, (at) => void (at < args.count && positions.push(at)));
   return positions;
 }

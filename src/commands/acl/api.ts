@@ -33,7 +33,7 @@ export interface AccountApi<S> {
   /** Returns an error text if the login is refused. Texts are latin1. */
   logIn(session: S, name: string, password: string, command: string): string | undefined;
   /** Makes the connection one of another shard, or notes that its proof was wrong. */
-  logInShard(session: S, isProven: boolean): void;
+  logInLink(session: S, isProven: boolean): void;
   /** Returns whether this is a signed token, which names its user. */
   isToken(password: string): boolean;
   /** New connections get the default user without a password. */

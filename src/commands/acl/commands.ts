@@ -1,7 +1,6 @@
 // ACL. Changes of users are writes, so they hold on all nodes. The log has only hashes of passwords.
 import { must } from '../../base/assert.ts';
 import { USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
-import { ONCE_WORDS, onceCommand } from '../../features/once/machine/command.ts';
 import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerApi } from '../api.ts';
@@ -233,9 +232,9 @@ function dryRun(context: CommandContext): void {
   const inner = new Args();
   inner.reset(args.bytes);
   for (let i = 3; i < args.count; i++) inner.push(args.start(i), args.end(i));
-  const mayOnce =
-    table.lookup(inner) === onceCommand && user.denial(table, onceCommand, inner, scopeOf(context)) === undefined;
-  if (mayOnce && inner.count > ONCE_WORDS) inner.shift(ONCE_WORDS);
+  const outer = table.lookup(inner);
+  const mayWrap = outer?.wraps !== undefined && user.denial(table, outer, inner, scopeOf(context)) === undefined;
+  if (mayWrap && inner.count > outer.wraps.words) inner.shift(outer.wraps.words);
   const spec = table.lookup(inner);
   if (spec === undefined) return reply.error(`ERR Command '${inner.latin1(0)}' not found`);
   const name = table.fullName(spec);

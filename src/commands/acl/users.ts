@@ -7,6 +7,7 @@
 // - Records name their user by a number. A number is reused only after all others, so that a record on its way never
 //   counts for a later user.
 import { MiB, USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../machine-part.ts';
 import type { Refused, Where } from './refusals.ts';
 import type { RuleCheck } from './selector.ts';
 import { DEFAULT_USER, NOBODY, User, UserState, applyRules } from './user.ts';
@@ -54,9 +55,9 @@ function everything(password?: string): UserState {
 }
 
 /** User of other shards' connections, which may do everything. Its number is beyond those of all other users. */
-export const SHARD_USER = new User('(shard)', USERS_MAX + 1, everything());
+export const LINK_USER = new User('(shard)', USERS_MAX + 1, everything());
 
-export class Users {
+export class Users implements MachinePart {
   readonly default = new User(DEFAULT_USER, 0, everything());
   /** A rule has set the default user, which is machine state from then on. */
   isDefaultSet = false;
@@ -95,13 +96,13 @@ export class Users {
 
   /** Returns '?' if the user is gone. */
   nameOf(number: number): string {
-    return number === SHARD_USER.number ? SHARD_USER.name : (this.#byNumber.get(number)?.name ?? '?');
+    return number === LINK_USER.number ? LINK_USER.name : (this.#byNumber.get(number)?.name ?? '?');
   }
 
   /** Returns a record's user, or undefined if it may do everything. */
   restricted(number: number): User | undefined {
     const user = number === 0 ? this.default : (this.#byNumber.get(number) ?? NOBODY);
-    return user.isFree || number === SHARD_USER.number ? undefined : user;
+    return user.isFree || number === LINK_USER.number ? undefined : user;
   }
 
   /** Applies all rules, or none and returns an error text. */
@@ -225,10 +226,19 @@ export class Users {
     return { last: this.#last, users: users.map(({ name, number, state }) => ({ name, number, rules: state.text() })) };
   }
 
+  /** Saves names and rules in base64. */
+  save(): SavedParts {
+    const { record } = this;
+    return { fields: { users: record && recoded(record, 'latin1', 'base64') } };
+  }
+
   /** Connections keep their users if these still exist. */
-  restore(record: UsersRecord | undefined): void {
+  load({ fields }: PartSource): void {
+    const record = fields['users'] as UsersRecord | undefined;
     if (record === undefined) return;
-    const { last, users } = record;
+    if (!Number.isSafeInteger(record.last) || !Array.isArray(record.users) || !record.users.every(isUser))
+      throw sidecarFault('its list of users is damaged');
+    const { last, users } = recoded(record, 'base64', 'latin1');
     this.isSet = true;
     this.#last = last;
     const kept = new Map(users.map((each) => [each.name, each.number]));
@@ -246,13 +256,23 @@ export class Users {
     }
   }
 
-  /** For the digest. */
-  get text(): string {
+  get digestText(): string {
     const { record } = this;
     return record === undefined
       ? ''
       : `users=${record.last};${record.users.map(({ name, number, rules }) => `${name},${number},${rules};`).join('')}`;
   }
 }
+
+function recoded({ last, users }: UsersRecord, from: 'latin1' | 'base64', to: 'latin1' | 'base64'): UsersRecord {
+  const recode = (text: string): string => Buffer.from(text, from).toString(to);
+  return {
+    last,
+    users: users.map(({ name, number, rules }) => ({ name: recode(name), number, rules: recode(rules) })),
+  };
+}
+
+const isUser = ({ name, number, rules }: UsersRecord['users'][number]): boolean =>
+  typeof name === 'string' && Number.isSafeInteger(number) && typeof rules === 'string';
 
 export const splitRules = (text: string): string[] => text.split(/[ \t\r\n]+/).filter((rule) => rule !== '');

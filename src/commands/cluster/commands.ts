@@ -46,7 +46,7 @@ const HELP = [
 const inCluster =
   (handler: Handler): Handler =>
   (context) => {
-    if (context.server.shards.clusterEnabled) handler(context);
+    if (context.server.topology.clusterEnabled) handler(context);
     else context.reply.error(DISABLED);
   };
 
@@ -55,7 +55,7 @@ const ofShards = (write: (reply: Reply, shards: readonly Shard[], argument: stri
   inCluster(({ args, server, session }) => {
     const argument = args.count > 2 ? args.latin1(2) : '';
     session.defer((finish) => {
-      server.shards.lookAtAll(session, (shards) => {
+      server.topology.lookAtAll(session, (shards) => {
         write(session.deferredReply, shards, argument);
         finish();
       });
@@ -273,7 +273,7 @@ const changes = CHANGES.map(([name, arity, since, usage]) =>
     since,
     summary: 'Refused: members come and go by HOLDFAST ADDNODE and REMOVENODE, the leadership by HOLDFAST TRANSFER',
     handler: inCluster(({ reply, server }) => {
-      const slotsAre = server.otherShards === undefined ? 'one shard has all slots' : 'holdfast shards moves slots';
+      const slotsAre = server.topology.name === '' ? 'one shard has all slots' : 'holdfast shards moves slots';
       reply.error(
         `ERR CLUSTER ${name.toUpperCase()} is not used by Holdfast: ${slotsAre}; see HOLDFAST ADDNODE, REMOVENODE and TRANSFER`,
       );
@@ -352,7 +352,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         insideExec: 'queue',
         flags: ['stale'],
         summary: "This node's id",
-        handler: inCluster(({ reply, server }) => reply.bulkText(server.shards.ownId)),
+        handler: inCluster(({ reply, server }) => reply.bulkText(server.topology.ownId)),
       }),
       command('myshardid', {
         arity: 2,
@@ -361,7 +361,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         since: '7.2.0',
         machineVersion: 5,
         summary: "Returns the shard's id",
-        handler: inCluster(({ reply, server }) => reply.bulkText(server.shards.shardId)),
+        handler: inCluster(({ reply, server }) => reply.bulkText(server.topology.shardId)),
       }),
       command('nodes', {
         arity: 2,

@@ -125,7 +125,7 @@ function replyQuorum(reply: Reply, shard: Shard): void {
 
 function replyLater({ server, session }: CommandContext, write: (reply: Reply, shard: Shard) => void): void {
   session.defer((finish) => {
-    server.shards.look(session, 'last', (shard) => {
+    server.topology.look(session, 'last', (shard) => {
       write(session.deferredReply, shard);
       finish();
     });
@@ -136,7 +136,7 @@ function replyLater({ server, session }: CommandContext, write: (reply: Reply, s
 const ofMaster =
   (write: (reply: Reply, shard: Shard, name: string) => void): Handler =>
   (context) => {
-    const name = context.server.shards.masterName;
+    const name = context.server.topology.masterName;
     if (context.args.latin1(2) !== name) return context.reply.error(NO_SUCH_MASTER);
     replyLater(context, (reply, shard) => write(reply, shard, name));
   };
@@ -144,12 +144,12 @@ const ofMaster =
 function masters(context: CommandContext): void {
   replyLater(context, (reply, shard) => {
     reply.array(1);
-    replyMaster(reply, shard, context.server.shards.masterName);
+    replyMaster(reply, shard, context.server.topology.masterName);
   });
 }
 
 function masterAddress(context: CommandContext): void {
-  if (context.args.latin1(2) !== context.server.shards.masterName) return context.reply.nullArray();
+  if (context.args.latin1(2) !== context.server.topology.masterName) return context.reply.nullArray();
   replyLater(context, (reply, { master: { host, port } }) => {
     reply.array(2);
     reply.bulkText(host);
@@ -158,7 +158,7 @@ function masterAddress(context: CommandContext): void {
 }
 
 function failover({ args, reply, server, session }: CommandContext): void {
-  if (args.latin1(2) !== server.shards.masterName) return reply.error(NO_SUCH_MASTER);
+  if (args.latin1(2) !== server.topology.masterName) return reply.error(NO_SUCH_MASTER);
   replyOutcomeLater(session, (done) => server.group.transfer(undefined, done));
 }
 
@@ -218,7 +218,7 @@ export const sentinelCommands: readonly CommandSpec[] = [
         since: '6.2.0',
         summary: "This node's id",
         complexity: 'O(1)',
-        handler: ({ reply, server }) => reply.bulkText(server.shards.ownId),
+        handler: ({ reply, server }) => reply.bulkText(server.topology.ownId),
       }),
       command('replicas', {
         usage: 'master-name',

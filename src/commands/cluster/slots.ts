@@ -42,6 +42,9 @@ export const slotOfName = (name: string): number => keySlot(Buffer.from(name, 'l
 export const NO_SLOT = -1;
 export const SEVERAL_SLOTS = -2;
 
+export const CROSS_SLOT =
+  "CROSSSLOT Keys in request don't hash to the same slot: give them one hash tag, such as {user1}:a and {user1}:b, or send them separately";
+export const NOT_SERVED = 'CLUSTERDOWN Hash slot not served';
 export const INVALID_SLOT = 'ERR Invalid or out of range slot';
 
 /** Returns the slot that argument `i` names, or undefined if it names none. */
@@ -55,6 +58,21 @@ export function slotOf(spec: CommandDeclaration, args: Args): number {
   let first: number | undefined;
   pushKeyPositions(spec, args, (position) => (first ??= position));
   return first === undefined ? 0 : keySlot(args.bytes, args.start(first), args.end(first));
+}
+
+/**
+ * Returns the slot of the command's keys, NO_SLOT or SEVERAL_SLOTS. `earlier` is the result for the commands before it
+ * in a transaction. Shard channels are no keys.
+ */
+export function slotOfKeys(spec: CommandDeclaration, args: Args, earlier = NO_SLOT): number {
+  if (spec.keyFlags?.[0] === 'not_key') return earlier;
+  let found = earlier;
+  pushKeyPositions(spec, args, (position) => {
+    if (found === SEVERAL_SLOTS || position >= args.count) return;
+    const slot = keySlot(args.bytes, args.start(position), args.end(position));
+    found = found === NO_SLOT || found === slot ? slot : SEVERAL_SLOTS;
+  });
+  return found;
 }
 
 /** Returns Redis's error text for commands that use another database than 0. */

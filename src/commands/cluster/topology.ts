@@ -30,7 +30,7 @@ export interface ShardNode {
 
 export interface Shard {
   readonly epoch: number;
-  /** False while there is no leader: `master` is then a substitute (ShardApi.look). */
+  /** False while there is no leader: `master` is then a substitute (TopologyApi.look). */
   readonly isLed: boolean;
   readonly master: ShardNode;
   readonly replicas: readonly ShardNode[];
@@ -51,7 +51,9 @@ export interface RoleApi {
   modeOf(session: { readonly id: number } | undefined): ServerMode;
 }
 
-export interface ShardApi {
+export interface TopologyApi {
+  /** Name of this cluster among the shards; '' if it is the only one. */
+  readonly name: string;
   readonly clusterEnabled: boolean;
   readonly masterName: string;
   readonly ownId: string;
@@ -65,24 +67,4 @@ export interface ShardApi {
   look(session: { readonly id: number }, leader: 'next' | 'last', done: (shard: Shard) => void): void;
   /** Calls back with all shards, this one first, once those that are electing a leader have one, or after a long wait. */
   lookAtAll(session: { readonly id: number }, done: (shards: readonly Shard[]) => void): void;
-}
-
-export interface OtherShardsApi {
-  readonly logins: {
-    challenge(session: object): string;
-    /** Returns the server's answer, or undefined if the proof is wrong. */
-    verify(session: object, nonce: string, proof: string): string | undefined;
-  };
-  /** Answers HOLDFAST SHARDASK. */
-  answer(topic: string, words: readonly Buffer[], session: number, done: (answer: TextOrError) => void): void;
-  /** Answers HOLDFAST SHARDS. */
-  describe(done: (answer: TextOrError) => void): void;
-}
-
-export type TextOrError = string | { readonly error: string };
-
-/** Parts of a shard's node that act together with the other shards. */
-export interface SharingApi {
-  readonly publications: { add(channel: Uint8Array, message: Uint8Array): void };
-  readonly mark: Readonly<Record<'hold' | 'release', (session: number, done: (answer: TextOrError) => void) => void>>;
 }

@@ -10,7 +10,7 @@ interface Run extends RunningCommand {
   readonly machineVersion: number;
   readonly isImported: boolean;
   readonly isOwnRecord: boolean;
-  readonly isFromShard: boolean;
+  readonly isFromLink: boolean;
 }
 
 export class WorkBudget {
@@ -23,7 +23,7 @@ export class WorkBudget {
   /** Begins a command with what its record has left. */
   begin(run: Run): this {
     // Another cluster or server has applied an imported command already, and the copy must not differ from it.
-    const isCopy = run.isImported || run.isOwnRecord || run.isFromShard;
+    const isCopy = run.isImported || run.isOwnRecord || run.isFromLink;
     const isFree = run.mode === 'apply' && (isCopy || run.machineVersion < LIMITED_SINCE);
     this.#current = isFree ? { left: Infinity } : this.#records.of(run, this.#whole);
     return this;

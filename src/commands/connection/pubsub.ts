@@ -111,7 +111,7 @@ const publishNow =
   (kind: PublicationKind) =>
   ({ args, reply, server }: CommandContext): void => {
     const [channel, message] = [args.copy(1), args.copy(2)];
-    if (kind === 'channel') server.sharing?.publications.add(channel, message);
+    if (kind === 'channel') server.published(channel, message);
     reply.integer(server.pubsub.publish(kind, channel, message));
   };
 

@@ -65,7 +65,7 @@ const payloads = new PayloadReader();
 function handleRestore(context: CommandContext): void {
   const { args, db, keyspace, machineVersion, reply } = context;
   const { bytes } = args;
-  const isCopy = machineVersion >= EFFECTS_SINCE && (context.isImported || context.isFromShard || context.isOwnRecord);
+  const isCopy = machineVersion >= EFFECTS_SINCE && (context.isImported || context.isFromLink || context.isOwnRecord);
   const settings = isCopy ? settingsKeepingForm(context.settings, bytes[args.start(3)]) : context.settings;
   const options = parseOptions(args);
   if (typeof options === 'string') return reply.error(options);

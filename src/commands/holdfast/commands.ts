@@ -1,9 +1,4 @@
 // HOLDFAST: read levels, indexes and the cluster's state. Other subcommands are in members.ts and snapshots.ts.
-import { CHANGES_HELP, changesSubcommand } from '../../features/changes/machine/command.ts';
-import { onceCommand } from '../../features/once/machine/command.ts';
-import { OWNERSHIP_HELP, ownershipSubcommands } from '../../features/shards/machine/commands.ts';
-import { SHARDS_HELP, shardSubcommands } from '../../features/shards/machine/link-commands.ts';
-import { FOLLOWING_HELP, followingSubcommands } from '../../features/standby/machine/commands.ts';
 import type { ValueTypeDefinition } from '../../store/keyspace/value-type.ts';
 import type { ReadConsistency } from '../api.ts';
 import { replyFields, replyOutcomeLater } from '../common/reply-forms.ts';
@@ -18,18 +13,13 @@ import { MEMBERS_HELP, memberSubcommands } from './members.ts';
 import { snapshotSubcommands } from './snapshots.ts';
 
 const HELP = [
-  ...MEMBERS_HELP.slice(0, 2),
-  ...CHANGES_HELP,
-  ...FOLLOWING_HELP,
+  ...MEMBERS_HELP,
   'IMPORTED',
   '    What follows in this transaction comes from a server that says itself when a',
   '    key is over (for holdfast import).',
   'INDEX',
   '    The log index of the newest state that this connection has written or seen,',
   '    for HOLDFAST READ causal on another connection or node.',
-  'ONCE <id> <command> [<arg> ...]',
-  '    Run a write, or EXEC, once: sent again with the same id, it gets the same reply',
-  '    and changes nothing. An id is <Unix time in ms>-<anything>.',
   ...PARTS_HELP,
   'READ',
   "    This connection's read level.",
@@ -41,12 +31,8 @@ const HELP = [
   '    Reads see at least the state of that index, and never an older one than before.',
   'READ eventual',
   "    Reads see this node's state, however old.",
-  ...MEMBERS_HELP.slice(4),
   'PUBLISH <index> <term> <manifest> <sha256> <digest>',
   '    Have the log record a snapshot (for the snapshotter).',
-  ...MEMBERS_HELP.slice(2, 4),
-  ...SHARDS_HELP,
-  ...OWNERSHIP_HELP,
   'SNAPSHOTS',
   '    The published snapshot, and what the snapshotter does.',
   'SNAPSHOTTER <json>',
@@ -147,7 +133,22 @@ const flags: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast'];
 
 const command = family({ group: 'holdfast', categories: ['connection'], since: '0.1.0' });
 
-export const holdfastCommands = (types: readonly ValueTypeDefinition[]): readonly CommandSpec[] => [
+/** Sorts help by subcommand. Indented lines stay with the line above them. */
+function sortedHelp(lines: readonly string[]): string[] {
+  const nameOf = (entry: string): string => entry.split(/\s/, 1)[0]!;
+  return lines
+    .join('\n')
+    .split(/\n(?! )/)
+    .sort((a, b) => Number(nameOf(a) > nameOf(b)) - Number(nameOf(a) < nameOf(b)))
+    .flatMap((entry) => entry.split('\n'));
+}
+
+/** Returns HOLDFAST with the features' subcommands and their help. */
+export const holdfastCommand = (
+  more: readonly CommandSpec[],
+  moreHelp: readonly string[],
+  types: readonly ValueTypeDefinition[],
+): CommandSpec =>
   command('holdfast', {
     arity: -2,
     categories: [],
@@ -159,7 +160,7 @@ export const holdfastCommands = (types: readonly ValueTypeDefinition[]): readonl
         arity: 2,
         flags,
         summary: 'The subcommands of HOLDFAST',
-        handler: ({ reply }) => replyHelp(reply, 'holdfast', HELP),
+        handler: ({ reply }) => replyHelp(reply, 'holdfast', sortedHelp([...HELP, ...moreHelp])),
       }),
       command('index', {
         arity: 2,
@@ -181,15 +182,11 @@ export const holdfastCommands = (types: readonly ValueTypeDefinition[]): readonl
         complexity: 'O(N) where N is the number of members',
         handler: status,
       }),
-      onceCommand,
-      changesSubcommand,
       ...memberSubcommands,
-      ...followingSubcommands,
       effectSubcommand,
       ...importSubcommands,
       ...partSubcommands(types),
-      ...shardSubcommands,
-      ...ownershipSubcommands,
+      ...more,
       ...snapshotSubcommands,
       command('transfer', {
         usage: '[node]',
@@ -201,5 +198,4 @@ export const holdfastCommands = (types: readonly ValueTypeDefinition[]): readonl
         handler: transfer,
       }),
     ],
-  }),
-];
+  });

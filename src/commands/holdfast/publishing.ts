@@ -3,6 +3,7 @@
 //
 // What must hold: the index only rises, and is never beyond what the machine had applied when it was set.
 import type { Args } from '../../resp/args.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../machine-part.ts';
 
 export interface PublishedRecord {
   /** Last log entry in the snapshot. */
@@ -17,7 +18,7 @@ export interface PublishedRecord {
   readonly timeMs: number;
 }
 
-export class Publishing {
+export class Publishing implements MachinePart {
   #newest: PublishedRecord | undefined;
 
   get newest(): PublishedRecord | undefined {
@@ -28,8 +29,25 @@ export class Publishing {
     return this.#newest?.index ?? 0;
   }
 
-  restore(record: PublishedRecord | undefined): void {
-    this.#newest = record;
+  get digestText(): string {
+    if (this.#newest === undefined) return '';
+    const { index, term, manifestKey, manifestSha256, digest, timeMs } = this.#newest;
+    return `published=${index},${term},${manifestKey},${manifestSha256},${digest},${timeMs};`;
+  }
+
+  save(): SavedParts {
+    return { fields: { published: this.#newest } };
+  }
+
+  load({ fields: { published } }: PartSource): void {
+    this.#newest = publishedFrom(published);
+    if (published !== undefined && this.#newest === undefined)
+      throw sidecarFault('its record of the previous snapshot is damaged');
+  }
+
+  /** The record names an object of the old cluster, which the new one must neither hand to members nor keep. */
+  beginCluster(): void {
+    this.#newest = undefined;
   }
 
   /** Returns why the record is refused, if it is. `appliedIndex` is of the entry before the record's. */
@@ -41,13 +59,6 @@ export class Publishing {
     this.#newest = record;
     return undefined;
   }
-}
-
-/** For the digest. */
-export function publishedText(record: PublishedRecord | undefined): string {
-  if (record === undefined) return '';
-  const { index, term, manifestKey, manifestSha256, digest, timeMs } = record;
-  return `published=${index},${term},${manifestKey},${manifestSha256},${digest},${timeMs};`;
 }
 
 const KEY = /^[\x21-\x7e]{1,1024}$/;

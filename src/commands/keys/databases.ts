@@ -22,7 +22,7 @@ function handleFlushdb(context: CommandContext): void {
   context.dirty += context.db.size;
   context.db.clear();
   // Keys that were arriving from another shard are gone, and that shard still needs them.
-  context.ownership.refuseTaking();
+  context.slots.flushed();
   context.reply.ok();
 }
 
@@ -32,7 +32,7 @@ function handleFlushall(context: CommandContext): void {
   if (fault !== undefined) return reply.error(fault);
   for (let number = 0; number < keyspace.databases; number++) context.dirty += keyspace.database(number).size;
   keyspace.flushAll();
-  context.ownership.refuseTaking();
+  context.slots.flushed();
   reply.ok();
 }
 

@@ -7,7 +7,6 @@
 // that exists all the time is returned. It is, because an unvisited element never moves above the cursor: a removal
 // moves the last element into the hole, and if that one is unvisited, the whole order is below the cursor, and so is
 // the hole.
-import { isForeignKey } from '../../features/shards/machine/key-slots.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
@@ -118,7 +117,7 @@ function handleKeys(context: CommandContext): void {
   let count = 0;
   for (let position = 0; position < db.size; position++) {
     const key = db.at(position);
-    if ((!all && !nameMatches(context, key, 1)) || isForeignKey(context, key)) continue;
+    if ((!all && !nameMatches(context, key, 1)) || context.slots.isForeignKey(context.keyspace, key)) continue;
     if (db.isExpired(key, nowMs)) {
       reportExpired(context, key);
       continue;
@@ -187,7 +186,7 @@ function handleScan(context: CommandContext): void {
   const visit = (position: number): void => {
     const key = db.at(position);
     if (options.pattern !== 0 && !nameMatches(context, key, options.pattern)) return;
-    if (isForeignKey(context, key)) return;
+    if (context.slots.isForeignKey(context.keyspace, key)) return;
     if (db.isExpired(key, nowMs)) return reportExpired(context, key);
     if (options.type !== 0 && !args.is(options.type, keyspace.typeName(key).toUpperCase())) return;
     replyKeyName(context, key);
@@ -220,7 +219,8 @@ function randomKey(context: CommandContext): Handle {
   const { db, nowMs, random } = context;
   const { size } = db;
   if (size === 0) return 0;
-  const isLive = (key: Handle): boolean => !db.isExpired(key, nowMs) && !isForeignKey(context, key);
+  const isLive = (key: Handle): boolean =>
+    !db.isExpired(key, nowMs) && !context.slots.isForeignKey(context.keyspace, key);
   for (let tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
     const key = db.at(random.below(size));
     if (isLive(key)) return key;

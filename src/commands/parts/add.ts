@@ -16,7 +16,7 @@ type Adder = (context: CommandContext) => string | undefined;
 const VERB_BYTES_MAX = 64;
 const BAD_PART = 'ERR this part does not fit its value';
 
-export const isFromCluster = ({ isFromShard, isOwnRecord }: CommandContext): boolean => isOwnRecord || isFromShard;
+export const isFromCluster = ({ isFromLink, isOwnRecord }: CommandContext): boolean => isOwnRecord || isFromLink;
 
 /** Runs the write in `context.args` without its reply. Returns its first error. */
 export function runWrite(context: CommandContext): string | undefined {

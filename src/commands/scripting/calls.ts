@@ -4,7 +4,6 @@
 // What must hold: changes of the context, such as SELECT, end with the script; counters are added to the script's own
 // command. A handler runs to its end whatever the budget says; the script stops afterwards.
 import { formatDouble17 } from '../../base/double.ts';
-import { scriptSlotFault } from '../../features/shards/machine/key-slots.ts';
 import { Args } from '../../resp/args.ts';
 import { refusalIn, scopeOf } from '../acl/refusals.ts';
 import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
@@ -83,9 +82,10 @@ export class ScriptCalls {
     context.onGone = outer.onGone;
     context.touch = outer.touch;
     context.users = outer.users;
-    context.following = outer.following;
+    context.role = outer.role;
     context.user = outer.user;
-    context.ownership = outer.ownership;
+    context.slots = outer.slots;
+    context.parts = outer.parts;
     context.slot = outer.slot;
     context.missedSlot = NO_SLOT;
     context.scripting = outer.scripting;
@@ -198,8 +198,8 @@ export class ScriptCalls {
       if (refused !== undefined) return refused;
     }
     const elsewhere =
-      context.following?.refusalOf(spec) ??
-      (context.ownership.isSharded ? scriptSlotFault(context, spec, this.#args) : undefined);
+      context.role.refusalOf(spec) ??
+      (context.slots.isPartial ? context.slots.callError(context, spec, this.#args) : undefined);
     if (elsewhere !== undefined || !callable.mayWrite) return elsewhere;
     if (run.isReadOnly) return Refusal.readOnly;
     if (run.isShortOfReplicas && !run.hasWritten) return Errors.noReplicas;

@@ -3,7 +3,6 @@
 // What must hold: only errors of Lua and spent budgets become replies. All others are bugs of this build and go to the
 // caller.
 import { SCRIPT_ERROR_BYTES_MAX } from '../../base/limits.ts';
-import { scriptRedirect } from '../../features/shards/machine/key-slots.ts';
 import { PerRecord } from '../common/per-record.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
@@ -86,7 +85,7 @@ export class ScriptRunner {
       this.#calls.end(context, value);
       context.hasScriptWritten ||= run.hasWritten;
     }
-    if (error !== undefined) reply.error(run.hasWritten ? error : scriptRedirect(context, error));
+    if (error !== undefined) reply.error(run.hasWritten ? error : context.slots.scriptError(context, error));
     else this.#replier.reply(reply, value, run.protocol);
   }
 
@@ -107,9 +106,9 @@ export class ScriptRunner {
 function refusalOf(
   flags: readonly ScriptFlag[] | undefined,
   isReadOnly: boolean,
-  { isShortOfMemory, isShortOfReplicas, ownership }: CommandContext,
+  { isShortOfMemory, isShortOfReplicas, slots }: CommandContext,
 ): string | undefined {
-  if (ownership.isSharded && flags?.includes('no-cluster') === true)
+  if (slots.isPartial && flags?.includes('no-cluster') === true)
     return "ERR Can not run script on cluster, 'no-cluster' flag is set.";
   if (flags === undefined || flags.includes('no-writes')) return undefined;
   if (isReadOnly) return 'ERR Can not execute a script with write flag using *_ro command.';

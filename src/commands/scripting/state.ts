@@ -1,13 +1,9 @@
 // Scripts and functions that the machine knows; src/commands/scripting runs them.
+import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../machine-part.ts';
 import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { FunctionLibraries, type FunctionLibrary } from './function-libraries.ts';
 import { KnownScripts, type ScriptRecord } from './known-scripts.ts';
-
-export interface ScriptingRecord {
-  readonly scripts: readonly ScriptRecord[];
-  readonly libraries: readonly FunctionLibrary[];
-}
 
 /** Counts for INFO what scripts did for this node's clients. */
 export interface CallStats {
@@ -17,7 +13,7 @@ export interface CallStats {
   countError(text: string): void;
 }
 
-export class Scripting {
+export class Scripting implements MachinePart {
   readonly table: CommandTable;
   /** Undefined without clients. */
   stats: CallStats | undefined = undefined;
@@ -28,17 +24,36 @@ export class Scripting {
     this.table = table;
   }
 
-  get record(): ScriptingRecord {
-    return { scripts: this.scripts.records, libraries: this.libraries.records };
-  }
-
-  restore({ scripts, libraries }: ScriptingRecord): void {
-    this.scripts.restore(scripts);
-    this.libraries.restore(libraries);
-  }
-
-  /** For the digest. */
-  get text(): string {
+  get digestText(): string {
     return this.scripts.text + this.libraries.text;
   }
+
+  /** Saves the sources in base64. */
+  save(): SavedParts {
+    const saved = (records: readonly Sourced[]): Sourced[] | undefined =>
+      records.length === 0 ? undefined : records.map((record) => recoded(record, 'latin1', 'base64'));
+    return { fields: { scripts: saved(this.scripts.records), libraries: saved(this.libraries.records) } };
+  }
+
+  load({ fields }: PartSource): void {
+    const { scripts = [], libraries = [] } = fields as { scripts?: ScriptRecord[]; libraries?: FunctionLibrary[] };
+    if (!scripts.every(isSourced) || !libraries.every(isLibrary)) throw sidecarFault('its list of scripts is damaged');
+    this.scripts.restore(scripts.map((script) => recoded(script, 'base64', 'latin1')));
+    this.libraries.restore(libraries.map((library) => recoded(library, 'base64', 'latin1')));
+  }
 }
+
+type Sourced = Pick<ScriptRecord, 'sha' | 'source'>;
+
+const recoded = <T extends Sourced>(record: T, from: BufferEncoding, to: BufferEncoding): T => ({
+  ...record,
+  source: Buffer.from(record.source, from).toString(to),
+});
+
+const isSourced = ({ sha, source }: Sourced): boolean => typeof sha === 'string' && typeof source === 'string';
+
+const isLibrary = (library: FunctionLibrary): boolean =>
+  isSourced(library) &&
+  typeof library.name === 'string' &&
+  Array.isArray(library.functions) &&
+  library.functions.length > 0;

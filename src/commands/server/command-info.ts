@@ -1,5 +1,4 @@
 // COMMAND and its subcommands, all derived from the declarations. COMMAND DOCS has no "history".
-import { ONCE_WORDS, onceCommand } from '../../features/once/machine/command.ts';
 import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerApi } from '../api.ts';
@@ -276,7 +275,7 @@ function docs({ args, reply, server }: CommandContext): void {
   }
 }
 
-function resolve(server: ServerApi, args: Args, first: number): CommandDeclaration | undefined {
+function resolve(server: ServerApi, args: Args, first: number): CommandSpec | undefined {
   const spec = server.table.lookupName(args.latin1(first).toLowerCase());
   if (spec?.subcommands === undefined || spec.subcommands.length === 0 || args.count === first + 1) return spec;
   const sub = args.latin1(first + 1).toLowerCase();
@@ -284,7 +283,8 @@ function resolve(server: ServerApi, args: Args, first: number): CommandDeclarati
 }
 
 function getKeys({ args, reply, server }: CommandContext, withFlags: boolean): void {
-  const first = resolve(server, args, 2) === onceCommand && args.count > 2 + ONCE_WORDS ? 2 + ONCE_WORDS : 2;
+  const innerAt = 2 + (resolve(server, args, 2)?.wraps?.words ?? 0);
+  const first = args.count > innerAt ? innerAt : 2;
   const spec = resolve(server, args, first);
   if (spec === undefined) return reply.error('ERR Invalid command specified');
   if (keySpecCount(spec) === 0) return reply.error('ERR The command has no key arguments');

@@ -82,7 +82,7 @@ function parseOptions(args: Args, isCluster: boolean): HotKeysOptions | string {
 function start({ args, reply, server }: CommandContext): void {
   const { hotKeys } = server.watching;
   if (hotKeys.isActive) return reply.error('ERR hotkey tracking session already in progress');
-  const options = parseOptions(args, server.shards.clusterEnabled);
+  const options = parseOptions(args, server.topology.clusterEnabled);
   if (typeof options === 'string') return reply.error(options);
   hotKeys.start(options);
   reply.ok();

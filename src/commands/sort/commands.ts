@@ -183,7 +183,7 @@ function handle(context: CommandContext, mayStore: boolean): void {
   const unnamed = asked.by?.hasPlace === true ? 'BY' : asked.gets.count > 0 ? 'GET' : undefined;
   if (unnamed !== undefined && !mayReadAll(context))
     return reply.error(`ERR ${unnamed} option of SORT denied due to insufficient ACL permissions.`);
-  const leaving = context.ownership.isSharded ? leavingOption(asked, context.slot) : undefined;
+  const leaving = context.slots.isPartial ? leavingOption(asked, context.slot) : undefined;
   if (leaving !== undefined)
     return reply.error(
       `ERR ${leaving} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.`,

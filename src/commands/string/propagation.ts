@@ -1,9 +1,14 @@
 // Propagation of writes that replace a string: as SET with the value and the deadline that the key has now.
+import { ItemMark } from '../../store/keyspace/item.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import type { Handle } from '../../store/keyspace/types.ts';
 import { parseStringOptions, stringOptions } from '../arguments.ts';
 import type { ChangedKey } from '../effects/changed-keys.ts';
-import { type Effects, EVERYONE, type Propagation } from '../effects/effects.ts';
+import { type Effects, EFFECTS_SINCE, EVERYONE, type Propagation, type Word } from '../effects/effects.ts';
 import { beginFor, outcome } from '../effects/propagation.ts';
+import { copyOf } from '../parts/part.ts';
+import { trailerOf } from './items.ts';
 import { stringsOf } from './values.ts';
 
 /** States the key's value. With `keepsDeadline` the receiver leaves the deadline as it is. */
@@ -34,3 +39,11 @@ export const asSet: Propagation = outcome((effects, key, { args }) => {
     effects.end();
   }
 });
+
+/** Returns the command that gives another cluster an item's flags, cas and marks; below version 7, what it can take. */
+export function trailerCommand(keyspace: Keyspace, h: Handle, machineVersion: number): readonly Word[] {
+  const { flags, cas, marks } = trailerOf(keyspace, h, false);
+  const key = copyOf(keyspace.keySpan(h));
+  if (machineVersion >= EFFECTS_SINCE) return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, marks];
+  return ['MEMCACHED', 'FLAGS', key, `F${flags}`, ...((marks & ItemMark.stale) === 0 ? [] : ['I'])];
+}

@@ -16,39 +16,21 @@ import type { LogPlace } from '../../base/log-place.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import { Prng } from '../../base/prng.ts';
 import { SERVING } from '../../base/record-envelope.ts';
+import { Key, Registry } from '../../base/registry.ts';
 import { isSettingAt, ReplicatedSettings, settingNamesAt } from '../../base/replicated-settings.ts';
 import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
 import { refusalIn, scopeOf } from '../../commands/acl/refusals.ts';
-import { Users, type UsersRecord } from '../../commands/acl/users.ts';
-import { valueTypes } from '../../commands/all.ts';
+import { Users } from '../../commands/acl/users.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
-import { Publishing, type PublishedRecord, publishedText } from '../../commands/holdfast/publishing.ts';
-import { dropIdleParts } from '../../commands/parts/hidden.ts';
-import { Scripting, type ScriptingRecord } from '../../commands/scripting/state.ts';
-import { type Stamp, Stamps } from '../../commands/stamps.ts';
+import { Publishing } from '../../commands/holdfast/publishing.ts';
+import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
+import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
+import type { SlotRules } from '../../commands/rules.ts';
+import { Scripting } from '../../commands/scripting/state.ts';
+import { Stamps } from '../../commands/stamps.ts';
 import type { CommandTable } from '../../commands/table.ts';
-import { OnceIds, type OnceRecord } from '../../features/once/machine/ids.ts';
-import { OnceRecords } from '../../features/once/machine/records.ts';
-import { NOT_SERVED } from '../../features/shards/machine/key-slots.ts';
-import {
-  endForeignWaits,
-  recordSlotFault,
-  type Redirect,
-  slotOfWaiter,
-} from '../../features/shards/machine/record-slots.ts';
-import type { OwnershipRecord } from '../../features/shards/machine/record.ts';
-import { Ownership } from '../../features/shards/machine/state.ts';
-import { Following } from '../../features/standby/machine/following.ts';
-import {
-  afterRoleChange,
-  followerRefusal,
-  isWholeWrite,
-  noteUnsentIds,
-  refuseWhole,
-} from '../../features/standby/machine/records.ts';
-import type { FollowState } from '../../features/standby/machine/state.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
 import { FirstError, NullReply } from '../../resp/null-reply.ts';
@@ -58,10 +40,12 @@ import type { Digest } from '../../store/keyspace/types.ts';
 import { settledVersion } from '../../store/keyspace/versions.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
+import { type MachineDefinition, type MachineHost, NO_IDS, NO_ROLE, NO_SLOTS } from './definition.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
+import { adoptParts, loadParts, saveParts, stateDigest } from './parts.ts';
+import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
 import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
-import { endTransfer, transferOf } from './transfers.ts';
-import { type Waiter, Waiters } from './waiters.ts';
+import { Waiters } from './waiters.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
 const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
@@ -95,23 +79,13 @@ export interface MachineState {
   readonly databases: number;
   readonly hashKey: Uint8Array;
   readonly settings: ReadonlyArray<readonly [string, number]>;
-  readonly published: PublishedRecord | undefined;
-  /** Waiting clients, longest wait first. */
-  readonly waiters: readonly Waiter[];
-  readonly scripting: ScriptingRecord;
-  readonly stamps: readonly Stamp[];
-  readonly users: UsersRecord | undefined;
-  /** Ids of HOLDFAST ONCE, if there ever were any. */
-  readonly once: OnceRecord | undefined;
-  /** Slots of a shard; undefined for a group without shards. */
-  readonly ownership: OwnershipRecord | undefined;
-  /** Role towards other clusters, if it ever had one. */
-  readonly following: FollowState | undefined;
+  readonly parts: SavedParts;
   /** Newest configuration up to here, if any. Not in the digest, since apply does not depend on it. */
   readonly configuration: ConfigurationAt | undefined;
 }
 
-export class Machine {
+export class Machine implements MachineHost {
+  readonly definition: MachineDefinition;
   readonly table: CommandTable;
   readonly settings = new ReplicatedSettings();
   /** Newest published snapshot. */
@@ -121,15 +95,15 @@ export class Machine {
   readonly stamps = new Stamps();
   readonly scripting: Scripting;
   readonly users = new Users();
-  readonly ownership = new Ownership();
-  redirect: Redirect = () => NOT_SERVED;
-  readonly following: Following = new Following(this);
-  /** Ids of HOLDFAST ONCE. Replaced when the machine gets its hash key. */
-  once = new OnceRecords(new OnceIds(), this);
+  /** All state beside keyspace and settings: the parts above, then the features'. */
+  readonly parts = new Registry<MachinePart>();
+  slots = NO_SLOTS;
+  role = NO_ROLE;
+  ids = NO_IDS;
+  hashKey: Uint8Array = new Uint8Array(0);
   /** Keyspace, once the bootstrap entry is applied. */
   #keyspace: Keyspace | undefined;
   #context: CommandContext | undefined;
-  #hashKey: Uint8Array = new Uint8Array(0);
   readonly #report: MachineReport;
   readonly #record = new RecordView();
   readonly #args = new Args();
@@ -174,12 +148,22 @@ export class Machine {
   /** Number of write commands applied. */
   commandsApplied = 0;
 
-  constructor(table: CommandTable, report: MachineReport, accessClockMs: () => number, memory: KeyspaceMemory = {}) {
-    this.table = table;
-    this.scripting = new Scripting(table);
+  constructor(
+    definition: MachineDefinition,
+    report: MachineReport,
+    accessClockMs: () => number,
+    memory: KeyspaceMemory = {},
+  ) {
+    this.definition = definition;
+    this.table = definition.table;
+    this.scripting = new Scripting(this.table);
     this.#report = report;
     this.#accessClockMs = accessClockMs;
     this.#memory = memory;
+    const { publishing, waiters, stamps, scripting, users } = this;
+    for (const [name, part] of Object.entries({ publishing, waiters, stamps, scripting, users }))
+      this.parts.add(new Key<MachinePart>(name), part);
+    for (const { install } of definition.features) install?.(this);
   }
 
   get bootstrapped(): boolean {
@@ -207,12 +191,9 @@ export class Machine {
         `entry ${index} needs machine version ${entryMachineVersion(entry)}; this build runs ${MACHINE_VERSION}: upgrade this node`,
     );
     if (timeMs > this.timeMs) this.timeMs = timeMs;
-    const oldestIdMs = this.timeMs - this.settings['once-retention'] * 1000;
-    this.once.ids.forgetBefore(oldestIdMs);
-    this.once.ids.staged?.forgetBefore(oldestIdMs);
     // Starts watching only now: a restored snapshot is no change.
     this.waiters.watch(this.#keyspace);
-    if (entryMachineVersion(entry) > this.version) noteUnsentIds(this);
+    for (const part of this.parts.all) part.beforeEntry?.(entryMachineVersion(entry));
     this.version = Math.max(this.version, entryMachineVersion(entry));
     this.#open = entry;
     this.#openTerm = term;
@@ -296,16 +277,9 @@ export class Machine {
       machineVersion: this.version,
       checkpoint: this.checkpoint,
       databases: this.keyspace.databases,
-      hashKey: this.#hashKey,
+      hashKey: this.hashKey,
       settings: settingNamesAt(this.version).map((name) => [name, this.settings[name]] as const),
-      published: this.publishing.newest,
-      waiters: [...this.waiters],
-      stamps: [...this.stamps],
-      scripting: this.scripting.record,
-      users: this.users.record,
-      once: this.once.ids.record,
-      ownership: this.ownership.record,
-      following: this.following.record,
+      parts: saveParts(this.parts.all),
       configuration: this.configuration,
     };
   }
@@ -316,22 +290,14 @@ export class Machine {
    */
   restore(state: MachineState): void {
     assert(this.appliedIndex === 0 && !this.bootstrapped, 'a machine is restored before it applies anything');
-    this.#take(state, undefined, new OnceIds(state.once, state.hashKey));
+    this.#take(state, undefined);
+    loadParts(this.parts.all, state.parts);
     this.keyspace.beginRecord(state.checkpoint.index, 0);
   }
 
-  #take(state: MachineState, keyspace: Keyspace | undefined, ids: OnceIds): void {
+  #take(state: MachineState, keyspace: Keyspace | undefined): void {
     this.version = state.machineVersion;
     this.#begin(state.databases, state.hashKey, state.settings, keyspace);
-    this.publishing.restore(state.published);
-    this.waiters.clear();
-    for (const waiter of state.waiters) this.waiters.add(waiter);
-    this.stamps.restore(state.stamps);
-    this.scripting.restore(state.scripting);
-    this.users.restore(state.users);
-    this.ownership.restore(state.ownership);
-    this.once = new OnceRecords(ids, this);
-    this.following.restore(state.following);
     this.configuration = state.configuration;
     this.appliedIndex = state.index;
     this.appliedTerm = state.term;
@@ -350,7 +316,8 @@ export class Machine {
       other.appliedIndex > this.appliedIndex,
       () => `a machine at ${this.appliedIndex} is to go back to ${other.appliedIndex}`,
     );
-    this.#take(other.snapshotState(), other.keyspace, other.once.ids);
+    this.#take(other.snapshotState(), other.keyspace);
+    adoptParts(this.parts.all, other.parts.all);
   }
 
   digest(): Digest {
@@ -362,14 +329,15 @@ export class Machine {
     if (this.#keyspace !== undefined) return;
     const { databases, hashKey, settings } = bootstrapFrom(entry);
     this.#begin(databases, hashKey, settings);
-    this.once = new OnceRecords(new OnceIds(undefined, hashKey), this);
+    for (const part of this.parts.all) part.bootstrapped?.();
   }
 
   #begin(databases: number, hashKey: Uint8Array, settings: MachineState['settings'], filled?: Keyspace): void {
     for (const [name, value] of settings) if (isSettingAt(this.version, name)) this.settings[name] = value;
-    this.#hashKey = hashKey;
+    this.hashKey = hashKey;
     const keyspace =
-      filled ?? new Keyspace({ databases, hashKey, types: valueTypes, clockMs: this.#accessClockMs, ...this.#memory });
+      filled ??
+      new Keyspace({ databases, hashKey, types: this.definition.types, clockMs: this.#accessClockMs, ...this.#memory });
     this.#keyspace = keyspace;
     this.#context = new CommandContext(keyspace, this.settings, this.#args, this.#nullReply, this.#random);
     this.#context.mode = 'apply';
@@ -377,8 +345,9 @@ export class Machine {
     this.#context.publishing = this.publishing;
     this.#context.scripting = this.scripting;
     this.#context.users = this.users;
-    this.#context.ownership = this.ownership;
-    this.#context.following = this.following;
+    this.#context.parts = this.parts;
+    this.#context.slots = this.slots;
+    this.#context.role = this.role;
   }
 
   #applyRecords(entry: Uint8Array, index: number, sink: ApplySink, bytes: number): boolean {
@@ -397,16 +366,15 @@ export class Machine {
     context.debugFault = this.debugFault;
     this.listener?.watch(context.keyspace);
     context.machineVersion = this.version;
-    context.onceIds = this.once.ids;
-    const { ownership } = this;
+    const { ids, role, slots } = this;
     // Leaders up to 1eb260c could write an entry that claims one record more than it has: it ends with its bytes.
     for (; number < count && at < entry.length && at < stopAt; number++) {
       this.marker?.begins(index, number);
       record.read(entry, at, entry.length);
       at = record.end;
       this.#openNumber = number + 1;
-      const { writeRefusal } = this.following;
-      this.once.begin();
+      const { writeRefusal } = role;
+      ids.begin();
       if (this.waiters.size > 0) this.waiters.endEarlier(record);
       const writer = sink.begin(record);
       context.reply = writer ?? this.#nullReply;
@@ -418,13 +386,13 @@ export class Machine {
       context.isShortOfReplicas = record.isShortOfReplicas;
       context.user = record.session === 0 ? undefined : this.users.restricted(record.user);
       context.random.reseed(index, term * 0x1_0000 + number);
-      const { changes } = ownership;
-      const transfer = transferOf(this);
+      const { changes } = slots;
+      const transfer = slots.transfer || role.transfer;
       try {
-        const elsewhere = ownership.isSharded ? recordSlotFault(context, record, this.table, this.redirect) : undefined;
+        const elsewhere = slots.isPartial ? slots.recordError(context, record) : undefined;
         if (elsewhere !== undefined) context.reply.error(elsewhere);
         else if (writeRefusal !== undefined && isWholeWrite(record)) refuseWhole(context, record, writeRefusal);
-        else if (record.hasId) this.#applyOnce(context, record, index, sink);
+        else if (record.hasId) this.#applyWithId(context, record, index, sink);
         else this.#applyRecord(context, record, index, sink, writer !== undefined);
       } catch (thrown) {
         // Continuing would make this node's state differ from the others'.
@@ -442,9 +410,9 @@ export class Machine {
         context.reply.error(Errors.tooManyWait);
         waits = undefined;
       }
-      if (ownership.changes !== changes) endForeignWaits(this.waiters, ownership, sink, this.redirect);
-      if (this.following.writeRefusal !== writeRefusal) afterRoleChange(this, sink);
-      if (transfer !== '' && transfer !== transferOf(this)) endTransfer(this);
+      if (slots.changes !== changes) slots.changed(sink);
+      if (role.writeRefusal !== writeRefusal) role.changed(sink);
+      if (transfer !== '' && transfer !== (slots.transfer || role.transfer)) this.endTransfer();
       // Serve waiting clients before this reply is sent: its client's next read must see them served.
       if (this.waiters.hasReady) {
         this.marker?.begins(index, number + SERVING);
@@ -462,9 +430,15 @@ export class Machine {
     return true;
   }
 
+  /** Drops the hidden data of a transfer from another cluster. Whatever record ends one, no handler has to think of it. */
+  endTransfer(): void {
+    dropTransfer(this.keyspace);
+    this.ids.dropStaged();
+  }
+
   /** Applies a record with an id as if its client were on another node, so that nothing local shows in the reply. */
-  #applyOnce(context: CommandContext, record: RecordView, index: number, sink: ApplySink): void {
-    this.once.apply(context, record, () => this.#applyRecord(context, record, index, sink, false));
+  #applyWithId(context: CommandContext, record: RecordView, index: number, sink: ApplySink): void {
+    this.ids.apply(context, record, () => this.#applyRecord(context, record, index, sink, false));
   }
 
   #applyRecord(context: CommandContext, record: RecordView, index: number, sink: ApplySink, isFromHere: boolean): void {
@@ -529,7 +503,7 @@ export class Machine {
     const fault =
       (spec.forLog === undefined ? this.table.argumentsFault(spec, args) : undefined) ??
       (context.user && refusalIn(context, this.table, spec, context.mayWait ? 'toplevel' : 'multi')) ??
-      (this.following.writeRefusal && followerRefusal(context, this.following, spec));
+      (this.role.writeRefusal && roleRefusal(context, spec));
     if (fault !== undefined) {
       context.reply.error(fault);
       return;
@@ -632,10 +606,9 @@ export class Machine {
       const writer = sink.beginWaiting(waiter);
       context.reply = writer ?? this.#nullReply;
       context.sessionId = writer === undefined ? 0 : waiter.session;
-      const slot = this.ownership.isSharded ? slotOfWaiter(waiter) : undefined;
-      const isClosed = slot !== undefined && !this.ownership.open.has(slot);
-      if (refuses || isClosed) {
-        context.reply.error(isClosed ? this.redirect(slot, context.sessionId) : Errors.waitRefused);
+      const closed = this.slots.isPartial ? this.slots.waiterError(waiter, context.sessionId) : undefined;
+      if (refuses || closed !== undefined) {
+        context.reply.error(closed ?? Errors.waitRefused);
         if (writer !== undefined) sink.endWaiting(waiter);
         return undefined;
       }
@@ -696,47 +669,9 @@ export function digestText(digest: Digest): string {
   return digest.high.toString(16).padStart(8, '0') + digest.low.toString(16).padStart(8, '0');
 }
 
-/** Part of the machine that the digest covers. */
-interface State {
-  readonly keyspace: Keyspace;
-  readonly settings: ReplicatedSettings;
-  readonly publishing: Publishing;
-  readonly version: number;
-  readonly waiters: Waiters;
-  readonly stamps: Stamps;
-  readonly scripting: Scripting;
-  readonly users: Users;
-  readonly once: OnceRecords;
-  readonly ownership: Ownership;
-  readonly following: Following;
-}
-
-/** Digest of a machine's whole state: the keyspace and everything beside it. */
-function stateDigest(state: State): Digest {
-  const { keyspace, settings, publishing, version, waiters, scripting, users, once } = state;
-  const { low, high } = keyspace.digest();
-  let rest = 0x811c9dc5;
-  const add = (text: string): void => {
-    for (const c of text) rest = Math.imul(rest ^ c.charCodeAt(0), 0x01000193);
-  };
-  for (const name of settingNamesAt(version)) add(`${name}=${String(settings[name])};`);
-  add(publishedText(publishing.newest));
-  if (version > 1) add(`machine-version=${version};`);
-  for (const { node, boot, session, sequence, protocol, db, command } of waiters) {
-    add(`waits=${[node, boot, session, sequence, protocol, db].join()},${Buffer.from(command).toString('latin1')};`);
-  }
-  add(state.stamps.text);
-  add(scripting.text);
-  add(users.text);
-  add(once.ids.text);
-  add(state.ownership.text);
-  add(state.following.text);
-  return { low: (low ^ rest) >>> 0, high: (high + (rest >>> 0)) >>> 0 };
-}
-
 interface WatchJudge {
   readonly keyspace: Keyspace;
-  readonly ownership: Ownership;
+  readonly slots: SlotRules;
   readonly timeMs: number;
   readonly lastCheckpointIndex: number;
 }
@@ -753,7 +688,7 @@ function haveWatchedChanged(
   count: number,
   index: number,
 ): boolean {
-  const { keyspace, ownership, timeMs, lastCheckpointIndex } = judge;
+  const { keyspace, slots, timeMs, lastCheckpointIndex } = judge;
   // Snapshots are cut at checkpoints and hold no versions: a watch from before a checkpoint can't be judged on every
   // node.
   let changed = watchedAt !== NO_WATCH && watchedAt < lastCheckpointIndex;
@@ -762,8 +697,8 @@ function haveWatchedChanged(
     const version = reader.uint53();
     const length = reader.uint32();
     const start = reader.skip(length);
-    // Another shard may have changed a key whose slot is not open here.
-    if (ownership.isSharded && !ownership.open.has(keySlot(record.bytes, start, start + length))) changed = true;
+    // Another cluster may have changed a key whose slot is not open here.
+    if (slots.isPartial && !slots.isOpen(keySlot(record.bytes, start, start + length))) changed = true;
     const own = keyspace.version(db, record.bytes, start, start + length, timeMs);
     // A node that began from a snapshot does not know which entry before the last checkpoint changed a key.
     if (settledVersion(own, index, lastCheckpointIndex) !== settledVersion(version, index, lastCheckpointIndex))

@@ -4,7 +4,7 @@ import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-set
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/keys/importing.ts';
-import { CLOSED_KEYS_STAY_SINCE, isClosedKey } from '../../features/shards/machine/closed-slots.ts';
+import { CLOSED_KEYS_STAY_SINCE } from '../../commands/rules.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { PayloadReader, type RecordView } from './record-codec.ts';
 
@@ -14,14 +14,14 @@ const NO_EXPIRY = -1;
 
 /** The slot may have closed since the leader chose the key. */
 const stays = (context: CommandContext, key: Handle): boolean =>
-  context.machineVersion >= CLOSED_KEYS_STAY_SINCE && isClosedKey(context, key);
+  context.machineVersion >= CLOSED_KEYS_STAY_SINCE && context.slots.isClosedKey(context.keyspace, key);
 
 /** Deletes keys that were seen past their deadlines, and expired elements of others. */
 export function applyExpire(context: CommandContext, record: RecordView): void {
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   const now = Math.max(context.logTimeMs, reader.uint53());
   if (context.machineVersion >= 3 && isImporting(context.keyspace, context.logTimeMs)) return context.reply.ok();
-  if (context.following?.writeRefusal !== undefined) return context.reply.ok();
+  if (context.role.writeRefusal !== undefined) return context.reply.ok();
   const db = (context.db = context.keyspace.database(record.db));
   let elements = ELEMENTS_MAX;
   for (let left = reader.uint32(); left > 0; left--) {
@@ -47,7 +47,7 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
 
 /** Deletes keys to make room. */
 export function applyEvict(context: CommandContext, record: RecordView): void {
-  if (context.following?.writeRefusal !== undefined) return context.reply.ok();
+  if (context.role.writeRefusal !== undefined) return context.reply.ok();
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   const db = context.keyspace.database(record.db);
   for (let left = reader.uint32(); left > 0; left--) {
@@ -64,7 +64,7 @@ export function applyEvict(context: CommandContext, record: RecordView): void {
 }
 
 export function applySettings(context: CommandContext, record: RecordView): void {
-  const refusal = context.following?.writeRefusal;
+  const refusal = context.role.writeRefusal;
   if (refusal !== undefined) return context.reply.error(refusal);
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   for (let left = reader.uint32(); left > 0; left--) {
@@ -74,7 +74,7 @@ export function applySettings(context: CommandContext, record: RecordView): void
     const signed = negative ? -value : value;
     if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(name, signed)) continue;
     context.settings[name] = signed;
-    // A record without a node raises the machine version. Its values come from a file, and must not replace other shards'.
+    // A record without a node raises the machine version. Its values come from a file, and must not replace other clusters'.
     if (record.node !== 0) context.stamps.changed(context, 'setting', name);
   }
   context.reply.ok();

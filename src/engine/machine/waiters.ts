@@ -6,6 +6,7 @@
 import { WAITING_BYTES_MAX, WAITING_KEYS_MAX } from '../../base/limits.ts';
 import type { Wait } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../../commands/machine-part.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
@@ -58,7 +59,7 @@ const hearsOfEnd = ({ group }: Waiter): boolean => group !== undefined;
 
 const nameOf = (db: number, key: string): string => `${db}:${key}`;
 
-export class Waiters implements KeyChanges, Iterable<Waiter> {
+export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   readonly #all = new Set<Waiter>();
   /** Waiting commands by database and key, each with the key's place among its arguments. */
   readonly #byKey = new Map<string, Map<Waiter, number>>();
@@ -285,4 +286,64 @@ export class Waiters implements KeyChanges, Iterable<Waiter> {
       }
     }
   }
+
+  // --- MachinePart
+
+  get digestText(): string {
+    let text = '';
+    for (const { node, boot, session, sequence, protocol, db, command } of this)
+      text += `waits=${[node, boot, session, sequence, protocol, db].join()},${Buffer.from(command).toString('latin1')};`;
+    return text;
+  }
+
+  /** Saves the longest wait first, and the commands in base64. */
+  save(): SavedParts {
+    const waiters = Array.from(this, (waiter) => ({
+      ...waiter,
+      command: Buffer.from(waiter.command).toString('base64'),
+    }));
+    return { fields: waiters.length === 0 ? {} : { waiters } };
+  }
+
+  load({ fields }: PartSource): void {
+    const saved = (fields['waiters'] ?? []) as ReadonlyArray<Omit<Waiter, 'command'> & { readonly command: string }>;
+    const waiters = saved.map((waiter) => ({
+      ...waiter,
+      command: new Uint8Array(Buffer.from(waiter.command, 'base64')),
+    }));
+    if (!waiters.every(isWaiter)) throw sidecarFault('its list of blocked clients is damaged');
+    this.clear();
+    for (const waiter of waiters) this.add(waiter);
+  }
+
+  beginCluster(): void {
+    this.clear();
+  }
+}
+
+function isWaiter({
+  node,
+  boot,
+  session,
+  sequence,
+  protocol,
+  db,
+  type,
+  command,
+  keys,
+  group,
+  claimMs,
+}: Waiter): boolean {
+  const hasKeys =
+    Array.isArray(keys) &&
+    keys.length > 0 &&
+    keys.every(([place, key]) => Number.isSafeInteger(place) && typeof key === 'string');
+  if (group !== undefined && typeof group !== 'string') return false;
+  if (claimMs !== undefined && !Number.isSafeInteger(claimMs)) return false;
+  return (
+    [node, boot, session, sequence, db, type].every(Number.isSafeInteger) &&
+    (protocol === 2 || protocol === 3) &&
+    command.length > 0 &&
+    hasKeys
+  );
 }

@@ -5,7 +5,6 @@
 // says that it wants one, and never on a standby.
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
-import { nameOf } from '../../features/standby/machine/state.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import { commandFault } from './command-guard.ts';
@@ -22,6 +21,7 @@ type Host = HotKeysHost &
   Pick<
     ServerHost,
     | 'accounts'
+    | 'services'
     | 'engine'
     | 'group'
     | 'info'
@@ -148,20 +148,17 @@ export class Console implements HttpApp {
       // Both ports are equally far apart on all members.
       httpPortOffset: values['http-port'] - clientPortOf(values),
       historyIsNotKept: this.#history.notKept,
-      shard: values.shard,
-      ...this.#role,
+      ...this.#ofFeatures,
     };
   }
 
-  /** `primary` is the address that takes the writes, unless this cluster does. */
-  get #role(): { readonly role: string; readonly primary?: string } {
-    const { role } = this.#options.server.engine.machine.following.state;
-    return role.kind === 'primary' ? { role: role.kind } : { role: role.kind, primary: nameOf(role.primary) };
+  get #ofFeatures(): { readonly primary?: string } {
+    return this.#options.server.services.reduce<object>((all, service) => ({ ...all, ...service.describe?.() }), {});
   }
 
   /** Reason why nobody may write here, if there is one. */
   get #readOnly(): string | undefined {
-    const { primary } = this.#role;
+    const { primary } = this.#ofFeatures;
     return primary === undefined ? undefined : `this cluster is read-only: its primary is at ${primary}`;
   }
 

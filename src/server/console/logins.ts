@@ -3,7 +3,8 @@
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpRequest } from '../../base/interfaces/http.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
+import type { SessionView } from '../sessions/session-view.ts';
 import { LocalClient, type Words } from './local-client.ts';
 
 type Host = Pick<ServerHost, 'accounts' | 'monotonicMs' | 'options' | 'sessions'>;

@@ -2,11 +2,10 @@
 // operator must know of them before choosing shards.
 //
 // What must hold: a command with one key, outside transactions and scripts, is not looked at.
-import { NO_SLOT, SEVERAL_SLOTS } from '../../commands/cluster/slots.ts';
+import { NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
 import { Pattern } from '../../commands/sort/pattern.ts';
-import { slotOfKeys } from '../../features/shards/machine/key-slots.ts';
 import type { Args } from '../../resp/args.ts';
 
 export const mayCrossSlots = ({ keys, keysCountedAt, keysFrom, name }: CommandDeclaration): boolean =>

@@ -1,7 +1,6 @@
 // Writes the metrics that only Holdfast has: Raft, the log, snapshots, the archive, and where time is spent. Names and
 // units follow Prometheus's conventions.
 import { GiB } from '../../base/limits.ts';
-import { writeFollowMetrics } from '../../features/standby/server/info.ts';
 import { writeBuildInfo, writeConsensusMetrics } from './consensus-metrics.ts';
 import type { InfoSource } from './info-source.ts';
 import type { CommandLatency, MetricsSource } from './metrics-source.ts';
@@ -54,7 +53,6 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
   });
   writeRaft(text, info);
   writeSnapshots(text, info);
-  writeFollowMetrics(text, info.following);
   text.family(
     'holdfast_write_duration_seconds',
     'summary',
@@ -100,8 +98,6 @@ function writeRaft(text: MetricsText, { raft }: InfoSource): void {
     'Log records that the members refused because no node could apply them',
     raft.held.refused,
   );
-  text.one('holdfast_once_ids', 'gauge', 'Ids that HOLDFAST ONCE remembers', raft.once.count);
-  text.one('holdfast_once_bytes', 'gauge', 'Bytes of those ids that count towards once-bytes-max', raft.once.bytes);
   text.one('holdfast_machine_version', 'gauge', 'Machine version of the log', raft.machineVersion);
 }
 

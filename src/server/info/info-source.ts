@@ -6,10 +6,9 @@ import type { ServerMode } from '../../commands/cluster/topology.ts';
 import { masterOf } from '../../commands/server/admin.ts';
 import type { MemoryFigures } from '../../commands/server/memory.ts';
 import type { StockReplica } from '../../commands/server/replication.ts';
-import { type InfoShards, shardsOf } from '../../features/shards/server/info.ts';
-import type { FollowInfo } from '../../features/standby/server/info.ts';
 import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
+import type { InfoPart } from '../service.ts';
 import type { SnapshotInfo } from '../snapshots.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
 
@@ -99,7 +98,6 @@ export interface InfoStats {
   /**
    * Client-side caching: clients, keys that they have read, the sum of these over all clients (`items`), and prefixes.
    */
-  readonly changesBufferBytes: number;
   readonly tracking: {
     readonly clients: number;
     readonly keys: number;
@@ -152,8 +150,6 @@ export interface InfoRaft {
   readonly changing: boolean;
   /** The log's version. It rises to this build's once the members in `waitsFor` run such a build too. */
   readonly machineVersion: number;
-  /** Ids of HOLDFAST ONCE. */
-  readonly once: { readonly count: number; readonly bytes: number };
   readonly waitsFor: readonly string[];
   readonly held: HeldState;
   /** Command before which this node holds, with user and size; '' if none. */
@@ -197,14 +193,13 @@ export interface InfoSource {
   readonly cpu: InfoCpu;
   readonly raft: InfoRaft;
   readonly followers: readonly StockReplica[];
-  readonly following: FollowInfo;
   /** Error replies by their first word. */
   readonly errors: ReadonlyMap<string, number>;
   readonly commands: readonly InfoCommandStat[];
   /** Includes empty databases. */
   readonly databases: readonly InfoDatabase[];
   readonly writes: readonly InfoWriteStep[];
-  readonly shards: InfoShards;
+  readonly features: readonly InfoPart[];
 }
 
 /** Step of a write on the leader (src/engine/write-timings.ts). */
@@ -230,7 +225,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     server: {
       mode: server.roles.modeOf(session),
       isMaster: server.roles.isMaster,
-      clusterEnabled: server.shards.clusterEnabled,
+      clusterEnabled: server.topology.clusterEnabled,
       ioThreads: values['io-threads'],
       holdfastVersion: options.version,
       os: facts.os,
@@ -265,16 +260,11 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     cpu: { systemSeconds: facts.systemCpuSeconds, userSeconds: facts.userCpuSeconds },
     raft: raftOf(server),
     followers: server.replicas.followers,
-    following: {
-      state: engine.machine.following.state,
-      nowMs: engine.logClock.nowMs(),
-      backlogBytes: server.follow.source.backlogBytes,
-    },
     errors: stats.errorCodes,
     commands: commandsOf(server),
     writes: server.engine.timings.figures(),
     databases: databasesOf(server),
-    shards: shardsOf(server),
+    features: server.services.flatMap(({ info = [] }) => info),
   };
 }
 
@@ -339,7 +329,6 @@ function statsOf(server: ServerHost): InfoStats {
     channels: server.pubsub.local.size('channel'),
     patterns: server.pubsub.local.size('pattern'),
     shardChannels: server.pubsub.local.size('shard'),
-    changesBufferBytes: server.changes.bufferBytes,
     tracking: server.tracking,
     keyspaceHits: hits.hits,
     keyspaceMisses: hits.misses,
@@ -373,7 +362,6 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
     waitingReason: group.waitingReason,
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,
-    once: engine.machine.once.ids,
     waitsFor: engine.logVersion.waitsFor().map(({ name }) => name),
     replicas: raft.members
       .filter((member) => member.name !== raft.nodeName && member.hasData)

@@ -4,11 +4,8 @@
 import { offsetOf } from '../../commands/server/admin.ts';
 import { REDIS_VERSION } from '../../commands/server/redis-version.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
-import { shardsFields } from '../../features/shards/server/info.ts';
-import { followFields } from '../../features/standby/server/info.ts';
+import type { InfoField } from '../service.ts';
 import type { InfoSource } from './info-source.ts';
-
-type Field = readonly [string, string | number];
 
 /** Formats bytes as Redis's bytesToHuman does. */
 export function humanBytes(bytes: number): string {
@@ -26,7 +23,7 @@ export function humanBytes(bytes: number): string {
 const ratio = (a: number, b: number): string => (b > 0 ? a / b : 0).toFixed(2);
 const flag = (value: boolean): number => (value ? 1 : 0);
 
-function serverSection({ server }: InfoSource): Field[] {
+function serverSection({ server }: InfoSource): InfoField[] {
   const uptimeSeconds = Math.floor(server.uptimeMs / 1000);
   return [
     ['redis_version', REDIS_VERSION],
@@ -59,7 +56,7 @@ function serverSection({ server }: InfoSource): Field[] {
 }
 
 /** Uses Valkey's names. */
-function tlsFields({ tls }: InfoSource['server']): Field[] {
+function tlsFields({ tls }: InfoSource['server']): InfoField[] {
   return tls === undefined
     ? []
     : [
@@ -68,7 +65,7 @@ function tlsFields({ tls }: InfoSource['server']): Field[] {
       ];
 }
 
-function clientsSection({ clients, stats }: InfoSource): Field[] {
+function clientsSection({ clients, stats }: InfoSource): InfoField[] {
   return [
     ['connected_clients', clients.connected],
     ['cluster_connections', 0],
@@ -81,7 +78,7 @@ function clientsSection({ clients, stats }: InfoSource): Field[] {
   ];
 }
 
-function memorySection({ memory }: InfoSource): Field[] {
+function memorySection({ memory }: InfoSource): InfoField[] {
   const peak = Math.max(memory.peakBytes, memory.usedBytes);
   const dataset = Math.max(0, memory.usedBytes - memory.overheadBytes);
   const scripts = memory.scriptBytes + memory.libraryBytes;
@@ -143,7 +140,7 @@ function memorySection({ memory }: InfoSource): Field[] {
   ];
 }
 
-function persistenceSection({ persistence, memory }: InfoSource): Field[] {
+function persistenceSection({ persistence, memory }: InfoSource): InfoField[] {
   const { snapshots, log } = persistence;
   const status = persistence.logWritable ? 'ok' : 'err';
   return [
@@ -194,7 +191,7 @@ function persistenceSection({ persistence, memory }: InfoSource): Field[] {
   ];
 }
 
-function statsSection({ stats }: InfoSource): Field[] {
+function statsSection({ stats }: InfoSource): InfoField[] {
   return [
     ['total_connections_received', stats.connectionsReceived],
     ['total_commands_processed', stats.commandsProcessed],
@@ -222,7 +219,6 @@ function statsSection({ stats }: InfoSource): Field[] {
     ['tracking_total_keys', stats.tracking.keys],
     ['tracking_total_items', stats.tracking.items],
     ['tracking_total_prefixes', stats.tracking.prefixes],
-    ['changes_buffer_bytes', stats.changesBufferBytes],
     ['unexpected_error_replies', 0],
     ['total_error_replies', stats.errorReplies],
     ['dump_payload_sanitizations', 0],
@@ -241,8 +237,8 @@ function statsSection({ stats }: InfoSource): Field[] {
  * Shows Raft in Redis's terms: the leader is the master. Offsets are log indexes, or bytes while stock replicas follow
  * (src/server/replicas/replicas.ts).
  */
-function replicationSection({ followers, raft, server }: InfoSource): Field[] {
-  const fields: Field[] = [['role', server.isMaster ? 'master' : 'slave']];
+function replicationSection({ followers, raft, server }: InfoSource): InfoField[] {
+  const fields: InfoField[] = [['role', server.isMaster ? 'master' : 'slave']];
   if (!server.isMaster) {
     fields.push(
       ['master_host', raft.master.host],
@@ -285,7 +281,7 @@ function replicationSection({ followers, raft, server }: InfoSource): Field[] {
   return fields;
 }
 
-function raftSection({ raft }: InfoSource): Field[] {
+function raftSection({ raft }: InfoSource): InfoField[] {
   return [
     ['raft_node_id', raft.nodeId],
     ['raft_state', raft.state],
@@ -312,12 +308,10 @@ function raftSection({ raft }: InfoSource): Field[] {
     ['machine_version', raft.machineVersion],
     ['machine_version_max', MACHINE_VERSION],
     ['machine_version_waits_for', raft.waitsFor.map(safeName).join(',')],
-    ['once_ids', raft.once.count],
-    ['once_bytes', raft.once.bytes],
   ];
 }
 
-function cpuSection({ cpu }: InfoSource): Field[] {
+function cpuSection({ cpu }: InfoSource): InfoField[] {
   return [
     ['used_cpu_sys', cpu.systemSeconds.toFixed(6)],
     ['used_cpu_user', cpu.userSeconds.toFixed(6)],
@@ -329,7 +323,7 @@ function cpuSection({ cpu }: InfoSource): Field[] {
 /** Replaces characters that would break the lines and fields of INFO. */
 const safeName = (name: string): string => name.replace(/[#:\n\r]/g, '_');
 
-function commandStatsSection({ commands }: InfoSource): Field[] {
+function commandStatsSection({ commands }: InfoSource): InfoField[] {
   return commands
     .filter(({ calls, rejected, failed }) => calls + rejected + failed > 0)
     .map(({ name, calls, usec, rejected, failed }) => [
@@ -338,13 +332,13 @@ function commandStatsSection({ commands }: InfoSource): Field[] {
     ]);
 }
 
-function errorStatsSection({ errors }: InfoSource): Field[] {
+function errorStatsSection({ errors }: InfoSource): InfoField[] {
   return [...errors]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, count]) => [`errorstat_${safeName(name)}`, `count=${count}`]);
 }
 
-function keyspaceSection({ databases }: InfoSource): Field[] {
+function keyspaceSection({ databases }: InfoSource): InfoField[] {
   return databases
     .filter(({ keys }) => keys > 0)
     .map(({ number, keys, expires, averageTtlMs }) => [
@@ -357,7 +351,7 @@ function keyspaceSection({ databases }: InfoSource): Field[] {
  * Shows microseconds; `share` is the step's part of the mean total. Counts only entries that this node proposed as
  * leader.
  */
-function writeLatencySection({ writes }: InfoSource): Field[] {
+function writeLatencySection({ writes }: InfoSource): InfoField[] {
   return writes.map(({ step, entries, meanUs, p50Us, p99Us, share }) => [
     `write_${step}`,
     `entries=${entries},mean=${meanUs.toFixed(1)},p50=${p50Us.toFixed(1)},p99=${p99Us.toFixed(1)},share=${share.toFixed(3)}`,
@@ -369,7 +363,7 @@ interface Section {
   readonly title: string;
   /** Part of INFO without arguments. */
   readonly byDefault: boolean;
-  readonly fields: (source: InfoSource) => Field[];
+  readonly fields: (source: InfoSource) => readonly InfoField[];
 }
 
 const SECTIONS: readonly Section[] = [
@@ -380,7 +374,6 @@ const SECTIONS: readonly Section[] = [
   { name: 'stats', title: 'Stats', byDefault: true, fields: statsSection },
   { name: 'replication', title: 'Replication', byDefault: true, fields: replicationSection },
   { name: 'raft', title: 'Raft', byDefault: true, fields: raftSection },
-  { name: 'following', title: 'Following', byDefault: true, fields: ({ following }) => followFields(following) },
   { name: 'cpu', title: 'CPU', byDefault: true, fields: cpuSection },
   { name: 'modules', title: 'Modules', byDefault: true, fields: () => [] },
   { name: 'commandstats', title: 'Commandstats', byDefault: false, fields: commandStatsSection },
@@ -391,10 +384,25 @@ const SECTIONS: readonly Section[] = [
     byDefault: true,
     fields: ({ server }) => [['cluster_enabled', flag(server.clusterEnabled)]],
   },
-  { name: 'shards', title: 'Shards', byDefault: false, fields: ({ shards }) => shardsFields(shards) },
   { name: 'keyspace', title: 'Keyspace', byDefault: true, fields: keyspaceSection },
   { name: 'writelatency', title: 'Writelatency', byDefault: false, fields: writeLatencySection },
 ];
+
+/** Returns the core's sections with the features' fields, and the features' own sections among them. */
+function sectionsOf({ features }: InfoSource): Section[] {
+  return SECTIONS.flatMap((core) => [
+    {
+      ...core,
+      fields: (source) => [
+        ...core.fields(source),
+        ...features.flatMap((part) => (part.section === core.name ? part.fields() : [])),
+      ],
+    },
+    ...features.flatMap((part) =>
+      part.own?.after === core.name ? { ...part.own, name: part.section, fields: () => part.fields() } : [],
+    ),
+  ]);
+}
 
 /**
  * Returns the text of these sections, in upper or lower case. 'everything' means 'all', since there are no modules; no
@@ -404,7 +412,8 @@ export function buildInfo(source: InfoSource, sections: readonly string[]): stri
   const wanted = new Set(sections.map((section) => section.toLowerCase()));
   const all = wanted.has('all') || wanted.has('everything');
   const defaults = sections.length === 0 || wanted.has('default');
-  return SECTIONS.filter(({ name, byDefault }) => all || (defaults && byDefault) || wanted.has(name))
+  return sectionsOf(source)
+    .filter(({ name, byDefault }) => all || (defaults && byDefault) || wanted.has(name))
     .map(
       ({ title, fields }) =>
         `# ${title}\r\n${fields(source)
@@ -415,5 +424,9 @@ export function buildInfo(source: InfoSource, sections: readonly string[]): stri
 }
 
 export function infoFields(source: InfoSource, sections: readonly string[]): ReadonlyMap<string, string | number> {
-  return new Map(SECTIONS.filter(({ name }) => sections.includes(name)).flatMap(({ fields }) => fields(source)));
+  return new Map(
+    sectionsOf(source)
+      .filter(({ name }) => sections.includes(name))
+      .flatMap(({ fields }) => fields(source)),
+  );
 }

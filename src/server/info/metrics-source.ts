@@ -1,6 +1,7 @@
 // Gathers the metrics that INFO lacks.
 import type { HeldState } from '../../base/interfaces/link.ts';
 import type { ServerHost } from '../host.ts';
+import type { Service } from '../service.ts';
 import { infoSource, type InfoSource } from './info-source.ts';
 import { NO_LEADER } from './waiting.ts';
 
@@ -24,6 +25,7 @@ export interface MetricsSource {
   readonly busySeconds: number;
   /** Reason why this node does not serve now. */
   readonly notReady: string | undefined;
+  readonly features: ReadonlyArray<Pick<Service, 'labels' | 'writeMetrics'>>;
 }
 
 export function metricsSource(server: ServerHost): MetricsSource {
@@ -43,6 +45,7 @@ export function metricsSource(server: ServerHost): MetricsSource {
     spikes: latency.events.flatMap(({ name, samples }) => samples.slice(-1).map((sample) => ({ name, ...sample }))),
     busySeconds: server.options.process().busySeconds,
     notReady: whyNotReady(server),
+    features: server.services,
   };
 }
 
@@ -55,8 +58,7 @@ export const holdsBefore = ({ at, isHolding }: HeldState): string | undefined =>
 
 /** Returns why clients should use another node; undefined: this one serves reads and writes. */
 export function whyNotReady(server: ServerHost): string | undefined {
-  const isCopying = server.engine.machine.bootstrapped && server.engine.machine.following.isCopying;
-  return whyNotInStep(server) ?? (isCopying ? 'this cluster is loading a copy of its primary' : undefined);
+  return server.services.reduce((reason, service) => reason ?? service.whyNotReady?.(), whyNotInStep(server));
 }
 
 /** Returns why this node does not follow a leader and apply its log. */

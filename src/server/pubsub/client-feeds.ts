@@ -1,5 +1,6 @@
 // Connects Pub/Sub and client-side caching to this server's connections.
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
+import type { SessionView } from '../sessions/session-view.ts';
 import { PubSub } from './pubsub.ts';
 import { Tracking } from './tracking.ts';
 

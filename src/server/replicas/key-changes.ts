@@ -53,12 +53,12 @@ export class KeyChangeListener extends EffectStream {
     if (this.effects !== undefined) this.#sent = args.latin1(0).toUpperCase();
   }
 
-  readonly #hear = (effects: Effects, { args, db, ownership }: CommandContext): void => {
+  readonly #hear = (effects: Effects, { args, db, slots }: CommandContext): void => {
     const { all, areDatabases, expired } = effects.keys;
     const tell = (key: ChangedKey, words: readonly Word[], cause: string): void =>
       this.#tell({ db: key.db, name: key.name, words, cause, after: key.handle });
     const cause = effects.cause?.toUpperCase() ?? this.#sent;
-    for (const key of expired) tell(key, ['DEL', key.name], ownership.isForeign(key.name) ? 'DEPARTED' : 'EXPIRED');
+    for (const key of expired) tell(key, ['DEL', key.name], slots.isForeign(key.name) ? 'DEPARTED' : 'EXPIRED');
     if (areDatabases) {
       const number = args.is(0, 'FLUSHDB') ? db.number : undefined;
       return this.#tell({ db: number, name: undefined, words: wordsOf(args), cause, after: 0 });
@@ -70,7 +70,7 @@ export class KeyChangeListener extends EffectStream {
     }
     for (const key of all) {
       if ((key.wholeFor & Audience.feed) === 0) continue;
-      if (ownership.isForeign(key.name))
+      if (slots.isForeign(key.name))
         for (const words of wholeKeyCommands(effects.keyspace, key, { kind: 'redis' }))
           tell(key, words, key.isGone ? 'DEPARTED' : 'ARRIVED');
       else tell(key, effects.cause === undefined ? wordsOf(args) : ['DEL', key.name], cause);

@@ -14,9 +14,10 @@ import { BASE_REDIS_VERSION } from '../../commands/server/redis-version.ts';
 import type { ReplicaApi, ReplicaTraits, StockReplica } from '../../commands/server/replication.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import { push } from '../pubsub/client-feeds.ts';
 import { SessionMode } from '../sessions/session-modes.ts';
+import type { SessionView } from '../sessions/session-view.ts';
 import { Dump } from './dump.ts';
 import { type Follower, ReplicaStream } from './stream.ts';
 

@@ -14,7 +14,7 @@ import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databa
 import type { Refused, Where } from '../../commands/acl/refusals.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
 import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
-import { SHARD_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
+import { LINK_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
 import { clientLine } from '../../commands/connection/client.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -22,8 +22,9 @@ import { RecordKind } from '../../engine/machine/record-codec.ts';
 import type { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { firstRulesOf, readUserFile } from '../config/user-lines.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import { Auditor } from '../info/auditor.ts';
+import type { SessionView } from './session-view.ts';
 import { TokenLogins } from './token-logins.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
 
@@ -33,7 +34,7 @@ type Host = Pick<
   | 'engine'
   | 'group'
   | 'flush'
-  | 'memcached'
+  | 'protocolOf'
   | 'monotonicMs'
   | 'options'
   | 'pubsub'
@@ -164,8 +165,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const found = by === 'token' ? this.#byToken(connection, name, password) : this.#byPassword(name, password);
     if ('reason' in found) {
       if (!this.knowsUsers) return this.noUsersError;
-      // On memcached-port any `set` before a login counts as one, so a name that no user has may be a piece of data.
-      const mayBeData = this.#server.memcached.has(connection.socket) && this.#users.find(name) === undefined;
+      // Other protocols may take any request before a login for one, so a name that no user has may be a piece of data.
+      const mayBeData =
+        this.#server.protocolOf(connection.socket) !== undefined && this.#users.find(name) === undefined;
       const { reason, username = mayBeData ? UNKNOWN_USER : name } = found;
       this.#note(session, {
         reason: 'auth',
@@ -184,16 +186,16 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     return undefined;
   }
 
-  logInShard(session: SessionApi, isProven: boolean): void {
+  logInLink(session: SessionApi, isProven: boolean): void {
     const connection = this.#server.sessions.get(session.id);
     if (connection === undefined) return;
-    const { name: username } = SHARD_USER;
+    const { name: username } = LINK_USER;
     if (!isProven) {
       this.#note(session, { reason: 'auth', context: 'toplevel', object: 'HOLDFAST SHARDLOGIN', username });
       this.#auditor.tell(session, username, { event: 'login-failed', by: 'cluster-secret', reason: 'wrong proof' });
       return;
     }
-    connection.account = SHARD_USER;
+    connection.account = LINK_USER;
     connection.authenticated = true;
     this.#tokens.left(connection);
     this.#auditor.tell(session, username, { event: 'login', by: 'cluster-secret' });
@@ -327,7 +329,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   replaced(): void {
     for (const session of this.#server.sessions.values())
-      if (session.account !== this.#users.default && !session.isShard) this.#end(session);
+      if (session.account !== this.#users.default && !session.isLink) this.#end(session);
   }
 
   /** Ends a connection after the reply to the command that caused this. */

@@ -11,10 +11,11 @@ import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import { SessionMode } from './session-modes.ts';
+import type { SessionView } from './session-view.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'log' | 'memcached' | 'monotonicMs' | 'options' | 'sessions' | 'stats'>;
+type Host = Pick<ServerHost, 'accounts' | 'log' | 'monotonicMs' | 'options' | 'protocolOf' | 'sessions' | 'stats'>;
 
 /**
  * Connections that may count as the snapshotter's. A snapshotter has two to each member, and each member may have one
@@ -70,7 +71,7 @@ export class Admission {
 
   #refuse(socket: ClientSocket, text: string): void {
     this.#server.stats.rejectedConnections++;
-    const bytes = new TextEncoder().encode(`${this.#server.memcached.has(socket) ? 'SERVER_ERROR ' : '-'}${text}\r\n`);
+    const bytes = new TextEncoder().encode(`${this.#server.protocolOf(socket)?.errorPrefix ?? '-'}${text}\r\n`);
     socket.writeShort(bytes, bytes.length);
     socket.end();
   }
@@ -101,7 +102,7 @@ export class Admission {
   look(session: SessionView, spec: CommandSpec | undefined): string | undefined {
     if (
       session.authenticated &&
-      (session.isShard || isSnapshotters(spec)) &&
+      (session.isLink || isSnapshotters(spec)) &&
       this.#snapshotters.size < SNAPSHOTTER_CONNECTIONS_MAX
     ) {
       this.#snapshotters.add(session);

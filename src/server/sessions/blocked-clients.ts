@@ -7,8 +7,9 @@ import type { Timer } from '../../base/interfaces/clock.ts';
 import { Errors } from '../../commands/errors.ts';
 import { RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../engine/machine/waiters.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import { BlockedReads } from './blocked-reads.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
@@ -24,7 +25,6 @@ type Host = Pick<
   | 'options'
   | 'resumeSoon'
   | 'sessions'
-  | 'slots'
 >;
 
 const COMPARE_MS = 100;

@@ -13,11 +13,12 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'engine' | 'failed' | 'flush' | 'guard' | 'keyspace' | 'local' | 'monotonicMs' | 'options' | 'resumeSoon' | 'slots'
+  'engine' | 'failed' | 'flush' | 'guard' | 'keyspace' | 'local' | 'monotonicMs' | 'options' | 'resumeSoon'
 >;
 
 /** Longest delay that a timer supports. */
@@ -173,7 +174,7 @@ export class BlockedReads implements KeyChanges {
     for (const read of this.#all.values()) read.wait.keys.forEach((_, i) => this.#come(read, i));
   }
 
-  /** Ends the reads of keys that this shard no longer has. */
+  /** Ends the reads of keys that this cluster no longer has. */
   slotsChanged(): void {
     for (const read of this.#all.values()) {
       const fault = this.#foreignFault(read);
@@ -182,10 +183,10 @@ export class BlockedReads implements KeyChanges {
   }
 
   #foreignFault({ session, wait }: BlockedRead): string | undefined {
-    const { isSharded, owned } = this.#server.engine.machine.ownership;
-    if (!isSharded) return undefined;
-    const foreign = wait.keys.map(slotOfName).find((slot) => !owned.has(slot));
-    return foreign === undefined ? undefined : this.#server.slots.redirect(foreign, session);
+    const { slots } = this.#server.engine.machine;
+    if (!slots.isPartial) return undefined;
+    const foreign = wait.keys.map(slotOfName).find((slot) => !slots.isOwned(slot));
+    return foreign === undefined ? undefined : slots.redirect(foreign, session.id);
   }
 
   #hear(): void {

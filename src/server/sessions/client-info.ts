@@ -1,6 +1,7 @@
 // Describes connections for CLIENT LIST and CLIENT INFO.
 import type { ClientInfo, Tracked } from '../../commands/api.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,

@@ -8,8 +8,9 @@
 // What must hold: only clients that don't read have more than OUTPUT_ALLOWANCE_BYTES of unsent replies. All connections
 // together use about maxmemory-clients at most.
 import { MiB, REPLY_BYTES_MAX, REPLY_BYTES_MIN } from '../../base/limits.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import { memoryOf } from './client-info.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,

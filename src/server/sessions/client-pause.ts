@@ -2,7 +2,8 @@
 // replicas, as in Redis: also PFCOUNT, PUBLISH, and scripts not declared read-only.
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<ServerHost, 'blocked' | 'engine' | 'flush' | 'monotonicMs' | 'options' | 'resumeSoon' | 'sessions'>;
 

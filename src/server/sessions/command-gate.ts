@@ -2,20 +2,19 @@
 import { refusalOf } from '../../commands/acl/refusals.ts';
 import { otherDatabaseFault, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
-import type { CommandSpec } from '../../commands/spec.ts';
-import { idTimeMs, INVALID_ID, ONCE_IN_MULTI, onceFault } from '../../features/once/machine/command.ts';
-import { channelRefusal } from '../../features/shards/server/shard-channels.ts';
+import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import { clientAddressOf, endpointOf } from '../announced.ts';
-import type { ServerHost, SessionView } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import { holdsBefore } from '../info/metrics-source.ts';
 import { subscribedFault } from '../pubsub/client-feeds.ts';
 import type { Admission } from './admission.ts';
 import { SessionMode } from './session-modes.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'accounts' | 'engine' | 'group' | 'memory' | 'options' | 'profiles' | 'shards' | 'slots' | 'table'
+  'accounts' | 'checks' | 'engine' | 'group' | 'memory' | 'options' | 'profiles' | 'table' | 'topology'
 >;
 
 export class CommandGate {
@@ -29,7 +28,7 @@ export class CommandGate {
 
   /** Returns the error of a command that must not run. */
   refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined {
-    const { slots, table } = this.#server;
+    const { checks, table } = this.#server;
     if ((session.modes & SessionMode.guest) !== 0 || spec?.group === 'holdfast') {
       const turnedAway = this.#admission.look(session, spec);
       if (turnedAway !== undefined) return turnedAway;
@@ -40,17 +39,24 @@ export class CommandGate {
       (session.authenticated && session.account.isFree ? undefined : this.#rightsRefusal(session, spec, args)) ??
       (session.modes === 0 && !session.transaction.active ? undefined : this.#modeRefusal(session, spec)) ??
       this.#nodeRefusal(spec, args) ??
-      (slots.isActive
-        ? (slots.refusal(session, spec, args) ?? channelRefusal(this.#server, session, spec, args))
-        : undefined) ??
-      this.#server.engine.machine.following.refusalOf(spec) ??
+      (checks.all.length === 0 ? undefined : this.#checkRefusal(session, spec, args)) ??
+      this.#server.engine.machine.role.refusalOf(spec) ??
       (spec.class === 'read' ? undefined : this.#changeRefusal(session, spec, args))
     );
   }
 
-  /** Returns the error for the command inside HOLDFAST ONCE. The id is args.bytes[idStart, idEnd). */
-  onceRefusal(
+  #checkRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
+    for (const check of this.#server.checks.all) {
+      const refusal = check.refusal?.(session, spec, args);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+
+  /** Returns the error for the command inside a wrapper. Its id is args.bytes[idStart, idEnd). */
+  innerRefusal(
     session: SessionView,
+    wrapper: Wrapper,
     spec: CommandSpec | undefined,
     args: Args,
     idStart: number,
@@ -58,16 +64,21 @@ export class CommandGate {
   ): string | undefined {
     const { engine, table } = this.#server;
     const { transaction } = session;
-    if (Number.isNaN(idTimeMs(args.bytes, idStart, idEnd))) return INVALID_ID;
+    const invalid = wrapper.idError(args.bytes, idStart, idEnd);
+    if (invalid !== undefined) return invalid;
     if (spec === undefined) return table.unknownFault(args);
     let fault = table.argumentsFault(spec, args);
-    if (spec.name !== 'exec') fault ??= transaction.active ? ONCE_IN_MULTI : onceFault(table, spec, args, false);
-    else transaction.some((queued, words) => (fault ??= onceFault(table, queued, words, true)) !== undefined);
+    if (spec.name !== 'exec')
+      fault ??= transaction.active ? wrapper.inMultiError : wrapper.innerError(spec, table.fullName(spec), args, false);
+    else
+      transaction.some(
+        (queued, words) => (fault ??= wrapper.innerError(queued, table.fullName(queued), words, true)) !== undefined,
+      );
     const refusal = fault ?? this.refusal(session, spec, args);
     // A repeated command needs no memory, and may be the very one that used it up.
     const isRepeated =
       refusal?.startsWith('OOM ') === true &&
-      engine.machine.once.has(session.account.number, args.bytes, idStart, idEnd);
+      engine.machine.ids.has(session.account.number, args.bytes, idStart, idEnd);
     return isRepeated ? undefined : refusal;
   }
 
@@ -105,8 +116,8 @@ export class CommandGate {
   }
 
   #nodeRefusal(spec: CommandSpec, args: Args): string | undefined {
-    const { engine, group, shards, table } = this.#server;
-    const elsewhere = shards.clusterEnabled ? otherDatabaseFault(spec, args) : undefined;
+    const { engine, group, table, topology } = this.#server;
+    const elsewhere = topology.clusterEnabled ? otherDatabaseFault(spec, args) : undefined;
     if (elsewhere !== undefined) return elsewhere;
     if ((engine.loading || group.held.isHolding) && !this.#runsWhileLoading(spec)) return this.#loadingError;
     if ((spec.machineVersion ?? 0) > engine.machine.version)
@@ -156,7 +167,7 @@ export class CommandGate {
     // Only clients in cluster mode send READONLY, to a supposed replica. One that writes here doesn't know the new
     // leader yet.
     const redirects =
-      values['follower-writes'] !== 'forward' || (this.#server.shards.clusterEnabled && session.readonly);
+      values['follower-writes'] !== 'forward' || (this.#server.topology.clusterEnabled && session.readonly);
     if (redirects && !engine.isLeader && engine.leader !== 0) {
       const leader = this.#server.group.member(engine.leader);
       if (values['follower-writes'] === 'error' || leader === undefined)

@@ -6,8 +6,9 @@
 //
 // What must hold: a command that has run is answered before its connection ends. A library that sends unanswered
 // commands again therefore repeats none.
-import type { ServerHost, SessionView } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import { SessionMode } from './session-modes.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<ServerHost, 'flush' | 'monotonicMs' | 'options' | 'sessions'>;
 

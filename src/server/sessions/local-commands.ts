@@ -3,12 +3,11 @@
 import { assert } from '../../base/assert.ts';
 import { Prng } from '../../base/prng.ts';
 import { refusalIn } from '../../commands/acl/refusals.ts';
-import { valueTypes } from '../../commands/all.ts';
+import { coreTypes } from '../../commands/all.ts';
 import type { ServerApi } from '../../commands/api.ts';
-import { keySlot, NO_SLOT } from '../../commands/cluster/slots.ts';
+import { CROSS_SLOT, keySlot, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';
 import { CommandContext } from '../../commands/context.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
-import { slotOfKeys } from '../../features/shards/machine/key-slots.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
 import { ReplyTooLong } from '../../resp/reply-pool.ts';
@@ -16,13 +15,14 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { expiredKey, type ExpiredKey } from '../expiry.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
+import type { SessionView } from './session-view.ts';
 import type { QueuedCommands } from './transaction.ts';
 
 type Host = ServerApi &
   Pick<
     ServerHost,
-    'blocked' | 'engine' | 'expiry' | 'keyspace' | 'log' | 'options' | 'slots' | 'stats' | 'tracking' | 'watching'
+    'blocked' | 'engine' | 'expiry' | 'keyspace' | 'log' | 'options' | 'stats' | 'tracking' | 'watching'
   >;
 
 export class LocalCommands {
@@ -43,7 +43,7 @@ export class LocalCommands {
     this.#random = new Prng(entropy.uint32(), entropy.uint32());
     this.#emptyKeyspace = new Keyspace({
       databases: config.values.databases,
-      types: valueTypes,
+      types: coreTypes,
       hashKey: new Uint8Array(16),
     });
   }
@@ -54,7 +54,7 @@ export class LocalCommands {
    */
   runRead(session: SessionView, spec: CommandSpec, args: Args, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
-    if (context.ownership.isSharded && this.#isElsewhere(context, session, slotOfKeys(spec, args))) return false;
+    if (context.slots.isPartial && this.#isElsewhere(context, session, slotOfKeys(spec, args))) return false;
     const mark = markOf(reply);
     const told = this.#server.watching.monitors.mark;
     context.mayWait = true;
@@ -80,12 +80,12 @@ export class LocalCommands {
 
   runReadOnlyExec(session: SessionView, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean {
     const context = this.#prepare(session, reply, timeMs, db);
-    const { isSharded, open } = context.ownership;
-    if (isSharded && this.#isElsewhere(context, session, this.#slotOfQueue(queued))) return false;
+    const { slots } = context;
+    if (slots.isPartial && this.#isElsewhere(context, session, this.#slotOfQueue(queued))) return false;
     const mark = markOf(reply);
     const changed = queued.watched.some(
       ({ db: number, key, version }) =>
-        (isSharded && !open.has(keySlot(key, 0, key.length))) ||
+        (slots.isPartial && !slots.isOpen(keySlot(key, 0, key.length))) ||
         this.#server.keyspace.version(number, key, 0, key.length, context.nowMs) !== version,
     );
     if (changed || (queued.watched.length > 0 && queued.watchedAt < this.#server.engine.machine.lastCheckpointIndex)) {
@@ -120,13 +120,13 @@ export class LocalCommands {
 
   /**
    * Replies an error and returns true unless the slot is open. The state is the one that the read would see, so a
-   * linearizable read is never served after another shard has opened its slot.
+   * linearizable read is never served after another cluster has opened its slot.
    */
   #isElsewhere(context: CommandContext, session: SessionView, slot: number): boolean {
     context.slot = slot;
-    const fault = this.#server.slots.readFault(session, slot);
-    if (fault !== undefined) context.reply.error(fault);
-    return fault !== undefined;
+    if (slot === NO_SLOT || (slot !== SEVERAL_SLOTS && context.slots.isOpen(slot))) return false;
+    context.reply.error(slot === SEVERAL_SLOTS ? CROSS_SLOT : context.slots.redirect(slot, session.id));
+    return true;
   }
 
   #slotOfQueue({ bytes, specs }: QueuedCommands): number {
@@ -182,8 +182,10 @@ export class LocalCommands {
         this.#expired.push(expiredKey(keyspace, database.number, key));
       };
       context.onGone = (database, key) => this.#server.expiry.meet(keyspace, database.number, key);
-      context.ownership = machine.ownership;
-      context.redirect = machine.redirect;
+      context.parts = machine.parts;
+      context.slots = machine.slots;
+      context.role = machine.role;
+      context.redirect = (slot, id) => machine.slots.redirect(slot, id);
       this.#context = context;
     }
     context.mode = 'read';
@@ -193,7 +195,6 @@ export class LocalCommands {
     context.machineVersion = machine.version;
     context.scripting = machine.scripting;
     context.users = machine.users;
-    context.following = machine.following;
     context.user = session.account.isFree ? undefined : session.account;
     context.nowMs = Math.max(timeMs, machine.timeMs);
     context.touch = !session.noTouch;
@@ -236,7 +237,7 @@ export class LocalCommands {
         ? refusalIn(context, this.#server.table, spec, context.session.inExec ? 'multi' : 'toplevel')
         : undefined;
       // A copy may have begun while the read waited.
-      const error = refused ?? context.following?.refusalOf(spec);
+      const error = refused ?? context.role.refusalOf(spec);
       if (error === undefined) spec.handler(context);
       else context.reply.error(error);
     } catch (thrown) {

@@ -8,8 +8,8 @@ import type { CommandDeclaration } from '../../commands/declaration.ts';
 import { Args } from '../../resp/args.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import { secretsOf } from '../config/secrets.ts';
-import type { SessionView } from '../host.ts';
 import { SessionMode } from './session-modes.ts';
+import type { SessionView } from './session-view.ts';
 
 /** Bytes of a command's arguments that a line shows. */
 const SHOWN_BYTES_MAX = 1024 * 1024;

@@ -12,24 +12,24 @@ import { copyBytes } from '../../base/bytes.ts';
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { User } from '../../commands/acl/user.ts';
-import { SHARD_USER } from '../../commands/acl/users.ts';
+import { LINK_USER } from '../../commands/acl/users.ts';
 import type { ClientInfo, MaintenanceWish, ReadConsistency, ReplyMode, SessionApi } from '../../commands/api.ts';
-import type { CommandSpec } from '../../commands/spec.ts';
+import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { type RecordBuilder, RecordKind } from '../../engine/machine/record-codec.ts';
-import { isOnceExec, ONCE_ID_AT, ONCE_WORDS, onceCommand } from '../../features/once/machine/command.ts';
 import { Args } from '../../resp/args.ts';
 import { type CommandSource, LARGE_COMMAND_BYTES } from '../../resp/decoder.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
 import { NullReply } from '../../resp/null-reply.ts';
 import { type ReplySocket, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { ServerHost, UsersLook } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import { mayCrossSlots } from '../info/cross-slot.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
 import { SessionMode } from './session-modes.ts';
+import type { UsersLook } from './session-view.ts';
 import { TransactionRunner } from './transaction-runner.ts';
 import { loggedForm, recordFault, Transaction } from './transaction.ts';
 import { LINEARIZABLE, WaitingReads, type Ticket, type WaitingReadsHost } from './waiting-reads.ts';
@@ -45,12 +45,15 @@ const CRLF_BYTES = 2;
 const NO_BYTES = new Uint8Array(0);
 const nullReply = new NullReply();
 
+const wrapsExec = (spec: CommandSpec | undefined, args: Args): boolean =>
+  spec?.wraps !== undefined && args.count > spec.wraps.words && args.is(spec.wraps.words, 'EXEC');
+
 export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   readonly id: number;
   readonly socket: ClientSocket;
   readonly writer: ReplyWriter;
   readonly decoder: CommandSource;
-  /** Receiver of the replies: the socket, or the translator for a memcached client. */
+  /** Receiver of the replies: the socket, or the translator for another protocol. */
   readonly #output: ReplySocket;
   readonly #server: ServerHost;
   #args = new Args();
@@ -112,7 +115,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.id = id;
     this.socket = socket;
     this.writer = this.newWriter();
-    const translator = server.memcached.connect(this);
+    const translator = server.protocolOf(socket)?.connect(this);
     this.decoder = translator ?? server.newDecoder();
     this.#output = translator ?? socket;
     this.createdMs = server.monotonicMs();
@@ -121,8 +124,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.authenticated = server.accounts.isOpen;
   }
 
-  get isShard(): boolean {
-    return this.account === SHARD_USER;
+  get isLink(): boolean {
+    return this.account === LINK_USER;
   }
 
   newWriter(): ReplyWriter {
@@ -138,7 +141,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.lastActiveMs = this.#server.monotonicMs();
     // A step of a move wraps values of the largest size in one argument.
     const { settings } = this.#server.engine.machine;
-    this.decoder.bulkBytesMax = this.isShard ? RECORD_BYTES_MAX : settings['proto-max-bulk-len'];
+    this.decoder.bulkBytesMax = this.isLink ? RECORD_BYTES_MAX : settings['proto-max-bulk-len'];
     this.decoder.authenticated = this.authenticated || this.#server.accounts.isOpen;
     this.decoder.feed(chunk);
     this.#look(this.lastActiveMs);
@@ -174,7 +177,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
           const bytes = this.#stalled;
           this.#stalled = undefined;
           assert(parseRequestInto(this.#args, bytes, 0, bytes.length), 'a stalled command must parse again');
-          if (!this.#dispatch(this.#args, 0, bytes.length)) break;
+          if (!this.#tryCommand(this.#args, 0, bytes.length)) break;
           this.usersLook = undefined;
           continue;
         }
@@ -184,7 +187,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
           this.#protocolError();
           break;
         }
-        if (!this.#dispatch(this.#args, this.decoder.commandStart, this.decoder.commandEnd)) break;
+        if (!this.#tryCommand(this.#args, this.decoder.commandStart, this.decoder.commandEnd)) break;
       }
     } finally {
       this.#processing = false;
@@ -244,36 +247,33 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
 
   // --- dispatch
 
-  #stall(args: Args, start: number, end: number): false {
-    this.#stalled = copyBytes(args.bytes, start, end);
+  /** Returns false if the command has stalled: its bytes are kept, and `process` tries it again. */
+  #tryCommand(args: Args, start: number, end: number): boolean {
+    const { bytes } = args;
+    if (this.#dispatch(args, start, end)) return true;
+    this.#stalled = copyBytes(bytes, start, end);
     return false;
   }
 
-  /** Returns false if the command cannot run now: `process` tries it again. */
+  /** Returns false, without any effect, if the command cannot run now. */
   #dispatch(args: Args, start: number, end: number): boolean {
     const server = this.#server;
     const found = server.table.lookup(args);
     const spec = this.transaction.active ? found : (found?.alone ?? found);
-    if (this.order.isFull || this.#runner.holds(spec)) return this.#stall(args, start, end);
+    if (this.order.isFull || this.#runner.holds(spec)) return false;
     const refusal =
       server.gate.refusal(this, spec, args) ?? (spec?.class === 'write' ? recordFault(end - start) : undefined);
     if (refusal !== undefined) {
-      // A refused EXEC ends its transaction, also inside ONCE.
-      const refused = spec === onceCommand && isOnceExec(args) ? server.table.lookupName('exec') : spec;
-      return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(refused, refusal);
+      // A refused EXEC ends its transaction, also inside a wrapper.
+      const refused = wrapsExec(spec, args) ? server.table.lookupName('exec') : spec;
+      return this.#refuse(refused, refusal);
     }
     assert(spec !== undefined, 'an accepted command must be known');
-    if (
-      server.pause.holds(this, spec, args) ||
-      (server.slots.isActive && server.slots.holds(this, spec, args)) ||
-      (spec.class !== 'read' && (server.memory.holds(this, spec, args) || server.follow.holds(spec))) ||
-      (spec.logsIn === true && server.accounts.holds(this, args))
-    )
-      return this.#stall(args, start, end);
+    if (this.#mustStall(spec, args)) return false;
     if (spec.forLog !== undefined) {
-      if (!this.transaction.active && this.#holdsWrite()) return this.#stall(args, start, end);
+      if (!this.transaction.active && this.#holdsWrite()) return false;
       const logged = loggedForm(spec, args, server, this, server.engine.machine.users);
-      if (typeof logged === 'string') return this.#refuse(spec, logged);
+      if (typeof logged === 'string') return this.#reject(spec, logged);
       [args, start, end] = [logged, 0, logged.bytes.length];
     }
     if (this.transaction.active && spec.insideExec === 'queue') {
@@ -286,7 +286,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     }
     switch (spec.class) {
       case 'write':
-        if (this.#holdsWrite()) return this.#stall(args, start, end);
+        if (this.#holdsWrite()) return false;
         this.#count(spec, args);
         this.#sendWrite(spec, args, start, end);
         return true;
@@ -295,45 +295,36 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
         this.#read(spec, args, start, end);
         return true;
       case 'session':
-        if (spec === onceCommand) return this.#dispatchOnce(args, start, end);
+        if (spec.wraps !== undefined) return this.#dispatchInner(spec.wraps, args, start, end);
         if (spec.ahead !== true && !this.order.idle) {
-          if (spec.inTurn !== true) return this.#stall(args, start, end);
+          if (spec.inTurn !== true) return false;
           this.#count(spec, args);
           server.local.runInTurn(this, spec, copyBytes(args.bytes, start, end), this.#takeSilence());
           return true;
         }
-        if (spec.name === 'exec' && this.transaction.hasWrite && this.#holdsWrite())
-          return this.#stall(args, start, end);
+        if (spec.name === 'exec' && this.transaction.hasWrite && this.#holdsWrite()) return false;
         this.#count(spec, args);
         this.#runSession(spec, args);
         return true;
     }
   }
 
-  /** Dispatches the command inside HOLDFAST ONCE. If it must wait, the whole command is tried again. */
-  #dispatchOnce(args: Args, start: number, end: number): boolean {
+  /** Dispatches the command inside a wrapper. If it stalls, the whole command is tried again. */
+  #dispatchInner(wrapper: Wrapper, args: Args, start: number, end: number): boolean {
     const server = this.#server;
     const { transaction } = this;
-    const idStart = args.start(ONCE_ID_AT);
-    const idEnd = args.end(ONCE_ID_AT);
-    args.shift(ONCE_WORDS);
+    const idStart = args.start(wrapper.words - 1);
+    const idEnd = args.end(wrapper.words - 1);
+    args.shift(wrapper.words);
     const spec = server.table.lookup(args);
-    if (this.#runner.holds(spec)) return this.#stall(args, start, end);
+    if (this.#runner.holds(spec)) return false;
     const isExec = spec?.name === 'exec';
     // The id is a write, even if the transaction only reads.
     if (isExec && transaction.active) transaction.hasWrite = true;
-    const refusal = server.gate.onceRefusal(this, spec, args, idStart, idEnd) ?? recordFault(end - start);
-    if (refusal !== undefined)
-      return this.usersLook?.isOver === false ? this.#stall(args, start, end) : this.#refuse(spec, refusal);
+    const refusal = server.gate.innerRefusal(this, wrapper, spec, args, idStart, idEnd) ?? recordFault(end - start);
+    if (refusal !== undefined) return this.#refuse(spec, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
-    if (server.slots.isActive && server.slots.holds(this, spec, args)) return this.#stall(args, start, end);
-    if (
-      server.pause.holds(this, spec, args) ||
-      server.memory.holds(this, spec, args) ||
-      server.follow.holds(spec) ||
-      this.#holdsWrite()
-    )
-      return this.#stall(args, start, end);
+    if (this.#mustStall(spec, args) || this.#holdsWrite()) return false;
     this.#count(spec, args);
     if (isExec) {
       if (transaction.active) transaction.id = copyBytes(args.bytes, idStart, idEnd);
@@ -346,6 +337,17 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     record.put(args.bytes, idEnd + CRLF_BYTES, end);
     server.engine.endRecord();
     return true;
+  }
+
+  /** Returns whether an accepted command must wait. Whoever says so resumes the session later. */
+  #mustStall(spec: CommandSpec, args: Args): boolean {
+    const { accounts, checks, memory, pause } = this.#server;
+    if (pause.holds(this, spec, args)) return true;
+    const { all } = checks;
+    for (let i = 0; i < all.length; i++) if (all[i]!.stalls(this, spec, args)) return true;
+    return (
+      (spec.class !== 'read' && memory.holds(this, spec, args)) || (spec.logsIn === true && accounts.holds(this, args))
+    );
   }
 
   #holdsWrite(): boolean {
@@ -368,7 +370,12 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (this.transaction.active || mayCrossSlots(spec)) stats.crossSlot.accepted(spec, args, this.transaction);
   }
 
-  #refuse(spec: CommandSpec | undefined, text: string): true {
+  /** Stalls the command instead while its refusal may rest on outdated users. */
+  #refuse(spec: CommandSpec | undefined, text: string): boolean {
+    return this.usersLook?.isOver !== false && this.#reject(spec, text);
+  }
+
+  #reject(spec: CommandSpec | undefined, text: string): true {
     const { stats } = this.#server;
     if (spec !== undefined) stats.ofCommand(spec).rejected++;
     if (spec !== undefined && text.startsWith('CROSSSLOT ')) stats.crossSlot.add(spec.name);

@@ -6,7 +6,8 @@
 import type { TokenVerifier, TokenVerdict } from '../../base/interfaces/tokens.ts';
 import type { Args } from '../../resp/args.ts';
 import { secretsOf } from '../config/secrets.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<ServerHost, 'flush' | 'options' | 'resumeSoon' | 'table'>;
 

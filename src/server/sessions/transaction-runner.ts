@@ -7,8 +7,9 @@ import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { SessionView, ServerHost } from '../host.ts';
+import type { ServerHost } from '../host.ts';
 import type { ReplyOrder } from './reply-order.ts';
+import type { SessionView } from './session-view.ts';
 import { recordFault } from './transaction.ts';
 import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
 

@@ -6,8 +6,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
-import { KiB, MiB } from '../../base/limits.ts';
-import type { LogBase } from '../../base/log-base.ts';
 import type { ByteSums } from '../../base/interfaces/byte-sums.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { SnapshotReference } from '../../base/interfaces/link.ts';
@@ -19,7 +17,9 @@ import {
   type PieceReader,
   type PieceRequest,
 } from '../../base/interfaces/snapshot-pieces.ts';
-import type { CommandTable } from '../../commands/table.ts';
+import { KiB, MiB } from '../../base/limits.ts';
+import type { LogBase } from '../../base/log-base.ts';
+import type { MachineDefinition } from '../../engine/machine/definition.ts';
 import { digestText, type Machine, type MachineReport } from '../../engine/machine/machine.ts';
 import type { SnapshotInstaller } from '../../engine/snapshot-install.ts';
 import { namedManifest } from '../../engine/snapshot-reference.ts';
@@ -60,7 +60,7 @@ export interface InstallerOptions {
   readonly isOwnStore?: boolean;
   /** Undefined without peers. */
   readonly pieces?: PieceReader | undefined;
-  readonly table: CommandTable;
+  readonly definition: MachineDefinition;
   readonly report: MachineReport;
   readonly accessClockMs: () => number;
   readonly discard?: (bytes: Uint8Array) => void;
@@ -379,7 +379,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #loadSumming({ facts, from, source }: Candidate, sums: ByteSums): Promise<Machine> {
-    const { table, report, accessClockMs, clock, logger, discard } = this.#options;
+    const { definition, report, accessClockMs, clock, logger, discard } = this.#options;
     const startedMs = clock.monotonicMs();
     let sliceMs = startedMs;
     const breathe = async (): Promise<void> => {
@@ -387,7 +387,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       sliceMs = clock.monotonicMs();
     };
-    const restore = new SnapshotRestore(table, report, accessClockMs, await source.sidecar(), {
+    const restore = new SnapshotRestore(definition, report, accessClockMs, await source.sidecar(), {
       isSummedElsewhere: true,
       discard,
     });

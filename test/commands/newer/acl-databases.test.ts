@@ -2,9 +2,8 @@
 import { expect, test } from 'vitest';
 import { VALKEY_9 } from '../../../scripts/newer-servers.mjs';
 import { Prng } from '../../../src/base/prng.ts';
-import { allCommands } from '../../../src/commands/all.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { readUserFile } from '../../../src/server/config/user-lines.ts';
 import { ManualNode, resp } from '../../server/manual-node.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
@@ -79,7 +78,7 @@ besideNewer(VALKEY_9, 'databases in ACL rules', ['--databases', '4'], (oracle) =
     const ours = new Client(ManualNode.leader());
     for (const server of [ours, oracle()]) await server.one('ACL', 'SETUSER', 'v', ...EVERYTHING, 'resetdbs');
     const differing: string[] = [];
-    for (const spec of allCommands)
+    for (const spec of DEFINITION.table.specs)
       for (const { name, arity } of spec.subcommands ?? [spec]) {
         const words = spec.subcommands === undefined ? [name] : [spec.name, name];
         while (words.length < Math.abs(arity)) words.push('1');
@@ -146,12 +145,12 @@ test('the rules survive a snapshot and a file, and users without them show none'
   const copy = restored(snapshotOf(node.machine));
   expect(copy.users.find('u')!.line(copy.table)).toBe(line);
   expect(copy.digest()).toEqual(node.machine.digest());
-  expect(
-    readUserFile('users.acl', Buffer.from(`${line}\nuser w on ~* &* alldbs +@all`), [], new CommandTable(allCommands)),
-  ).toEqual({
-    lines: [line, 'user w on ~* &* +@all'],
-    mistakes: [],
-  });
+  expect(readUserFile('users.acl', Buffer.from(`${line}\nuser w on ~* &* alldbs +@all`), [], DEFINITION.table)).toEqual(
+    {
+      lines: [line, 'user w on ~* &* +@all'],
+      mistakes: [],
+    },
+  );
 });
 
 test('at version 4 the gate refuses such rules and names the old node', () => {

@@ -9,6 +9,7 @@ import { payloadOf } from '../../../src/commands/dump/payload.ts';
 import { PARTS_IDLE_MS } from '../../../src/commands/parts/commands.ts';
 import { PARTS_SINCE } from '../../../src/commands/parts/part.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { logStep } from '../../../src/server/links/steps.ts';
 import { isPart, keyAt, wholeKeyCommands } from '../../../src/server/replicas/whole-keys.ts';
@@ -19,7 +20,7 @@ import { RdbStrings } from '../../../src/store/rdb/strings.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
 import { type Word, WRITES } from '../../snapshots/any-command.ts';
 import { contents, load } from '../../snapshots/files.ts';
-import { silentReport, table } from '../../snapshots/log-model.ts';
+import { silentReport } from '../../snapshots/log-model.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { Oracle, oracleMissing } from '../oracle.ts';
 
@@ -242,7 +243,7 @@ function withHiddenString(): Node {
 test('a node that sums a snapshot in another thread gets the hidden data too', () => {
   const { machine } = withHiddenString();
   const { rdb, sidecar } = snapshotOf(machine);
-  const restore = new SnapshotRestore(table, silentReport, () => 0, sidecar, { isSummedElsewhere: true });
+  const restore = new SnapshotRestore(DEFINITION, silentReport, () => 0, sidecar, { isSummedElsewhere: true });
   const [strings, crc] = [new RdbStrings(), new Crc64()];
   restore.feed(rdb);
   strings.feed(rdb);

@@ -1,8 +1,8 @@
 // Scripts run where there is no session and no server: a command that looks at either may not be called in one, or has
 // something in its place.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { allCommands } from '../../../src/commands/all.ts';
 import type { CommandSpec } from '../../../src/commands/spec.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { OneNode } from '../one-node.ts';
 
 let node: OneNode;
@@ -20,7 +20,7 @@ function calls(spec: CommandSpec, container: readonly string[] = []): string[][]
 
 test('every command answers a script, or is refused', async () => {
   const connection = node.connect();
-  const all = allCommands.flatMap((spec) => calls(spec));
+  const all = DEFINITION.table.specs.flatMap((spec) => calls(spec));
   expect(all.length).toBeGreaterThan(600);
   for (const words of all) {
     const [reply] = await connection.wire([['EVAL', 'redis.pcall(unpack(ARGV)) return "came back"', 0, ...words]]);
@@ -42,7 +42,7 @@ test('every read of a value may be called', async () => {
     'geo',
     'bf',
   ]);
-  const reads = allCommands
+  const reads = DEFINITION.table.specs
     .filter((spec) => spec.class === 'read' && values.has(spec.group))
     .flatMap((spec) => calls(spec));
   expect(reads.length).toBeGreaterThan(100);

@@ -1,6 +1,6 @@
 // Generates calls of every command with arguments of every kind: a short valid call, of which one part is made long.
 import type { Prng } from '../../../src/base/prng.ts';
-import { allCommands } from '../../../src/commands/all.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { READS, WRITES } from '../../snapshots/any-command.ts';
 import type { Reply } from './resp.ts';
 
@@ -137,7 +137,7 @@ export function grammarOf(docs: Reply): Grammar {
 }
 
 const arities = new Map(
-  allCommands.flatMap(
+  DEFINITION.table.specs.flatMap(
     ({ name, arity, subcommands }) =>
       subcommands?.map((sub) => [`${name}|${sub.name}`, sub.arity] as const) ?? [[name, arity] as const],
   ),

@@ -3,13 +3,13 @@ import { expect, test } from 'vitest';
 import { LocalFault } from '../../../src/base/assert.ts';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
 import { SERVING, withRefused } from '../../../src/base/record-envelope.ts';
-import { allCommands } from '../../../src/commands/all.ts';
 import type { CommandSpec } from '../../../src/commands/spec.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
 import { type ApplySink, NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import { makeBootstrapEntry } from '../../../src/engine/machine/bootstrap.ts';
+import { defineMachine } from '../../../src/engine/machine/definition.ts';
 import { digestText, Machine, MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
 import { fullSequence, NO_WATCH, RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
+import { DEFINITION, FEATURES } from '../../../src/features/all.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
 
@@ -23,7 +23,7 @@ function bootstrapped(moreCommands: readonly CommandSpec[] = []): {
   const threw: string[] = [];
   const diverged: number[] = [];
   const machine = new Machine(
-    new CommandTable(allCommands, moreCommands),
+    defineMachine([...FEATURES, { commands: moreCommands }]),
     { handlerThrew: (command) => threw.push(command), diverged: (index) => diverged.push(index) },
     () => 0,
   );
@@ -197,7 +197,7 @@ test.each([
   ['the stack is too short', overflow],
   ['the system gives no memory', () => new ArrayBuffer(Number.MAX_SAFE_INTEGER)],
 ] as const)('where %s, apply ends without an answer: other nodes have no such fault', (_name, handler) => {
-  const set = allCommands.find(({ name }) => name === 'set')!;
+  const set = DEFINITION.table.specs.find(({ name }) => name === 'set')!;
   const { machine, threw } = bootstrapped([{ ...set, name: 'breaks', arity: 1, handler }]);
   const reply = new ReplyWriter();
   const builder = new RecordBuilder(HEADROOM, 256);

@@ -2,22 +2,20 @@
 // restore.
 import { expect, test } from 'vitest';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
-import { allCommands } from '../../../src/commands/all.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import { makeBootstrapEntry } from '../../../src/engine/machine/bootstrap.ts';
 import { digestText, Machine, MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
 import { RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
 
 const HEADROOM = 40;
 const report = { handlerThrew: (command: string) => expect.fail(command), diverged: () => expect.fail('diverged') };
-const table = new CommandTable(allCommands);
 const SHA = 'ab'.repeat(32);
 const DIGEST = '0123456789abcdef';
 
 function bootstrapped(): Machine {
-  const machine = new Machine(table, report, () => 0);
+  const machine = new Machine(DEFINITION, report, () => 0);
   machine.apply(
     makeBootstrapEntry({ databases: 2, hashKey: new Uint8Array(16), settings: [] }, 1000),
     1,
@@ -54,7 +52,7 @@ function copied(machine: Machine): Machine {
   const writer = new SnapshotWriter(machine, 0);
   const chunks: Uint8Array[] = [];
   for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) chunks.push(chunk.slice());
-  const restore = new SnapshotRestore(table, report, () => 0, writer.sidecar());
+  const restore = new SnapshotRestore(DEFINITION, report, () => 0, writer.sidecar());
   for (const chunk of chunks) restore.feed(chunk);
   return restore.end();
 }

@@ -1,13 +1,13 @@
 // Rights and logins of memcached's clients, and rights to commands that do the work of others.
 import { describe, expect, test } from 'vitest';
-import { allCommands } from '../../../src/commands/all.ts';
-import { aclCategoriesOf, CommandTable } from '../../../src/commands/table.ts';
+import { aclCategoriesOf } from '../../../src/commands/table.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { argsOf } from '../../../src/server/console/json-replies.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { CacheNode, Client } from './cache-node.ts';
 import { packet, responses } from './packets.ts';
 
-const table = new CommandTable(allCommands);
+const table = DEFINITION.table;
 const set = (key: string, value: string, tail = ''): string[] => [`set ${key} 0 0 ${value.length}${tail}`, value];
 
 /** Returns clients of both ports, logged in as a user with these rules. */

@@ -1,9 +1,10 @@
 // What a node believes of other shards: which reports it takes, whom it asks, and the map that follows.
 import { expect, test } from 'vitest';
 import { parseSlotRanges, slotRangesText } from '../../../src/base/slot-ranges.ts';
-import { parseReports, seenAt, type ShardReport } from '../../../src/features/shards/server/report.ts';
+import { parseReports, type ShardReport } from '../../../src/features/shards/server/report.ts';
 import { ShardLink } from '../../../src/features/shards/server/shard-link.ts';
 import { SlotMap } from '../../../src/features/shards/server/slot-map.ts';
+import { seenAt } from '../../../src/server/cluster-report.ts';
 import type { Connection } from '../../../src/server/links/connection.ts';
 
 const FIRST: ShardReport = {

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ORIGINS_SINCE } from '../../../src/commands/stamps.ts';
 import { itemText } from '../../../src/features/shards/machine/common-items.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { CommonItems } from '../../../src/features/shards/server/common-items.ts';
 import type { ShardAnswer } from '../../../src/features/shards/server/other-shards.ts';
@@ -57,7 +58,7 @@ class Sharing {
         return known().map(([other, shard]) => ({
           name: other,
           items: shard.items.digest,
-          slots: shard.node.machine.ownership.owned.ranges,
+          slots: ownershipOf(shard.node.machine).owned.ranges,
         }));
       },
       names: () => (hasSeeds && known().length === 0 ? undefined : known().map(([other]) => other)),

@@ -5,6 +5,7 @@ import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { SHARDS_SINCE } from '../../../src/features/shards/machine/commands.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { expiredKey } from '../../../src/server/expiry.ts';
@@ -193,7 +194,7 @@ test.each([
   const node = shards.node('from');
   node.state('follower', 2, 2);
   node.noop();
-  const close = commandFrame(['HOLDFAST', 'HANDOVER', 'CLOSE', node.machine.ownership.giving!.attempt]);
+  const close = commandFrame(['HOLDFAST', 'HANDOVER', 'CLOSE', ownershipOf(node.machine).giving!.attempt]);
   node.engine.submitInternal(
     RecordKind.command,
     0,

@@ -4,7 +4,9 @@ import { KiB, MiB } from '../../../src/base/limits.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
+import { keeperOf } from '../../lib/features.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { ManualShards, reloaded } from './manual-shards.ts';
 
@@ -14,7 +16,7 @@ const TEXT = 'x'.repeat(200);
 /** Returns two shards with an order to move all slots, of which {a} has a stream, a hash and a string of many steps. */
 function moving(): ManualShards {
   const shards = new ManualShards({ from: '0-16383', to: '' });
-  shards.node('from').server.slotKeeper!.giver.stepSize = { bytes: STEP_BYTES, keys: 100, looks: 100 };
+  keeperOf(shards.node('from').server).giver.stepSize = { bytes: STEP_BYTES, keys: 100, looks: 100 };
   const fill = `for i = 1, 100 do
     redis.call('XADD', KEYS[1], i, 'f', ARGV[1])
     redis.call('HSETEX', KEYS[2], 'EX', 1000 + i, 'FIELDS', 1, i, ARGV[1])
@@ -34,7 +36,7 @@ function runWith(
   shards: ManualShards,
   writes: (step: number) => readonly string[],
 ): { open: number[]; closed: number[] } {
-  const { ownership } = shards.node('from').machine;
+  const ownership = ownershipOf(shards.node('from').machine);
   const sizes = { open: [] as number[], closed: [] as number[] };
   const attempts = new Set<number>();
   let expected: unknown[] = [];
@@ -104,7 +106,7 @@ test('the receiver waits while the giver cuts a large value', () => {
   const shards = new ManualShards({ from: '0-16383', to: '' });
   shards.ask('from', ['SETRANGE', 'k', 20 * MiB, 'x']);
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
-  const { ownership } = shards.node('to').machine;
+  const ownership = ownershipOf(shards.node('to').machine);
   shards.runUntil(() => ownership.announcedSilenceMs > 0);
   const waited = [12_000, 5000].map((ms) => {
     for (let left = ms; left > 0; left -= 100) shards.pass(100);
@@ -126,11 +128,11 @@ test('a receiver below machine version 7 gets values whole', () => {
 test('a step that takes half a minute to arrive, and whose reply is lost, does not end its attempt', () => {
   const shards = moving();
   shards.runToStep('RECEIVE');
-  const { attempt } = shards.node('from').machine.ownership.giving!;
+  const { attempt } = ownershipOf(shards.node('from').machine).giving!;
   const step = shards.sent.shift()!;
   const node = shards.node('to');
   const socket = node.connect();
-  node.server.accounts.logInShard([...node.server.sessions.values()].at(-1)!, true);
+  node.server.accounts.logInLink([...node.server.sessions.values()].at(-1)!, true);
   const frame = commandFrame(step.words);
   for (let second = 0; second < 30; second++) {
     socket.sendBytes(frame.subarray(second, second + 1));
@@ -139,7 +141,7 @@ test('a step that takes half a minute to arrive, and whose reply is lost, does n
   socket.sendBytes(frame.subarray(30));
   step.done('-IOERR the connection is lost');
   shards.runToEnd();
-  expect(shards.node('from').machine.ownership.lastAttempt).toBe(attempt);
+  expect(ownershipOf(shards.node('from').machine).lastAttempt).toBe(attempt);
 });
 
 test('on a slow link the slots close only once few changes are left', () => {
@@ -153,7 +155,7 @@ test('on a slow link the slots close only once few changes are left', () => {
   };
   write(100);
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
-  const { ownership } = shards.node('from').machine;
+  const ownership = ownershipOf(shards.node('from').machine);
   let closedMs = 0;
   shards.runUntil(() => {
     // The link carries 20 keys a second, and clients write 8.
@@ -178,7 +180,7 @@ test('an element of the largest size moves', () => {
 test('a move ends although every step finds a new small set with a score of -0', () => {
   const shards = new ManualShards({ from: '0-16383', to: '' });
   shards.ask('from', `HOLDFAST MOVESLOTS to ${slotOfName('a')}`);
-  const { ownership } = shards.node('from').machine;
+  const ownership = ownershipOf(shards.node('from').machine);
   let written = 0;
   shards.runUntil(() => {
     if (shards.sent.length > 0 && ownership.giving?.isClosed === false)

@@ -1,7 +1,9 @@
 // Shards of one manual node each. A command from one to another waits until the test delivers it.
 import { expect } from 'vitest';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import type { ShardId } from '../../../src/features/shards/machine/lines.ts';
+import { ownershipOf, slotsOf } from '../../../src/features/shards/machine/part.ts';
 import { ROSTER_SINCE } from '../../../src/features/shards/machine/roster.ts';
 import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
@@ -27,7 +29,7 @@ export function reloaded(machine: Machine): Machine {
   const chunks: Uint8Array[] = [];
   for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) chunks.push(chunk);
   const report = { handlerThrew: () => undefined, diverged: () => undefined };
-  const restore = new SnapshotRestore(machine.table, report, () => 0, writer.sidecar());
+  const restore = new SnapshotRestore(DEFINITION, report, () => 0, writer.sidecar());
   for (const chunk of chunks) restore.feed(chunk);
   return restore.end();
 }
@@ -64,12 +66,15 @@ export class ManualShards {
       ManualNode.shard = { name, firstSlots: SlotSet.ofText(text), hasSeeds: seeded.includes(name), network };
       const node = ManualNode.leader('--enable-debug-command', 'yes');
       ManualNode.shard = undefined;
-      node.server.slots.redirect = (slot) => `MOVED ${slot} ${node.machine.ownership.givenTo(slot) ?? '?'}`;
+      slotsOf(node.server.engine.machine).redirect = (slot) =>
+        `MOVED ${slot} ${ownershipOf(node.machine).givenTo(slot) ?? '?'}`;
       this.nodes.set(name, node);
     }
     this.runUntil(() =>
-      [...this.nodes.values()].every(({ machine: { ownership, version } }) =>
-        version < ROSTER_SINCE ? ownership.isSharded : ownership.roster.lines.length === this.nodes.size,
+      [...this.nodes.values()].every(({ machine }) =>
+        machine.version < ROSTER_SINCE
+          ? machine.slots.isPartial
+          : ownershipOf(machine).roster.lines.length === this.nodes.size,
       ),
     );
   }
@@ -79,10 +84,10 @@ export class ManualShards {
   }
 
   /** Runs a command on a new connection. Text is split at spaces. */
-  ask(name: string, command: string | readonly Word[], isFromShard = false): unknown {
+  ask(name: string, command: string | readonly Word[], isFromLink = false): unknown {
     const node = this.node(name);
     const socket = node.connect();
-    if (isFromShard) node.server.accounts.logInShard([...node.server.sessions.values()].at(-1)!, true);
+    if (isFromLink) node.server.accounts.logInLink([...node.server.sessions.values()].at(-1)!, true);
     socket.sendBytes(commandFrame(typeof command === 'string' ? command.split(' ') : command));
     if (socket.received === '') node.commitAll();
     const [reply] = replies(socket);
@@ -122,9 +127,9 @@ export class ManualShards {
   /** Runs until no shard has anything left to do. */
   runToEnd(): void {
     this.runUntil(() =>
-      [...this.nodes.values()].every(({ machine: { ownership: own } }) =>
-        [own.move, own.giving, own.taking, own.strays, own.doubt].every((part) => part === undefined),
-      ),
+      [...this.nodes.values()]
+        .map(({ machine }) => ownershipOf(machine))
+        .every((own) => [own.move, own.giving, own.taking, own.strays, own.doubt].every((part) => part === undefined)),
     );
   }
 }

@@ -5,9 +5,12 @@ import { RECORD_HEADER_BYTES, describeRecord } from '../../../src/base/record-en
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
+import { onceOf } from '../../../src/features/once/machine/records.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
 import { Segments } from '../../../src/store/memory/segments.ts';
+import { keeperOf } from '../../lib/features.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { WRITES } from '../../snapshots/any-command.ts';
 import { ManualShards, reloaded, replies } from './manual-shards.ts';
@@ -16,7 +19,7 @@ const SLOT = slotOfName('b');
 const MOVE = `HOLDFAST MOVESLOTS to ${SLOT}`;
 const pair = (): ManualShards => new ManualShards({ from: '0-8191', to: '8192-16383' });
 const ownerships = (shards: ManualShards): string[] =>
-  Array.from(shards.nodes.values(), ({ machine }) => machine.ownership.open.text);
+  Array.from(shards.nodes.values(), ({ machine }) => ownershipOf(machine).open.text);
 const KEPT = ['0-8191', '8192-16383'];
 const MOVED = [`0-${SLOT - 1} ${SLOT + 1}-8191`, `${SLOT} 8192-16383`];
 
@@ -69,11 +72,11 @@ test('the receiver ends with the data of the giver, whatever is written between 
   const { machine, server } = shards.node('from');
   const makes = Object.entries(WRITES).filter(([name]) => !/^(holdfast|acl|debug|flush|b[lrz]|xreadgroup)/.test(name));
   const write = (count: number): void => {
-    for (let i = 0; i < count && machine.ownership.giving?.isClosed !== true; i++)
+    for (let i = 0; i < count && ownershipOf(machine).giving?.isClosed !== true; i++)
       shards.ask('from', random.pick(makes)[1]({ random, timeMs: machine.timeMs, appliedIndex: machine.appliedIndex }));
   };
   write(500);
-  server.slotKeeper!.giver.stepSize = { bytes: 2 ** 30, keys: 20, looks: 1 };
+  keeperOf(server).giver.stepSize = { bytes: 2 ** 30, keys: 20, looks: 1 };
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
   shards.runUntil(() => {
     if (shards.sent[0]?.words[1] === 'RECEIVE') write(10);
@@ -95,13 +98,13 @@ test('a snapshot at any step has the same state', () => {
   shards.runUntil(() => {
     for (const { machine } of shards.nodes.values()) {
       const copy = reloaded(machine);
-      expect([copy.ownership.record, copy.ownership.open.text]).toEqual([
-        machine.ownership.record,
-        machine.ownership.open.text,
+      expect([ownershipOf(copy).record, ownershipOf(copy).open.text]).toEqual([
+        ownershipOf(machine).record,
+        ownershipOf(machine).open.text,
       ]);
       digests.add(digestText(copy.digest()));
     }
-    return shards.node('from').machine.ownership.givenTo(SLOT) !== undefined;
+    return ownershipOf(shards.node('from').machine).givenTo(SLOT) !== undefined;
   });
   expect(digests.size).toBeGreaterThan(5);
 });
@@ -129,7 +132,7 @@ test('ids of ONCE go with their slot, and come back', () => {
   shards.runToStep('RECEIVE');
   shards.ask('from', once('late'));
   shards.runToEnd();
-  expect(shards.node('to').machine.once.ids.count).toBe(2);
+  expect(onceOf(shards.node('to').machine).ids.count).toBe(2);
   expect(['early', 'late', 'new'].map((name) => shards.ask('to', once(name)))).toEqual([1, 2, 3]);
   expect(shards.ask('to', once('early', '{b}other'))).toMatch(/^-IDREUSED/);
   shards.ask('to', `HOLDFAST MOVESLOTS from ${SLOT}`);
@@ -146,7 +149,7 @@ describe('clocks', () => {
     shards.runToStep('RECEIVE');
     shards.pass(200);
     shards.ask('from', 'SET c 1');
-    shards.runUntil(() => shards.node('to').machine.ownership.open.has(SLOT));
+    shards.runUntil(() => ownershipOf(shards.node('to').machine).open.has(SLOT));
     expect(shards.ask('to', 'GET b')).toBe(null);
   });
 
@@ -154,7 +157,7 @@ describe('clocks', () => {
     const shards = pair();
     shards.node(name).clock.wallErrorMs = 60_000;
     shards.ask('from', MOVE);
-    const { ownership } = shards.node('from').machine;
+    const ownership = ownershipOf(shards.node('from').machine);
     const { changes } = ownership;
     shards.runUntil(() => ownership.fault !== undefined);
     expect([ownership.fault, ownership.changes]).toEqual([expect.stringContaining('check the clocks'), changes]);
@@ -166,7 +169,7 @@ describe('an attempt that fails', () => {
     const shards = pair();
     shards.ask('from', 'SET b 1');
     shards.ask('from', MOVE);
-    shards.runUntil(() => shards.node('to').machine.ownership.taking?.steps === 1);
+    shards.runUntil(() => ownershipOf(shards.node('to').machine).taking?.steps === 1);
     shards.ask(name, 'FLUSHALL');
     shards.runToEnd();
     expect([ownerships(shards), shards.ask('to', 'GET b')]).toEqual([MOVED, name === 'to' ? '1' : null]);
@@ -182,7 +185,7 @@ describe('an attempt that fails', () => {
       shards.pass(1000);
     }
     expect(ownerships(shards)).toEqual([MOVED[0], KEPT[1]]);
-    shards.runUntil(() => shards.node('from').machine.ownership.open.has(SLOT));
+    shards.runUntil(() => ownershipOf(shards.node('from').machine).open.has(SLOT));
     shards.ask('from', 'SET b 2');
     shards.runToStep('RECEIVE');
     expect(shards.ask('to', open.words, true)).toMatch(/^-STALE/);
@@ -198,7 +201,7 @@ describe('an attempt that fails', () => {
     shards.ask('to', open.words, true);
     open.done('-IOERR no answer');
     shards.runToEnd();
-    expect([ownerships(shards), shards.node('from').machine.ownership.fault]).toEqual([MOVED, undefined]);
+    expect([ownerships(shards), ownershipOf(shards.node('from').machine).fault]).toEqual([MOVED, undefined]);
   });
 
   test('ends the move if the receiver has no memory, and leaves no key there', () => {
@@ -208,7 +211,7 @@ describe('an attempt that fails', () => {
     shards.ask('to', 'CONFIG SET maxmemory 1');
     shards.ask('from', MOVE);
     shards.runToEnd();
-    expect(shards.node('from').machine.ownership.fault).toMatch(/^shard to: OOM/);
+    expect(ownershipOf(shards.node('from').machine).fault).toMatch(/^shard to: OOM/);
     expect([ownerships(shards), shards.ask('to', 'DBSIZE')]).toEqual([KEPT, 1]);
   });
 
@@ -255,12 +258,12 @@ test('faulty orders and steps get errors', () => {
     shards.pass(1);
     expect(shards.ask('from', `HOLDFAST HANDOVER TAKE from@c to@c ${i + 1} 9000-16383 1700000001000`, true)).toBe('OK');
     expect(shards.ask('from', `HOLDFAST RECEIVE from@c to@c ${i + 1} 1 ${step}`, true), step).toMatch(/^-ERR/);
-    expect(shards.node('from').machine.ownership.taking).toBeUndefined();
+    expect(ownershipOf(shards.node('from').machine).taking).toBeUndefined();
   }
   shards.ask('from', 'HOLDFAST MOVESLOTS nobody 1');
   expect(shards.ask('from', 'HOLDFAST MOVESLOTS to 1')).toMatch(/^-BUSY/);
   shards.runToEnd();
-  expect(shards.node('from').machine.ownership.fault).toBe('no shard is named nobody');
+  expect(ownershipOf(shards.node('from').machine).fault).toBe('no shard is named nobody');
 });
 
 test('no client can forge a step, whatever its rights', () => {
@@ -274,7 +277,7 @@ test('no client can forge a step, whatever its rights', () => {
 
 test('a large key that changes all the time is not sent in every step', () => {
   const shards = pair();
-  shards.node('from').server.slotKeeper!.giver.stepSize = { bytes: 1000, keys: 100, looks: 1 };
+  keeperOf(shards.node('from').server).giver.stepSize = { bytes: 1000, keys: 100, looks: 1 };
   for (let i = 0; i < 30; i++) shards.ask('from', `SET {b}${i} 1`);
   shards.ask('from', 'SETRANGE b 10000 x');
   shards.ask('from', MOVE);
@@ -282,9 +285,9 @@ test('a large key that changes all the time is not sent in every step', () => {
   let length = 0;
   shards.runUntil(() => {
     for (const word of shards.sent[0]?.words ?? []) if (typeof word === 'object') sent += word.length;
-    if (shards.sent[0]?.words[1] === 'RECEIVE' && shards.node('from').machine.ownership.giving?.isClosed === false)
+    if (shards.sent[0]?.words[1] === 'RECEIVE' && ownershipOf(shards.node('from').machine).giving?.isClosed === false)
       length = shards.ask('from', 'APPEND b x') as number;
-    return shards.node('to').machine.ownership.open.has(SLOT);
+    return ownershipOf(shards.node('to').machine).open.has(SLOT);
   });
   expect([Math.floor(sent / 10_000), shards.ask('to', 'STRLEN b')]).toEqual([1, length]);
   expect(length).toBeGreaterThan(10_030);
@@ -375,7 +378,7 @@ test.each([
   ],
 ])('a slot that two new shards name opens in one, if %j have seeds', (seeded, expected) => {
   const shards = new ManualShards({ a: '0-199', b: '100-299' }, seeded);
-  const [a, b] = [shards.node('a').machine.ownership, shards.node('b').machine.ownership];
+  const [a, b] = [ownershipOf(shards.node('a').machine), ownershipOf(shards.node('b').machine)];
   shards.runUntil(() => {
     expect(a.open.common(b.open).text).toBe('');
     return a.doubt === undefined && b.doubt === undefined;
@@ -386,7 +389,7 @@ test.each([
 test('the receiver allocates no new segment for each step', () => {
   const shards = pair();
   for (const command of [...VALUES, 'SET c stays']) shards.ask('from', command);
-  shards.node('from').server.slotKeeper!.giver.stepSize = { bytes: 1_000_000, keys: 1, looks: 1000 };
+  keeperOf(shards.node('from').server).giver.stepSize = { bytes: 1_000_000, keys: 1, looks: 1000 };
   const added = vi.spyOn(Segments.prototype, 'add');
   onTestFinished(() => added.mockRestore());
   shards.ask('from', MOVE);

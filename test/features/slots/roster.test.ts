@@ -2,11 +2,13 @@
 import { expect, test } from 'vitest';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { ABSENT_MS } from '../../../src/features/shards/server/slots/roster-keeper.ts';
+import { keeperOf } from '../../lib/features.ts';
 import { ManualShards, reloaded, replies } from './manual-shards.ts';
 
 const three = (): ManualShards => new ManualShards({ a: '0-8191', b: '8192-16383', c: '' });
-const stateOf = (shards: ManualShards, name: string) => shards.node(name).machine.ownership;
+const stateOf = (shards: ManualShards, name: string) => ownershipOf(shards.node(name).machine);
 
 test('orders to several shards are all taken at once, and survive a snapshot', () => {
   const shards = three();
@@ -59,7 +61,7 @@ test("a claim of a dead shard's slots can be cancelled, and succeeds once that s
   shards.nodes.delete('b');
   const claim = (): void => expect(shards.ask('a', 'HOLDFAST TAKESLOTS 8192-16383')).toBe('OK');
   claim();
-  shards.runUntil(() => shards.node('a').server.slotKeeper!.waitingReason?.includes('b does not answer') === true);
+  shards.runUntil(() => keeperOf(shards.node('a').server).waitingReason?.includes('b does not answer') === true);
   expect(shards.ask('a', 'HOLDFAST TAKESLOTS CANCEL')).toBe('OK');
   expect(shards.ask('a', 'HOLDFAST MOVESLOTS c 0')).toBe('OK');
   shards.runToEnd();

@@ -1,9 +1,10 @@
 // A shard serves only its own slots: at the gate, at apply, in scripts, and in reads after their barrier.
 import { describe, expect, test } from 'vitest';
 import { SLOT_WAIT_MS_MAX } from '../../../src/base/limits.ts';
-import { slotOfName } from '../../../src/commands/cluster/slots.ts';
+import { CROSS_SLOT, slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
-import { CROSS_SLOT } from '../../../src/features/shards/machine/key-slots.ts';
+import { onceOf } from '../../../src/features/once/machine/records.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ManualNode } from '../../server/manual-node.ts';
@@ -35,7 +36,7 @@ function followerBeforeClose(): ManualNode {
   const node = shards.node('low');
   node.state('follower', 2, 2);
   node.noop();
-  submit(node, 'CLOSE', String(node.machine.ownership.giving!.attempt));
+  submit(node, 'CLOSE', String(ownershipOf(node.machine).giving!.attempt));
   return node;
 }
 
@@ -63,7 +64,7 @@ test('a group without shards has every key, and no slot state', () => {
     expect.stringMatching(/^-ERR this cluster is not a shard/),
     "-ERR only a shard's leader logs HANDOVER SHARD",
   ]);
-  expect(node.machine.snapshotState().ownership).toBeUndefined();
+  expect(node.machine.snapshotState().parts.fields['ownership']).toBeUndefined();
 });
 
 test.each([
@@ -76,7 +77,7 @@ test.each([
   node.commitAll();
   submit(node, 'SHARD', 'one', slots);
   node.commitAll();
-  expect(node.machine.ownership.isSharded).toBe(becomes);
+  expect(ownershipOf(node.machine).isSharded).toBe(becomes);
 });
 
 describe('the gate', () => {
@@ -132,7 +133,7 @@ describe('past the gate', () => {
     const before = node.machine.keyspace.digest();
     for (const forward of node.forwards) node.commitForward(forward);
     expect(replies(client).at(-1)).toBe(MOVED_B);
-    expect([node.machine.keyspace.digest(), node.machine.waiters.size, node.machine.once.ids.count]).toEqual([
+    expect([node.machine.keyspace.digest(), node.machine.waiters.size, onceOf(node.machine).ids.count]).toEqual([
       before,
       0,
       0,

@@ -2,7 +2,14 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { Follow } from '../../../src/features/standby/server/follow.ts';
+import type { Server } from '../../../src/server/server.ts';
 import { pair, type Region, type Regions } from './regions.ts';
+
+/** Gives the node a Follow that has not asked its standbys yet, as after a start. */
+function restartFollow(server: Server): void {
+  const follow = new Follow(server);
+  server.services = [...server.services, { applied: () => follow.look(), tick: () => follow.look() }];
+}
 
 const SEEDS = Array.from({ length: Number(process.env['FOLLOW_SEEDS'] ?? 4) }, (_, i) => i + 1);
 
@@ -171,14 +178,14 @@ describe('a forced promotion', () => {
     const { regions, a, b } = await pair();
     regions.cut(a);
     b.ask('HOLDFAST PROMOTE FORCE');
-    Object.assign(a.node.server, { follow: new Follow(a.node.server) });
+    restartFollow(a.node.server);
     expect(await regions.ask(a, 'INCR k')).toMatch(/^READONLY .* was replaced/);
   });
 
   test('is not waited for long by a node whose followers do not answer', async () => {
     const { regions, a, b } = await pair();
     b.node.server.data = () => undefined;
-    Object.assign(a.node.server, { follow: new Follow(a.node.server) });
+    restartFollow(a.node.server);
     expect(a.ask('INCR k')).toBeUndefined();
     await regions.pass(2100);
     expect(a.reply()).toBe(2);

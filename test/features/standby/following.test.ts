@@ -2,7 +2,8 @@
 import { describe, expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
-import { allCommands } from '../../../src/commands/all.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
+import { followingOf } from '../../../src/features/standby/machine/part.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { logStep } from '../../../src/server/links/steps.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
@@ -112,11 +113,13 @@ describe('a follower', () => {
       expect(b.ask(command), command).toMatch(READONLY);
     expect(b.ask(['EVAL', "return redis.call('SET', 'k', 2)", 0])).toMatch(/^READONLY .* a:6379/);
     expect(b.ask('HOLDFAST STEP PROBLEM x')).toMatch(/for the nodes themselves/);
-    const taken = allCommands
+    const taken = DEFINITION.table.specs
       .flatMap((spec) => spec.subcommands ?? [spec])
       .filter(
         (spec) =>
-          spec.class === 'write' && spec.group !== 'holdfast' && b.node.machine.following.refusalOf(spec) === undefined,
+          spec.class === 'write' &&
+          spec.group !== 'holdfast' &&
+          followingOf(b.node.machine).refusalOf(spec) === undefined,
       );
     expect(
       taken
@@ -211,7 +214,7 @@ describe('a new copy', () => {
     expect(b.ask(['EVAL', "return redis.call('GET', 'k')", 0])).toMatch(/^LOADING /);
     expect(b.ask('HOLDFAST PROMOTE FORCE')).toMatch(/only a part/);
     const half = restored(snapshotOf(b.node.machine));
-    expect([half.following.isCopying, half.digest()]).toEqual([true, b.node.machine.digest()]);
+    expect([followingOf(half).isCopying, half.digest()]).toEqual([true, b.node.machine.digest()]);
     expect(() => beginNewCluster(half)).toThrow(/only a part/);
     regions.unreachable.clear();
     await regions.caughtUp(b, a);
@@ -258,11 +261,11 @@ test('each role is in snapshots and in the digest, and a cluster restored from a
   const roles: string[] = [];
   const look = ({ node, state, role }: Region): void => {
     const machine = restored(snapshotOf(node.machine));
-    expect(machine.following.state).toEqual(state);
-    machine.following.restore({ ...state, epoch: 99 });
+    expect(followingOf(machine).state).toEqual(state);
+    followingOf(machine).restore({ ...state, epoch: 99 });
     expect(machine.digest()).not.toEqual(node.machine.digest());
     beginNewCluster(machine);
-    expect([machine.following.record, machine.following.writeRefusal]).toEqual([undefined, undefined]);
+    expect([followingOf(machine).record, followingOf(machine).writeRefusal]).toEqual([undefined, undefined]);
     roles.push(state.fencing === undefined ? role : 'fencing');
   };
   look(a);

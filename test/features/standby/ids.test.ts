@@ -2,6 +2,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
+import { onceOf } from '../../../src/features/once/machine/records.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
@@ -110,7 +111,7 @@ describe('after a promotion a retry gets its first reply', () => {
     await regions.caughtUp(b, a);
     const machine = restoredFrom(b);
     const c = regions.add('b2');
-    Object.assign(c.node.machine, { once: machine.once });
+    onceOf(c.node.machine).takeOver(onceOf(machine));
     expect([c.ask(command), c.ask('EXISTS n'), c.ask(withId(c, 0, 'INCR m'))]).toEqual([1, 0, 1]);
   });
 });
@@ -123,8 +124,8 @@ test('a standby has an id exactly if it has its write, before each record', asyn
   const seen = new Set<number>();
   const { machine } = b.node;
   const begins = (): void => {
-    expect(machine.keyspace.database(0).size - 1).toBe(machine.once.ids.count);
-    seen.add(machine.once.ids.count);
+    expect(machine.keyspace.database(0).size - 1).toBe(onceOf(machine).ids.count);
+    seen.add(onceOf(machine).ids.count);
   };
   machine.marker = { begins };
   regions.unreachable.clear();
@@ -167,7 +168,7 @@ describe('a copy', () => {
     const added: string[] = [];
     const counts = [0];
     regions.check = () => {
-      counts.push(b.node.machine.once.ids.count);
+      counts.push(onceOf(b.node.machine).ids.count);
       if (b.info('follow_link') === 'up') return;
       added.push(withId(a, 0, 'INCR n', `${added.length}`));
       a.ask(added.at(-1)!);
@@ -175,8 +176,8 @@ describe('a copy', () => {
     await regions.follow(b, a);
     regions.check = () => undefined;
     await switchTo(regions, b);
-    const { count, bytes } = a.node.machine.once.ids;
-    expect(b.node.machine.once.ids).toMatchObject({ count, bytes });
+    const { count, bytes } = onceOf(a.node.machine).ids;
+    expect(onceOf(b.node.machine).ids).toMatchObject({ count, bytes });
     expect(b.ask(large.at(-1)!)).toHaveLength(4000);
     expect(added.map((command) => b.ask(command))).toEqual(added.map((_, i) => i + 1));
     expect(new Set(counts).size).toBeGreaterThan(5);
@@ -241,7 +242,7 @@ describe('a primary of machine version 6 sends no ids', () => {
 
   test.each([false, true])('and so does a cluster restored from the standby; at version 6: %s', async (isOld) => {
     const { b, command } = await oldPair(isOld);
-    expect(restoredFrom(b).once.ids.forgottenBeforeMs).toBeGreaterThan(parseInt(command.split(' ')[2]!));
+    expect(onceOf(restoredFrom(b)).ids.forgottenBeforeMs).toBeGreaterThan(parseInt(command.split(' ')[2]!));
   });
 
   test('after its upgrade a new copy brings the earlier ids, and later ones travel', async () => {

@@ -2,10 +2,12 @@
 import { expect } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
+import { followingOf } from '../../../src/features/standby/machine/part.ts';
 import type { FollowState } from '../../../src/features/standby/machine/state.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain, type RespValue } from '../../../src/resp/reply-parser.ts';
 import type { Connection } from '../../../src/server/links/connection.ts';
+import { followOf } from '../../lib/features.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 
@@ -34,7 +36,7 @@ export class Region {
   }
 
   get state(): FollowState {
-    return this.node.machine.following.state;
+    return followingOf(this.node.machine).state;
   }
 
   get role(): string {
@@ -68,7 +70,7 @@ export class Region {
   /** Ends the work of the leader, and has it begin anew. Its proposals may still be committed. */
   changeLeader(): void {
     this.node.engine.role = 'follower';
-    this.node.server.follow.look();
+    followOf(this.node.server).look();
     this.node.engine.role = 'leader';
   }
 }

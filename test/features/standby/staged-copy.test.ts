@@ -4,6 +4,7 @@ import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
+import { onceOf } from '../../../src/features/once/machine/records.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
 import { WRITES } from '../../snapshots/any-command.ts';
 import { contents, load } from '../../snapshots/files.ts';
@@ -16,7 +17,8 @@ const hiddenBytes = ({ node }: Region): number =>
 
 /** Returns all that a copy replaces. */
 function stateOf(machine: Machine): unknown {
-  const { keyspace, once, scripting, settings, users } = machine;
+  const { keyspace, scripting, settings, users } = machine;
+  const once = onceOf(machine);
   return [
     new DatasetDigest(keyspace).all(),
     scripting.libraries.records.map(({ name }) => name),
@@ -138,9 +140,9 @@ test('a promotion and a restore during a new copy find the old state, and drop t
   const { a, b, early, late, old, regions } = outage;
   await intoCopy(outage);
   const backup = restored(snapshotOf(b.node.machine));
-  expect(backup.once.ids.staged?.count).toBe(2);
+  expect(onceOf(backup).ids.staged?.count).toBe(2);
   beginNewCluster(backup);
-  expect([stateOf(backup), backup.keyspace.hidden.isEmpty, backup.once.ids.staged]).toEqual([old, true, undefined]);
+  expect([stateOf(backup), backup.keyspace.hidden.isEmpty, onceOf(backup).ids.staged]).toEqual([old, true, undefined]);
 
   expect(b.ask('HOLDFAST PROMOTE FORCE')).toBe('OK');
   await regions.until('the fence', () => a.role === 'fenced');

@@ -2,10 +2,10 @@
 // costs its hearers no more time. Only a declaration that chooses the whole key may cost as much as the key.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { allCommands } from '../../../src/commands/all.ts';
 import type { Audience } from '../../../src/commands/effects/effects.ts';
 import { wholeKeys } from '../../../src/commands/effects/propagation.ts';
 import { CommandTable } from '../../../src/commands/table.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { ChangeBuffer } from '../../../src/features/changes/server/change-buffer.ts';
 import { ChangeRecorder } from '../../../src/features/changes/server/recorder.ts';
 import { Backlog } from '../../../src/features/standby/server/backlog.ts';
@@ -132,15 +132,17 @@ test('a write that changes as much of a value 100 times as large costs no more',
 });
 
 test('only a write whose own work is the whole key may propagate it whole', () => {
-  const whole = allCommands.flatMap((spec) => spec.subcommands ?? [spec]).filter((s) => s.propagates === wholeKeys);
+  const whole = DEFINITION.table.specs
+    .flatMap((spec) => spec.subcommands ?? [spec])
+    .filter((s) => s.propagates === wholeKeys);
   expect(whole.length).toBeGreaterThan(10);
   expect(whole.filter(({ flags }) => flags.includes('fast')).map(({ name }) => name)).toEqual([]);
 });
 
 test.each(['propagates', 'events'])('the command table does not load a write without `%s`', (field) => {
-  const set = allCommands.find(({ name }) => name === 'set')!;
+  const set = DEFINITION.table.specs.find(({ name }) => name === 'set')!;
   expect(() => new CommandTable([{ ...set, [field]: undefined }])).toThrow(/the write 'set' does not declare/);
-  const xgroup = allCommands.find(({ name }) => name === 'xgroup')!;
+  const xgroup = DEFINITION.table.specs.find(({ name }) => name === 'xgroup')!;
   const subcommands = xgroup.subcommands!.map((spec) => ({ ...spec, [field]: undefined }));
   expect(() => new CommandTable([{ ...xgroup, subcommands }])).toThrow(/the write 'create' does not declare/);
 });

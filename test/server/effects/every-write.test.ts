@@ -4,9 +4,11 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ManualShards } from '../../features/slots/manual-shards.ts';
 import { Regions } from '../../features/standby/regions.ts';
+import { keeperOf } from '../../lib/features.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 import type { ManualNode, ManualSocket } from '../manual-node.ts';
@@ -117,11 +119,11 @@ function toShard(seed: number): void {
     return data;
   };
   writer.write(400, 1);
-  giver.server.slotKeeper!.giver.stepSize = { bytes: 4096, keys: 20, looks: 2 };
+  keeperOf(giver.server).giver.stepSize = { bytes: 4096, keys: 20, looks: 2 };
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
   let steps = 0;
   shards.runUntil(() => {
-    const isOpen = giver.machine.ownership.giving?.isClosed !== true;
+    const isOpen = ownershipOf(giver.machine).giving?.isClosed !== true;
     if (shards.sent[0]?.words[1] === 'RECEIVE' && isOpen && steps++ < 40) writer.write(10, 1);
     // What expires after the last step is the receiver's to delete.
     if (!isOpen) giver.server.expiry.active = false;
@@ -130,7 +132,7 @@ function toShard(seed: number): void {
   writer.stop();
   const sent = dataOf(giver.machine);
   const { machine } = shards.node('to');
-  shards.runUntil(() => machine.ownership.open.has(0));
+  shards.runUntil(() => ownershipOf(machine).open.has(0));
   const difference = differenceOf(sent, dataOf(machine));
   expect(difference, `seed ${seed}, after\n${writer.last}`).toBeUndefined();
 }

@@ -1,12 +1,11 @@
 // SLOWLOG, LATENCY and MONITOR: what operators see of the commands that a node runs, and what it costs where nobody
 // looks.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allCommands } from '../../../src/commands/all.ts';
 import { noEvents } from '../../../src/commands/effects/events.ts';
 import { changesNoKey } from '../../../src/commands/effects/propagation.ts';
 import type { CommandSpec } from '../../../src/commands/spec.ts';
 import { family } from '../../../src/commands/spec.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseRequestInto } from '../../../src/resp/multibulk.ts';
 import { directive, directiveNamesAndAliases } from '../../../src/server/config/directives.ts';
@@ -291,7 +290,7 @@ describe('with commands that take their time', () => {
 });
 
 test('the value of every directive that is a secret is one for the logs too', () => {
-  const table = new CommandTable(allCommands);
+  const { table } = DEFINITION;
   for (const [name, declared] of directiveNamesAndAliases()) {
     const args = new Args();
     const bytes = resp(['CONFIG', 'SET', 'maxmemory', '1', name, 'x']);

@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
+import { shardsFields } from '../../../src/features/shards/server/info.ts';
 import { ALONE } from '../../../src/features/standby/machine/state.ts';
+import { followFields } from '../../../src/features/standby/server/info.ts';
 import type { InfoSource } from '../../../src/server/info/info-source.ts';
 import { buildInfo, humanBytes } from '../../../src/server/info/info.ts';
 import { Oracle, oracleMissing } from '../../commands/oracle.ts';
@@ -64,7 +66,6 @@ const source: InfoSource = {
   },
   persistence: { loading: false, logWritable: true, snapshots: SNAPSHOTS, log: LOG },
   stats: {
-    changesBufferBytes: 0,
     connectionsReceived: 3,
     commandsProcessed: 4,
     opsPerSecond: 1.6,
@@ -105,7 +106,6 @@ const source: InfoSource = {
     heldCommand: 'bitfield of ann, 4000 bytes',
     clockAheadMs: -12,
     machineVersion: 1,
-    once: { count: 2, bytes: 64 },
     waitsFor: ['n2', 'n3'],
     lastIndex: 42,
     offset: 42,
@@ -118,13 +118,30 @@ const source: InfoSource = {
     connected: 2,
     logOnly: [],
   },
-  following: { state: ALONE, nowMs: 0, backlogBytes: 0 },
+  features: [
+    {
+      section: 'raft',
+      fields: () => [
+        ['once_ids', 2],
+        ['once_bytes', 64],
+      ],
+    },
+    {
+      section: 'following',
+      own: { title: 'Following', after: 'raft', byDefault: true },
+      fields: () => followFields({ state: ALONE, nowMs: 0, backlogBytes: 0 }),
+    },
+    {
+      section: 'shards',
+      own: { title: 'Shards', after: 'cluster', byDefault: false },
+      fields: () => shardsFields({ own: undefined, crossSlot: [] }),
+    },
+  ],
   followers: [{ address: '10.0.0.9:50000', port: 6400, isOnline: true, behindBytes: 14 }],
   errors: new Map([
     ['WRONGTYPE', 2],
     ['ERR', 5],
   ]),
-  shards: { own: undefined, crossSlot: [] },
   commands: [
     { name: 'get', calls: 4, usec: 10, rejected: 0, failed: 1 },
     { name: 'set', calls: 0, usec: 0, rejected: 0, failed: 0 },

@@ -102,8 +102,8 @@ test('promtool reads it, and has nothing to say of our own names', (context) => 
 });
 
 test('the dashboard and the alerts ask for metrics that are there', () => {
-  const sources = ['redis-metrics', 'holdfast-metrics', 'consensus-metrics', 'follow-info']
-    .map((file) => fs.readFileSync(path.join(root, `src/server/info/${file}.ts`), 'utf8'))
+  const sources = ['server/info/redis-metrics', 'server/info/holdfast-metrics', 'server/info/consensus-metrics', 'features/standby/server/info', 'features/once/feature']
+    .map((file) => fs.readFileSync(path.join(root, `src/${file}.ts`), 'utf8'))
     .join('\n');
   const declared = new Set(
     [...metricsOf(busyNode()).matchAll(/^# TYPE (\S+)/gm), ...sources.matchAll(/'((?:redis|holdfast)_\w+)'/g)].map(

@@ -1,16 +1,15 @@
 // The queue of a transaction and its watched keys, by the record that EXEC makes of them.
 import { expect, test } from 'vitest';
 import { RECORD_HEADER_BYTES } from '../../../src/base/record-envelope.ts';
-import { allCommands } from '../../../src/commands/all.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
 import { PayloadReader, RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseRequestInto } from '../../../src/resp/multibulk.ts';
 import { Transaction } from '../../../src/server/sessions/transaction.ts';
 import { resp } from '../manual-node.ts';
 
 test('payloadBytes is what fill writes, and a key that is watched twice is there once', () => {
-  const table = new CommandTable(allCommands);
+  const table = DEFINITION.table;
   const transaction = new Transaction();
   const key = Buffer.from('key');
   transaction.watch(0, key, 5, 10);

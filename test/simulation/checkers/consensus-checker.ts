@@ -18,6 +18,7 @@ import { crc32 } from '../../../src/base/crc32.ts';
 import { ENTRY_HEADER_BYTES } from '../../../src/base/entry.ts';
 import { recordsOf, REFUSED_KIND, SERVES_NOBODY, SERVING, withRefused } from '../../../src/base/record-envelope.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
+import { loadParts } from '../../../src/engine/machine/parts.ts';
 import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
 import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
@@ -213,9 +214,9 @@ export class ConsensusChecker {
   expectPublishedInDigest(life: Life, machine: Machine): void {
     const { newest } = machine.publishing;
     const digest = digestText(machine.digest());
-    machine.publishing.restore(undefined);
+    machine.publishing.beginCluster();
     const without = digestText(machine.digest());
-    machine.publishing.restore(newest);
+    loadParts([machine.publishing], { fields: { published: newest } });
     if (digest === without)
       throw new Violation(
         'digest',

@@ -15,12 +15,11 @@
 import { must } from '../../../src/base/assert.ts';
 import { EntryKind, entryKind, entryRecordCount } from '../../../src/base/entry.ts';
 import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
-import { allCommands } from '../../../src/commands/all.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
 import type { ApplySink } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, Machine } from '../../../src/engine/machine/machine.ts';
 import { PayloadReader, RecordKind, type RecordView } from '../../../src/engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../../src/engine/machine/waiters.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
@@ -130,7 +129,7 @@ export class History implements ApplySink {
       throw new Violation('machine', text);
     };
     this.#machine = new Machine(
-      new CommandTable(allCommands),
+      DEFINITION,
       {
         handlerThrew: (command, index, error) =>
           fail(`${command} at ${index} threw: ${error instanceof Error ? error.stack : String(error)}`),

@@ -1,14 +1,12 @@
 // Common part of the simulations of several clusters: shards, and a primary with its standby. Each is a whole simulated
 // cluster with faults of its own. They share only the scheduler and the trace.
-import { allCommands } from '../../../src/commands/all.ts';
-import { CommandTable } from '../../../src/commands/table.ts';
 import { Machine } from '../../../src/engine/machine/machine.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { Scheduler } from '../scheduler.ts';
 import { type ClusterPart, type RunOptions, type RunResult, Simulator } from '../simulator.ts';
 import { Trace, Violation } from '../trace.ts';
 
 const HEAL_LIMIT_MS = 60_000;
-const TABLE = new CommandTable(allCommands);
 const REPORT = {
   handlerThrew: (command: string, _index: number, error: unknown): never => {
     throw new Violation('machine', `${command} threw: ${error instanceof Error ? error.stack : String(error)}`);
@@ -19,7 +17,7 @@ const REPORT = {
 };
 
 /** Returns a machine for the checkers, which is to apply a cluster's committed log. */
-export const logMachine = (): Machine => new Machine(TABLE, REPORT, () => 0);
+export const logMachine = (): Machine => new Machine(DEFINITION, REPORT, () => 0);
 
 export abstract class Clusters {
   readonly scheduler = new Scheduler();

@@ -34,7 +34,7 @@ export class Connection implements SocketPeer {
     const { server } = life;
     life.engineThread.post(0, () => {
       server.connected(this.#socket);
-      if (isShard) server.accounts.logInShard([...server.sessions.values()].at(-1)!, true);
+      if (isShard) server.accounts.logInLink([...server.sessions.values()].at(-1)!, true);
     });
   }
 

@@ -2,6 +2,7 @@
 // what the commands of `holdfast shards` wait for, and reads the shards' logs where those would ask.
 import type { Prng } from '../../../src/base/prng.ts';
 import { disputedName, NOBODY } from '../../../src/features/shards/machine/lines.ts';
+import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
 import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { Ownership } from '../../../src/features/shards/machine/state.ts';
@@ -55,7 +56,7 @@ export class SecondDay extends Client<ShardSimulator> {
       : harmless;
     yield* this.#agreed();
     while (!this.world.isCalm && this.world.all.size < CLUSTERS_MAX) {
-      this.#backups.push(this.#shards.map(({ log }) => ({ record: log.ownership.record!, timeMs: log.timeMs })));
+      this.#backups.push(this.#shards.map(({ log }) => ({ record: ownershipOf(log).record!, timeMs: log.timeMs })));
       yield* this.sleep(this.prng.unit() * 600);
       if (this.world.isCalm) break;
       yield* this.prng.pick(steps).call(this);
@@ -86,9 +87,10 @@ export class SecondDay extends Client<ShardSimulator> {
   *#agreed(): Steps {
     yield* this.#until(() =>
       this.#shards.every(({ id, name, log }) => {
-        const { lines } = this.#shards[0]!.log.ownership.roster;
+        const { lines } = ownershipOf(this.#shards[0]!.log).roster;
         return (
-          log.ownership.roster.holderOf(name) === id && disputedName(log.ownership.roster.lines, lines) === undefined
+          ownershipOf(log).roster.holderOf(name) === id &&
+          disputedName(ownershipOf(log).roster.lines, lines) === undefined
         );
       }),
     );
@@ -107,14 +109,14 @@ export class SecondDay extends Client<ShardSimulator> {
       this.world.promote(second);
     }
     if (!this.world.production.has(name)) return this.world.promote(shard);
-    yield* this.#until(() => shard.log.ownership.standing === 'replaced');
+    yield* this.#until(() => ownershipOf(shard.log).standing === 'replaced');
     this.world.destroy(shard);
   }
 
   *#remove(): Steps {
     const [shard, heir] = this.prng.shuffle(this.#shards);
     if (shard === undefined || heir === undefined || this.#shards.length < 3) return;
-    const { ownership } = shard.log;
+    const ownership = ownershipOf(shard.log);
     while (ownership.standing !== 'removed') {
       if (ownership.owned.isEmpty) yield* this.#send(shard, 'REMOVESHARD', shard.name);
       else yield* this.#send(shard, 'MOVESLOTS', heir.name, ownership.owned.without(ordered(ownership)).text);
@@ -122,7 +124,7 @@ export class SecondDay extends Client<ShardSimulator> {
     }
     this.counts.removals++;
     this.world.production.delete(shard.name);
-    yield* this.#until(() => this.#shards.every(({ log }) => log.ownership.roster.holderOf(shard.name) === NOBODY));
+    yield* this.#until(() => this.#shards.every(({ log }) => ownershipOf(log).roster.holderOf(shard.name) === NOBODY));
     if (this.prng.chance(0.5)) this.world.destroy(shard);
   }
 
@@ -161,7 +163,7 @@ export class SecondDay extends Client<ShardSimulator> {
     old.isForcedOut = isForced;
     this.counts[isForced ? 'forced' : 'replacements']++;
     for (const copy of copies) copy.isWanted = true;
-    const hasPlace = ({ log: { ownership } }: Shard): boolean => ownership.standing === undefined;
+    const hasPlace = ({ log }: Shard): boolean => ownershipOf(log).standing === undefined;
     while (!copies.some(hasPlace)) {
       for (const copy of copies) yield* this.#send(copy, 'REPLACESHARD', old.id, ...(isForced ? ['FORCE'] : []));
       yield* this.sleep(LOOK_MS);

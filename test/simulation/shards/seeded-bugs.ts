@@ -38,7 +38,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
       'only the gate judges writes',
       WRONG_DATA,
       'src/features/shards/machine/record-slots.ts',
-      'context.ownership.open.has(slot) ? undefined',
+      'ownership.open.has(slot) ? undefined',
       'true ? undefined',
     ),
     isQuick: true,

@@ -12,6 +12,7 @@ import { keySlot } from '../../../src/commands/cluster/slots.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { areRelated } from '../../../src/features/shards/machine/lines.ts';
+import { ownershipOf, slotsOf } from '../../../src/features/shards/machine/part.ts';
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
 import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import type { Ownership } from '../../../src/features/shards/machine/state.ts';
@@ -19,6 +20,7 @@ import { listedShards } from '../../../src/features/shards/server/listed-shards.
 import type { ShardReport } from '../../../src/features/shards/server/report.ts';
 import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
+import { featuresWith, keeperOf } from '../../lib/features.ts';
 import { Clusters, logMachine } from '../clusters/clusters.ts';
 import { Connection } from '../clusters/connection.ts';
 import { Ledger } from '../clusters/ledger.ts';
@@ -107,7 +109,7 @@ export class ShardSimulator extends Clusters {
     };
     const cluster = this.add(id, drawn, this.#part(id, beginning));
     const shard = { name, id, cluster, log: logMachine(), known: new Set(seeds) };
-    shard.log.ownership.restore(restored);
+    ownershipOf(shard.log).restore(restored);
     this.all.set(id, { ...shard, isWanted: false, isForcedOut: false, isDestroyed: false });
     this.trace(
       `--- ${id} begins${restored === undefined ? '' : ' as a copy'}, seeds ${seeds.map((seed) => seed.id).join()}`,
@@ -138,7 +140,7 @@ export class ShardSimulator extends Clusters {
   }
 
   get #states(): Ownership[] {
-    return Array.from(this.production.values(), ({ log }) => log.ownership);
+    return Array.from(this.production.values(), ({ log }) => ownershipOf(log));
   }
 
   #part(
@@ -154,15 +156,16 @@ export class ShardSimulator extends Clusters {
       committed: (entry) => this.#committed(this.all.get(id)!, entry),
       serverOptions: (life) => ({
         clusterId: id,
-        shard: { name, firstSlots, hasSeeds: seeds.length > 0, network: this.#network(id, life) },
+        features: featuresWith({ name, firstSlots, hasSeeds: seeds.length > 0, network: this.#network(id, life) }),
       }),
-      started: ({ machine: { ownership }, node, server }) => {
+      started: ({ machine, node, server }) => {
+        const ownership = ownershipOf(machine);
         if (!node.hasData) return;
         ownership.restore(restored);
         // Without the search, expired keys are still there when their slot moves.
         server.expiry.active = searchesExpired;
-        server.slotKeeper!.giver.stepSize = stepSize;
-        server.slots.redirect = (slot) =>
+        keeperOf(server).giver.stepSize = stepSize;
+        slotsOf(server.engine.machine).redirect = (slot) =>
           `MOVED ${slot} ${ownership.owned.has(slot) ? name : (this.#reportedOwner(slot) ?? ownership.givenTo(slot))}`;
       },
     };
@@ -180,9 +183,9 @@ export class ShardSimulator extends Clusters {
     const listed = (): Map<string, { readonly shard: Shard }> =>
       listedShards(
         own().name,
-        life.machine.ownership.roster,
+        ownershipOf(life.machine).roster,
         others().map((shard) => {
-          const { roster, standing } = shard.log.ownership;
+          const { roster, standing } = ownershipOf(shard.log);
           const report = { name: shard.name, clusterId: shard.id, lines: roster.lines, standing } as ShardReport;
           return { shard, report, lostMs: shard.isDestroyed ? 0 : undefined };
         }),
@@ -254,7 +257,7 @@ export class ShardSimulator extends Clusters {
   }
 
   #committed(shard: Shard, entry: Uint8Array): void {
-    const now = shard.log.ownership;
+    const now = ownershipOf(shard.log);
     const { changes, open, owned } = now;
     shard.log.apply(entry.slice(), entryIndex(entry), entryTerm(entry), entryTimeMs(entry), NO_CLIENTS);
     if (now.changes === changes) return;
@@ -268,7 +271,7 @@ export class ShardSimulator extends Clusters {
     for (const other of this.all.values()) {
       if (other === shard || [shard, other].some(({ isDestroyed, isForcedOut }) => isDestroyed || isForcedOut))
         continue;
-      const both = now.open.common(other.log.ownership.open);
+      const both = now.open.common(ownershipOf(other.log).open);
       if (!both.isEmpty && ((shard.isWanted && other.isWanted) || isRelated(shard, other)))
         throw new Violation('one owner', `${shard.id} and ${other.id} both let ${both.text} in`);
     }
@@ -283,7 +286,7 @@ export class ShardSimulator extends Clusters {
 
   protected get stateText(): string {
     const running = [...this.all.values()].filter(({ isDestroyed }) => !isDestroyed);
-    return running.map(({ id, log }) => `\n${id} ${JSON.stringify(log.ownership.record)}`).join('');
+    return running.map(({ id, log }) => `\n${id} ${JSON.stringify(ownershipOf(log).record)}`).join('');
   }
 
   protected play(): void {
@@ -340,9 +343,11 @@ export class ShardSimulator extends Clusters {
 }
 
 const isRelated = (one: Shard, other: Shard): boolean =>
-  areRelated(one.log.ownership.roster.lines, other.log.ownership.roster.lines);
+  areRelated(ownershipOf(one.log).roster.lines, ownershipOf(other.log).roster.lines);
 
-function checkNoForeignKeys({ keyspace, ownership }: Machine): void {
+function checkNoForeignKeys(machine: Machine): void {
+  const { keyspace } = machine;
+  const ownership = ownershipOf(machine);
   const db = keyspace.database(0);
   for (let position = 0; position < db.size; position++) {
     const { bytes, start, end } = keyspace.keySpan(db.at(position));

@@ -3,6 +3,7 @@ import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
 import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
+import { followingOf } from '../../../src/features/standby/machine/part.ts';
 import type { FollowState } from '../../../src/features/standby/machine/state.ts';
 import { logMachine } from '../clusters/clusters.ts';
 import { Contents, textOf } from './contents.ts';
@@ -47,7 +48,7 @@ export class RegionLog {
   }
 
   get state(): FollowState {
-    return this.machine.following.state;
+    return followingOf(this.machine).state;
   }
 
   get role(): FollowState['role']['kind'] {

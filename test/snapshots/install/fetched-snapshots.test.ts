@@ -18,6 +18,7 @@ import {
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { decodeNewest, encodeReference } from '../../../src/engine/snapshot-reference.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { DataFiles } from '../../../src/log/disk/data-files.ts';
 import { LogKeys } from '../../../src/log/disk/log-keys.ts';
 import { manifestKey } from '../../../src/snapshots/catalog.ts';
@@ -32,7 +33,7 @@ import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 import { logKeys } from '../../log/disk/log-forms.ts';
 import { FastClock } from '../fast-clock.ts';
-import { LogModel, silentReport, table } from '../log-model.ts';
+import { LogModel, silentReport } from '../log-model.ts';
 import { MemoryStore } from '../memory-store.ts';
 
 const ATTEMPT = 'abcdef0123456789';
@@ -113,7 +114,7 @@ class World {
       files: this.files,
       openStore,
       pieces: peers,
-      table,
+      definition: DEFINITION,
       report: silentReport,
       accessClockMs: () => 0,
       clock,

@@ -4,7 +4,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
-import type { LogBase } from '../../../src/base/log-base.ts';
 import type { ByteSums } from '../../../src/base/interfaces/byte-sums.ts';
 import type { SnapshotReference } from '../../../src/base/interfaces/link.ts';
 import {
@@ -13,9 +12,11 @@ import {
   type ObjectBody,
   type ObjectStore,
 } from '../../../src/base/interfaces/object-store.ts';
+import type { LogBase } from '../../../src/base/log-base.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { encodeReference, namedManifest } from '../../../src/engine/snapshot-reference.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { DataFiles } from '../../../src/log/disk/data-files.ts';
 import { LogKeys } from '../../../src/log/disk/log-keys.ts';
 import { NodeClock } from '../../../src/platform/node-clock.ts';
@@ -29,7 +30,7 @@ import { writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
-import { LogModel, silentReport, table } from '../log-model.ts';
+import { LogModel, silentReport } from '../log-model.ts';
 import { MemoryStore } from '../memory-store.ts';
 
 const ATTEMPT = 'abcdef0123456789';
@@ -82,7 +83,7 @@ class World {
       clusterId: 'c',
       files: new DataFiles(LogKeys.none),
       openStore,
-      table,
+      definition: DEFINITION,
       report: silentReport,
       accessClockMs: () => 0,
       clock: new NodeClock(),

@@ -1,12 +1,12 @@
 // Extended types: a definition is all that the keyspace, the commands on keys, snapshots and replication need.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { valueTypes } from '../../../src/commands/all.ts';
 import { partSubcommands } from '../../../src/commands/parts/commands.ts';
 import { partsOf } from '../../../src/commands/parts/cut.ts';
 import { PARTS_SINCE } from '../../../src/commands/parts/part.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
 import { isItem } from '../../../src/commands/string/items.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { keyAt, wholeKeyCommands } from '../../../src/server/replicas/whole-keys.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { Encoding, EXTENDED_TYPES_MAX, extendedType, type Handle } from '../../../src/store/keyspace/types.ts';
@@ -19,8 +19,8 @@ import { type Blobs, blobType, spanOf } from './blob-types.ts';
 
 const NUMBERS = Array.from({ length: EXTENDED_TYPES_MAX }, (_, i) => i);
 // Numbers that a feature has taken keep their type.
-const FREE = NUMBERS.filter((number) => !valueTypes.some(({ type }) => type === extendedType(number)));
-const types = [...valueTypes, ...FREE.map(blobType)];
+const FREE = NUMBERS.filter((number) => !DEFINITION.types.some(({ type }) => type === extendedType(number)));
+const types = [...DEFINITION.types, ...FREE.map(blobType)];
 
 const keyspaceOf = (all: readonly ValueTypeDefinition[]): Keyspace =>
   new Keyspace({ databases: 16, hashKey: new Uint8Array(16), types: all });
@@ -174,7 +174,7 @@ test('a type with a command for its parts is cut by itself, and HOLDFAST PART ac
     ['BLOB.ADD', 24],
     ['BLOB.ADD', 'end'],
   ]);
-  const actsAs = Object.keys(partSubcommands([...valueTypes, cutting])[0]!.actsAs!);
+  const actsAs = Object.keys(partSubcommands([...DEFINITION.types, cutting])[0]!.actsAs!);
   expect(actsAs).toEqual(expect.arrayContaining(['bf.loadchunk', 'blob.add']));
 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { valueTypes } from '../../../src/commands/all.ts';
 import { stringsOf } from '../../../src/commands/string/values.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import type { Database } from '../../../src/store/keyspace/database.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { INLINE_VALUE_BYTES_MAX } from '../../../src/store/keyspace/record.ts';
@@ -14,7 +14,7 @@ import { canonicalInteger, HASH_KEY } from './model.ts';
 const MIB = 1024 * 1024;
 
 function make(options: { databases?: number; clockMs?: () => number } = {}): Keyspace {
-  return new Keyspace({ databases: 2, types: valueTypes, hashKey: HASH_KEY, ...options });
+  return new Keyspace({ databases: 2, types: DEFINITION.types, hashKey: HASH_KEY, ...options });
 }
 
 function set(db: Database, key: string, value: string, expiryMs = -1): number {

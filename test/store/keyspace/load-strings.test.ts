@@ -2,7 +2,7 @@
 // and keys that come twice are found wherever they stand.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { valueTypes } from '../../../src/commands/all.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { ARRIVALS_MAX } from '../../../src/store/keyspace/keyspace-context.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { StringDigest } from '../../../src/store/keyspace/string-digest.ts';
@@ -12,7 +12,7 @@ import { contents } from '../../snapshots/files.ts';
 const fresh = freshSeed();
 
 function newKeyspace(): Keyspace {
-  const keyspace = new Keyspace({ databases: 2, types: valueTypes, hashKey: new Uint8Array(16).fill(3) });
+  const keyspace = new Keyspace({ databases: 2, types: DEFINITION.types, hashKey: new Uint8Array(16).fill(3) });
   keyspace.beginRecord(7, 1);
   return keyspace;
 }

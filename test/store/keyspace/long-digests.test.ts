@@ -1,7 +1,7 @@
 // Strings with a buffer of their own are digested by and by: the digest is the same however far that has got.
 import { expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
-import { valueTypes } from '../../../src/commands/all.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import type { Handle } from '../../../src/store/keyspace/types.ts';
 import { BIG_BYTES } from '../../../src/store/memory/allocator.ts';
@@ -10,7 +10,7 @@ const text = (value: string): Buffer => Buffer.from(value);
 const long = Buffer.alloc(BIG_BYTES + 3 * MiB + 5, 'abcdefghijk');
 
 function make(): Keyspace {
-  return new Keyspace({ databases: 2, types: valueTypes, hashKey: new Uint8Array(16) });
+  return new Keyspace({ databases: 2, types: DEFINITION.types, hashKey: new Uint8Array(16) });
 }
 
 function set(keyspace: Keyspace, key: string, length = long.length): Handle {

@@ -1,8 +1,8 @@
 // The keyspace's model: plain maps and arrays, and a driver that does the same random things to both and compares.
 import { expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { valueTypes } from '../../../src/commands/all.ts';
 import { stringsOf } from '../../../src/commands/string/values.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import type { Database, Handle } from '../../../src/store/keyspace/database.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { encodingName } from '../../../src/store/keyspace/types.ts';
@@ -109,7 +109,7 @@ export class Driver {
     this.#label = label;
     this.keyspace = new Keyspace({
       databases: DATABASES,
-      types: valueTypes,
+      types: DEFINITION.types,
       hashKey: HASH_KEY,
       clockMs: () => this.local.below(2 ** 31),
     });

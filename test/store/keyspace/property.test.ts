@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { valueTypes } from '../../../src/commands/all.ts';
+import { DEFINITION } from '../../../src/features/all.ts';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
 import { freshSeed } from '../../lib/seeds.ts';
@@ -66,7 +66,7 @@ describe('keyspace against a model of maps', () => {
 
   test('defragmentation gives memory back and changes nothing else', () => {
     const memory = new Memory();
-    const keyspace = new Keyspace({ databases: 2, types: valueTypes, hashKey: HASH_KEY, memory });
+    const keyspace = new Keyspace({ databases: 2, types: DEFINITION.types, hashKey: HASH_KEY, memory });
     const value = Buffer.alloc(30_000, 'v');
     for (let i = 0; i < 12_000; i++) {
       const db = keyspace.database(i & 1);

@@ -1,6 +1,7 @@
 // HOLDFAST CHANGES: the feed of changes in log order. src/features/changes/server implements it; this file owns the arguments
 // and the text of a position.
 import type { LogPlace } from '../../../base/log-place.ts';
+import { Key } from '../../../base/registry.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
@@ -26,6 +27,8 @@ export interface ChangesApi {
   /** Replies, or leaves a wait in `context.waitsHere`. */
   read(context: CommandContext, query: ChangesQuery): void;
 }
+
+export const CHANGES_API = new Key<ChangesApi>('the service of the change stream');
 
 const COUNT_DEFAULT = 1000;
 const START_BYTES_MAX = 64;
@@ -80,7 +83,7 @@ function parseQuery(args: Args, databases: number): ChangesQuery | string {
 function changes(context: CommandContext): void {
   const query = parseQuery(context.args, context.keyspace.databases);
   if (typeof query === 'string') return context.reply.error(query);
-  context.server.changes.read(context, query);
+  context.server.apis.get(CHANGES_API).read(context, query);
 }
 
 export const CHANGES_HELP = [

@@ -11,7 +11,7 @@ import type { LogFeed } from '../../../base/interfaces/log-feed.ts';
 import type { Logger } from '../../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../../base/interfaces/object-store.ts';
 import { MiB } from '../../../base/limits.ts';
-import type { CommandTable } from '../../../commands/table.ts';
+import type { MachineDefinition } from '../../../engine/machine/definition.ts';
 import { Machine } from '../../../engine/machine/machine.ts';
 import { sizeText } from '../../../platform/terminal.ts';
 import { openSegment } from '../../../snapshots/archiver.ts';
@@ -46,7 +46,7 @@ export interface PastLogOptions {
   readonly seeds: () => readonly Seed[];
   readonly openFeed: () => LogFeed;
   readonly availableBytes: () => number;
-  readonly table: CommandTable;
+  readonly definition: MachineDefinition;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -64,7 +64,7 @@ const EMPTY: Base = {
   index: 0,
   timeMs: 0,
   bytes: 0,
-  load: ({ table, report }) => Promise.resolve(new Machine(table, report, () => 0)),
+  load: ({ definition, report }) => Promise.resolve(new Machine(definition, report, () => 0)),
 };
 
 interface Running {
@@ -181,7 +181,7 @@ export class PastLog {
 
   /** Loads the first of the bases that is sound. */
   async #begin(bases: readonly Base[], { dataBytes }: OlderRequest): Promise<void> {
-    const { availableBytes, logger, openFeed, table } = this.#options;
+    const { availableBytes, logger, openFeed, definition } = this.#options;
     this.#drop();
     const roomBytes = Math.max((this.#roomBytes ??= availableBytes()), availableBytes());
     for (const base of bases) {
@@ -194,7 +194,7 @@ export class PastLog {
         );
       const report = new ReplayReport(logger);
       try {
-        const replay = new ChangeReplay(await base.load({ table, report }));
+        const replay = new ChangeReplay(await base.load({ definition, report }));
         const feed = openFeed();
         this.#running = { replay, report, feed, entries: this.#entries(base.index, feed) };
         return;

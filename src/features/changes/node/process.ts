@@ -1,6 +1,4 @@
 // Runs the process that replays the log for a node's consumers of older changes (src/node/replay-process.ts).
-import { allCommands } from '../../../commands/all.ts';
-import { CommandTable } from '../../../commands/table.ts';
 import { DataFiles } from '../../../log/disk/data-files.ts';
 import { LogKeys } from '../../../log/disk/log-keys.ts';
 import { PeerLogFeed } from '../../../log/peers/peer-log-feed.ts';
@@ -17,6 +15,7 @@ import { NodeClock } from '../../../platform/node-clock.ts';
 import { NodeEntropy } from '../../../platform/node-entropy.ts';
 import { dieFirstWithoutMemory, spareBytes } from '../../../platform/spare-memory.ts';
 import { seedsIn } from '../../../snapshots/install/snapshot-files.ts';
+import { DEFINITION } from '../../all.ts';
 import type { OlderAnswer, OlderRequest } from '../server/older-changes.ts';
 import { PastLog } from './past-log.ts';
 
@@ -52,7 +51,7 @@ async function openPastLog(file: string | undefined, directives: readonly string
         logger,
       }),
     availableBytes: spareBytes,
-    table: new CommandTable(allCommands),
+    definition: DEFINITION,
     clock: new NodeClock(),
     logger,
   });

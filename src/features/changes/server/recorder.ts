@@ -121,13 +121,13 @@ export class ChangeRecorder implements EffectHearer {
   /** Writes a change with the command frames[start, end), or with none if that is empty. */
   #write(event: string | undefined, key: ChangedKey, frames: FrameBuffer, start: number, end: number): void {
     const { buffer, keyspace } = this;
-    const { ownership } = this.#machine;
+    const { slots } = this.#machine;
     const h = key.handle;
     if (!this.#fits(key.end - key.start)) return;
     const fits = end > start && buffer.openBytes + end - start <= COMMANDS_BYTES_MAX;
     const value = h !== 0 && keyspace.type(h) === ValueType.string ? stringsOf(keyspace).span(h) : undefined;
     const size = value ? value.end - value.start : h === 0 ? 0 : keyspace.values(keyspace.type(h)).count(h);
-    const hasMoved = ownership.isSharded && ownership.isForeign(key.name);
+    const hasMoved = slots.isPartial && slots.isForeign(key.name);
     const out = this.#begin(hasMoved ? (h === 0 ? 'departed' : 'arrived') : event, key.db, size);
     out.viewedSpan(key.names, key.start, key.end);
     const commandAt = out.length;

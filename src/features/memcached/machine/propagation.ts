@@ -1,31 +1,13 @@
 // Propagation of memcached's requests. Everyone gets the value or the deadline in Redis's commands; another cluster also
 // gets the item's flags, cas and marks.
-import {
-  ALL_BUT_HOLDFAST,
-  Audience,
-  EFFECTS_SINCE,
-  type Propagation,
-  type Word,
-} from '../../../commands/effects/effects.ts';
+import { ALL_BUT_HOLDFAST, Audience, type Propagation } from '../../../commands/effects/effects.ts';
 import { deadlineOfKey, type KeyRule, outcome } from '../../../commands/effects/propagation.ts';
-import { copyOf } from '../../../commands/parts/part.ts';
-import { isItem, trailerOf } from '../../../commands/string/items.ts';
-import { stateString } from '../../../commands/string/propagation.ts';
-import { ItemMark } from '../../../store/keyspace/item.ts';
-import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
-import type { Handle } from '../../../store/keyspace/types.ts';
+import { isItem } from '../../../commands/string/items.ts';
+import { stateString, trailerCommand } from '../../../commands/string/propagation.ts';
 import { Options } from './options.ts';
 
 const KEY = 2;
 const VALUE = 3;
-
-/** Returns the command that gives another cluster an item's flags, cas and marks; below version 7, what it can take. */
-export function trailerCommand(keyspace: Keyspace, h: Handle, machineVersion: number): readonly Word[] {
-  const { flags, cas, marks } = trailerOf(keyspace, h, false);
-  const key = copyOf(keyspace.keySpan(h));
-  if (machineVersion >= EFFECTS_SINCE) return ['HOLDFAST', 'EFFECT', 'ITEM', key, flags, cas, marks];
-  return ['MEMCACHED', 'FLAGS', key, `F${flags}`, ...((marks & ItemMark.stale) === 0 ? [] : ['I'])];
-}
 
 const stateTrailer: KeyRule = (effects, key, { machineVersion }) => {
   const { keyspace } = effects;

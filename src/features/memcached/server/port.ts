@@ -6,7 +6,9 @@ import { flushTimeMs, isItem, trailerOf } from '../../../commands/string/items.t
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import { clientPortOf, type ConfigValues } from '../../../server/config/directives.ts';
-import type { ServerHost, SessionView } from '../../../server/host.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import type { OtherProtocol } from '../../../server/service.ts';
+import type { SessionView } from '../../../server/sessions/session-view.ts';
 import type { Database } from '../../../store/keyspace/database.ts';
 import { ITEM_BYTES_MAX } from '../../../store/keyspace/item.ts';
 import { MemcachedConnection, type Port } from './connection.ts';
@@ -22,8 +24,9 @@ type Host = Pick<
 const EMPTY_GROUPS: readonly string[] = ['items', 'slabs', 'sizes', 'conns', 'detail', 'cachedump'];
 const FLUSHDB = commandFrame(['FLUSHDB']);
 
-export class MemcachedPort implements Port {
+export class MemcachedPort implements OtherProtocol, Port {
   readonly #server: Host;
+  readonly errorPrefix = 'SERVER_ERROR ';
   #userName: string | undefined;
   counters = new Counters();
   /** A delayed flush is on its way through the log. */
@@ -41,14 +44,16 @@ export class MemcachedPort implements Port {
     return (this.#userName ??= Buffer.from(this.#values['memcached-user']).toString('latin1'));
   }
 
-  has({ localAddr }: ClientSocket): boolean {
-    const port = this.#values['memcached-port'];
-    return port !== 0 && localAddr.endsWith(`:${port}`);
+  /** 0: none. */
+  get port(): number {
+    return this.#values['memcached-port'];
   }
 
-  /** Returns the translator for a session that came in by this port. */
-  connect(session: SessionView): MemcachedConnection | undefined {
-    if (!this.has(session.socket)) return undefined;
+  has({ localAddr }: ClientSocket): boolean {
+    return this.port !== 0 && localAddr.endsWith(`:${this.port}`);
+  }
+
+  connect(session: SessionView): MemcachedConnection {
     this.counters.total_connections++;
     return new MemcachedConnection(this.#server, this, session);
   }

@@ -7,21 +7,24 @@
 import { ONCE_ID_BYTES_MAX } from '../../../base/limits.ts';
 import { repliesAlikeEverywhere } from '../../../commands/scripting/callable.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
-import type { CommandTable } from '../../../commands/table.ts';
 import { type Args, parseSafeInteger } from '../../../resp/args.ts';
 
-export const ONCE_ID_AT = 2;
 /** Number of words before the inner command. */
-export const ONCE_WORDS = 3;
-
+const WORDS = 3;
 const DASH = 0x2d;
 
-export const INVALID_ID = `ERR an id is <Unix time in ms>-<anything>, with at most ${ONCE_ID_BYTES_MAX} bytes`;
-export const ONCE_IN_MULTI = 'ERR a transaction takes its id at the end: HOLDFAST ONCE <id> EXEC';
+const INVALID_ID = `ERR an id is <Unix time in ms>-<anything>, with at most ${ONCE_ID_BYTES_MAX} bytes`;
+const ONCE_IN_MULTI = 'ERR a transaction takes its id at the end: HOLDFAST ONCE <id> EXEC';
+
+export const ONCE_HELP = [
+  'ONCE <id> <command> [<arg> ...]',
+  '    Run a write, or EXEC, once: sent again with the same id, it gets the same reply',
+  '    and changes nothing. An id is <Unix time in ms>-<anything>.',
+];
 
 export const onceCommand: CommandSpec = family({ group: 'holdfast' })('once', {
   usage: 'id command [arg...]',
-  arity: -(ONCE_WORDS + 1),
+  arity: -(WORDS + 1),
   insideExec: 'now',
   // Cluster clients ask COMMAND GETKEYS for commands with movable keys.
   flags: ['noscript', 'movablekeys'],
@@ -30,10 +33,17 @@ export const onceCommand: CommandSpec = family({ group: 'holdfast' })('once', {
   machineVersion: 5,
   summary: 'Runs a write once, however often it is sent with this id',
   complexity: 'Depends on the command',
+  wraps: {
+    words: WORDS,
+    inMultiError: ONCE_IN_MULTI,
+    idError: (bytes, start, end) => (Number.isNaN(idTimeMs(bytes, start, end)) ? INVALID_ID : undefined),
+    innerError: (spec, fullName, args, isQueued) => {
+      const reason = whyNotTaken(spec, fullName, args, isQueued);
+      return reason && `ERR '${fullName}' is not allowed in HOLDFAST ONCE: ${reason}`;
+    },
+  },
   handler: ({ reply }) => reply.error('ERR HOLDFAST ONCE is not allowed here'),
 });
-
-export const isOnceExec = (args: Args): boolean => args.count > ONCE_WORDS && args.is(ONCE_WORDS, 'EXEC');
 
 /** Returns the time in the id bytes[start, end), or NaN if the id is malformed. */
 export function idTimeMs(bytes: Uint8Array, start: number, end: number): number {
@@ -43,13 +53,7 @@ export function idTimeMs(bytes: Uint8Array, start: number, end: number): number 
   return dash < end ? parseSafeInteger(bytes, start, dash) : NaN;
 }
 
-/** Returns the error for a command that ONCE does not take, alone or in a transaction. */
-export function onceFault(table: CommandTable, spec: CommandSpec, args: Args, isQueued: boolean): string | undefined {
-  const reason = whyNotTaken(table, spec, args, isQueued);
-  return reason && `ERR '${table.fullName(spec)}' is not allowed in HOLDFAST ONCE: ${reason}`;
-}
-
-function whyNotTaken(table: CommandTable, spec: CommandSpec, args: Args, isQueued: boolean): string | undefined {
+function whyNotTaken(spec: CommandSpec, fullName: string, args: Args, isQueued: boolean): string | undefined {
   if (spec.waitsWhen?.(args) ?? spec.flags.includes('blocking')) return 'it may block';
   if (spec.group === 'memcached') return 'it is for clients of memcached-port';
   switch (spec.class) {
@@ -58,7 +62,7 @@ function whyNotTaken(table: CommandTable, spec: CommandSpec, args: Args, isQueue
     case 'read':
       if (!isQueued) return 'it only reads, and needs no id';
       // Outside scripts, a cursor follows the layout of a node's own tables.
-      return repliesAlikeEverywhere(spec, table.fullName(spec)) && !spec.name.endsWith('scan')
+      return repliesAlikeEverywhere(spec, fullName) && !spec.name.endsWith('scan')
         ? undefined
         : 'its reply depends on the node';
     case 'session':

@@ -16,10 +16,7 @@
 import { assert } from '../../../base/assert.ts';
 import { ONCE_BYTES_MAX } from '../../../base/limits.ts';
 import { readUint32, writeUint32 } from '../../../base/uint.ts';
-import type { MovingIds } from '../../../commands/context.ts';
 import { HASH_KEY_BYTES, KeyedHash } from '../../../store/memory/hash.ts';
-import type { SlotSet } from '../../shards/machine/slot-set.ts';
-import type { FollowedIds } from '../../standby/machine/ids.ts';
 
 /** Part of the format: snapshots number the spans. */
 const SPAN_MS = 4000;
@@ -58,6 +55,9 @@ export interface SpanPart {
   readonly entries: Uint8Array;
 }
 
+/** First machine version in which ids travel to a standby. */
+export const IDS_TRAVEL_SINCE = 7;
+
 export interface OnceRecord {
   readonly forgottenBeforeMs: number;
   /** Key of the hashes in hex, if it is a primary's and not the cluster's own. */
@@ -67,6 +67,8 @@ export interface OnceRecord {
   readonly spans: readonly SpanPart[];
   readonly staged?: OnceRecord | undefined;
 }
+
+export const isHashKey = (text: string): boolean => /^[0-9a-f]{32}$/.test(text);
 
 const entryEnd = (bytes: Uint8Array, at: number): number =>
   at + HEAD_BYTES + (bytes[at + LENGTH_AT]! | (bytes[at + LENGTH_AT + 1]! << 8));
@@ -142,7 +144,7 @@ class Span {
   }
 }
 
-export class OnceIds implements MovingIds, FollowedIds {
+export class OnceIds {
   /** Spans by number. The range of once-retention bounds how many there are. */
   #spans = new Map<number, Span>();
   #oldest = Infinity;
@@ -251,10 +253,12 @@ export class OnceIds implements MovingIds, FollowedIds {
     return this.#lackedBeforeMs > 0;
   }
 
+  /** Notes that the data may have effects of earlier ids that are not here. */
   mayLackBefore(timeMs: number): void {
     this.#lackedBeforeMs = Math.max(this.#lackedBeforeMs, timeMs);
   }
 
+  /** Notes that every missing id is older than this, and refuses those. */
   lacksOnlyBefore(timeMs: number): void {
     this.refuseBefore(timeMs);
     this.#lackedBeforeMs = 0;
@@ -265,6 +269,7 @@ export class OnceIds implements MovingIds, FollowedIds {
     this.lacksOnlyBefore(this.#lackedBeforeMs);
   }
 
+  /** Drops all ids and bounds, since the data that they belong to are deleted. */
   clear(): void {
     this.forgetBefore(Infinity);
     this.forgottenBeforeMs = this.#lackedBeforeMs = 0;
@@ -274,6 +279,7 @@ export class OnceIds implements MovingIds, FollowedIds {
     return (this.staged ??= new OnceIds(undefined, this.#ownKey));
   }
 
+  /** Replaces the ids by the staged ones. The time before which some may be lacking stays. */
   installStaged(): void {
     const staged = this.staging();
     this.staged = undefined;
@@ -285,6 +291,7 @@ export class OnceIds implements MovingIds, FollowedIds {
     this.bytes = staged.bytes;
   }
 
+  /** Switches to this hash key. Returns false if it is another: the ids so far are refused from then on. */
   useKey(hashKey: Uint8Array): boolean {
     if (Buffer.compare(hashKey, this.hashKey) === 0) return true;
     this.forgetBefore(Infinity);
@@ -292,6 +299,7 @@ export class OnceIds implements MovingIds, FollowedIds {
     return false;
   }
 
+  /** Adds another shard's entries to the span with this number. Returns an error text if that is not possible. */
   adopt(number: number, entries: Uint8Array): string | undefined {
     if (!areWholeEntries(entries)) return 'ERR the ids of HOLDFAST ONCE are damaged';
     if (this.bytes + entries.length > ONCE_BYTES_MAX) return 'IDSFULL there is no room for the ids of these slots';
@@ -299,7 +307,7 @@ export class OnceIds implements MovingIds, FollowedIds {
     return undefined;
   }
 
-  /** Has no limit of its own: a standby must take whatever its primary has accepted. */
+  /** Returns false for damaged entries. Has no limit of its own: a standby must take whatever its primary has accepted. */
   merge(number: number, entries: Uint8Array): boolean {
     if (!areWholeEntries(entries)) return false;
     const key: IdKey = new Uint32Array(3);
@@ -322,7 +330,7 @@ export class OnceIds implements MovingIds, FollowedIds {
    * calls have gone through; this one goes through about `bytesMax` more.
    */
   entriesIn(
-    slots: SlotSet | undefined,
+    slots: { has(slot: number): boolean } | undefined,
     examined: Map<number, number>,
     bytesMax: number,
   ): { readonly spans: OnceRecord['spans']; readonly isAll: boolean } {

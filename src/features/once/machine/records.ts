@@ -8,16 +8,25 @@
 // - Every node records the same reply, whether or not the client is there.
 // - A standby hashes with its primary's key, and gets each id in the step that has its write.
 // - In a shard an id names its slot, and has the same hashes as in every other shard: it moves with the slot.
-import type { Users } from '../../../commands/acl/users.ts';
+import { Key } from '../../../base/registry.ts';
 import type { CommandContext } from '../../../commands/context.ts';
+import type { MachinePart, PartSource, SavedParts } from '../../../commands/machine-part.ts';
+import type { MachineHost, RecordIds } from '../../../engine/machine/definition.ts';
 import { commandsAt, RecordKind, type RecordView } from '../../../engine/machine/record-codec.ts';
 import { RecordedReply, replay } from '../../../resp/recorded-reply.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { HASH_KEY_BYTES, KeyedHash } from '../../../store/memory/hash.ts';
-import type { Ownership } from '../../shards/machine/state.ts';
-import { IDS_TRAVEL_SINCE } from '../../standby/machine/ids.ts';
 import { idTimeMs } from './command.ts';
-import { COMMAND_BITS_IN_SHARD, type IdKey, type OnceIds, type Remembered, type SpanPart, withSlot } from './ids.ts';
+import {
+  COMMAND_BITS_IN_SHARD,
+  type IdKey,
+  IDS_TRAVEL_SINCE,
+  OnceIds,
+  type Remembered,
+  type SpanPart,
+  withSlot,
+} from './ids.ts';
+import { loadIds, saveIds } from './saved.ts';
 
 /** Errors with which apply refuses a command for a reason that may pass. */
 const REFUSAL = /^(?:NOPERM|NOSCRIPT|NOREPLICAS|OOM) /;
@@ -44,10 +53,12 @@ function hashesOf(hashKey: Uint8Array): Hashes {
 
 const HASHES_OF_SHARDS = hashesOf(new Uint8Array(HASH_KEY_BYTES));
 
-export class OnceRecords {
-  readonly ids: OnceIds;
-  readonly #users: Users;
-  readonly #ownership: Ownership;
+export class OnceRecords implements MachinePart, RecordIds {
+  readonly #machine: MachineHost;
+  /** Replaced when the machine gets its hash key. */
+  ids = new OnceIds();
+  /** Set while a standby applies a part of a new copy beside its data. */
+  isStaging = false;
   /** Hashes for `ids.hashKey`, as it was at their last use. */
   #keyed: { readonly hashKey: Uint8Array; readonly hashes: Hashes } | undefined;
   /** Time and size of the entry that the present record has added; the size is 0 if it has added none. */
@@ -57,17 +68,44 @@ export class OnceRecords {
   /** Made at first use, since it has a large buffer. */
   #recorded: RecordedReply | undefined;
 
-  constructor(ids: OnceIds, { users, ownership }: { users: Users; ownership: Ownership }) {
-    this.ids = ids;
-    this.#users = users;
-    this.#ownership = ownership;
+  constructor(machine: MachineHost) {
+    this.#machine = machine;
   }
 
-  get #hashes(): Hashes {
-    if (this.#ownership.isSharded) return HASHES_OF_SHARDS;
-    const { hashKey } = this.ids;
-    if (this.#keyed?.hashKey !== hashKey) this.#keyed = { hashKey, hashes: hashesOf(hashKey) };
-    return this.#keyed.hashes;
+  // --- MachinePart
+
+  get digestText(): string {
+    return this.ids.text;
+  }
+
+  save(): SavedParts {
+    return saveIds(this.ids.record);
+  }
+
+  load(source: PartSource): void {
+    this.ids = new OnceIds(loadIds(source), this.#machine.hashKey);
+  }
+
+  takeOver(other: this): void {
+    this.ids = other.ids;
+  }
+
+  bootstrapped(): void {
+    this.ids = new OnceIds(undefined, this.#machine.hashKey);
+  }
+
+  beforeEntry(): void {
+    const { settings, timeMs } = this.#machine;
+    const oldestMs = timeMs - settings['once-retention'] * 1000;
+    this.ids.forgetBefore(oldestMs);
+    this.ids.staged?.forgetBefore(oldestMs);
+  }
+
+  // --- for other features
+
+  /** Ids that those of a primary are added to. */
+  get receiving(): OnceIds {
+    return this.isStaging ? this.ids.staging() : this.ids;
   }
 
   /** Entry that the present record has added, if any. */
@@ -75,17 +113,24 @@ export class OnceRecords {
     return this.#addedBytes === 0 ? undefined : this.ids.tailOf(this.#addedTimeMs, this.#addedBytes);
   }
 
-  /** Returns whether a record with this id is sure to change nothing, because an earlier one has run. */
+  // --- RecordIds
+
+  get bytes(): number {
+    return this.ids.bytes;
+  }
+
+  dropStaged(): void {
+    this.ids.staged = undefined;
+  }
+
   has(user: number, bytes: Uint8Array, start: number, end: number): boolean {
     return this.ids.find(idTimeMs(bytes, start, end), this.#keyOf(user, bytes, start, end)) !== undefined;
   }
 
-  /** Must be called before each record, since one with an id may be refused before `apply`. */
   begin(): void {
     this.#addedBytes = 0;
   }
 
-  /** Applies a record with an id. `run` applies its commands, and replies to `context.reply`. */
   apply(context: CommandContext, record: RecordView, run: () => void): void {
     const { reply, settings, logTimeMs } = context;
     const { bytes, idStart, payload: idEnd } = record;
@@ -99,7 +144,7 @@ export class OnceRecords {
     const key = this.#keyOf(record.user, bytes, idStart, idEnd);
     const command = this.#commandOf(record);
     const known = this.ids.find(timeMs, key);
-    const { isSharded } = this.#ownership;
+    const isSharded = this.#machine.slots.isPartial;
     if (known !== undefined) {
       const isReused = ((known.command ^ command) & (isSharded ? COMMAND_BITS_IN_SHARD : -1)) !== 0;
       return isReused ? reply.error(REUSED) : replyAgain(reply, known, record.protocol);
@@ -125,13 +170,20 @@ export class OnceRecords {
     this.#addedBytes = this.ids.add(timeMs, key, stored, protocol, recorded.bytes, recorded.length);
   }
 
+  get #hashes(): Hashes {
+    if (this.#machine.slots.isPartial) return HASHES_OF_SHARDS;
+    const { hashKey } = this.ids;
+    if (this.#keyed?.hashKey !== hashKey) this.#keyed = { hashKey, hashes: hashesOf(hashKey) };
+    return this.#keyed.hashes;
+  }
+
   /** Returns a key that is valid until the next call. */
   #keyOf(user: number, bytes: Uint8Array, start: number, end: number): IdKey {
     const key = this.#key;
     for (let word = 0; word < 3; word++) key[word] = this.#hashes[word]!.hash(bytes, start, end);
     if (user === 0) return key;
     // The name counts, since a user that is deleted and created again gets another number.
-    const name = Buffer.from(this.#users.nameOf(user), 'latin1');
+    const name = Buffer.from(this.#machine.users.nameOf(user), 'latin1');
     for (let word = 0; word < 3; word++) key[word]! += this.#hashes[(word + 1) % 3]!.hash(name, 0, name.length);
     return key;
   }
@@ -140,6 +192,14 @@ export class OnceRecords {
   #commandOf({ bytes, payload, end, kind, db }: RecordView): number {
     return (this.#hashes[0].hash(bytes, commandsAt(kind, bytes, payload, end), end) ^ (db << 8) ^ kind) >>> 0;
   }
+}
+
+const ONCE = new Key<OnceRecords>('the ids of HOLDFAST ONCE');
+
+export const onceOf = ({ parts }: Pick<MachineHost, 'parts'>): OnceRecords => parts.get(ONCE);
+
+export function installIds(machine: MachineHost): void {
+  machine.ids = machine.parts.add(ONCE, new OnceRecords(machine));
 }
 
 function replyAgain(reply: Reply, known: Remembered, protocol: 2 | 3): void {

@@ -4,7 +4,8 @@ import { slotCount, slotRangesText, slotRangesWhere, type SlotRange, SLOTS } fro
 import { takeFlag } from '../../../platform/options.ts';
 import { print, sizeText, tableText } from '../../../platform/terminal.ts';
 import { endpointOf } from '../../../server/announced.ts';
-import { loginGaps, type ReportedMember, type ShardReport } from '../server/report.ts';
+import type { ReportedMember } from '../../../server/cluster-report.ts';
+import { loginGaps, type ShardReport } from '../server/report.ts';
 import { askShards, takeOnlyTarget } from './reach.ts';
 
 const RANGES_SHOWN = 4;

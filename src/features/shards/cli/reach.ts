@@ -3,7 +3,8 @@ import { OperationalError } from '../../../base/errors.ts';
 import { takeTarget } from '../../../cli/target.ts';
 import { RespClient, type RespAddress } from '../../../node/resp-client.ts';
 import { endpointOf } from '../../../server/announced.ts';
-import { leaderOf, parseReports, type ReportedMember, seenAt, type ShardReport } from '../server/report.ts';
+import { type ReportedMember, seenAt } from '../../../server/cluster-report.ts';
+import { leaderOf, parseReports, type ShardReport } from '../server/report.ts';
 
 const ANSWER_MS_MAX = 10_000;
 

@@ -2,7 +2,8 @@
 //
 // The plan first parts members of one shard that share a machine, then evens out the number of members on each. Every
 // step lowers one of the two measures without raising the first, so it ends.
-import type { ReportedMember, ShardReport } from '../server/report.ts';
+import type { ReportedMember } from '../../../server/cluster-report.ts';
+import type { ShardReport } from '../server/report.ts';
 
 export type Place = Pick<ReportedMember, 'name' | 'host' | 'plainPort' | 'tlsPort' | 'peerPort'>;
 

@@ -6,6 +6,7 @@ import { noEvents } from '../../../commands/effects/events.ts';
 import { changesNoKey, wholeKeys } from '../../../commands/effects/propagation.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
 import { NO_SHARDS } from './link-commands.ts';
+import { ownershipOf } from './part.ts';
 import { removeShard, replaceShard } from './roster-steps.ts';
 import { ROSTER_SINCE } from './roster.ts';
 import { handover, nameAt, receive, slotsAt } from './steps.ts';
@@ -37,12 +38,16 @@ export const OWNERSHIP_HELP = [
 
 const INVALID_SLOTS = 'ERR slots are numbers from 0 to 16383 or ranges of them, such as 0-99,200';
 
-function slots({ ownership, reply }: CommandContext): void {
+function slots(context: CommandContext): void {
+  const { reply } = context;
+  const ownership = ownershipOf(context);
   if (ownership.isSharded) reply.bulkText(JSON.stringify(ownership.record));
   else reply.null();
 }
 
-function moveSlots({ args, machineVersion, ownership, reply }: CommandContext): void {
+function moveSlots(context: CommandContext): void {
+  const { args, machineVersion, reply } = context;
+  const ownership = ownershipOf(context);
   if (!ownership.isSharded) return reply.error(NO_SHARDS);
   if (args.count === 3 && args.is(2, 'CANCEL')) {
     ownership.cancel();
@@ -55,7 +60,9 @@ function moveSlots({ args, machineVersion, ownership, reply }: CommandContext): 
   replyOutcome(reply, ownership.order(to, wanted, machineVersion >= ROSTER_SINCE));
 }
 
-function takeSlots({ args, machineVersion, ownership, reply }: CommandContext): void {
+function takeSlots(context: CommandContext): void {
+  const { args, machineVersion, reply } = context;
+  const ownership = ownershipOf(context);
   if (!ownership.isSharded) return reply.error(NO_SHARDS);
   const mayCancel = machineVersion >= ROSTER_SINCE;
   if (mayCancel && args.is(2, 'CANCEL')) {

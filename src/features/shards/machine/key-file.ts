@@ -15,6 +15,7 @@ import { RdbOutput } from '../../../store/rdb/output.ts';
 import { RdbReader } from '../../../store/rdb/reader.ts';
 import { ValueWriter } from '../../../store/rdb/value-writer.ts';
 import { putHead, putKey } from '../../../store/rdb/writer.ts';
+import { slotsOf } from './part.ts';
 import type { SlotSet } from './slot-set.ts';
 
 export const FOREIGN_KEY = 'ERR a key does not belong to the slots that move';
@@ -82,8 +83,8 @@ export class KeyFileWriter {
 export function loadKeyFile(context: CommandContext, first: number, slots: SlotSet): string | undefined {
   const { args, keyspace, settings, machineVersion } = context;
   const { hashKey, types } = keyspace;
-  const from = context.spareKeyspace ?? new Keyspace({ databases: 1, hashKey, types });
-  context.spareKeyspace = undefined;
+  const from = slotsOf(context).spareKeyspace ?? new Keyspace({ databases: 1, hashKey, types });
+  slotsOf(context).spareKeyspace = undefined;
   const trailers: Uint8Array[] = [];
   const lastFields = { name: ITEM_FIELD, take: (field: Uint8Array) => void trailers.push(Buffer.from(field)) };
   try {
@@ -116,7 +117,7 @@ export function loadKeyFile(context: CommandContext, first: number, slots: SlotS
   if (from.usedBytes <= KEPT_BYTES_MAX) {
     // A flush would release the segment, and a new one for each step costs a garbage collection.
     while (source.size > 0) source.remove(source.at(source.size - 1));
-    context.spareKeyspace = from;
+    slotsOf(context).spareKeyspace = from;
   }
   return undefined;
 }

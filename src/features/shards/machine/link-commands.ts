@@ -1,8 +1,9 @@
 // HOLDFAST SHARDS for operators; SHARDLOGIN and SHARDASK, by which the nodes of different shards talk.
-import type { TextOrError } from '../../../commands/cluster/topology.ts';
+import type { ServerApi } from '../../../commands/api.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors, wrongArity } from '../../../commands/errors.ts';
 import { family, type CommandSpec, type Handler } from '../../../commands/spec.ts';
+import { SHARDS_API, type ShardsApi, type TextOrError } from './api.ts';
 import { takeSubcommand } from './common-items.ts';
 
 export const SHARDS_HELP = [
@@ -21,19 +22,21 @@ export const SHARDS_HELP = [
 export const NO_SHARDS = 'ERR this cluster is not a shard: the directive shard is not set';
 export const SHARDS_ONLY = 'NOPERM only other shards may send this command';
 
+const linksOf = (server: ServerApi): ShardsApi['links'] => server.apis.get(SHARDS_API).links;
+
 const inShard =
   (handler: Handler): Handler =>
   (context) => {
-    if (context.server.otherShards === undefined) context.reply.error(NO_SHARDS);
+    if (linksOf(context.server) === undefined) context.reply.error(NO_SHARDS);
     else handler(context);
   };
 
 function logIn({ args, reply, server, session }: CommandContext): void {
-  const { logins } = server.otherShards!;
+  const { logins } = linksOf(server)!.others;
   if (args.count === 2) return reply.bulkText(logins.challenge(session));
   if (args.count !== 4) return reply.error(wrongArity('holdfast|shardlogin'));
   const answer = logins.verify(session, args.latin1(2), args.latin1(3));
-  server.accounts.logInShard(session, answer !== undefined);
+  server.accounts.logInLink(session, answer !== undefined);
   if (answer === undefined) reply.error('WRONGPASS the shards do not have the same cluster-secret');
   else reply.bulkText(answer);
 }
@@ -50,17 +53,17 @@ function replyLater({ session }: CommandContext, start: (done: (answer: TextOrEr
 
 function ask(context: CommandContext): void {
   const { args, reply, server, session } = context;
-  if (!session.isShard) return reply.error(SHARDS_ONLY);
+  if (!session.isLink) return reply.error(SHARDS_ONLY);
   const topic = args.latin1(2);
   const words = Array.from({ length: args.count - 3 }, (_, i) => Buffer.from(args.copy(3 + i)));
-  replyLater(context, (done) => server.otherShards!.answer(topic, words, session.id, done));
+  replyLater(context, (done) => linksOf(server)!.others.answer(topic, words, session.id, done));
 }
 
 function mark(context: CommandContext): void {
   const { args, reply, server, session } = context;
   const step = (['hold', 'release'] as const).find((word) => args.is(2, word.toUpperCase()));
   if (step === undefined) return reply.error(Errors.syntax);
-  replyLater(context, (done) => server.sharing!.mark[step](session.id, done));
+  replyLater(context, (done) => linksOf(server)!.mark[step](session.id, done));
 }
 
 const command = family({ group: 'holdfast', insideExec: 'refuse', since: '0.1.0', machineVersion: 6 });
@@ -95,6 +98,6 @@ export const shardSubcommands: readonly CommandSpec[] = [
     flags: ['admin', 'noscript', 'stale', 'no_multi'],
     summary: 'Returns what each shard says of itself',
     complexity: 'O(N) where N is the number of members of all shards',
-    handler: inShard((context) => replyLater(context, (done) => context.server.otherShards!.describe(done))),
+    handler: inShard((context) => replyLater(context, (done) => linksOf(context.server)!.others.describe(done))),
   }),
 ];

@@ -1,24 +1,26 @@
 // Judges at apply whether a record's slot is open in this shard. The gate has judged before, but the slot may have
 // closed while the record was on its way.
 import { RECORD_BYTES_MAX } from '../../../base/limits.ts';
-import { SHARD_USER } from '../../../commands/acl/users.ts';
-import { keySlot, NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfName } from '../../../commands/cluster/slots.ts';
+import { LINK_USER } from '../../../commands/acl/users.ts';
+import {
+  CROSS_SLOT,
+  keySlot,
+  NO_SLOT,
+  otherDatabaseFault,
+  SEVERAL_SLOTS,
+  slotOfKeys,
+  slotOfName,
+} from '../../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../../commands/keys/importing.ts';
+import type { Redirect } from '../../../commands/rules.ts';
 import { type CommandTable, pushKeyPositions } from '../../../commands/table.ts';
 import { commandsAt, RecordKind, type RecordView } from '../../../engine/machine/record-codec.ts';
 import type { Waiter, Waiters, WaitingSink } from '../../../engine/machine/waiters.ts';
 import { Args } from '../../../resp/args.ts';
 import { parseMultibulk } from '../../../resp/multibulk.ts';
 import { flushFault } from './closed-slots.ts';
-import { CROSS_SLOT, slotOfKeys } from './key-slots.ts';
 import type { Ownership } from './state.ts';
-
-/**
- * Returns the error for a slot that is not open, for a session of this node. The text differs between nodes, so it only
- * ever goes to the client.
- */
-export type Redirect = (slot: number, session: number) => string;
 
 const OTHER_DATABASE = 'ERR a shard has only database 0: connect again';
 const MOVING = 'ERR a shard takes no import while its slots move';
@@ -26,8 +28,9 @@ const MOVING = 'ERR a shard takes no import while its slots move';
 const args = new Args();
 const NO_BYTES = new Uint8Array(0);
 
-/** Sets `slot`, `redirect` and `isFromShard` of the context. Returns an error text if the record must not run. */
+/** Sets `slot`, `redirect` and `isFromLink` of the context. Returns an error text if the record must not run. */
 export function recordSlotFault(
+  ownership: Ownership,
   context: CommandContext,
   record: RecordView,
   table: CommandTable,
@@ -35,7 +38,7 @@ export function recordSlotFault(
 ): string | undefined {
   const { bytes, db, end, hasId, kind, payload, user } = record;
   if (kind !== RecordKind.command && kind !== RecordKind.exec) return undefined;
-  context.isFromShard = user === SHARD_USER.number;
+  context.isFromLink = user === LINK_USER.number;
   // The reply to a record with an id is kept, so it must be the same on every node.
   context.redirect = hasId ? undefined : redirect;
   let fault = db === 0 ? undefined : OTHER_DATABASE;
@@ -45,14 +48,14 @@ export function recordSlotFault(
     if (at < 0) break;
     const spec = table.lookup(args);
     if (spec === undefined) continue;
-    fault ??= otherDatabaseFault(spec, args) ?? flushFault(context, spec);
+    fault ??= otherDatabaseFault(spec, args) ?? flushFault(ownership, context.machineVersion, spec);
     slot = slotOfKeys(spec, args, slot);
   }
   args.reset(NO_BYTES);
   context.slot = slot;
   if (fault !== undefined || slot === NO_SLOT) return fault;
-  if (slot === SEVERAL_SLOTS) return severalSlotsFault(context, record, table, redirect);
-  return context.ownership.open.has(slot) ? undefined : redirect(slot, context.sessionId);
+  if (slot === SEVERAL_SLOTS) return severalSlotsFault(ownership, context, record, table, redirect);
+  return ownership.open.has(slot) ? undefined : redirect(slot, context.sessionId);
 }
 
 /**
@@ -60,7 +63,8 @@ export function recordSlotFault(
  * and none may be moving: a move relies on records of one slot.
  */
 function severalSlotsFault(
-  { machineVersion, ownership, sessionId }: CommandContext,
+  ownership: Ownership,
+  { machineVersion, sessionId }: CommandContext,
   { bytes, end, hasId, kind, payload }: RecordView,
   table: CommandTable,
   redirect: Redirect,

@@ -13,29 +13,38 @@ import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import { holderOf, NOBODY } from './lines.ts';
 import { NO_SHARDS, SHARDS_ONLY } from './link-commands.ts';
+import { ownershipOf } from './part.ts';
 import { CLUSTER_ID, parseLines, SHARD_NAME } from './record.ts';
 
 /** Step that a leader logs. Returns an error text, or undefined for OK. */
 export type Step = (context: CommandContext) => string | void;
 
-function identify({ args, ownership, logTimeMs }: CommandContext): string | void {
+function identify(context: CommandContext): string | void {
+  const { args, logTimeMs } = context;
+  const ownership = ownershipOf(context);
   const { name, roster } = ownership;
   if (roster.id !== undefined) return;
   roster.id = args.latin1(3);
   if (roster.copy === undefined && !roster.isNew) ownership.learn([{ name, ids: [roster.id] }], logTimeMs);
 }
 
-function learn({ args, ownership, logTimeMs }: CommandContext): string | void {
+function learn(context: CommandContext): string | void {
+  const { args, logTimeMs } = context;
+  const ownership = ownershipOf(context);
   const lines = parseLines(args.latin1(3));
   if (lines === undefined) return Errors.syntax;
   if (ownership.roster.id !== undefined) ownership.learn(lines, logTimeMs);
 }
 
-function absent({ args, ownership }: CommandContext): void {
+function absent(context: CommandContext): void {
+  const { args } = context;
+  const ownership = ownershipOf(context);
   if (args.integer(3) === ownership.changes) ownership.setAbsent(args.latin1(4), args.is(5, '1'));
 }
 
-function succeed({ ownership, logTimeMs }: CommandContext): void {
+function succeed(context: CommandContext): void {
+  const { logTimeMs } = context;
+  const ownership = ownershipOf(context);
   const { name, roster } = ownership;
   const { id, replacing } = roster;
   if (id === undefined || replacing === undefined) return;
@@ -46,7 +55,9 @@ function succeed({ ownership, logTimeMs }: CommandContext): void {
     ownership.learn([roster.continued(name, id)], logTimeMs);
 }
 
-function regroup({ args, ownership }: CommandContext): string | void {
+function regroup(context: CommandContext): string | void {
+  const { args } = context;
+  const ownership = ownershipOf(context);
   const lines = parseLines(args.latin1(3));
   if (lines === undefined) return Errors.syntax;
   const { id, copy, replacing } = ownership.roster;
@@ -62,8 +73,10 @@ export const ROSTER_STEPS: ReadonlyMap<string, readonly [words: number, step: St
 ]);
 
 /** Gives this cluster's name to a successor, once. */
-export function fence({ args, isFromShard, ownership, logTimeMs }: CommandContext): string | undefined {
-  if (!isFromShard) return SHARDS_ONLY;
+export function fence(context: CommandContext): string | undefined {
+  const { args, isFromLink, logTimeMs } = context;
+  const ownership = ownershipOf(context);
+  if (!isFromLink) return SHARDS_ONLY;
   const { name, roster } = ownership;
   const successor = args.latin1(5);
   if (!CLUSTER_ID.test(successor)) return Errors.syntax;
@@ -76,7 +89,9 @@ export function fence({ args, isFromShard, ownership, logTimeMs }: CommandContex
 
 const NOT_READY = 'TRYAGAIN this shard has yet to log its id';
 
-function orderReplacement({ args, ownership }: CommandContext): string | undefined {
+function orderReplacement(context: CommandContext): string | undefined {
+  const { args } = context;
+  const ownership = ownershipOf(context);
   const { name, roster } = ownership;
   if (args.count === 3 && args.is(2, 'CANCEL')) return (roster.replacing = undefined);
   const isForced = args.count === 4;
@@ -92,10 +107,12 @@ function orderReplacement({ args, ownership }: CommandContext): string | undefin
 
 /** HOLDFAST REPLACESHARD id [FORCE] | CANCEL */
 export function replaceShard(context: CommandContext): void {
-  replyOutcome(context.reply, context.ownership.isSharded ? orderReplacement(context) : NO_SHARDS);
+  replyOutcome(context.reply, ownershipOf(context).isSharded ? orderReplacement(context) : NO_SHARDS);
 }
 
-function remove({ args, ownership, logTimeMs }: CommandContext): string | undefined {
+function remove(context: CommandContext): string | undefined {
+  const { args, logTimeMs } = context;
+  const ownership = ownershipOf(context);
   const { roster } = ownership;
   const [name, isForced] = [args.latin1(2), args.count === 4];
   if (args.count > 4 || (isForced && !args.is(3, 'FORCE')) || !SHARD_NAME.test(name)) return Errors.syntax;
@@ -113,5 +130,5 @@ function remove({ args, ownership, logTimeMs }: CommandContext): string | undefi
 
 /** HOLDFAST REMOVESHARD name [FORCE] */
 export function removeShard(context: CommandContext): void {
-  replyOutcome(context.reply, context.ownership.isSharded ? remove(context) : NO_SHARDS);
+  replyOutcome(context.reply, ownershipOf(context).isSharded ? remove(context) : NO_SHARDS);
 }

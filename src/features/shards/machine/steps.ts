@@ -27,8 +27,10 @@ import { Errors } from '../../../commands/errors.ts';
 import { runStaged } from '../../../commands/parts/hidden.ts';
 import { PARTS_SINCE } from '../../../commands/parts/part.ts';
 import type { Args } from '../../../resp/args.ts';
+import { onceOf } from '../../once/machine/records.ts';
 import { FOREIGN_KEY, loadKeyFile } from './key-file.ts';
 import { SHARDS_ONLY } from './link-commands.ts';
+import { ownershipOf } from './part.ts';
 import { SHARD_NAME } from './record.ts';
 import { fence, ROSTER_STEPS, type Step } from './roster-steps.ts';
 import { ROSTER_SINCE } from './roster.ts';
@@ -70,14 +72,15 @@ export function strandedKeysFault({ keyspace }: Pick<CommandContext, 'keyspace'>
 const shardAt = (args: Args, i: number): string => args.latin1(i).split('@', 1)[0]!;
 
 function becomeShard(context: CommandContext): string | void {
-  const { args, keyspace, ownership, onceIds } = context;
+  const { args, keyspace } = context;
+  const ownership = ownershipOf(context);
   const [name, slots] = [nameAt(args, 3), slotsAt(args, 4)];
   if (name === undefined || slots === undefined) return Errors.syntax;
   if (ownership.isSharded) return `ERR this cluster is shard ${ownership.name} already`;
   const fault = strandedKeysFault(context, slots);
   if (fault !== undefined) return fault;
   // Earlier ids name no slot, so they could not move with their keys.
-  onceIds?.forgetBefore(Infinity);
+  onceOf(context).ids.forgetBefore(Infinity);
   // Keys are never given up for another shard's claim.
   const isNew = args.is(2, 'JOIN') && keyspace.database(0).size === 0;
   const asksFirst = isNew && !slots.isEmpty;
@@ -86,13 +89,17 @@ function becomeShard(context: CommandContext): string | void {
   if (asksFirst) return ownership.claim(slots);
 }
 
-function begin({ args, ownership }: CommandContext): string | void {
+function begin(context: CommandContext): string | void {
+  const { args } = context;
+  const ownership = ownershipOf(context);
   const [attempt, slots] = [args.integer(3), slotsAt(args, 4)];
   if (!(attempt > 0) || slots === undefined) return Errors.syntax;
   ownership.begin(attempt, slots, args.latin1(5));
 }
 
-function end({ args, ownership, logTimeMs }: CommandContext): void {
+function end(context: CommandContext): void {
+  const { args, logTimeMs } = context;
+  const ownership = ownershipOf(context);
   const outcome = OUTCOMES.find((word) => word === args.latin1(4));
   const failure = { text: args.latin1(6).slice(0, REASON_BYTES_MAX), isFinal: args.is(5, 'STOP') };
   ownership.end(args.integer(3), outcome, failure, logTimeMs);
@@ -103,7 +110,8 @@ function end({ args, ownership, logTimeMs }: CommandContext): void {
  * no key that is still to be examined gets behind the walk.
  */
 function sweep(context: CommandContext): void {
-  const { keyspace, ownership } = context;
+  const { keyspace } = context;
+  const ownership = ownershipOf(context);
   if (ownership.strays === undefined) return;
   const { slots, left } = ownership.strays;
   const db = keyspace.database(0);
@@ -120,19 +128,24 @@ function sweep(context: CommandContext): void {
   ownership.swept(position);
 }
 
-function settle({ args, ownership }: CommandContext): string | void {
+function settle(context: CommandContext): string | void {
+  const { args } = context;
+  const ownership = ownershipOf(context);
   const lost = slotsAt(args, 4);
   if (lost === undefined) return Errors.syntax;
   ownership.settleDoubt(args.integer(3), lost);
 }
 
-function timesApart({ ownership, logTimeMs }: CommandContext, giverMs: number): string {
+function timesApart(context: CommandContext, giverMs: number): string {
+  const { logTimeMs } = context;
+  const ownership = ownershipOf(context);
   const apartMs = Math.abs(giverMs - logTimeMs);
   return `TRYAGAIN the time of shard ${ownership.name} is ${apartMs} ms ${giverMs > logTimeMs ? 'behind' : 'ahead of'} the giver's, and may differ by ${TIMES_APART_MS_MAX}; check the clocks`;
 }
 
 function take(context: CommandContext): string | void {
-  const { args, ownership, logTimeMs } = context;
+  const { args, logTimeMs } = context;
+  const ownership = ownershipOf(context);
   const [slots, giverMs] = [slotsAt(args, 6), args.integer(7)];
   if (slots === undefined || !(giverMs >= 0)) return Errors.syntax;
   if (Math.abs(giverMs - logTimeMs) > TIMES_APART_MS_MAX) return timesApart(context, giverMs);
@@ -140,7 +153,8 @@ function take(context: CommandContext): string | void {
 }
 
 function open(context: CommandContext): string | void {
-  const { args, ownership, onceIds, logTimeMs } = context;
+  const { args, logTimeMs } = context;
+  const ownership = ownershipOf(context);
   const [steps, closedMs, forgottenMs] = [args.integer(6), args.integer(7), args.integer(8)];
   if (!(closedMs >= 0 && forgottenMs >= 0)) return Errors.syntax;
   if (!ownership.isTaking(shardAt(args, FROM), args.integer(ATTEMPT)) || ownership.taking?.steps !== steps)
@@ -151,7 +165,7 @@ function open(context: CommandContext): string | void {
     ownership.wantedTimeMs = closedMs;
     return TIME_BEHIND;
   }
-  onceIds?.refuseBefore(forgottenMs);
+  onceOf(context).ids.refuseBefore(forgottenMs);
   ownership.openTaking();
 }
 
@@ -159,7 +173,7 @@ const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new
   ['SHARD', [5, becomeShard]],
   ['JOIN', [5, becomeShard]],
   ['BEGIN', [6, begin]],
-  ['CLOSE', [4, ({ args, ownership }) => ownership.close(args.integer(3))]],
+  ['CLOSE', [4, (context) => ownershipOf(context).close(context.args.integer(3))]],
   ['END', [7, end]],
   ['SWEEP', [3, sweep]],
   ['SETTLE', [5, settle]],
@@ -170,14 +184,15 @@ const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new
  * and an attempt. A forged step could open a slot twice.
  */
 function addressFault(context: CommandContext, at: number): string | undefined {
-  const { args, isFromShard, isOwnRecord, machineVersion, ownership } = context;
+  const { args, isFromLink, isOwnRecord, machineVersion } = context;
+  const ownership = ownershipOf(context);
   const [to = '', from = ''] = [at, at + 1].map((i) =>
     machineVersion < ROSTER_SINCE ? args.latin1(i) : shardAt(args, i),
   );
   if (!SHARD_NAME.test(to) || !SHARD_NAME.test(from) || from === to || !(args.integer(at + 2) > 0))
     return Errors.syntax;
   if (!ownership.isSharded) return `TRYAGAIN the cluster at the address of shard ${to} is no shard yet`;
-  if (!isFromShard && !isOwnRecord) return SHARDS_ONLY;
+  if (!isFromLink && !isOwnRecord) return SHARDS_ONLY;
   if (to !== ownership.name) return `TRYAGAIN the address of shard ${to} leads to shard ${ownership.name}`;
   if (isOwnRecord) return undefined;
   if (ownership.standing !== undefined || ownership.roster.isNew)
@@ -195,7 +210,8 @@ export function addressesOf({ name, roster }: Ownership, other: string): [other:
 }
 
 export function handover(context: CommandContext): void {
-  const { args, ownership, reply } = context;
+  const { args, reply } = context;
+  const ownership = ownershipOf(context);
   const verb = args.latin1(2);
   const hasRoster = context.machineVersion >= ROSTER_SINCE && ownership.isSharded;
   if (hasRoster && verb === 'FENCE' && args.count === 6) return replyOutcome(reply, fence(context));
@@ -228,7 +244,8 @@ function receiveKeys(context: CommandContext, slots: SlotSet, countAt: number): 
 }
 
 function receiveLarge(context: CommandContext, slots: SlotSet): string | undefined {
-  const { args, ownership } = context;
+  const { args } = context;
+  const ownership = ownershipOf(context);
   if (args.count < FIRST_ITEM + 2 || !(args.integer(FIRST_ITEM) >= 0)) return Errors.syntax;
   ownership.announcedSilenceMs = args.integer(FIRST_ITEM);
   return runStaged(context, args.view(FIRST_ITEM + 1)) ?? receiveKeys(context, slots, FIRST_ITEM + 2);
@@ -250,18 +267,20 @@ function installLarge(context: CommandContext, slots: SlotSet): string | undefin
   return undefined;
 }
 
-function receiveIds({ args, onceIds }: CommandContext): string | undefined {
+function receiveIds(context: CommandContext): string | undefined {
+  const { args } = context;
   if ((args.count - FIRST_ITEM) % 2 !== 0) return Errors.syntax;
   for (let i = FIRST_ITEM; i < args.count; i += 2) {
     const span = args.integer(i);
-    const fault = span >= 0 ? onceIds?.adopt(span, args.view(i + 1)) : Errors.syntax;
+    const fault = span >= 0 ? onceOf(context).ids.adopt(span, args.view(i + 1)) : Errors.syntax;
     if (fault !== undefined) return fault;
   }
   return undefined;
 }
 
 export function receive(context: CommandContext): void {
-  const { args, ownership, reply } = context;
+  const { args, reply } = context;
+  const ownership = ownershipOf(context);
   const misaddressed = addressFault(context, 2);
   if (misaddressed !== undefined) return reply.error(misaddressed);
   const { taking } = ownership;

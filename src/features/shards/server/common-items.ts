@@ -19,6 +19,7 @@ import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Word } from '../../../server/links/connection.ts';
 import { itemNames, itemText } from '../machine/common-items.ts';
+import { ownershipOf } from '../machine/part.ts';
 import type { OtherShards } from './other-shards.ts';
 import { bulkTextOf } from './replies.ts';
 import type { ShardReport } from './report.ts';
@@ -125,7 +126,7 @@ export class CommonItems {
       machine.users.isSet,
       machine.version,
       machine.bootstrapped,
-      machine.ownership.isSharded,
+      ownershipOf(machine).isSharded,
     ].join();
     if (this.#list?.of === of) return this.#list;
     const { origin } = stamps;
@@ -137,7 +138,7 @@ export class CommonItems {
     const lines = ITEM_KINDS.flatMap((kind) => itemNames(machine, kind).map((name) => lineOf(kind, name)));
     for (const { kind, name, timeMs, isDeleted } of stamps)
       if (isDeleted && kind !== 'origin' && timeMs > SEED_MS) lines.push(lineOf(kind, name));
-    const isOlder = origin === undefined && machine.ownership.isSharded && machine.ownership.sinceMs === 0;
+    const isOlder = origin === undefined && ownershipOf(machine).isSharded && ownershipOf(machine).sinceMs === 0;
     if (this.#hasOrigins) lines.push(['origin', origin?.name ?? '', origin?.timeMs ?? 0, isOlder ? WAS_OLDER : '']);
     lines.sort((a, b) => a[2] - b[2] || (keyOf(a) < keyOf(b) ? -1 : 1));
     this.#list = { of, lines, digest: digestOf(lines) };
@@ -167,7 +168,7 @@ export class CommonItems {
   /** Returns the origin that this shard is, if it has none yet and its seeds count. */
   #ownOrigin(): Origin | undefined {
     const { logClock, machine } = this.#server.engine;
-    const { name, open, owned, sinceMs } = machine.ownership;
+    const { name, open, owned, sinceMs } = ownershipOf(machine);
     if (!this.#hasOrigins || machine.stamps.origin !== undefined || owned.isEmpty) return undefined;
     const isRead = (report: Report): boolean => this.#others.isLed(report.name) && !this.#isNews(report);
     if (this.#others.names() === undefined || !this.#others.reports.every(isRead)) return undefined;

@@ -2,8 +2,10 @@
 import { slotCount } from '../../../base/slot-ranges.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { MetricsText } from '../../../server/info/metrics-text.ts';
+import { ownershipOf } from '../machine/part.ts';
 import { ownSlots } from './own-report.ts';
 import { loginGaps } from './report.ts';
+import type { Shards } from './shards.ts';
 
 export interface InfoShards {
   /** Undefined unless this cluster is a shard. */
@@ -24,20 +26,19 @@ export interface InfoShards {
   readonly crossSlot: ReadonlyArray<readonly [name: string, calls: number]>;
 }
 
-export function shardsOf(server: ServerHost): InfoShards {
-  const { otherShards, sharing, stats } = server;
-  const { doubt, owned } = server.engine.machine.ownership;
+export function shardsOf(server: ServerHost, { keeper, links }: Shards): InfoShards {
+  const { doubt, owned } = ownershipOf(server.engine.machine);
   return {
-    own: otherShards && {
-      name: otherShards.name,
+    own: links && {
+      name: links.others.name,
       slots: slotCount(ownSlots(server)),
       closedSlots: doubt?.slots.common(owned).size ?? 0,
-      waitingReason: server.slotKeeper?.waitingReason ?? '',
-      others: otherShards.reports.map(({ name }) => [name, otherShards.isLed(name)]),
-      loginGaps: loginGaps([{ name: otherShards.name, isOpen: server.accounts.isOpen }, ...otherShards.reports]),
-      publicationsLost: sharing?.publications.lost ?? 0,
+      waitingReason: keeper?.waitingReason ?? '',
+      others: links.others.reports.map(({ name }) => [name, links.others.isLed(name)]),
+      loginGaps: loginGaps([{ name: links.others.name, isOpen: server.accounts.isOpen }, ...links.others.reports]),
+      publicationsLost: links.publications.lost,
     },
-    crossSlot: [...stats.crossSlot.counts].sort((a, b) => b[1] - a[1]),
+    crossSlot: [...server.stats.crossSlot.counts].sort((a, b) => b[1] - a[1]),
   };
 }
 

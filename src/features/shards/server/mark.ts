@@ -4,10 +4,10 @@
 // What must hold: a release succeeds only if no write was committed behind the mark until then. If all succeed, there
 // was a moment at which every log ended at its mark, so the marks together are a state that the cluster really had.
 import type { Timer } from '../../../base/interfaces/clock.ts';
-import type { TextOrError } from '../../../commands/cluster/topology.ts';
 import { putSettings, RecordKind } from '../../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { LINEARIZABLE } from '../../../server/sessions/waiting-reads.ts';
+import type { TextOrError } from '../machine/api.ts';
 
 /** Longest time for which writes wait, if the tool does not come back. */
 const HOLD_MS_MAX = 1000;

@@ -1,38 +1,15 @@
 // Report: what a shard says of itself. Nodes exchange reports as JSON, keep them in their data directory, and show them
 // in HOLDFAST SHARDS. Readers ignore fields that they don't know.
-import { hostSeenAt } from '../../../base/endpoint.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import { SLOTS, type SlotRange } from '../../../base/slot-ranges.ts';
-import type { MemberRole } from '../../../commands/api.ts';
-import type { ShardNode } from '../../../commands/cluster/topology.ts';
-import { type Announced, isAnnounced } from '../../../server/announced.ts';
+import { isAnnounced } from '../../../server/announced.ts';
+import type { ClusterReport, ReportedMember } from '../../../server/cluster-report.ts';
 import type { Line } from '../machine/lines.ts';
 import { areLines, SHARD_NAME, type Standing } from '../machine/record.ts';
 
-export interface ReportedMember extends Pick<
-  ShardNode,
-  'name' | 'host' | 'peerPort' | 'health' | 'matchIndex' | 'silentMs'
-> {
-  /** Raft id. */
-  readonly id: number;
-  readonly role: MemberRole;
-  /** Client ports; 0: none. */
-  readonly plainPort: number;
-  readonly tlsPort: number;
-  /** Addresses for clients. Nodes use `host` and the ports above. */
-  readonly announced?: Announced;
-}
-
-export interface ShardReport {
-  readonly name: string;
-  readonly clusterId: string;
-  /** Raft ids of the member that made the report, and of the leader that it knew; 0: none. */
-  readonly reporter: number;
-  readonly leader: number;
-  readonly term: number;
+export interface ShardReport extends ClusterReport {
   /** Applied index of the reporter. */
   readonly index: number;
-  readonly members: readonly ReportedMember[];
   /** Slots whose clients belong here. */
   readonly slots: readonly SlotRange[];
   /** Digest of its users, libraries and settings. */
@@ -124,11 +101,6 @@ export function parseReports(json: string, from: string): ShardReport[] {
   }
   if (Array.isArray(value) && value.every(isReport)) return value;
   throw new OperationalError('PEER', fault);
-}
-
-/** Replaces loopback addresses in a report that came from `host`: those members run on that machine. */
-export function seenAt(report: ShardReport, host: string): ShardReport {
-  return { ...report, members: report.members.map((one) => ({ ...one, host: hostSeenAt(one.host, host) })) };
 }
 
 export const leaderOf = ({ leader, members }: ShardReport): ReportedMember | undefined =>

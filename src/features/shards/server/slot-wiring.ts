@@ -1,12 +1,14 @@
 // Connects the slots in this shard's log to what is known of the other shards: redirects, and the way for moves.
 import { addressOf } from '../../../base/endpoint.ts';
 import { errorText } from '../../../base/errors.ts';
+import { NOT_SERVED } from '../../../commands/cluster/slots.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
-import type { ServerHost, SessionView } from '../../../server/host.ts';
+import type { ServerHost } from '../../../server/host.ts';
 import type { Word } from '../../../server/links/connection.ts';
-import { NOT_SERVED } from '../machine/key-slots.ts';
+import type { SessionView } from '../../../server/sessions/session-view.ts';
 import type { ShardId } from '../machine/lines.ts';
+import { ownershipOf } from '../machine/part.ts';
 import { SlotSet } from '../machine/slot-set.ts';
 import type { OtherShards } from './other-shards.ts';
 import { ownRosterId } from './own-report.ts';
@@ -52,7 +54,7 @@ export function redirectOf(
   slot: number,
   session: SessionView | undefined,
 ): string {
-  const { ownership } = engine.machine;
+  const ownership = ownershipOf(engine.machine);
   if (!ownership.owned.has(slot)) return others.redirect(slot, session?.socket, ownership.givenTo(slot));
   if (session === undefined) return NOT_SERVED;
   const { isTls, localAddr } = session.socket;

@@ -8,8 +8,8 @@ import { errorOf, RespClient, type RespAddress, type Word } from '../../../node/
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
+import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { PROMOTE_MS_DEFAULT, PROMOTE_MS_MAX } from '../machine/commands.ts';
-import { IDS_TRAVEL_SINCE } from '../machine/ids.ts';
 import {
   addressesFrom,
   type FollowReport,

@@ -1,5 +1,6 @@
 // Part of the server that the commands of following use.
 import type { LogPlace } from '../../../base/log-place.ts';
+import { Key } from '../../../base/registry.ts';
 import type { FollowReport, PageHead } from './state.ts';
 
 export interface FollowWish {
@@ -30,3 +31,5 @@ export interface FollowApi {
   /** Returns one page or more, in order, or an error text. */
   pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string;
 }
+
+export const STANDBY_API = new Key<FollowApi>('the service of the standby');

@@ -11,9 +11,12 @@ import { Errors } from '../../../commands/errors.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { Reply } from '../../../resp/reply.ts';
-import type { PullRequest } from './api.ts';
-import type { Following, Step } from './following.ts';
-import { beginIdsOfStep, IDS_TRAVEL_SINCE, idsHorizonMs, receiveIds } from './ids.ts';
+import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
+import { onceOf } from '../../once/machine/records.ts';
+import { type PullRequest, STANDBY_API } from './api.ts';
+import type { Step } from './following.ts';
+import { beginIdsOfStep, idsHorizonMs, receiveIds } from './ids.ts';
+import { followingOf } from './part.ts';
 import { applyStaged, installStaged } from './staged-copy.ts';
 import { ADDRESSES_MAX, addressesFrom, FOLLOWING_SINCE, isClusterId, type OtherCluster } from './state.ts';
 
@@ -36,7 +39,6 @@ export const FOLLOWING_HELP = [
   '    Make this cluster a primary (for holdfast promote).',
 ];
 
-const followingOf = ({ following }: CommandContext): Following => must(following, 'the machine has a role');
 const wordAt = (args: Args, i: number): string => (args.length(i) > WORD_BYTES_MAX ? ' ' : args.latin1(i));
 
 function hasFlush(args: Args): boolean {
@@ -53,7 +55,7 @@ function follow({ args, reply, server, session }: CommandContext): void {
     else if (args.is(i, 'FLUSH')) mayDelete = true;
     else return reply.error(Errors.syntax);
   }
-  replyOutcomeLater(session, (done) => server.follow.begin({ addresses, isTls, mayDelete }, done));
+  replyOutcomeLater(session, (done) => server.apis.get(STANDBY_API).begin({ addresses, isTls, mayDelete }, done));
 }
 
 function promote(context: CommandContext): string | undefined {
@@ -79,7 +81,7 @@ function pullRequestOf(args: Args): PullRequest | undefined {
 
 function pull({ args, nowMs, reply, server, sessionId }: CommandContext): void {
   const request = pullRequestOf(args);
-  const pages = request === undefined ? Errors.syntax : server.follow.pull(sessionId, request, nowMs);
+  const pages = request === undefined ? Errors.syntax : server.apis.get(STANDBY_API).pull(sessionId, request, nowMs);
   if (typeof pages === 'string') return reply.error(pages);
   reply.array(2 * pages.length);
   for (const { head, commands } of pages) {
@@ -139,7 +141,7 @@ function step(context: CommandContext): string | undefined {
   const { args, logTimeMs, machineVersion, settings, users } = context;
   if (!context.isOwnRecord) return 'ERR HOLDFAST STEP is for the nodes themselves';
   const following = followingOf(context);
-  const ids = machineVersion >= IDS_TRAVEL_SINCE ? context.onceIds : undefined;
+  const ids = machineVersion >= IDS_TRAVEL_SINCE ? onceOf(context).receiving : undefined;
   if (ids !== undefined && args.is(2, 'IDS')) return receiveIds(ids, args);
   const horizonMs = (): number => idsHorizonMs({ role: following.state.role, logTimeMs, settings });
   if (args.is(2, 'FOLLOW'))
@@ -192,7 +194,7 @@ export const followingSubcommands: readonly CommandSpec[] = [
     class: 'read',
     summary: "This cluster's role towards others",
     handler: ({ nowMs, reply, server, sessionId }) =>
-      reply.bulkText(JSON.stringify(server.follow.report(sessionId, nowMs))),
+      reply.bulkText(JSON.stringify(server.apis.get(STANDBY_API).report(sessionId, nowMs))),
   }),
   command('link', {
     usage: 'action cluster [arg...]',

@@ -4,6 +4,7 @@ import { isRecord } from '../../../base/checks.ts';
 import { isSamePlace, type LogPlace } from '../../../base/log-place.ts';
 import type { CommandDeclaration } from '../../../commands/declaration.ts';
 import { EFFECTS_SINCE } from '../../../commands/effects/effects.ts';
+import type { JudgedCommand } from '../../../commands/rules.ts';
 import {
   ALONE,
   type Follower,
@@ -35,9 +36,6 @@ export type Step =
   | { readonly kind: 'primary'; readonly primary: OtherCluster }
   | { readonly kind: 'takeover'; readonly handover: Handover };
 
-/** Command; those that change users are the ones with `forLog`. */
-type Command = CommandDeclaration & { readonly forLog: unknown };
-
 interface Log {
   readonly timeMs: number;
   readonly version: number;
@@ -51,7 +49,7 @@ const RIVAL = 'ERR this cluster was promoted too, and goes on taking writes: mak
 const COPYING = 'LOADING this cluster is loading a copy of its primary';
 
 /** Returns whether the command changes what a follower gets from its primary. Scripts are judged call by call. */
-const writes = ({ essential, flags, forLog }: Command): boolean =>
+const writes = ({ essential, flags, forLog }: JudgedCommand): boolean =>
   essential !== true && (flags.includes('write') || forLog !== undefined);
 
 const readsKeys = ({ flags, name }: CommandDeclaration): boolean =>
@@ -93,6 +91,8 @@ export class Following {
   writeRefusal: string | undefined;
   /** Role before the guard of the step that is being applied. */
   #beforeStep: Role = ALONE.role;
+  /** Called inside apply after each change. It must not influence the state. */
+  onChange: (() => void) | undefined;
 
   constructor(log: Log) {
     this.#log = log;
@@ -101,6 +101,7 @@ export class Following {
   restore(state: FollowState | undefined): void {
     this.state = state ?? ALONE;
     this.writeRefusal = writeRefusalOf(this.state.role);
+    this.onChange?.();
   }
 
   /** Undefined if the cluster never had to do with another. */
@@ -122,7 +123,7 @@ export class Following {
   }
 
   /** Returns the error for a client's command. */
-  refusalOf(command: Command): string | undefined {
+  refusalOf(command: JudgedCommand): string | undefined {
     if (this.writeRefusal === undefined) return undefined;
     if (writes(command)) return this.writeRefusal;
     return this.isCopying && readsKeys(command) ? COPYING : undefined;

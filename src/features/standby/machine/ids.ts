@@ -6,27 +6,9 @@
 import type { ReplicatedSettings } from '../../../base/replicated-settings.ts';
 import { Errors } from '../../../commands/errors.ts';
 import type { Args } from '../../../resp/args.ts';
+import { isHashKey, type OnceIds } from '../../once/machine/ids.ts';
 import type { Step } from './following.ts';
-import { isHashKey, type Role } from './state.ts';
-
-/** First machine version in which ids travel to a standby. */
-export const IDS_TRAVEL_SINCE = 7;
-
-/** Ids of HOLDFAST ONCE, as a standby's steps change them (src/features/once/machine/ids.ts). */
-export interface FollowedIds {
-  readonly lacksSome: boolean;
-  /** Drops all ids and bounds, since the data that they belong to are deleted. */
-  clear(): void;
-  /** Switches to this hash key. Returns false if it is another: the ids so far are refused from then on. */
-  useKey(hashKey: Uint8Array): boolean;
-  /** Adds entries to the span with this number. Returns false if they are damaged. */
-  merge(span: number, entries: Uint8Array): boolean;
-  refuseBefore(timeMs: number): void;
-  /** Notes that the data may have effects of earlier ids that are not here. */
-  mayLackBefore(timeMs: number): void;
-  /** Notes that every missing id is older than this, and refuses those. */
-  lacksOnlyBefore(timeMs: number): void;
-}
+import type { Role } from './state.ts';
 
 export interface IdsHorizon {
   readonly role: Role;
@@ -41,7 +23,7 @@ export function idsHorizonMs({ role, logTimeMs, settings }: IdsHorizon): number 
 }
 
 /** Acts on the guard of a step, before its commands run. */
-export function beginIdsOfStep(ids: FollowedIds, step: Step, horizonMs: number): void {
+export function beginIdsOfStep(ids: OnceIds, step: Step, horizonMs: number): void {
   if (step.kind === 'copy') ids.clear();
   else if (step.kind !== 'page') return;
   const head = step.kind === 'page' ? step.head.ids : undefined;
@@ -54,7 +36,7 @@ export function beginIdsOfStep(ids: FollowedIds, step: Step, horizonMs: number):
 }
 
 /** Runs HOLDFAST STEP IDS. Syntax: KEY hex | ADD span entries | WHOLE forgotten-before-ms. */
-export function receiveIds(ids: FollowedIds, args: Args): string | undefined {
+export function receiveIds(ids: OnceIds, args: Args): string | undefined {
   if (args.count === 6 && args.is(3, 'ADD') && args.integer(4) >= 0)
     return ids.merge(args.integer(4), args.view(5)) ? undefined : 'ERR the ids of HOLDFAST ONCE are damaged';
   if (args.count !== 5) return Errors.syntax;

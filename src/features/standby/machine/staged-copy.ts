@@ -2,29 +2,30 @@
 // steps.
 //
 // What must hold: until the install, a staged copy changes nothing that a client or a promotion can find.
-import { must } from '../../../base/assert.ts';
 import { settingNamesAt } from '../../../base/replicated-settings.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { runStaged } from '../../../commands/parts/hidden.ts';
+import { onceOf } from '../../once/machine/records.ts';
 
 /** Applies commands to the staged keys and ids. Settings among them hold only for the commands behind them. */
 export function applyStaged(context: CommandContext, commands: Uint8Array): string | undefined {
-  const { onceIds, settings } = context;
+  const { settings } = context;
+  const once = onceOf(context);
   const before = settingNamesAt(context.machineVersion).map((name) => [name, settings[name]] as const);
-  context.onceIds = must(onceIds, 'the machine has ids').staging();
+  once.isStaging = true;
   try {
     return runStaged(context, commands);
   } finally {
-    context.onceIds = onceIds;
+    once.isStaging = false;
     for (const [name, value] of before) settings[name] = value;
   }
 }
 
 /** Replaces keys and ids by the staged ones. Functions, users and settings follow in the same step. */
 export function installStaged(context: CommandContext): void {
-  const { keyspace, onceIds } = context;
+  const { keyspace } = context;
   keyspace.hidden.install();
   context.db = keyspace.database(0);
   context.dirty++;
-  must(onceIds, 'the machine has ids').installStaged();
+  onceOf(context).ids.installStaged();
 }

@@ -6,6 +6,7 @@
 // - `steps` rises with each step and each change of role, so a step counts only in the state that it was made for.
 import { isCount, isRecord } from '../../../base/checks.ts';
 import type { LogPlace } from '../../../base/log-place.ts';
+import { isHashKey } from '../../once/machine/ids.ts';
 
 export const FOLLOWING_SINCE = 6;
 /** First machine version in which a standby keeps its data during a copy, or notes when it last had a whole state. */
@@ -117,8 +118,6 @@ export interface FollowState {
 export const ALONE: FollowState = { role: { kind: 'primary', followers: [] }, epoch: 0, steps: 0 };
 
 export const isClusterId = (text: string): boolean => /^[\x21-\x7e]{1,128}$/.test(text);
-
-export const isHashKey = (text: string): boolean => /^[0-9a-f]{32}$/.test(text);
 
 export function isAddress(text: string): boolean {
   const colon = text.lastIndexOf(':');

@@ -11,9 +11,12 @@ import type { ServerHost } from '../../../server/host.ts';
 import type { Connection } from '../../../server/links/connection.ts';
 import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
+import type { CommandCheck } from '../../../server/service.ts';
+import type { SessionView } from '../../../server/sessions/session-view.ts';
 import type { FollowApi, FollowWish, OfferedPage, PullRequest } from '../machine/api.ts';
 import { clusterWords } from '../machine/commands.ts';
 import { problemText } from '../machine/following.ts';
+import { followingOf } from '../machine/part.ts';
 import { ALONE, type FollowReport, type FollowState, nameOf, type OtherCluster } from '../machine/state.ts';
 import { followPrimary } from './link.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
@@ -23,6 +26,7 @@ import { FollowSource } from './source.ts';
 type Host = Pick<
   ServerHost,
   | 'ceiling'
+  | 'checks'
   | 'effects'
   | 'engine'
   | 'flush'
@@ -42,7 +46,7 @@ const FENCE_RETRY_MS = 100;
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 1000;
 
-export class Follow implements FollowApi {
+export class Follow implements CommandCheck, FollowApi {
   readonly #server: Host;
   readonly source: FollowSource;
   readonly #jobs: readonly LeaderJobs[];
@@ -57,6 +61,7 @@ export class Follow implements FollowApi {
 
   constructor(server: Host) {
     this.#server = server;
+    server.checks.add(this);
     this.source = new FollowSource(server);
     const repeated = (subject: () => unknown, attempt: () => Job): LeaderJobs =>
       new LeaderJobs(server, { subject, next: () => (subject() === undefined ? undefined : this.#repeat(attempt)) });
@@ -73,7 +78,7 @@ export class Follow implements FollowApi {
   }
 
   get #state(): FollowState {
-    return this.#server.engine.machine.following.state;
+    return followingOf(this.#server.engine.machine).state;
   }
 
   get #followed(): OtherCluster | undefined {
@@ -222,23 +227,28 @@ export class Follow implements FollowApi {
   // --- After the start
 
   /** Returns whether the command must wait for the followers' answer. Its session is resumed then. */
-  holds(spec: CommandSpec): boolean {
-    if (this.#asking === 'over' || (spec.class !== 'write' && spec.name !== 'exec') || spec.essential === true)
-      return false;
+  stalls(_session: SessionView, spec: CommandSpec): boolean {
+    if ((spec.class !== 'write' && spec.name !== 'exec') || spec.essential === true) return false;
     this.look();
     return this.#asking === 'now';
   }
 
   #beginAsking(): void {
     const { role } = this.#state;
-    this.#asking = role.kind === 'primary' && role.followers.length > 0 ? 'now' : 'over';
-    if (role.kind === 'primary' && this.#asking === 'now') this.#start(this.#ask(role.followers));
+    if (role.kind !== 'primary' || role.followers.length === 0) return this.#endAsking();
+    this.#asking = 'now';
+    this.#start(this.#ask(role.followers));
+  }
+
+  #endAsking(): void {
+    this.#asking = 'over';
+    this.#server.checks.remove(this);
   }
 
   *#ask(followers: readonly OtherCluster[]): Job {
     const server = this.#server;
     yield* failureOf(server, this.#giveWay(followers));
-    this.#asking = 'over';
+    this.#endAsking();
     for (const session of server.sessions.values()) server.resumeSoon(session);
   }
 

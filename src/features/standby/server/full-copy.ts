@@ -50,7 +50,7 @@ export function* loadFullCopy(server: Host, link: CopyLink): Job {
   const primary = nameOf(link.primary);
   const [first] = yield* pagesOf(link.remote, ['COPY']);
   // The old state is not given up for a copy that cannot become whole.
-  const fault = server.ceiling.standbyFault(first!.head.dataBytes ?? 0);
+  const fault = server.ceiling.copyFault(first!.head.dataBytes ?? 0);
   if (fault !== undefined) throw new OperationalError('CONFIG', fault);
   allowSilence(link.remote, cutMs(first!.head.dataBytes ?? 0));
   const pages = new CopyPages(link);

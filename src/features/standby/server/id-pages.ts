@@ -5,8 +5,8 @@
 import type { Machine } from '../../../engine/machine/machine.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import { PAGE_BYTES } from '../../../server/links/steps.ts';
-import type { SpanPart } from '../../once/machine/ids.ts';
-import { IDS_TRAVEL_SINCE } from '../machine/ids.ts';
+import { IDS_TRAVEL_SINCE, type SpanPart } from '../../once/machine/ids.ts';
+import { onceOf } from '../../once/machine/records.ts';
 import type { IdsHead } from '../machine/state.ts';
 
 const idsFrame = (words: ReadonlyArray<string | number | Uint8Array>): Uint8Array =>
@@ -17,13 +17,15 @@ const addFrame = ({ number, entries }: SpanPart): Uint8Array => idsFrame(['ADD',
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
 /** Returns the command for the id that the record which has just been applied has added, if any. */
-export function addedIdFrame({ once, version }: Machine): Uint8Array | undefined {
-  const added = version >= IDS_TRAVEL_SINCE ? once.added : undefined;
+export function addedIdFrame(machine: Machine): Uint8Array | undefined {
+  const added = machine.version >= IDS_TRAVEL_SINCE ? onceOf(machine).added : undefined;
   return added && addFrame(added);
 }
 
 /** Returns the ids' part of the head of a page with changes. Its bounds are today's, so they cover any earlier page. */
-export function idsHead({ once: { ids }, version }: Machine): IdsHead | undefined {
+export function idsHead(machine: Machine): IdsHead | undefined {
+  const { version } = machine;
+  const { ids } = onceOf(machine);
   if (version < IDS_TRAVEL_SINCE || ids.lacksSome) return undefined;
   return { hashKey: hexOf(ids.hashKey), forgottenBeforeMs: ids.forgottenBeforeMs, allBeforeMs: ids.allBeforeMs };
 }
@@ -42,7 +44,8 @@ export class IdCopy {
 
   /** Returns the commands for the next page. The version may rise during a copy: the ids then begin late. */
   take(): Uint8Array[] {
-    const { once, version } = this.#machine;
+    const { version } = this.#machine;
+    const once = onceOf(this.#machine);
     if (version < IDS_TRAVEL_SINCE) return [];
     const { spans, isAll } = once.ids.entriesIn(undefined, this.#examined, PAGE_BYTES);
     const first = this.#hasBegun ? [] : [idsFrame(['KEY', hexOf(once.ids.hashKey)])];
@@ -53,6 +56,6 @@ export class IdCopy {
 
   /** Returns the commands that end the copy's last page. */
   end(): Uint8Array[] {
-    return this.#hasBegun ? [idsFrame(['WHOLE', this.#machine.once.ids.forgottenBeforeMs])] : [];
+    return this.#hasBegun ? [idsFrame(['WHOLE', onceOf(this.#machine).ids.forgottenBeforeMs])] : [];
   }
 }

@@ -17,6 +17,7 @@ import { submitStep } from '../../../server/links/steps.ts';
 import type { PulledPage } from '../machine/api.ts';
 import { clusterWords } from '../machine/commands.ts';
 import type { Step } from '../machine/following.ts';
+import { followingOf } from '../machine/part.ts';
 import {
   ADDRESSES_MAX,
   type FollowReport,
@@ -86,7 +87,7 @@ class Visit implements CopyLink {
   constructor(server: Host, remote: Connection) {
     this.#server = server;
     this.remote = remote;
-    this.#state = server.engine.machine.following.state;
+    this.#state = followingOf(server.engine.machine).state;
   }
 
   get primary(): OtherCluster {
@@ -228,7 +229,7 @@ class Visit implements CopyLink {
 
   get #wantsPromotion(): boolean {
     const { logClock, machine } = this.#server.engine;
-    const { role } = machine.following.state;
+    const { role } = followingOf(machine).state;
     return role.kind === 'follower' && logClock.nowMs() < role.promoteUntilMs;
   }
 
@@ -257,11 +258,11 @@ class Visit implements CopyLink {
     if (engine.logQuota.isFull)
       throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
     // A follower cannot refuse its primary's writes, so it falls behind instead.
-    const fault = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.standbyFault() : undefined;
+    const fault = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.copyFault() : undefined;
     if (fault !== undefined) throw new OperationalError('CONFIG', fault);
     const { steps } = this.#state;
     yield* submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
-    this.#state = engine.machine.following.state;
+    this.#state = followingOf(engine.machine).state;
     if (this.#state.steps !== steps + 1) throw new OperationalError('PEER', 'the role of this cluster has changed');
   }
 }

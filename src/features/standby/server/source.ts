@@ -16,7 +16,9 @@ import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { KeyCopy } from '../../../server/links/key-copy.ts';
+import type { ApplyObserver } from '../../../server/service.ts';
 import type { OfferedPage, PullRequest } from '../machine/api.ts';
+import { followingOf } from '../machine/part.ts';
 import { ALONE, type FollowState, nameOf, type PageHead } from '../machine/state.ts';
 import { Backlog } from './backlog.ts';
 import { addedIdFrame, IdCopy, idsHead } from './id-pages.ts';
@@ -55,7 +57,7 @@ function usersFrame({ users }: Machine, names?: readonly string[]): Uint8Array {
   return commandFrame(['HOLDFAST', 'STEP', 'USERS', names === undefined ? 'ALL' : 'SOME', ...pairs]);
 }
 
-export class FollowSource {
+export class FollowSource implements ApplyObserver {
   readonly #server: Host;
   #backlog: Backlog | undefined;
   /** State at the last `watch`. */
@@ -77,7 +79,7 @@ export class FollowSource {
   watch(): void {
     const { effects, engine, options } = this.#server;
     const { machine } = engine;
-    const { state } = machine.following;
+    const { state } = followingOf(machine);
     if (state === ALONE && this.#backlog === undefined) return;
     this.#seen = state;
     const { role, handover } = state;
@@ -136,7 +138,7 @@ export class FollowSource {
       this.#backlog.seal();
     }
     // The backlog of a new primary must begin right behind its takeover.
-    if (machine.following.state !== this.#seen) this.watch();
+    if (followingOf(machine).state !== this.#seen) this.watch();
   }
 
   cron(nowMs: number): void {
@@ -148,7 +150,7 @@ export class FollowSource {
 
   pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string {
     const { engine, keyspace, options, replicas } = this.#server;
-    const { role, handover } = engine.machine.following.state;
+    const { role, handover } = followingOf(engine.machine).state;
     replicas.watch(keyspace);
     this.watch();
     if (options.config.values.shard !== '') return 'ERR a shard cannot be followed';
@@ -162,13 +164,14 @@ export class FollowSource {
 
   /** Place behind the last change that followers get. */
   get #end(): LogPlace {
-    const { following, place } = this.#server.engine.machine;
+    const { place } = this.#server.engine.machine;
+    const following = followingOf(this.#server.engine.machine);
     return following.state.handover?.place ?? place;
   }
 
   /** Returns the head of a page that ends at `to`. */
   #headAt(to: LogPlace | undefined, asOfMs: number): PageHead {
-    const { epoch, handover } = this.#server.engine.machine.following.state;
+    const { epoch, handover } = followingOf(this.#server.engine.machine).state;
     if (to === undefined) return { epoch, asOfMs, behindEntries: 0 };
     const position = { cluster: this.#server.options.clusterId, index: to.index, record: to.record };
     const end = this.#end;

@@ -9,10 +9,11 @@ import type { Job } from '../../../../base/job.ts';
 import { MiB } from '../../../../base/limits.ts';
 import { Errors } from '../../../../commands/errors.ts';
 import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
-import type { EffectStream } from '../../../../server/effects/effect-stream.ts';
 import type { ServerHost } from '../../../../server/host.ts';
 import type { Word } from '../../../../server/links/connection.ts';
 import { type JobHost, REST_MS, sleep } from '../../../../server/links/jobs.ts';
+import { onceOf } from '../../../once/machine/records.ts';
+import { ownershipOf } from '../../machine/part.ts';
 import type { Giving, Move } from '../../machine/record.ts';
 import type { SlotSet } from '../../machine/slot-set.ts';
 import type { Ownership } from '../../machine/state.ts';
@@ -43,11 +44,11 @@ const INSTALL: CopyStep = { words: ['INSTALL'], isEmpty: false, isLast: true };
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
 
-export type GiverHost = JobHost &
-  Pick<ServerHost, 'sessions'> & { readonly effects: EffectStream; readonly slots: SlotGate };
+export type GiverHost = JobHost & Pick<ServerHost, 'effects' | 'sessions'>;
 
 export class Giver {
   readonly #server: GiverHost;
+  readonly #gate: SlotGate;
   readonly #network: ShardNetwork;
   /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
   #slotsMax = Infinity;
@@ -55,18 +56,19 @@ export class Giver {
   #sendsWhole = false;
   stepSize = STEP_SIZE;
 
-  constructor(server: GiverHost, network: ShardNetwork) {
+  constructor(server: GiverHost, network: ShardNetwork, gate: SlotGate) {
+    this.#gate = gate;
     this.#server = server;
     this.#network = network;
   }
 
   get #ownership(): Ownership {
-    return this.#server.engine.machine.ownership;
+    return ownershipOf(this.#server.engine.machine);
   }
 
   /** Makes one attempt. */
   *give(move: Move<SlotSet>): Job {
-    const { engine, slots: gate } = this.#server;
+    const { engine } = this.#server;
     const driver = `${engine.origin.node}:${engine.origin.boot}`;
     // Times keep the numbers rising even after this shard was restored to an earlier state.
     const attempt = Math.max(this.#ownership.lastAttempt + 1, engine.logClock.nowMs());
@@ -82,7 +84,7 @@ export class Giver {
       if (this.#sendsWhole) failure = { text: `shard ${giving.to} takes no values in parts`, isFinal: false };
     } finally {
       copy.end();
-      gate.closing(undefined);
+      this.#gate.closing(undefined);
     }
     if (failure === TOO_BUSY) this.#slotsMax = Math.ceil(giving.slots.size / 2);
     if (failure !== undefined) return yield* this.settle(giving, failure);
@@ -99,7 +101,7 @@ export class Giver {
 
   /** Returns undefined once the receiver has opened the slots. */
   *#handOver(giving: Giving<SlotSet>, copy: SlotCopy): Job<Failure | undefined> {
-    const { engine, slots: gate } = this.#server;
+    const { engine } = this.#server;
     const { attempt, slots, to } = giving;
     const isKnown = this.#ownership.roster.holderOf(to) !== undefined || this.#network.names()?.includes(to) !== false;
     if (!isKnown) return { text: `no shard is named ${to}`, isFinal: true };
@@ -122,7 +124,7 @@ export class Giver {
       (yield* sendAll(() => copy.nextIds(), send));
     if (failure !== undefined) return failure;
 
-    gate.closing(slots);
+    this.#gate.closing(slots);
     yield* logHandover(this.#server, 'CLOSE', attempt);
     if (this.#ownership.giving?.attempt !== attempt || !this.#ownership.giving.isClosed) return NOT_CLOSED;
     const lastFailure =
@@ -136,7 +138,7 @@ export class Giver {
       ...address,
       steps,
       engine.machine.timeMs,
-      engine.machine.once.ids.forgottenBeforeMs,
+      onceOf(engine.machine).ids.forgottenBeforeMs,
     ];
     return yield* this.#insist(giving, copy, () => open);
   }

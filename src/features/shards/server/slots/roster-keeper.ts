@@ -13,6 +13,7 @@ import {
   NOBODY,
   type ShardId,
 } from '../../machine/lines.ts';
+import { ownershipOf } from '../../machine/part.ts';
 import { ownedByAny, type OwnershipRecord, parseOwnership, type RosterRecord } from '../../machine/record.ts';
 import { standingIn } from '../../machine/roster.ts';
 import { SlotSet } from '../../machine/slot-set.ts';
@@ -64,7 +65,7 @@ export class RosterKeeper {
   }
 
   get #ownership(): Ownership {
-    return this.#server.engine.machine.ownership;
+    return ownershipOf(this.#server.engine.machine);
   }
 
   /** Takes one step, or waits a moment. */

@@ -15,6 +15,7 @@ import type { Handle } from '../../../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../../../store/keyspace/keyspace.ts';
+import { onceOf } from '../../../once/machine/records.ts';
 import { KeyFileWriter } from '../../machine/key-file.ts';
 import type { SlotSet } from '../../machine/slot-set.ts';
 import { LargeKeys } from './large-keys.ts';
@@ -181,7 +182,7 @@ export class SlotCopy implements KeyChanges {
 
   /** Returns the next ids of HOLDFAST ONCE. */
   nextIds(): CopyStep {
-    const { spans, isAll } = this.#machine.once.ids.entriesIn(this.#slots, this.#idsExamined, this.#size.bytes);
+    const { spans, isAll } = onceOf(this.#machine).ids.entriesIn(this.#slots, this.#idsExamined, this.#size.bytes);
     const words = ['IDS', ...spans.flatMap(({ number, entries }) => [number, entries])];
     return { words, isEmpty: spans.length === 0, isLast: isAll };
   }

@@ -4,17 +4,20 @@
 //
 // What must hold: clients wait for at most SLOT_WAIT_MS_MAX in all for one closing, however many commands they send.
 import { SLOT_WAIT_MS_MAX } from '../../../../base/limits.ts';
-import { NO_SLOT, SEVERAL_SLOTS } from '../../../../commands/cluster/slots.ts';
+import { CROSS_SLOT, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../../../commands/cluster/slots.ts';
 import type { Reach } from '../../../../commands/declaration.ts';
 import type { CommandSpec } from '../../../../commands/spec.ts';
 import type { Args } from '../../../../resp/args.ts';
-import type { ServerHost, SessionView, SlotJudge } from '../../../../server/host.ts';
-import { CROSS_SLOT, NOT_SERVED, slotOfKeys } from '../../machine/key-slots.ts';
+import type { ServerHost } from '../../../../server/host.ts';
+import type { CommandCheck } from '../../../../server/service.ts';
+import type { SessionView } from '../../../../server/sessions/session-view.ts';
+import { ownershipOf } from '../../machine/part.ts';
 import { SlotSet } from '../../machine/slot-set.ts';
 import { strandedKeysFault } from '../../machine/steps.ts';
+import { channelRefusal } from '../shard-channels.ts';
 import type { ShardOptions } from './shard-options.ts';
 
-type Host = Pick<ServerHost, 'blocked' | 'engine' | 'monotonicMs' | 'resumeSoon' | 'sessions'>;
+type Host = Pick<ServerHost, 'blocked' | 'checks' | 'engine' | 'monotonicMs' | 'resumeSoon' | 'sessions'>;
 
 const CLOSED = 'CLUSTERDOWN this slot is closed until the shards agree who has it; the command was not applied';
 const FLUSH_MISSED = 'TRYAGAIN slots have left this shard with their keys; nothing was flushed: flush all shards again';
@@ -22,11 +25,9 @@ const FLUSH_MISSED = 'TRYAGAIN slots have left this shard with their keys; nothi
 const NOT_A_SHARD =
   'ERR this cluster does not serve as its shard, so it takes no change of users, functions or replicated settings';
 
-export class SlotGate implements SlotJudge {
+export class SlotGate implements CommandCheck {
   readonly #server: Host;
   readonly #shard: ShardOptions | undefined;
-  isActive: boolean;
-  redirect: SlotJudge['redirect'] = () => NOT_SERVED;
   /** Called outside apply when the owned or the open slots have changed. */
   onChange = (): void => undefined;
   /** Slots whose closing this node has proposed. A write that followed the proposal would only be refused. */
@@ -44,18 +45,25 @@ export class SlotGate implements SlotJudge {
   constructor(server: Host, shard: ShardOptions | undefined) {
     this.#server = server;
     this.#shard = shard;
-    this.isActive = shard !== undefined;
+    if (shard !== undefined) server.checks.add(this);
   }
 
   refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
+    return (
+      this.#keysRefusal(session, spec, args) ?? channelRefusal(this.#server.engine.machine.slots, session, spec, args)
+    );
+  }
+
+  #keysRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
     const slot = slotOfCommand(session, spec, args);
     const meant = hasReach(session, spec, 'flush') ? this.#takeFlushing(session) : undefined;
     if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
-    const { ownership } = this.#server.engine.machine;
+    const ownership = ownershipOf(this.#server.engine.machine);
     const { isSharded, owned } = ownership;
     if (spec.sharedWhen?.(args) === true && ownership.standing !== undefined) return NOT_A_SHARD;
     if (meant?.without(owned).isEmpty === false) return FLUSH_MISSED;
-    if (slot !== NO_SLOT && isSharded && !owned.has(slot)) return this.redirect(slot, session);
+    if (slot !== NO_SLOT && isSharded && !owned.has(slot))
+      return this.#server.engine.machine.slots.redirect(slot, session.id);
     if (!this.#hasWaitedEnough) return undefined;
     const isClosed = slot !== NO_SLOT && this.#isClosed(slot);
     // A script that has waited runs, since it may use no closed slot.
@@ -70,8 +78,8 @@ export class SlotGate implements SlotJudge {
     return slots;
   }
 
-  holds(session: SessionView, spec: CommandSpec, args: Args): boolean {
-    const { isSharded, open, owned } = this.#server.engine.machine.ownership;
+  stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
+    const { isSharded, open, owned } = ownershipOf(this.#server.engine.machine);
     if (isSharded && open.size === owned.size && this.#closing === undefined) return false;
     if (session.transaction.active && spec.name !== 'exec') return false;
     const slot = slotOfCommand(session, spec, args);
@@ -86,7 +94,7 @@ export class SlotGate implements SlotJudge {
   }
 
   #isClosed(slot: number): boolean {
-    const { isSharded, open } = this.#server.engine.machine.ownership;
+    const { isSharded, open } = ownershipOf(this.#server.engine.machine);
     return isSharded ? !open.has(slot) || this.#closing?.has(slot) === true : !this.#isConverting;
   }
 
@@ -103,17 +111,10 @@ export class SlotGate implements SlotJudge {
 
   /** Returns whether the command, or the transaction that it runs, may use closed slots in this way. */
   #reaches(session: SessionView, spec: CommandSpec, reach: Reach): boolean {
-    const { giving, open, owned } = this.#server.engine.machine.ownership;
+    const { giving, open, owned } = ownershipOf(this.#server.engine.machine);
     // An operator may list the keys of a restored shard while it waits for the others.
     const hasClosed = reach === 'list' ? giving?.isClosed === true : open.size < owned.size;
     return (hasClosed || this.#closing !== undefined) && hasReach(session, spec, reach);
-  }
-
-  readFault(session: SessionView, slot: number): string | undefined {
-    if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
-    return slot === NO_SLOT || this.#server.engine.machine.ownership.open.has(slot)
-      ? undefined
-      : this.redirect(slot, session);
   }
 
   /** Holds commands for these slots from now on; undefined: no longer. */
@@ -125,10 +126,10 @@ export class SlotGate implements SlotJudge {
 
   /** Must be called after entries are applied, and after a snapshot has taken over. */
   applied(): void {
-    const { changes } = this.#server.engine.machine.ownership;
+    const { changes } = ownershipOf(this.#server.engine.machine);
     if (changes === this.#changesSeen) return;
     this.#changesSeen = changes;
-    this.isActive = true;
+    this.#server.checks.add(this);
     this.#waitAnew();
     this.onChange();
     this.#server.blocked.reads.slotsChanged();

@@ -2,7 +2,9 @@
 // last one stopped.
 import type { Job } from '../../../../base/job.ts';
 import { LeaderJobs, REST_MS, sleep } from '../../../../server/links/jobs.ts';
+import { followingOf } from '../../../standby/machine/part.ts';
 import { SHARDS_SINCE } from '../../machine/commands.ts';
+import { ownershipOf } from '../../machine/part.ts';
 import { ROSTER_SINCE } from '../../machine/roster.ts';
 import { strandedKeysFault } from '../../machine/steps.ts';
 import { askOthers } from './doubts.ts';
@@ -10,6 +12,7 @@ import { Giver, type GiverHost } from './giver.ts';
 import { logHandover } from './job-steps.ts';
 import { RosterKeeper } from './roster-keeper.ts';
 import type { ShardOptions } from './shard-options.ts';
+import type { SlotGate } from './slot-gate.ts';
 
 /** Silence of a giver after which its attempt is refused, so that its keys go and other givers get their turn. */
 const TAKING_IDLE_MS = 10_000;
@@ -33,19 +36,19 @@ export class SlotKeeper {
   #taking = { attempt: 0, steps: 0, seenMs: 0 };
   #told = '';
 
-  constructor(server: GiverHost, shard: ShardOptions) {
+  constructor(server: GiverHost, shard: ShardOptions, gate: SlotGate) {
     this.#server = server;
     this.#shard = shard;
     this.#jobs = [
       new LeaderJobs(server, {
         next: () => this.#outwardJob(),
-        subject: () => server.engine.machine.ownership.standing,
+        subject: () => ownershipOf(server.engine.machine).standing,
       }),
       new LeaderJobs(server, { next: () => this.#inwardJob() }),
       new LeaderJobs(server, { next: () => this.#rosterJob() }),
     ];
     this.#roster = new RosterKeeper(server, shard.network, shard.ownId ?? (() => server.options.clusterId));
-    this.giver = new Giver(server, shard.network);
+    this.giver = new Giver(server, shard.network, gate);
   }
 
   stop(): void {
@@ -55,7 +58,8 @@ export class SlotKeeper {
   /** Must be called after entries are applied, and regularly. */
   look(): void {
     const { engine } = this.#server;
-    const { ownership, timeMs, version } = engine.machine;
+    const { timeMs, version } = engine.machine;
+    const ownership = ownershipOf(engine.machine);
     if (ownership.wantedTimeMs > timeMs) engine.logClock.observe(ownership.wantedTimeMs);
     if (!engine.isLeader || engine.loading || version < SHARDS_SINCE) return;
     if (ownership.isSharded && ownership.name !== this.#shard.name && this.#isNews(ownership.name))
@@ -67,7 +71,7 @@ export class SlotKeeper {
   /** Why slots are closed for longer than a move takes, or why this cluster does not serve as its shard. */
   get waitingReason(): string | undefined {
     const { isLeader, machine } = this.#server.engine;
-    const { doubt, name, roster, standing } = machine.ownership;
+    const { doubt, name, roster, standing } = ownershipOf(machine);
     const obstacle = isLeader ? this.#roster.obstacle : undefined;
     if (standing === 'copy' && machine.version < ROSTER_SINCE)
       return `this is a restored copy of shard ${name}, which must first reach machine version ${ROSTER_SINCE}: start all its members`;
@@ -85,7 +89,7 @@ export class SlotKeeper {
   }
 
   #warnIfOutside(): void {
-    const { standing } = this.#server.engine.machine.ownership;
+    const { standing } = ownershipOf(this.#server.engine.machine);
     const nowMs = this.#server.monotonicMs();
     this.#outsideSinceMs = standing && (this.#outsideSinceMs ?? nowMs);
     if (standing === undefined || (standing === 'copy' && nowMs - this.#outsideSinceMs! < DOUBT_TOLD_MS)) return;
@@ -94,12 +98,13 @@ export class SlotKeeper {
   }
 
   #rosterJob(): Job | undefined {
-    const { ownership, version } = this.#server.engine.machine;
+    const { version } = this.#server.engine.machine;
+    const ownership = ownershipOf(this.#server.engine.machine);
     return ownership.isSharded && version >= ROSTER_SINCE ? this.#roster.tick() : undefined;
   }
 
   #outwardJob(): Job | undefined {
-    const { isSharded, giving, doubt, move, standing, strays } = this.#server.engine.machine.ownership;
+    const { isSharded, giving, doubt, move, standing, strays } = ownershipOf(this.#server.engine.machine);
     if (!isSharded) return this.#becomeShard();
     if (standing !== undefined) return undefined;
     if (giving !== undefined) return this.giver.settle(giving);
@@ -109,7 +114,7 @@ export class SlotKeeper {
   }
 
   #inwardJob(): Job | undefined {
-    const { announcedSilenceMs, name, strays, taking } = this.#server.engine.machine.ownership;
+    const { announcedSilenceMs, name, strays, taking } = ownershipOf(this.#server.engine.machine);
     if (strays !== undefined) return logHandover(this.#server, 'SWEEP');
     if (taking === undefined) return undefined;
     const { attempt, from, steps } = taking;
@@ -124,8 +129,8 @@ export class SlotKeeper {
 
   /** Returns whether another shard is in the middle of a command: a step may take long on a slow link. */
   #isStepArriving(nowMs: number): boolean {
-    for (const { decoder, isShard, lastActiveMs } of this.#server.sessions.values()) {
-      if (!isShard || decoder.bufferedBytes === 0 || nowMs - lastActiveMs >= TAKING_IDLE_MS) continue;
+    for (const { decoder, isLink, lastActiveMs } of this.#server.sessions.values()) {
+      if (!isLink || decoder.bufferedBytes === 0 || nowMs - lastActiveMs >= TAKING_IDLE_MS) continue;
       this.#taking.seenMs = lastActiveMs;
       return true;
     }
@@ -136,7 +141,7 @@ export class SlotKeeper {
     const { name, firstSlots, hasSeeds = false } = this.#shard;
     const { machine } = this.#server.engine;
     const reason =
-      machine.following.writeRefusal === undefined
+      followingOf(machine).writeRefusal === undefined
         ? strandedKeysFault(machine, firstSlots)?.replace(/^ERR /, '')
         : 'it takes no writes: promote it first';
     if (reason === undefined)
@@ -148,7 +153,7 @@ export class SlotKeeper {
 
   *#endDoubt(): Job {
     const { engine, log } = this.#server;
-    const { ownership } = engine.machine;
+    const ownership = ownershipOf(engine.machine);
     const startedMs = this.#server.monotonicMs();
     const claimed = ownership.owned;
     while (ownership.doubt !== undefined && ownership.giving === undefined) {

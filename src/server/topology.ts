@@ -12,28 +12,14 @@ import type { MemberAddress } from '../base/configuration.ts';
 import { addressOf } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import { sha1Hex } from '../base/sha.ts';
-import { slotCount } from '../base/slot-ranges.ts';
-import type { SessionApi } from '../commands/api.ts';
-import type { Shard, ShardNode, ShardApi } from '../commands/cluster/topology.ts';
-import { ownReport } from '../features/shards/server/own-report.ts';
-import { seenAt, type ShardReport } from '../features/shards/server/report.ts';
-import { type Audience, endpointOf, shownAddress } from './announced.ts';
+import { ALL_SLOTS } from '../base/slot-ranges.ts';
+import type { GroupMember, SessionApi } from '../commands/api.ts';
+import type { Shard, ShardNode, TopologyApi } from '../commands/cluster/topology.ts';
+import { type Audience, clientAddressOf, endpointOf, shownAddress } from './announced.ts';
+import { type ClusterReport, type OtherClusters, type ReportedMember, seenAt } from './cluster-report.ts';
 import type { ServerHost } from './host.ts';
 
-type Host = Pick<
-  ServerHost,
-  | 'accounts'
-  | 'engine'
-  | 'group'
-  | 'monotonicMs'
-  | 'options'
-  | 'otherShards'
-  | 'profiles'
-  | 'pubsub'
-  | 'sessions'
-  | 'sharing'
-  | 'slotKeeper'
->;
+type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'profiles' | 'pubsub' | 'sessions'>;
 
 interface Waiter {
   readonly deadlineMs: number;
@@ -48,17 +34,52 @@ const WAIT_ELECTIONS = 4;
  * Hashes the cluster's id and the member's, which is never reused. The shard's name counts too, since single nodes on
  * different machines may derive the same cluster id.
  */
-const nodeIdOf = ({ name, clusterId }: Pick<ShardReport, 'name' | 'clusterId'>, member: number): string =>
+const nodeIdOf = ({ name, clusterId }: Pick<ClusterReport, 'name' | 'clusterId'>, member: number): string =>
   sha1Hex(Buffer.from(`${name === '' ? '' : `${name}/`}${clusterId}/${member}`).toString('latin1'));
 
-export class ShardView implements ShardApi {
+/** Leaves out witnesses, which take no clients. `ownPort` stands for a client port that the system chose. */
+export function reportedMembers(
+  { options, profiles }: Pick<Host, 'options' | 'profiles'>,
+  members: readonly GroupMember[],
+  ownPort = 0,
+): ReportedMember[] {
+  return members
+    .filter(({ hasData }) => hasData)
+    .map((member) => {
+      const { id, name, host, role, clientPort, peerPort, matchIndex, connected, rejoining } = member;
+      const port = clientPort === 0 && id === options.nodeId ? ownPort : clientPort;
+      const { plainPort, tlsPort } = clientAddressOf({ host, clientPort: port }, options.config.values);
+      const announced = profiles.of(id)?.announced;
+      const health = !connected ? 'fail' : role === 'voter' && !rejoining ? 'online' : 'loading';
+      return {
+        id,
+        name,
+        host,
+        role,
+        plainPort,
+        tlsPort,
+        peerPort,
+        matchIndex,
+        health,
+        silentMs: member.lagMs,
+        ...(announced && { announced }),
+      };
+    });
+}
+
+export class Topology implements TopologyApi {
   readonly #server: Host;
+  others: OtherClusters | undefined;
   #waiters: Waiter[] = [];
   /** Last known leader. */
   #leader: MemberAddress | undefined;
 
   constructor(server: Host) {
     this.#server = server;
+  }
+
+  get name(): string {
+    return this.others?.name ?? '';
   }
 
   get clusterEnabled(): boolean {
@@ -79,8 +100,7 @@ export class ShardView implements ShardApi {
   }
 
   idOf(member: number): string {
-    const { clusterId, config } = this.#server.options;
-    return nodeIdOf({ name: config.values.shard, clusterId }, member);
+    return nodeIdOf({ name: this.name, clusterId: this.#server.options.clusterId }, member);
   }
 
   look(session: SessionApi, leader: 'next' | 'last', done: (shard: Shard) => void): void {
@@ -88,34 +108,38 @@ export class ShardView implements ShardApi {
   }
 
   #look(session: SessionApi, leader: 'next' | 'last', audience: Audience, done: (shard: Shard) => void): void {
-    const { engine, group, sessions } = this.#server;
+    const { engine, group, options, sessions } = this.#server;
     const socket = sessions.get(session.id)?.socket;
     this.#when(
       () => engine.leader !== 0 || leader === 'last',
       () =>
         group.members((members) => {
-          const report = ownReport(this.#server, members, addressOf(socket?.localAddr ?? '').port);
+          const report = {
+            name: this.name,
+            clusterId: options.clusterId,
+            reporter: options.nodeId,
+            leader: engine.leader,
+            term: engine.term,
+            members: reportedMembers(this.#server, members, addressOf(socket?.localAddr ?? '').port),
+          };
           done(this.#shardOf(report, socket, audience, leader === 'last' ? this.#leader?.id : undefined));
         }),
     );
   }
 
   lookAtAll(session: SessionApi, done: (shards: readonly Shard[]) => void): void {
-    const { otherShards: others, sessions } = this.#server;
+    const { others } = this;
     if (others === undefined) return this.#look(session, 'next', 'cluster', (own) => done([own]));
-    const socket = sessions.get(session.id)?.socket;
-    const shardOf = (report: ShardReport): Shard => {
-      const shard = { ...this.#shardOf(report, socket, 'cluster', undefined), slots: others.slotsOf(report.name) };
-      return others.isLed(report.name)
-        ? shard
-        : { ...shard, isLed: false, master: { ...shard.master, health: 'fail' } };
-    };
+    const socket = this.#server.sessions.get(session.id)?.socket;
     const tell = (own: Shard): void =>
       done([
-        { ...own, slots: others.report(others.name) === undefined ? others.slotsOf(others.name) : [] },
-        ...others.reports.map(shardOf),
+        { ...own, ...others.own() },
+        ...others.all().map(({ report, isLed, ...share }): Shard => {
+          const shard = { ...this.#shardOf(report, socket, 'cluster', undefined), ...share };
+          return isLed ? shard : { ...shard, isLed, master: { ...shard.master, health: 'fail' } };
+        }),
       ]);
-    void others.refreshBriefly().then(() =>
+    void others.refresh().then(() =>
       this.#when(
         () => !others.isSeeking,
         () => this.#look(session, 'next', 'cluster', tell),
@@ -170,12 +194,12 @@ export class ShardView implements ShardApi {
    * and not have stopped yet.
    */
   #shardOf(
-    report: ShardReport,
+    report: ClusterReport,
     socket: ClientSocket | undefined,
     audience: Audience,
     standIn: number | undefined,
   ): Shard {
-    const { leader, members, reporter, term, slots } = seenAt(report, addressOf(socket?.localAddr ?? '').host);
+    const { leader, members, reporter, term } = seenAt(report, addressOf(socket?.localAddr ?? '').host);
     const { options } = this.#server;
     const master = [leader, standIn, reporter, members[0]?.id].find((id) => members.some((member) => member.id === id));
     const nodes = members.map((member): ShardNode => {
@@ -198,8 +222,7 @@ export class ShardView implements ShardApi {
         'a group must have members',
       ),
       replicas: nodes.filter(({ isMaster }) => !isMaster),
-      slots,
-      closedSlots: slotCount(report.closed ?? []),
+      slots: ALL_SLOTS,
     };
   }
 }

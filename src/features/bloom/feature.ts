@@ -1,0 +1,6 @@
+// Bloom filters: the BF commands, and their type.
+import type { Feature } from '../../server/host.ts';
+import { bloomCommands } from './machine/commands.ts';
+import { bloomType } from './machine/type.ts';
+
+export const bloom: Feature = { commands: bloomCommands, types: [bloomType] };

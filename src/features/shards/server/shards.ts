@@ -1,0 +1,108 @@
+// Puts together what a node does as a shard: its gate and jobs for slots, and its links to the other shards.
+import { addressOf } from '../../../base/endpoint.ts';
+import { slotCount } from '../../../base/slot-ranges.ts';
+import type { OtherClusters } from '../../../server/cluster-report.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import type { ShardsApi } from '../machine/api.ts';
+import { ownershipOf, slotsOf } from '../machine/part.ts';
+import { CommonItems } from './common-items.ts';
+import { BackupMark } from './mark.ts';
+import { OtherShards } from './other-shards.ts';
+import { ownReport, ownRosterId, ownSlots } from './own-report.ts';
+import { ShardPublications } from './publications.ts';
+import { endForeignSubscriptions } from './shard-channels.ts';
+import { redirectOf, shardOptionsOf } from './slot-wiring.ts';
+import type { ShardOptions } from './slots/shard-options.ts';
+import { SlotGate } from './slots/slot-gate.ts';
+import { SlotKeeper } from './slots/slot-keeper.ts';
+
+interface Links {
+  readonly others: OtherShards;
+  readonly items: CommonItems;
+  readonly publications: ShardPublications;
+  readonly mark: BackupMark;
+}
+
+export class Shards implements ShardsApi {
+  readonly #server: ServerHost;
+  readonly links: Links | undefined;
+  readonly gate: SlotGate;
+  /** Undefined for a cluster without shards. */
+  readonly keeper: SlotKeeper | undefined;
+
+  /** `given` makes the node a shard's without the directives for that, as in the simulation. */
+  constructor(server: ServerHost, given: ShardOptions | undefined) {
+    this.#server = server;
+    this.links = server.options.config.values.shard === '' ? undefined : this.#link();
+    const others = this.links?.others;
+    const options = given ?? (others && shardOptionsOf(server, others));
+    this.gate = new SlotGate(server, options);
+    this.keeper = options && new SlotKeeper(server, options, this.gate);
+    if (others === undefined) return;
+    server.topology.others = clustersOf(server, others);
+    slotsOf(server.engine.machine).redirect = (slot, session) =>
+      redirectOf(server, others, slot, server.sessions.get(session));
+    this.gate.onChange = () => {
+      others.announce();
+      endForeignSubscriptions(server);
+    };
+  }
+
+  #link(): Links {
+    const server = this.#server;
+    const others = new OtherShards(server.options, {
+      state: () => (server.engine.loading ? 'loading' : server.engine.isLeader ? 'leader' : 'follower'),
+      report: () =>
+        new Promise((resolve) =>
+          server.group.members((members) =>
+            resolve(ownReport(server, members, items.digest, this.keeper?.waitingReason)),
+          ),
+        ),
+      slots: () => ownSlots(server),
+      id: () => ownRosterId(server),
+      roster: () => ownershipOf(server.engine.machine).roster,
+      askMembers: async () => (await server.questions.ask('shards', '')).values(),
+      hostOf: (session) => addressOf(server.sessions.get(session)?.socket.remoteAddr ?? '').host,
+      flush: () => server.flush(),
+    });
+    server.questions.answerWith('shards', () => others.tell());
+    const items: CommonItems = new CommonItems(server, others);
+    return { others, items, publications: new ShardPublications(server, others), mark: new BackupMark(server) };
+  }
+
+  applied(): void {
+    this.gate.applied();
+    this.keeper?.look();
+  }
+
+  tick(nowMs: number): void {
+    this.gate.cron(nowMs);
+    this.keeper?.look();
+    this.links?.others.cron(nowMs);
+    this.links?.items.cron(nowMs);
+  }
+}
+
+function clustersOf(server: ServerHost, others: OtherShards): OtherClusters {
+  const { name } = others;
+  return {
+    name,
+    get isSeeking() {
+      return others.isSeeking;
+    },
+    refresh: () => others.refreshBriefly(),
+    own: () => {
+      const { doubt, owned } = ownershipOf(server.engine.machine);
+      // A cluster that another has replaced knows that one's report under its own name.
+      const slots = others.report(name) === undefined ? others.slotsOf(name) : [];
+      return { slots, closedSlots: doubt?.slots.common(owned).size ?? 0 };
+    },
+    all: () =>
+      others.reports.map((report) => ({
+        report,
+        slots: others.slotsOf(report.name),
+        closedSlots: slotCount(report.closed ?? []),
+        isLed: others.isLed(report.name),
+      })),
+  };
+}

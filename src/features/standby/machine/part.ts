@@ -1,0 +1,109 @@
+// The standby's part of the machine: keeps the cluster's role in snapshots and the digest, and has apply obey it.
+import { OperationalError } from '../../../base/errors.ts';
+import { Key } from '../../../base/registry.ts';
+import { Errors } from '../../../commands/errors.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../../../commands/machine-part.ts';
+import type { JudgedCommand } from '../../../commands/rules.ts';
+import type { MachineHost, RecordRole } from '../../../engine/machine/definition.ts';
+import type { WaitingSink } from '../../../engine/machine/waiters.ts';
+import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
+import { onceOf } from '../../once/machine/records.ts';
+import { Following } from './following.ts';
+import { idsHorizonMs } from './ids.ts';
+import { isFollowState } from './state.ts';
+
+class RolePart implements MachinePart, RecordRole {
+  readonly #machine: MachineHost;
+  readonly following: Following;
+
+  constructor(machine: MachineHost) {
+    this.#machine = machine;
+    this.following = new Following(machine);
+  }
+
+  // --- RecordRole
+
+  get writeRefusal(): string | undefined {
+    return this.following.writeRefusal;
+  }
+
+  refusalOf(command: JudgedCommand): string | undefined {
+    return this.following.refusalOf(command);
+  }
+
+  get transfer(): string {
+    const { role } = this.following.state;
+    if (role.kind !== 'follower') return '';
+    return role.position === undefined || role.isStaging === true
+      ? `copy ${role.copies}`
+      : `changes ${role.primary.id}`;
+  }
+
+  changed(sink: WaitingSink): void {
+    const { timeMs, version, waiters } = this.#machine;
+    const { ids } = onceOf(this.#machine);
+    // A blocked client would take what a step adds.
+    if (this.writeRefusal !== undefined) waiters.endAll(sink, Errors.waitDemoted);
+    else if (version >= IDS_TRAVEL_SINCE) ids.refuseLacked();
+    else ids.refuseBefore(timeMs + 1);
+  }
+
+  // --- MachinePart
+
+  get digestText(): string {
+    return this.following.text;
+  }
+
+  save(): SavedParts {
+    return { fields: { following: this.following.record } };
+  }
+
+  load({ fields }: PartSource): void {
+    const saved = fields['following'];
+    if (saved !== undefined && !isFollowState(saved)) throw sidecarFault('its role towards other clusters is damaged');
+    this.following.restore(saved);
+  }
+
+  beforeEntry(entryVersion: number): void {
+    if (entryVersion > this.#machine.version) this.#noteUnsentIds();
+  }
+
+  /** Makes the new cluster a primary without standbys. */
+  beginCluster(): void {
+    const { role } = this.following.state;
+    if (role.kind === 'follower' && role.isPartial)
+      throw new OperationalError(
+        'CONFIG',
+        `at that moment the cluster had only a part of a copy of its primary: choose ${
+          role.lastWhole === undefined
+            ? 'an earlier or a later one'
+            : `--to-index ${role.lastWhole.index}, or a later one`
+        }`,
+      );
+    if (role.kind === 'follower') this.#noteUnsentIds();
+    onceOf(this.#machine).ids.refuseLacked();
+    this.following.restore(undefined);
+  }
+
+  get dependentKind(): string | undefined {
+    const { kind } = this.following.state.role;
+    return kind === 'primary' ? undefined : kind === 'follower' ? 'a standby' : 'a primary that was replaced';
+  }
+
+  /** Notes that a standby got no ids of HOLDFAST ONCE under its machine version. Runs when it leaves that version. */
+  #noteUnsentIds(): void {
+    const { settings, timeMs, version } = this.#machine;
+    const { role } = this.following.state;
+    // The successor of a cluster that has yielded may have taken writes since.
+    if (version < IDS_TRAVEL_SINCE && (role.kind === 'follower' || role.kind === 'yielded'))
+      onceOf(this.#machine).ids.mayLackBefore(idsHorizonMs({ role, logTimeMs: timeMs, settings }));
+  }
+}
+
+const ROLE = new Key<RolePart>('the role towards other clusters');
+
+export const followingOf = ({ parts }: Pick<MachineHost, 'parts'>): Following => parts.get(ROLE).following;
+
+export function installRole(machine: MachineHost): void {
+  machine.role = machine.parts.add(ROLE, new RolePart(machine));
+}

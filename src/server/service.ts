@@ -1,0 +1,85 @@
+// What a feature adds to a running node. Hooks of a service run at most once for each entry, tick or turn of the event
+// loop. Checks and observers run for each command, so a feature lists them only while it needs them.
+import type { ClientSocket } from '../base/interfaces/client-listener.ts';
+import type { CommandContext } from '../commands/context.ts';
+import type { CommandSpec } from '../commands/spec.ts';
+import type { Args } from '../resp/args.ts';
+import type { CommandSource } from '../resp/decoder.ts';
+import type { ReplySocket } from '../resp/reply-writer.ts';
+import type { MemoryLimit } from './eviction.ts';
+import type { MetricsText } from './info/metrics-text.ts';
+import type { SessionView } from './sessions/session-view.ts';
+
+/** Judges commands after their rights, before they run or enter the log. */
+export interface CommandCheck {
+  refusal?(session: SessionView, spec: CommandSpec, args: Args): string | undefined;
+  /** Returns whether the command cannot run yet. The feature must resume its session later. */
+  stalls(session: SessionView, spec: CommandSpec, args: Args): boolean;
+}
+
+/** Runs inside apply, after the listeners of the effects. It must neither throw nor influence the state. */
+export interface ApplyObserver {
+  ran(context: CommandContext): void;
+  recordEnded(): void;
+}
+
+export class ActiveList<T> {
+  /** Replaced by each change, since members leave while they are called. */
+  all: readonly T[] = [];
+
+  add(member: T): void {
+    if (!this.all.includes(member)) this.all = [...this.all, member];
+  }
+
+  remove(member: T): void {
+    this.all = this.all.filter((other) => other !== member);
+  }
+}
+
+/** Protocol besides RESP, on a port of its own. */
+export interface OtherProtocol {
+  readonly port: number;
+  /** Text before an error that is sent to a client without a session. */
+  readonly errorPrefix: string;
+  has(socket: ClientSocket): boolean;
+  /** Returns the translator of the client's requests into commands, and of their replies. */
+  connect(session: SessionView): CommandSource & ReplySocket;
+}
+
+export type InfoField = readonly [name: string, value: string | number];
+
+export interface InfoPart {
+  /** Section in lower case. Fields for one of the core's are added at its end. */
+  readonly section: string;
+  /** Set for a section of the feature's own: its title, the section before it, and whether plain INFO has it. */
+  readonly own?: { readonly title: string; readonly after: string; readonly byDefault: boolean };
+  fields(): readonly InfoField[];
+}
+
+export interface Service {
+  /** Called between two records: before each entry, and after a snapshot has replaced the state. Must not throw. */
+  betweenRecords?(): void;
+  /** Called after entries are applied, outside apply. */
+  applied?(): void;
+  /** Called when the leader or this node's role in Raft has changed. */
+  stateChanged?(): void;
+  peersMet?(): void;
+  /** Called with each message that a client of this node publishes on a channel. */
+  published?(channel: Uint8Array, message: Uint8Array): void;
+  /** Called before replies are sent, outside apply. */
+  beforeFlush?(): void;
+  /** Called `hz` times a second. */
+  tick?(nowMs: number): void;
+  stop?(): void;
+  /** Returns why clients should use another node, if they should. */
+  whyNotReady?(): string | undefined;
+  readonly protocol?: OtherProtocol | undefined;
+  /** Limit for the keys of one database, which evicts only those. */
+  readonly memoryLimit?: MemoryLimit;
+  readonly info?: readonly InfoPart[];
+  /** Labels for all metrics of the node. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  writeMetrics?(text: MetricsText): void;
+  /** Returns fields for the console's description of the node. With `primary`, the console offers no writes. */
+  describe?(): { readonly primary?: string; readonly [field: string]: unknown };
+}

@@ -1,0 +1,53 @@
+// A client's connection, as the server's parts see it. session.ts implements it; the parts do not import that.
+import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
+import type { User } from '../../commands/acl/user.ts';
+import type { SessionApi } from '../../commands/api.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
+import type { CommandSource } from '../../resp/decoder.ts';
+import type { Reply } from '../../resp/reply.ts';
+import type { ReplyOrder } from './reply-order.ts';
+import type { HasModes } from './session-modes.ts';
+import type { Transaction } from './transaction.ts';
+
+/** Wait of one command for the cluster's current users. Once it is over, a refusal is final. */
+export interface UsersLook {
+  isOver: boolean;
+}
+
+export interface SessionView extends SessionApi, HasModes {
+  readonly socket: ClientSocket;
+  readonly decoder: CommandSource;
+  readonly order: ReplyOrder;
+  readonly transaction: Transaction;
+  readonly createdMs: number;
+  lastActiveMs: number;
+  /** The default user before the login. */
+  account: User;
+  readonly lastSpec: CommandSpec | undefined;
+  inExec: boolean;
+  usersLook: UsersLook | undefined;
+  readonly closing: boolean;
+  readonly closingWhenAnswered: boolean;
+  drain(): void;
+  readonly inputHasEnded: boolean;
+  /** Bytes of replies not yet handed to the socket. */
+  readonly unsentBytes: number;
+  /** True while the client waits for no reply and is not within a command or a transaction. */
+  readonly isQuiet: boolean;
+  /** MULTI or WATCH has come, and nothing has ended it. */
+  readonly isInTransaction: boolean;
+  overSoftLimitSinceMs: number;
+  /** Input waits until the client reads its replies. */
+  readonly waitsForReader: boolean;
+  readonly outputAllowance: number;
+  allowOutput(bytes: number): void;
+  /** Notes that the client has seen the present state. */
+  sawState(): void;
+  readonly writer: Reply;
+  /** Returns the writer for an earlier command's reply, in the protocol of that time. */
+  writerFor(silent: boolean, protocol?: number): Reply;
+  /** Called when a reply that the connection waited for is there. */
+  progressed(): void;
+  /** Drops unsent replies. */
+  close(): void;
+}

@@ -1,0 +1,22 @@
+// Reaches into the features of a server in this process.
+import { FEATURES } from '../../src/features/all.ts';
+import { CHANGES_API } from '../../src/features/changes/machine/command.ts';
+import type { ChangeFeed } from '../../src/features/changes/server/feed.ts';
+import { shards, startShards } from '../../src/features/shards/feature.ts';
+import { SHARDS_API } from '../../src/features/shards/machine/api.ts';
+import type { Shards } from '../../src/features/shards/server/shards.ts';
+import type { ShardOptions } from '../../src/features/shards/server/slots/shard-options.ts';
+import type { SlotKeeper } from '../../src/features/shards/server/slots/slot-keeper.ts';
+import { STANDBY_API } from '../../src/features/standby/machine/api.ts';
+import type { Follow } from '../../src/features/standby/server/follow.ts';
+import type { Feature, ServerHost } from '../../src/server/host.ts';
+
+/** Returns all features. With `shard`, the node is a shard's without the directives for that. */
+export const featuresWith = (shard: ShardOptions | undefined): readonly Feature[] =>
+  FEATURES.map((feature) =>
+    feature === shards ? { ...shards, start: (server) => startShards(server, shard) } : feature,
+  );
+
+export const feedOf = ({ apis }: ServerHost): ChangeFeed => apis.get(CHANGES_API) as ChangeFeed;
+export const followOf = ({ apis }: ServerHost): Follow => apis.get(STANDBY_API) as Follow;
+export const keeperOf = ({ apis }: ServerHost): SlotKeeper => (apis.get(SHARDS_API) as Shards).keeper!;
