@@ -9,9 +9,9 @@ import type { AccountApi } from './acl/api.ts';
 import type { RoleApi, TopologyApi } from './cluster/topology.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { PublishedRecord } from './holdfast/publishing.ts';
-import type { Migration } from './keys/migrate.ts';
-import type { MemoryFigures } from './server/memory.ts';
-import type { ReplicaApi } from './server/replication.ts';
+import type { Migration } from './keys/migration.ts';
+import type { MemoryFigures } from './server/memory-figures.ts';
+import type { ReplicaApi } from './server/replica-api.ts';
 import type {
   CommandHistogram,
   CommandLogApi,

@@ -112,7 +112,7 @@ interface CommandTraits {
   readonly reach?: Reach;
   /** Returns whether the command changes what all shards share: users, functions or replicated settings. */
   readonly sharedWhen?: (args: Args) => boolean;
-  /** ACL categories without @. table.ts adds those that follow from flags. */
+  /** ACL categories without @. acl/categories.ts adds those that follow from flags. */
   readonly categories: readonly string[];
   /** Commands whose work this one does under a name of its own. ACL rules about them hold for it too (acl/rights.ts). */
   readonly actsAs?: ActsAs;
@@ -170,4 +170,11 @@ export interface CommandDeclaration extends Complete<CommandTraits> {
   /** Session command that replaces a write outside transactions and bypasses the log (PUBLISH). */
   readonly alone: CommandDeclaration | undefined;
   readonly subcommands: readonly CommandDeclaration[] | undefined;
+}
+
+/** Part of CommandTable (table.ts) for code that runs no handler, such as ACL rules. */
+export interface Declarations {
+  readonly specs: readonly CommandDeclaration[];
+  lookupName(name: string): CommandDeclaration | undefined;
+  fullName(spec: CommandDeclaration): string;
 }

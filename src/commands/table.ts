@@ -1,5 +1,4 @@
-// Finds the declaration of a decoded command without making a string, and derives full names, errors, key positions and
-// ACL categories.
+// Finds the declaration of a decoded command without making a string, and derives full names and errors.
 //
 // What must hold: names are lower case and unique among their siblings; subcommands have no subcommands; every
 // write declares its effects.
@@ -8,8 +7,9 @@ import { assert, must } from '../base/assert.ts';
 import type { Args } from '../resp/args.ts';
 import { KEY_BYTES_MAX } from '../store/keyspace/record.ts';
 import { printed } from './arguments.ts';
-import type { CommandDeclaration } from './declaration.ts';
+import type { CommandDeclaration, Declarations } from './declaration.ts';
 import { longKey, unknownSubcommand, wrongArity } from './errors.ts';
+import { pushKeyPositions } from './key-positions.ts';
 import { readingVariant, type CommandSpec } from './spec.ts';
 
 /** Makes letters lower case and leaves digits and dashes alone. For hashes only. */
@@ -78,7 +78,7 @@ function assertEffects(spec: CommandSpec | undefined): void {
   );
 }
 
-export class CommandTable {
+export class CommandTable implements Declarations {
   readonly specs: readonly CommandSpec[];
   readonly #commands: NameIndex;
   readonly #subcommands = new Map<CommandSpec, NameIndex>();
@@ -164,88 +164,4 @@ function longKeyFault(spec: CommandSpec, args: Args): string | undefined {
     if (bytes > KEY_BYTES_MAX) fault ??= longKey(bytes, KEY_BYTES_MAX);
   });
   return fault;
-}
-
-/** Calls `push` with the argument position of every key, or never if the stated number of keys is invalid. */
-export function pushKeyPositions(spec: CommandDeclaration, args: Args, push: (position: number) => void): void {
-  if (spec.keysFrom !== undefined) return spec.keysFrom(args, push);
-  const countedAt = spec.keysCountedAt ?? 0;
-  const countedStep = spec.countedStep ?? 1;
-  const counted = countedAt === 0 ? 0 : countedKeys(args, countedAt, countedStep);
-  if (counted === undefined) return;
-  const { first, last, step } = spec.keys;
-  if (first !== 0) {
-    const end = Math.min(last < 0 ? args.count + last : last, args.count - 1);
-    for (let position = first; position <= end; position += step) push(position);
-  }
-  for (let i = 0; i < counted; i++) push(countedAt + 1 + i * countedStep);
-}
-
-/** Returns the number at this argument if that many keys follow it. */
-function countedKeys(args: Args, at: number, step: number): number | undefined {
-  const count = at < args.count ? args.integer(at) : NaN;
-  return count > 0 && at + 1 + (count - 1) * step < args.count ? count : undefined;
-}
-
-/**
- * Separates the first key's flags from the next key's in `keyFlags`, for commands that treat them differently (COPY).
- */
-const NEXT_KEY = '/';
-
-/** The last spec holds for all keys after it. */
-export function keyFlagsOf(spec: CommandDeclaration, ordinal: number): readonly string[] {
-  const groups: string[][] = [[]];
-  for (const flag of spec.keyFlags ?? []) {
-    if (flag === NEXT_KEY) groups.push([]);
-    else groups[groups.length - 1]!.push(flag);
-  }
-  return groups[Math.min(ordinal, groups.length - 1)]!;
-}
-
-export function keySpecCount(spec: CommandDeclaration): number {
-  if (spec.keys.first === 0 && spec.keysFrom === undefined && spec.keysCountedAt === undefined) return 0;
-  return 1 + (spec.keyFlags ?? []).filter((flag) => flag === NEXT_KEY).length;
-}
-
-/** ACL categories of Redis 7.0, in its order, and those of Redis 8's modules. */
-export const ACL_CATEGORIES = [
-  'keyspace',
-  'read',
-  'write',
-  'set',
-  'sortedset',
-  'list',
-  'hash',
-  'string',
-  'bitmap',
-  'hyperloglog',
-  'geo',
-  'stream',
-  'pubsub',
-  'admin',
-  'fast',
-  'slow',
-  'blocking',
-  'dangerous',
-  'connection',
-  'transaction',
-  'scripting',
-  'bloom',
-] as const;
-
-/** Machine version from which HOLDFAST PUBLISH and IMPORTED are for operators only and not in @write. */
-export const ADMIN_WRITES_APART_SINCE = 4;
-
-/** Combines declared categories and those that follow from flags, in Redis's order. */
-export function aclCategoriesOf(spec: CommandDeclaration, machineVersion = ADMIN_WRITES_APART_SINCE): string[] {
-  const has = new Set(spec.categories);
-  const flags = new Set(spec.flags);
-  if (flags.has('write') && (spec.group !== 'holdfast' || machineVersion < ADMIN_WRITES_APART_SINCE)) has.add('write');
-  if (flags.has('readonly') && !has.has('scripting')) has.add('read');
-  if (flags.has('admin')) has.add('admin').add('dangerous');
-  if (flags.has('pubsub')) has.add('pubsub');
-  if (flags.has('blocking')) has.add('blocking');
-  if (flags.has('fast')) has.add('fast');
-  if (!has.has('fast')) has.add('slow');
-  return ACL_CATEGORIES.filter((category) => has.has(category));
 }

@@ -6,7 +6,7 @@
 // - A key that was sent but is gone when it should be sent again was deleted by a client: it is deleted on the target
 //   too.
 import { errorText } from '../base/errors.ts';
-import type { Migration } from '../commands/keys/migrate.ts';
+import type { Migration } from '../commands/keys/migration.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import { errorOf, RespClient, type RespAddress, type Word } from './resp-client.ts';
 

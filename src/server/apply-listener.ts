@@ -6,7 +6,7 @@
 // would a moment later.
 import { LocalFault } from '../base/assert.ts';
 import type { ApplyListener, CommandContext } from '../commands/context.ts';
-import { pushKeyPositions } from '../commands/table.ts';
+import { pushKeyPositions } from '../commands/key-positions.ts';
 import type { ServerHost } from './host.ts';
 import { KeyEvents } from './pubsub/key-events.ts';
 import type { SessionView } from './sessions/session-view.ts';

@@ -1,4 +1,7 @@
 // Interfaces through which the server's parts and features see it. server.ts implements them, and no part imports that.
+import type { AccountApi, Refused, Where } from '../commands/acl/api.ts';
+import type { Migration } from '../commands/keys/migration.ts';
+import type { ReplicaApi, StockReplica } from '../commands/server/replica-api.ts';
 import type { MachineFeature } from '../engine/machine/definition.ts';
 import type { OtherClusters } from './cluster-report.ts';
 import type { ActiveList, ApplyObserver, CommandCheck, OtherProtocol, Service } from './service.ts';
@@ -11,16 +14,12 @@ import type { HeldState, LogState } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import type { TokenVerifier } from '../base/interfaces/tokens.ts';
-import type { AccountApi } from '../commands/acl/api.ts';
 import type { Audit } from '../commands/acl/audited.ts';
-import type { Refused, Where } from '../commands/acl/refusals.ts';
 import type { Scope, User } from '../commands/acl/user.ts';
 import type { BlockedApi, GroupApi, PauseApi, ServerApi, SessionApi, WatchApi } from '../commands/api.ts';
 import type { TopologyApi } from '../commands/cluster/topology.ts';
 import type { CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
-import type { Migration } from '../commands/keys/migrate.ts';
-import type { ReplicaApi, StockReplica } from '../commands/server/replication.ts';
 import type { CommandSpec, Wrapper } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { diagnosis, type MemoryFigures } from '../../src/commands/server/memory.ts';
+import type { MemoryFigures } from '../../src/commands/server/memory-figures.ts';
+import { diagnosis } from '../../src/commands/server/memory.ts';
 import { besideRedis } from './beside-redis.ts';
 import { OneNode } from './one-node.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';

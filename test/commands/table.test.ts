@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { aclCategoriesOf } from '../../src/commands/acl/categories.ts';
+import { keyFlagsOf, keySpecCount, pushKeyPositions } from '../../src/commands/key-positions.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
-import { aclCategoriesOf, CommandTable, keyFlagsOf, keySpecCount, pushKeyPositions } from '../../src/commands/table.ts';
+import { CommandTable } from '../../src/commands/table.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { KEY_BYTES_MAX } from '../../src/store/keyspace/record.ts';

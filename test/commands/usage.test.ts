@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { keySpecCount } from '../../src/commands/table.ts';
+import { keySpecCount } from '../../src/commands/key-positions.ts';
 import { type Argument, parseUsage } from '../../src/commands/usage.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { Harness } from './harness.ts';

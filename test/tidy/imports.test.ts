@@ -174,31 +174,32 @@ function styleFault(node: ts.Node): string | undefined {
   return ts.isEnumDeclaration(node) ? 'enum' : undefined;
 }
 
-/**
- * Who imports one another in a circle, or stands between two circles: who is left when all have gone that import
- * nobody, or that nobody imports.
- */
-function circles(imports: ReadonlyMap<string, readonly string[]>): string[] {
-  let left = new Map(imports);
-  for (;;) {
-    const imported = new Set([...left.values()].flat());
-    const next = new Map(
-      [...left].filter(([file, targets]) => imported.has(file) && targets.some((target) => left.has(target))),
-    );
-    if (next.size === left.size) return [...left.keys()].sort();
-    left = next;
+/** Returns the strongly connected components: the groups of files of which each imports all others, directly or not. */
+function circles(imports: ReadonlyMap<string, readonly string[]>): string[][] {
+  const reached = new Map<string, ReadonlySet<string>>();
+  for (const [file, targets] of imports) {
+    const found = new Set(targets);
+    // The loop also visits what it adds.
+    for (const target of found) for (const next of imports.get(target) ?? []) found.add(next);
+    reached.set(file, found);
   }
+  return [...reached]
+    .flatMap(([file, found]) => {
+      const group = [...found].filter((other) => reached.get(other)?.has(file)).sort();
+      return group[0] === file ? [group] : [];
+    })
+    .sort();
 }
 
-/**
- * Who does so still: a function of Lua takes the state that runs it, whose tables hold functions; and scripts call
- * commands.
- */
-const IN_CIRCLES = new Set([
-  ...['arguments', 'fields', 'operations', 'state', 'values'].map((name) => `commands/lua/${name}.ts`),
-  ...['context', 'scripting', 'spec', 'table'].map((name) => `commands/${name}.ts`),
-  ...['calls', 'registrations', 'run'].map((name) => `commands/scripting/${name}.ts`),
-]);
+/** The circles that docs/architecture.md names. No file may join one. */
+const IN_CIRCLES = [
+  // A handler takes the context, by which scripts and the server offer the table of handlers.
+  ['api', 'context', 'scripting/state', 'spec', 'table'].map((name) => `commands/${name}.ts`),
+  // A function of Lua takes the state that runs it, whose tables hold functions.
+  ['arguments', 'fields', 'operations', 'state', 'values'].map((name) => `commands/lua/${name}.ts`),
+  // A script's run holds its calls and registrations, which act on the run.
+  ['calls', 'registrations', 'run'].map((name) => `commands/scripting/${name}.ts`),
+];
 
 const all = files(src).map((file) => ({
   file: path.relative(src, file),
@@ -237,15 +238,12 @@ describe('the import table', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('no files import one another in a circle, types included', () => {
+  test('only the named files import one another in a circle, types included', () => {
     const targets = ({ file, text }: (typeof all)[number]): string[] =>
       importsOf(text)
         .filter((specifier) => specifier.startsWith('.'))
         .map((specifier) => path.join(path.dirname(file), specifier));
-    const found = circles(
-      new Map(all.filter(({ file }) => !IN_CIRCLES.has(file)).map((one) => [one.file, targets(one)])),
-    );
-    expect(found).toEqual([]);
+    expect(circles(new Map(all.map((one) => [one.file, targets(one)])))).toEqual(IN_CIRCLES);
   });
 
   const check = (folders: (folder: string) => boolean, pick: (node: ts.Node) => string | undefined): string[] =>
@@ -291,10 +289,16 @@ describe('the import table', () => {
           ['a', ['b']],
           ['b', ['c', 'd']],
           ['c', ['b']],
-          ['d', []],
+          ['d', ['e']],
+          ['e', ['f']],
+          ['f', ['g', 'outside']],
+          ['g', ['e']],
         ]),
       ),
-    ).toEqual(['b', 'c']);
+    ).toEqual([
+      ['b', 'c'],
+      ['e', 'f', 'g'],
+    ]);
     expect(importsOf("import type { A } from '../raft/types.ts';\nexport { b } from './b.ts';")).toEqual([
       '../raft/types.ts',
       './b.ts',

@@ -1,7 +1,8 @@
 // Finds what the commands of a replication stream touch, where source or target has several parts, and divides a command
 // among the parts of a target.
 import { keySlot } from '../../commands/cluster/slots.ts';
-import { CommandTable, pushKeyPositions } from '../../commands/table.ts';
+import { pushKeyPositions } from '../../commands/key-positions.ts';
+import { CommandTable } from '../../commands/table.ts';
 import { DEFINITION } from '../../features/all.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';

@@ -3,11 +3,21 @@ import type { AuditedEvent } from './audited.ts';
 import type { DenialReason } from './rights.ts';
 import type { User } from './user.ts';
 
+/** toplevel: when it is sent, also after MULTI. multi: at EXEC, after the rules have changed. lua: in a script. */
+export type Where = 'toplevel' | 'multi' | 'lua';
+
+export interface Refused {
+  readonly text: string;
+  readonly reason: DenialReason;
+  /** Command, key, channel or database, as latin1. */
+  readonly object: string;
+}
+
 /** Entry of ACL LOG. */
 export interface RefusedEntry {
   readonly count: number;
   readonly reason: DenialReason | 'auth';
-  readonly context: 'toplevel' | 'multi' | 'lua';
+  readonly context: Where;
   /** Command, key, channel or database, as latin1. */
   readonly object: string;
   readonly username: string;

@@ -1,8 +1,9 @@
 // Commands of this build and their categories, for ACL rules.
-import { aclCategoriesOf, ADMIN_WRITES_APART_SINCE, type CommandTable } from '../table.ts';
+import type { Declarations } from '../declaration.ts';
+import { aclCategoriesOf, ADMIN_WRITES_APART_SINCE } from './categories.ts';
 
 export class CommandNames {
-  readonly #table: CommandTable;
+  readonly #table: Declarations;
   /** "get", "config", "config|get". */
   readonly all: readonly string[];
   /** Commands with `actsAs`, and the commands named there. */
@@ -10,7 +11,7 @@ export class CommandNames {
   readonly #byCategory = new Map<string, string[]>();
   readonly #subcommands = new Map<string, readonly string[]>();
 
-  private constructor(table: CommandTable, machineVersion: number) {
+  private constructor(table: Declarations, machineVersion: number) {
     this.#table = table;
     const all: string[] = [];
     for (const spec of table.specs) {
@@ -27,11 +28,11 @@ export class CommandNames {
     this.all = all;
   }
 
-  static readonly #known = new WeakMap<CommandTable, CommandNames>();
-  static readonly #knownBefore = new WeakMap<CommandTable, CommandNames>();
+  static readonly #known = new WeakMap<Declarations, CommandNames>();
+  static readonly #knownBefore = new WeakMap<Declarations, CommandNames>();
 
   /** `machineVersion` is that of the checked records. */
-  static of(table: CommandTable, machineVersion = ADMIN_WRITES_APART_SINCE): CommandNames {
+  static of(table: Declarations, machineVersion = ADMIN_WRITES_APART_SINCE): CommandNames {
     const known = machineVersion < ADMIN_WRITES_APART_SINCE ? this.#knownBefore : this.#known;
     let names = known.get(table);
     if (names === undefined) known.set(table, (names = new CommandNames(table, machineVersion)));

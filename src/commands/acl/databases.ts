@@ -3,7 +3,7 @@
 // Valkey checks only the target of MOVE and COPY, and misses a DB after REPLACE. Here all their databases count.
 import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
-import { keySpecCount } from '../table.ts';
+import { keySpecCount } from '../key-positions.ts';
 
 /** First machine version with `db=`, `alldbs` and `resetdbs`. */
 export const DATABASE_RULES_SINCE = 5;

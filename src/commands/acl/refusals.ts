@@ -1,20 +1,10 @@
 // Redis's error texts for commands that a user may not run, and their entries for ACL LOG.
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
-import type { CommandDeclaration } from '../declaration.ts';
-import type { CommandTable } from '../table.ts';
+import type { CommandDeclaration, Declarations } from '../declaration.ts';
+import type { Refused, Where } from './api.ts';
 import type { DenialReason } from './rights.ts';
 import type { Scope, User } from './user.ts';
-
-/** toplevel: when it is sent, also after MULTI. multi: at EXEC, after the rules have changed. lua: in a script. */
-export type Where = 'toplevel' | 'multi' | 'lua';
-
-export interface Refused {
-  readonly text: string;
-  readonly reason: DenialReason;
-  /** Command, key, channel or database, as latin1. */
-  readonly object: string;
-}
 
 const CHANGED =
   'NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is no longer allowed for the following reason: ';
@@ -48,7 +38,7 @@ export const scopeOf = ({ db, keyspace, machineVersion }: CommandContext): Scope
 
 export function refusalOf(
   user: User,
-  table: CommandTable,
+  table: Declarations,
   spec: CommandDeclaration,
   args: Args,
   where: Where,
@@ -72,7 +62,7 @@ export function refusalOf(
  */
 export function refusalIn(
   context: CommandContext,
-  table: CommandTable,
+  table: Declarations,
   spec: CommandDeclaration,
   where: Where,
 ): string | undefined {

@@ -7,9 +7,9 @@
 import { must } from '../../base/assert.ts';
 import type { Args } from '../../resp/args.ts';
 import { globMatchText } from '../common/glob.ts';
-import type { CommandDeclaration } from '../declaration.ts';
-import { IMPORT_KEY } from '../keys/importing.ts';
-import { type CommandTable, keyFlagsOf, pushKeyPositions } from '../table.ts';
+import type { CommandDeclaration, Declarations } from '../declaration.ts';
+import { keyFlagsOf, pushKeyPositions } from '../key-positions.ts';
+import { IMPORT_KEY } from '../keys/import-key.ts';
 import { CommandNames } from './command-names.ts';
 import { type DatabaseScope, forbiddenDatabaseAt } from './databases.ts';
 import type { Selector } from './selector.ts';
@@ -92,7 +92,7 @@ class CommandRights {
 }
 
 /** Returns the rules that have an effect in this build, for ACL LIST and ACL GETUSER. */
-export function tellingRules({ commands }: Selector, table: CommandTable): string[] {
+export function tellingRules({ commands }: Selector, table: Declarations): string[] {
   const names = CommandNames.of(table);
   const rights = new CommandRights(names);
   const changes = commands.map((rule) => rights.take(rule));
@@ -153,11 +153,11 @@ export function allowsChannel(patterns: readonly string[], channel: string, isPa
 }
 
 export class Rights {
-  readonly #table: CommandTable;
+  readonly #table: Declarations;
   readonly names: CommandNames;
   readonly #selectors: readonly { readonly selector: Selector; readonly commands: CommandRights }[];
 
-  constructor(table: CommandTable, selectors: readonly Selector[], names: CommandNames) {
+  constructor(table: Declarations, selectors: readonly Selector[], names: CommandNames) {
     this.#table = table;
     this.names = names;
     this.#selectors = selectors.map((selector) => {

@@ -2,8 +2,7 @@
 import { KiB } from '../../base/limits.ts';
 import { sha256Hex } from '../../base/sha.ts';
 import type { Args } from '../../resp/args.ts';
-import type { CommandDeclaration } from '../declaration.ts';
-import type { CommandTable } from '../table.ts';
+import type { CommandDeclaration, Declarations } from '../declaration.ts';
 import { CommandNames } from './command-names.ts';
 import { type Denial, Rights, type Scope, tellingRules } from './rights.ts';
 import { commandsText, type RuleCheck, RuleFault, Selector, selectorText } from './selector.ts';
@@ -154,13 +153,13 @@ export class User {
   }
 
   /** `machineVersion` is that of the checked record. */
-  rights(table: CommandTable, machineVersion: number): Rights {
+  rights(table: Declarations, machineVersion: number): Rights {
     const names = CommandNames.of(table, machineVersion);
     if (this.#rights?.names !== names) this.#rights = new Rights(table, this.#state.selectors, names);
     return this.#rights;
   }
 
-  denial(table: CommandTable, spec: CommandDeclaration, args: Args, scope: Scope): Denial | undefined {
+  denial(table: Declarations, spec: CommandDeclaration, args: Args, scope: Scope): Denial | undefined {
     if (this.isFree) return undefined;
     const { machineVersion } = scope;
     const rights = this.rights(table, machineVersion);
@@ -185,7 +184,7 @@ export class User {
   }
 
   /** Returns the line of ACL LIST and of an aclfile. */
-  line(table: CommandTable): string {
+  line(table: Declarations): string {
     return `user ${this.name} ${this.#state.text((selector) => tellingRules(selector, table))}`;
   }
 }

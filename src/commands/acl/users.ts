@@ -8,7 +8,7 @@
 //   counts for a later user.
 import { MiB, USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../machine-part.ts';
-import type { Refused, Where } from './refusals.ts';
+import type { Refused, Where } from './api.ts';
 import type { RuleCheck } from './selector.ts';
 import { DEFAULT_USER, NOBODY, User, UserState, applyRules } from './user.ts';
 

@@ -3,7 +3,7 @@
 import { SLOTS } from '../../base/slot-ranges.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
-import { pushKeyPositions } from '../table.ts';
+import { pushKeyPositions } from '../key-positions.ts';
 
 export { SLOTS };
 

@@ -12,8 +12,8 @@ import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { noEvents } from '../effects/events.ts';
 import { changesNoKey } from '../effects/propagation.ts';
 import { family, type CommandSpec } from '../spec.ts';
+import { IMPORT_KEY } from './import-key.ts';
 
-export const IMPORT_KEY = 'holdfast:import';
 /** Longest life of the key: as long as redis-server keeps its backlog for a lost replica (repl-backlog-ttl). */
 export const IMPORT_MS_MAX = 3_600_000;
 

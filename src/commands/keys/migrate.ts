@@ -5,24 +5,10 @@ import { integerOrReply } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family } from '../spec.ts';
+import type { Migration } from './migration.ts';
 
 const TIMEOUT_MS_DEFAULT = 1000;
 const KEY_AND_KEYS = 'ERR When using MIGRATE KEYS option, the key argument must be set to the empty string';
-
-export interface Migration {
-  readonly host: string;
-  readonly port: string;
-  readonly db: number;
-  readonly targetDb: string;
-  /** Limit for each reply of the other server. */
-  readonly timeoutMs: number;
-  readonly keys: readonly Uint8Array[];
-  /** Keeps the keys here as well. */
-  readonly copies: boolean;
-  readonly replaces: boolean;
-  /** Arguments of AUTH; empty: none is sent. */
-  readonly credentials: readonly Uint8Array[];
-}
 
 interface Options {
   readonly copies: boolean;

@@ -4,8 +4,8 @@ import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { comparisonAt, NEWER_COMMANDS_SINCE, setComparison } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { hasPolygon } from '../geo/search.ts';
+import { pushKeyPositions } from '../key-positions.ts';
 import type { CommandSpec, Handler } from '../spec.ts';
-import { pushKeyPositions } from '../table.ts';
 
 const ELEMENT_STEPS = 20;
 const KEY_STEPS = 8;

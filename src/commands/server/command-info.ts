@@ -1,14 +1,15 @@
 // COMMAND and its subcommands, all derived from the declarations. COMMAND DOCS has no "history".
 import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
+import { aclCategoriesOf } from '../acl/categories.ts';
 import type { ServerApi } from '../api.ts';
 import { globMatchText } from '../common/glob.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration } from '../declaration.ts';
 import { Errors } from '../errors.ts';
+import { keyFlagsOf, keySpecCount, pushKeyPositions } from '../key-positions.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
-import { aclCategoriesOf, keyFlagsOf, keySpecCount, pushKeyPositions } from '../table.ts';
 import { parseUsage, type Argument } from '../usage.ts';
 import { tipsOf } from './command-tips.ts';
 

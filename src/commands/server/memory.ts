@@ -6,24 +6,7 @@ import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
-
-export interface MemoryFigures {
-  /** Keys, values and tables, exactly. */
-  readonly usedBytes: number;
-  readonly peakBytes: number;
-  readonly residentBytes: number;
-  /** Segments and tables taken from the system for data. */
-  readonly reservedBytes: number;
-  /** Part of usedBytes that an empty keyspace uses. */
-  readonly startupBytes: number;
-  /** Part of usedBytes beside keys and values. */
-  readonly overheadBytes: number;
-  readonly clientBytes: number;
-  /** Writes on their way to the log. */
-  readonly logBufferBytes: number;
-  readonly scriptBytes: number;
-  readonly libraryBytes: number;
-}
+import type { MemoryFigures } from './memory-figures.ts';
 
 /** Size below which DOCTOR has nothing to say. */
 const SMALL_BYTES = 5 * MiB;

@@ -2,7 +2,7 @@
 // Stops after a while, to spare a busy node. A search by HOTKEYS may run at the same time.
 import { refusalOf } from '../../commands/acl/refusals.ts';
 import type { User } from '../../commands/acl/user.ts';
-import { pushKeyPositions } from '../../commands/table.ts';
+import { pushKeyPositions } from '../../commands/key-positions.ts';
 import type { ServerHost } from '../host.ts';
 import { KeyTally, talliedKey } from '../info/key-tally.ts';
 import type { CommandUse } from '../info/usage.ts';

@@ -2,8 +2,8 @@
 // evenly among its keys, and keys of the same name in different databases are one.
 import type { Timer } from '../../base/interfaces/clock.ts';
 import { Prng } from '../../base/prng.ts';
+import { pushKeyPositions } from '../../commands/key-positions.ts';
 import type { HotKeysApi, HotKeysOptions, HotKeysReport } from '../../commands/server/watching.ts';
-import { pushKeyPositions } from '../../commands/table.ts';
 import type { ServerOptions } from '../host.ts';
 import { KeyTally, talliedKey } from './key-tally.ts';
 import { type CommandUse, slotOfUse, type Usage } from './usage.ts';

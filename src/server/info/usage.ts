@@ -3,7 +3,7 @@
 // What must hold: without an observer no command is timed or measured for this.
 import { keySlot } from '../../commands/cluster/slots.ts';
 import type { CommandDeclaration } from '../../commands/declaration.ts';
-import { pushKeyPositions } from '../../commands/table.ts';
+import { pushKeyPositions } from '../../commands/key-positions.ts';
 import type { Args } from '../../resp/args.ts';
 
 /** Finished command. Valid only during the observer's call. */

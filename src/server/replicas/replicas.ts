@@ -11,7 +11,7 @@ import { LocalFault } from '../../base/assert.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import { BASE_REDIS_VERSION } from '../../commands/server/redis-version.ts';
-import type { ReplicaApi, ReplicaTraits, StockReplica } from '../../commands/server/replication.ts';
+import type { ReplicaApi, ReplicaTraits, StockReplica } from '../../commands/server/replica-api.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { ServerHost } from '../host.ts';

@@ -8,10 +8,9 @@
 //   node with users in its files serves nobody.
 import { errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
-import type { AccountApi, RefusedEntry, UserFileApi } from '../../commands/acl/api.ts';
+import type { AccountApi, Refused, RefusedEntry, UserFileApi, Where } from '../../commands/acl/api.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databases.ts';
-import type { Refused, Where } from '../../commands/acl/refusals.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
 import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
 import { LINK_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';

@@ -1,6 +1,6 @@
 // Rights and logins of memcached's clients, and rights to commands that do the work of others.
 import { describe, expect, test } from 'vitest';
-import { aclCategoriesOf } from '../../../src/commands/table.ts';
+import { aclCategoriesOf } from '../../../src/commands/acl/categories.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { argsOf } from '../../../src/server/console/json-replies.ts';
 import { ManualNode } from '../../server/manual-node.ts';

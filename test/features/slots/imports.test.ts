@@ -1,7 +1,7 @@
 // An import's transaction may use all open slots of a shard, and no other.
 import { expect, test } from 'vitest';
 import { CROSS_SLOT, slotOfName } from '../../../src/commands/cluster/slots.ts';
-import { IMPORT_KEY } from '../../../src/commands/keys/importing.ts';
+import { IMPORT_KEY } from '../../../src/commands/keys/import-key.ts';
 import type { ManualNode } from '../../server/manual-node.ts';
 import { ManualShards, replies } from './manual-shards.ts';
 

@@ -12,9 +12,11 @@ import {
   slotOfName,
 } from '../../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../../commands/context.ts';
-import { IMPORT_KEY, IMPORT_SLOTS_SINCE } from '../../../commands/keys/importing.ts';
+import { pushKeyPositions } from '../../../commands/key-positions.ts';
+import { IMPORT_KEY } from '../../../commands/keys/import-key.ts';
+import { IMPORT_SLOTS_SINCE } from '../../../commands/keys/importing.ts';
 import type { Redirect } from '../../../commands/rules.ts';
-import { type CommandTable, pushKeyPositions } from '../../../commands/table.ts';
+import type { CommandTable } from '../../../commands/table.ts';
 import { commandsAt, RecordKind, type RecordView } from '../../../engine/machine/record-codec.ts';
 import type { Waiter, Waiters, WaitingSink } from '../../../engine/machine/waiters.ts';
 import { Args } from '../../../resp/args.ts';

@@ -1,0 +1,3 @@
+// Name of the key with an import's position (importing.ts).
+
+export const IMPORT_KEY = 'holdfast:import';
