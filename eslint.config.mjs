@@ -1,11 +1,16 @@
+import fs from 'node:fs';
 import tseslint from 'typescript-eslint';
 import { plainComments } from './scripts/lint/comment-subject.mjs';
 import { linear } from './scripts/lint/linear.mjs';
 
+/** JavaScript in scripts and bench is linted like TypeScript, except for the files that this project excludes. */
+const SCRIPTS = './tsconfig.scripts.json';
+const scripts = JSON.parse(fs.readFileSync(new URL(SCRIPTS, import.meta.url), 'utf8'));
+
 export default tseslint.config(
-  { ignores: ['dist*/**', '**/node_modules/**', 'data/**', '.scratch/**'] },
+  { ignores: ['dist*/**', '**/node_modules/**', 'data/**', '.scratch/**', ...scripts.exclude] },
   {
-    files: ['**/*.ts'],
+    files: ['**/*.{ts,mts,cts}', ...scripts.include],
     extends: [tseslint.configs.recommendedTypeChecked],
     languageOptions: { parserOptions: { project: './tsconfig.json', tsconfigRootDir: import.meta.dirname } },
     rules: {
@@ -24,6 +29,8 @@ export default tseslint.config(
       'prefer-const': 'error',
     },
   },
+  { files: scripts.include, languageOptions: { parserOptions: { project: SCRIPTS } } },
+  { files: ['**/*.cjs'], rules: { '@typescript-eslint/no-require-imports': 'off' } },
   {
     files: ['test/**/*.ts'],
     rules: {

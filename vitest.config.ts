@@ -1,6 +1,7 @@
 import os from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { nativeSources } from './test/lib/native-sources.ts';
+import { sharingFiles, SlowestFirst } from './test/lib/schedule.ts';
 
 // Node.js reads these certificates at every start, for 60 ms. Tests start thousands of processes, and none of them
 // leaves this machine.
@@ -16,26 +17,29 @@ const common = {
   expect: { poll: { timeout: 60_000, interval: 10 } },
 };
 
-// Two projects: `unit` runs src in the workers themselves, and `e2e` starts real holdfast processes from dist.
+const sharing = sharingFiles();
+const globalSetup = ['test/e2e/global-setup.ts'];
+
+// `unit` and `unit-shared` run src in the workers themselves. `e2e` starts real holdfast processes from dist, and
+// `ecosystem` runs other people's libraries, programs and browsers against them.
+const projects = [
+  {
+    name: 'unit',
+    include: ['test/**/*.test.ts'],
+    exclude: ['test/e2e/**', 'test/ecosystem/**', '**/node_modules/**', ...sharing],
+  },
+  // Loading and warming up src takes longer than most of these files' tests.
+  { name: 'unit-shared', include: sharing, isolate: false, setupFiles: ['test/lib/fresh-helpers.ts'] },
+  { name: 'e2e', include: ['test/e2e/**/*.test.ts'], globalSetup },
+  { name: 'ecosystem', include: ['test/ecosystem/**/*.test.ts'], globalSetup },
+];
+
 export default defineConfig({
   test: {
     globalSetup: ['test/lib/native-sources.ts'],
     // The extra worker uses the time in which others wait for elections, timers and disks.
     maxWorkers: Math.min(os.availableParallelism() + 1, 8),
-    projects: [
-      {
-        plugins: [nativeSources],
-        test: {
-          ...common,
-          name: 'unit',
-          include: ['test/**/*.test.ts'],
-          exclude: ['test/e2e/**', '**/node_modules/**'],
-        },
-      },
-      {
-        plugins: [nativeSources],
-        test: { ...common, name: 'e2e', include: ['test/e2e/**/*.test.ts'], globalSetup: ['test/e2e/global-setup.ts'] },
-      },
-    ],
+    sequence: { sequencer: SlowestFirst },
+    projects: projects.map((project) => ({ plugins: [nativeSources], test: { ...common, ...project } })),
   },
 });

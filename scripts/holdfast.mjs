@@ -7,9 +7,9 @@ async function main() {
   demandNodeVersion();
   const sources = new URL('./prepare.mjs', import.meta.url);
   if (fs.existsSync(sources)) {
-    const { build, install } = await import(sources.href);
+    const { buildPackage, install } = await import(sources.href);
     install();
-    build();
+    buildPackage();
   }
   const built = new URL('../dist/cli/main.js', import.meta.url);
   if (!fs.existsSync(built)) {

@@ -11,4 +11,4 @@ export const VALKEY_9: NewerServer;
 export const REDIS_PY_7: Omit<NewerServer, 'cli'>;
 export const HELM: Omit<NewerServer, 'cli'>;
 export function whyMissing(server: Omit<NewerServer, 'cli'>): string | undefined;
-export function ensureNewerServers(): void;
+export function ensureNewerServers(servers?: readonly Omit<NewerServer, 'cli'>[]): void;

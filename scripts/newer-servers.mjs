@@ -23,8 +23,8 @@ export function whyMissing({ name, version, program }) {
   return fs.existsSync(program) ? undefined : `${name} ${version} is not installed (it needs micromamba)`;
 }
 
-export function ensureNewerServers() {
-  for (const server of [REDIS_8, VALKEY_9, REDIS_PY_7, HELM]) {
+export function ensureNewerServers(servers = [REDIS_8, VALKEY_9, HELM]) {
+  for (const server of servers) {
     if (whyMissing(server) === undefined) continue;
     const { name, version, prefix } = server;
     console.error(`holdfast: installing ${name} ${version} from conda-forge into ${prefix}`);

@@ -31,7 +31,9 @@ export function install(folder = '.') {
   demandNodeVersion();
   const installed = path.join(folder, 'node_modules/.package-lock.json');
   if (modified(installed) >= modified(path.join(folder, 'package-lock.json')) && modified(installed) > 0) return;
-  console.error(`holdfast: installing dependencies${folder === '.' ? '' : ` of ${folder}`}`);
+  console.error(
+    `holdfast: installing dependencies${folder === '.' ? '' : ` of ${folder}`} with npm ci, which takes about half a minute`,
+  );
   // The flags override what npm inherits from `npm pack --dry-run` or a production install.
   run('npm', ['ci', '--dry-run=false', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'], {
     cwd: path.join(root, folder),
@@ -67,6 +69,7 @@ const isFresh = (dist, marker) => {
 /** Builds src into dist if dist is missing or stale: checks types, compiles each module, and bundles (bundle.mjs). */
 export function build(force = false) {
   if (!force && isFresh(DIST, '.built')) return;
+  console.error('holdfast: checking types and compiling src, which takes about a minute');
   run(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: TO_STDERR });
   join(DIST);
   fs.writeFileSync(path.join(DIST, '.built'), '');
@@ -74,7 +77,9 @@ export function build(force = false) {
 
 /** Builds only the package's files. It skips the type check, and is about twenty times faster. */
 export function buildPackage(dist = DIST) {
-  if (!isFresh(dist, '.joined')) join(dist);
+  if (isFresh(dist, '.joined')) return;
+  console.error('holdfast: compiling src, which takes a few seconds');
+  join(dist);
 }
 
 function join(dist) {

@@ -2,12 +2,12 @@
 // cluster.
 import { spawn } from 'node:child_process';
 import path from 'node:path';
-import { build, install, root } from './prepare.mjs';
+import { buildPackage, install, root } from './prepare.mjs';
 
 install();
-build();
+buildPackage();
 const child = spawn(process.execPath, [path.join(root, 'dist/cli/main.js'), 'local', ...process.argv.slice(2)], {
   stdio: 'inherit',
 });
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => child.kill(signal));
+for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) process.on(signal, () => child.kill(signal));
 child.on('exit', (code) => process.exit(code ?? 1));

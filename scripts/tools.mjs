@@ -2,7 +2,7 @@
 // python3-redis, python3-swift (an S3 server), and libraries of other languages for test/programs. They come from
 // Debian, if this process may install packages. A test whose tool is missing reports that it was skipped.
 import { spawnSync } from 'node:child_process';
-import { ensureNewerServers } from './newer-servers.mjs';
+import { ensureNewerServers, REDIS_PY_7 } from './newer-servers.mjs';
 
 const TOOLS = [
   { name: 'redis-server', package: 'redis-server', check: ['redis-server', ['--version']] },
@@ -61,11 +61,18 @@ const works = ([command, args]) => spawnSync(command, args, { stdio: 'ignore' })
 
 let hasUpdated = false;
 
+/** Installs the servers and tools that Holdfast's own tests and the benchmarks compare it with. */
 export function ensureTools() {
   ensure(TOOLS);
+  ensureMemcached();
+  ensureNewerServers();
+}
+
+/** Installs the libraries of other languages, which only test/ecosystem runs. */
+export function ensureLibraries() {
   ensure(LIBRARIES);
   ensure(MEMCACHED);
-  ensureNewerServers();
+  ensureNewerServers([REDIS_PY_7]);
 }
 
 /** Installs memcached without its clients. Returns whether it is there. */

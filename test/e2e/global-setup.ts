@@ -1,13 +1,19 @@
-// Builds src once for the whole suite, into dist or the directory that HOLDFAST_DIST names; HOLDFAST_DIST_BUILT=1 takes
-// what stands there as it is.
+// Builds src into dist once for the whole suite. HOLDFAST_DIST names another build to test, which stays untouched.
 import { spawnSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import fs from 'node:fs';
+import path from 'node:path';
+import { cacheCode } from './lib/code-cache.ts';
+
+const ROOT = path.join(import.meta.dirname, '../..');
 
 export function setup(): void {
-  if (process.env['HOLDFAST_DIST_BUILT'] === '1') return;
-  const result = spawnSync(process.execPath, ['scripts/build.mjs', process.env['HOLDFAST_DIST'] ?? 'dist'], {
-    cwd: fileURLToPath(new URL('../..', import.meta.url)),
-    encoding: 'utf8',
-  });
+  const given = process.env['HOLDFAST_DIST'];
+  if (given !== undefined) {
+    const main = path.resolve(ROOT, given, 'cli/main.js');
+    if (fs.existsSync(main)) return;
+    throw new Error(`HOLDFAST_DIST names no build: ${main} is missing. \`node scripts/build.mjs DIR\` makes one`);
+  }
+  const result = spawnSync(process.execPath, ['scripts/build.mjs', 'dist'], { cwd: ROOT, encoding: 'utf8' });
   if (result.status !== 0) throw new Error(`src does not compile:\n${result.stdout}${result.stderr}`);
+  cacheCode(path.join(ROOT, 'dist'));
 }

@@ -1,18 +1,13 @@
-// memcached's clients on three nodes with I/O threads: their libraries (test/programs/memcached), a failover, a
-// restart from a snapshot, and a change of the members.
+// The memcached port of three nodes with I/O threads: a long pipeline, a restart from a snapshot, and a change of the
+// members.
 import net from 'node:net';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { CACHE_NODES, cachePort } from './lib/cache-nodes.ts';
 import { Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
-import { expectToWork, programsIn } from './lib/programs.ts';
 import { until } from './lib/until.ts';
 
-const DISCOVERY = 'discovery.mjs';
 let cluster: Cluster;
-
-/** The nodes have no HTTP port, so its number is free. */
-const cachePort = ({ port }: { readonly port: number }): number => port + HTTP_PORT_OFFSET;
 
 /** Sends lines, ends the input, and returns all replies. */
 function ask(node: TestNode, ...lines: readonly string[]): Promise<string> {
@@ -28,25 +23,12 @@ function ask(node: TestNode, ...lines: readonly string[]): Promise<string> {
 const follower = async (): Promise<TestNode> => (await cluster.followers())[0]!;
 
 beforeAll(async () => {
-  cluster = await Cluster.make({
-    ownStores: true,
-    // A busy machine must not cause an election while the libraries run.
-    directives: ['--io-threads', '2', '--election-timeout-ms', '1000', '--uncertain-after-ms', '60000'],
-    nodeDirectives: (_place, port) => ['--memcached-port', String(cachePort({ port })), '--log-keep-bytes', '0'],
-  });
+  cluster = await Cluster.make(CACHE_NODES);
   await cluster.initAndStart();
-  await (await cluster.leader()).ask('ACL', 'SETUSER', 'app', 'on', '>secret', '~app:*', '+@read', '+@write');
 });
 
 afterAll(async () => {
   await cluster?.dispose();
-});
-
-describe('through a follower, a program over', () => {
-  test.for(programsIn('memcached').filter((file) => file !== DISCOVERY))('%s', async (file, context) => {
-    const variables = { PORT: String(cachePort(await follower())), CACHE_USER: 'app', CACHE_PASSWORD: 'secret' };
-    await expectToWork(`memcached/${file}`, variables, context);
-  });
 });
 
 test('a long pipeline of noreply writes through a follower counts once each, for a Redis client too', async () => {
@@ -59,15 +41,6 @@ test('a long pipeline of noreply writes through a follower counts once each, for
     await client.ask('SELECT', 15);
     expect(await client.ask('GET', 'n')).toBe('5000');
   });
-});
-
-test('a client with auto discovery goes on after kill -9 of the leader, which it asked first', async (context) => {
-  const leader = await cluster.leader();
-  const variables = { PORT: String(cachePort(leader)), PID: String(leader.running.pid) };
-  await expectToWork(`memcached/${DISCOVERY}`, variables, context);
-  await until('the end of the leader', () => !leader.alive);
-  leader.start();
-  await cluster.waitReady();
 });
 
 test('flags and cas come back from a snapshot after all nodes were killed', async () => {

@@ -1,4 +1,4 @@
-// LUA_PROGRAMS and LUA_SEED choose how many programs, and which: LUA_PROGRAMS=20000 npx vitest run --project unit
+// LUA_PROGRAMS and LUA_SEED choose how many programs, and which: LUA_PROGRAMS=20000 npx vitest run
 // test/commands/lua/random-programs.test.ts
 import { describe, expect, test } from 'vitest';
 import { Budget } from '../../../src/commands/lua/budget.ts';

@@ -1,6 +1,6 @@
 // Three machines run the same random scripts and must stay alike in replies and digest. Half-way one of them gives way
 // to a machine that is restored from a snapshot, and one runs on another version of Node. SCRIPTS and SCRIPTS_SEED
-// choose how many scripts, and which: SCRIPTS=100000 npx vitest run --project unit
+// choose how many scripts, and which: SCRIPTS=100000 npx vitest run
 // test/commands/scripting/agreement.test.ts
 import { expect, test } from 'vitest';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';

@@ -83,7 +83,7 @@ export const nodeRedisSentinel: OpenLedClient = async (ports) => {
   };
 };
 
-/** The part of valkey-glide that is used here. The package stands in test/programs, where `npm test` installs it. */
+/** The part of valkey-glide that is used here. The package stands in test/programs, where `npm run test:ecosystem` installs it. */
 interface Glide {
   readonly Logger: { init(level: 'off'): void };
   readonly GlideClusterClient: {

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { init } from '../../../src/cli/init.ts';
+import { withCodeCache } from './code-cache.ts';
 import { RespClient } from './resp.ts';
 import { PATIENCE_MS, pause, until, within } from './until.ts';
 
@@ -42,7 +43,8 @@ export class HoldfastProcess {
   constructor(args: readonly string[], { openFilesMax, runtime = [], main = MAIN, ...options }: ProcessOptions = {}) {
     const limited = openFilesMax === undefined ? [] : ['/bin/sh', '-c', `ulimit -n ${openFilesMax} && exec "$0" "$@"`];
     const [command = '', ...rest] = [...limited, process.execPath, ...runtime, main, ...args];
-    this.child = spawn(command, rest, { stdio: ['ignore', 'pipe', 'pipe'], ...options });
+    const env = withCodeCache(options.env ?? process.env);
+    this.child = spawn(command, rest, { stdio: ['ignore', 'pipe', 'pipe'], ...options, env });
     running.add(this.child);
     for (const stream of [this.child.stdout, this.child.stderr]) {
       stream?.setEncoding('utf8');

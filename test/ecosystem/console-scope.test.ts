@@ -2,12 +2,12 @@
 import path from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
+import { startCluster } from '../e2e/lib/cluster.ts';
+import { addressOf, caughtUp, holdfast } from '../e2e/lib/following.ts';
+import type { TestNode } from '../e2e/lib/node-process.ts';
+import { keyOfShard, slotOfKey, startShards } from '../e2e/lib/shards.ts';
+import { until } from '../e2e/lib/until.ts';
 import { Browser, browserMissing } from './lib/browser.ts';
-import { startCluster } from './lib/cluster.ts';
-import { addressOf, caughtUp, holdfast } from './lib/following.ts';
-import type { TestNode } from './lib/node-process.ts';
-import { keyOfShard, slotOfKey, startShards } from './lib/shards.ts';
-import { until } from './lib/until.ts';
 
 let browser: Browser;
 

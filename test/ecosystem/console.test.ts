@@ -4,10 +4,10 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { startCluster, tempDir } from '../e2e/lib/cluster.ts';
+import { runHoldfast, type TestNode } from '../e2e/lib/node-process.ts';
+import { until } from '../e2e/lib/until.ts';
 import { Browser, browserMissing } from './lib/browser.ts';
-import { startCluster, tempDir } from './lib/cluster.ts';
-import { runHoldfast, type TestNode } from './lib/node-process.ts';
-import { until } from './lib/until.ts';
 
 const EVIL = '<img src=x onerror="document.title=1">';
 

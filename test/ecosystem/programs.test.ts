@@ -3,8 +3,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, test } from 'vitest';
-import { Cluster } from './lib/cluster.ts';
-import { freePorts } from './lib/ports.ts';
+import { Cluster } from '../e2e/lib/cluster.ts';
+import { freePorts } from '../e2e/lib/ports.ts';
 import { expectToWork, PROGRAMS, programsIn } from './lib/programs.ts';
 
 const PARTS = new Set(['lib.mjs', 'pylib.py']);

@@ -6,8 +6,8 @@ import { stripVTControlCharacters } from 'node:util';
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { REDIS_8, whyMissing } from '../../scripts/newer-servers.mjs';
 import { DEFINITION } from '../../src/features/all.ts';
-import { sharedCluster } from './lib/cluster.ts';
-import { until } from './lib/until.ts';
+import { sharedCluster } from '../e2e/lib/cluster.ts';
+import { until } from '../e2e/lib/until.ts';
 
 const missing = spawnSync('redis-cli', ['--version']).status === 0 ? undefined : 'redis-cli is not installed';
 

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
-import { startCluster } from './lib/cluster.ts';
+import { startCluster } from '../e2e/lib/cluster.ts';
 import {
   glideCluster,
   hasGlide,
@@ -13,12 +13,12 @@ import {
   nodeRedisSentinel,
   redisPyCluster,
   redisPySentinel,
-} from './lib/led-clients.ts';
-import { choices, everyLibrary } from './lib/library-asks.ts';
-import { freePort } from './lib/ports.ts';
-import { findPython } from './lib/redis-py.ts';
-import { RespClient } from './lib/resp.ts';
-import { until } from './lib/until.ts';
+} from '../e2e/lib/led-clients.ts';
+import { choices, everyLibrary } from '../e2e/lib/library-asks.ts';
+import { freePort } from '../e2e/lib/ports.ts';
+import { findPython } from '../e2e/lib/redis-py.ts';
+import { RespClient } from '../e2e/lib/resp.ts';
+import { until } from '../e2e/lib/until.ts';
 
 test('clients in cluster mode and in Sentinel mode follow a kill -9 of the leader', async () => {
   const sentinels = [await freePort(), await freePort(), await freePort()];
@@ -95,21 +95,4 @@ test('clients in cluster mode and in Sentinel mode follow a kill -9 of the leade
       return (await client.master()) === second.port;
     });
   }
-});
-
-test('in a planned change of leader, no connection closes that waits for a reply', async () => {
-  // Long enough for the leader to change by hand only, however busy the machine is.
-  const cluster = await startCluster({ directives: ['--election-timeout-ms', '2000'] });
-  const [next] = await cluster.followers();
-  const [waiting, idle] = [await RespClient.connect(next!.port), await RespClient.connect(next!.port)];
-  onTestFinished(() => [waiting, idle].forEach((client) => client.close()));
-  for (const client of [waiting, idle]) await client.ask('ROLE');
-  const popped = waiting.ask('BLPOP', 'jobs', 0);
-  await until('BLPOP to wait', async () => /blocked_clients:1\b/.test(String(await next!.ask('INFO', 'clients'))));
-  await cluster.lead(next!);
-  await until('the idle connection to be closed', () => idle.isClosed);
-  expect(waiting.isClosed).toBe(false);
-  await next!.ask('RPUSH', 'jobs', 'one');
-  expect(await popped).toEqual(['jobs', 'one']);
-  await until('the other one to be closed behind its reply', () => waiting.isClosed);
 });

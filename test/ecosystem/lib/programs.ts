@@ -41,7 +41,7 @@ export async function expectToWork(
   context: TestContext,
 ): Promise<void> {
   if (file.endsWith('.mjs') && !fs.existsSync(LIBRARIES))
-    context.skip('its libraries are not installed: npm test does it, or npm ci in test/programs');
+    context.skip('its libraries are not installed: npm run test:ecosystem does it, or npm ci in test/programs');
   const outcome = await run(file, variables).catch((error: NodeJS.ErrnoException) =>
     error.code === 'ENOENT' ? { code: 0, output: `skipped: ${error.message}` } : Promise.reject(error),
   );

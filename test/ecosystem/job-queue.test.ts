@@ -5,8 +5,8 @@ import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { startCluster } from './lib/cluster.ts';
-import { until } from './lib/until.ts';
+import { startCluster } from '../e2e/lib/cluster.ts';
+import { until } from '../e2e/lib/until.ts';
 
 const PROGRAMS = path.join(import.meta.dirname, '../programs');
 const WORKERS = 8;

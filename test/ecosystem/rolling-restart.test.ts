@@ -6,10 +6,10 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { REDIS_PY_7, whyMissing } from '../../scripts/newer-servers.mjs';
 import { PEER_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
-import { Cluster, tempDir } from './lib/cluster.ts';
-import { TestNode } from './lib/node-process.ts';
-import { freePorts } from './lib/ports.ts';
-import { findPython } from './lib/redis-py.ts';
+import { Cluster, tempDir } from '../e2e/lib/cluster.ts';
+import { TestNode } from '../e2e/lib/node-process.ts';
+import { freePorts } from '../e2e/lib/ports.ts';
+import { findPython } from '../e2e/lib/redis-py.ts';
 
 const PROGRAMS = path.join(import.meta.dirname, '../programs');
 /** Each node has a host of its own and all have one port, because redis-py keeps its port when it moves. */
@@ -62,7 +62,7 @@ function startLoad(interpreter: string, file: string, port: number): () => Promi
 test('a rolling restart fails no GET, SET or EXEC of node-redis, ioredis and redis-py', async (context) => {
   if (process.platform !== 'linux') context.skip('only Linux has loopback addresses beyond 127.0.0.1 by default');
   if (!fs.existsSync(path.join(PROGRAMS, 'node_modules')))
-    context.skip('the libraries are not installed: npm test does it, or npm ci in test/programs');
+    context.skip('the libraries are not installed: npm run test:ecosystem does it, or npm ci in test/programs');
   const cluster = await startOnOwnHosts();
   const { port } = cluster.node(0);
   const loads = [startLoad(process.execPath, 'node-clients.mjs', port)];
