@@ -21,12 +21,12 @@ function node({ text = '', args = [], variables = {}, others = {} }: Given = {})
   const config = new Config(loadConfig(files, FILE, args), files);
   return {
     config,
-    set(name: string, value: string): void {
+    set(this: void, name: string, value: string): void {
       const change = config.check([[name, value]]);
       if (typeof change === 'string') throw new Error(change);
       config.apply(change);
     },
-    rewritten(): string {
+    rewritten(this: void): string {
       expect(config.rewrite()).toBeUndefined();
       return Buffer.from(files.read(FILE)).toString();
     },
