@@ -217,7 +217,19 @@ function parseHead(text: string): Head {
 }
 
 function headFrom(head: Head, partBytes: Uint8Array): SidecarHead {
-  const { index, term, timeMs, checkpoint, databases, settings, machineVersion, digest, rdbBytes, rdbChecksum, ...rest } = head;
+  const {
+    index,
+    term,
+    timeMs,
+    checkpoint,
+    databases,
+    settings,
+    machineVersion,
+    digest,
+    rdbBytes,
+    rdbChecksum,
+    ...rest
+  } = head;
   const { hashKey: hex, configuration: members, hasItems: _, ...fields } = rest;
   const numbers = [
     index,
@@ -236,8 +248,7 @@ function headFrom(head: Head, partBytes: Uint8Array): SidecarHead {
   if (!(databases >= 1 && databases <= DATABASES_MAX) || !(settings as readonly unknown[]).every(isSetting))
     throw sidecarFault('its header has an invalid value');
   const configuration = configurationAtFrom(members);
-  if (members !== undefined && configuration === undefined)
-    throw sidecarFault('its list of members is damaged');
+  if (members !== undefined && configuration === undefined) throw sidecarFault('its list of members is damaged');
   // Each part checks its own fields when it is loaded.
   const parts = { fields, bytes: [partBytes] };
   const state = { index, term, timeMs, machineVersion, checkpoint, databases, hashKey, settings, parts, configuration };

@@ -102,7 +102,13 @@ test('promtool reads it, and has nothing to say of our own names', (context) => 
 });
 
 test('the dashboard and the alerts ask for metrics that are there', () => {
-  const sources = ['server/info/redis-metrics', 'server/info/holdfast-metrics', 'server/info/consensus-metrics', 'features/standby/server/info', 'features/once/feature']
+  const sources = [
+    'server/info/redis-metrics',
+    'server/info/holdfast-metrics',
+    'server/info/consensus-metrics',
+    'features/standby/server/info',
+    'features/once/feature',
+  ]
     .map((file) => fs.readFileSync(path.join(root, `src/${file}.ts`), 'utf8'))
     .join('\n');
   const declared = new Set(
