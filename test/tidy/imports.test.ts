@@ -34,8 +34,22 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   server: ['engine', 'commands', 'store', 'resp', 'base'],
   'server/sockets': ['platform', 'base'],
   node: ['server', 'snapshots', 'log', 'engine', 'commands', 'store', 'resp', 'platform', 'base'],
-  cli: ['node', 'server', 'snapshots', 'log', 'engine', 'commands', 'store', 'resp', 'platform', 'base'],
+  'features/NAME/machine': ['engine/machine', 'commands', 'store', 'resp', 'base'],
+  'features/NAME': ['server', 'engine', 'commands', 'store', 'resp', 'base'],
+  'features/NAME/node': ['node', 'server', 'snapshots', 'log', 'engine', 'commands', 'platform', 'base'],
+  'features/NAME/cli': ['cli', 'node', 'server', 'snapshots', 'log', 'engine', 'commands', 'resp', 'platform', 'base'],
+  features: ['features', 'cli', 'server', 'engine'],
+  cli: ['features', 'node', 'server', 'snapshots', 'log', 'engine', 'commands', 'store', 'resp', 'platform', 'base'],
 };
+
+/** Folders of the core that read a list of features. No folder of the core imports a feature itself. */
+const LIST_READERS: Readonly<Record<string, readonly string[]>> = {
+  'features/all.ts': ['node', 'features/NAME/node', 'features/NAME/cli'],
+  'features/all-directives.ts': ['server'],
+};
+
+/** Feature → features whose `machine` it may import. The ids of HOLDFAST ONCE travel with their writes. */
+const BUILDS_ON: Readonly<Record<string, readonly string[]>> = { shards: ['once'], standby: ['once'] };
 
 /** Folder → packages that it may import. */
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
@@ -57,6 +71,8 @@ const OUTSIDE = new Set([
   'server/sockets',
   'node',
   'cli',
+  'features/NAME/node',
+  'features/NAME/cli',
 ]);
 /** What others import of node:*: functions of their arguments alone. */
 const PURE: Readonly<Record<string, string>> = { 'base/crc32.ts': 'node:zlib', 'base/sha.ts': 'node:crypto' };
@@ -71,19 +87,41 @@ const SYNCHRONOUS = new Set([
   'commands/lua',
   'engine/machine',
   'log/raft',
+  'features/NAME/machine',
 ]);
 
 /** Folders whose jobs are generators (base/job.ts). */
-const JOBS = ['log/founding', 'server/follow', 'server/links', 'server/ownership'];
+const JOBS = ['log/founding', 'server/links', 'features/standby/server', 'features/shards/server/slots'];
+
+const FEATURE = /^features\/([^/]+)\//;
+const featureOf = (file: string): string | undefined => FEATURE.exec(file)?.[1];
 
 /** Returns the folder of the tables above that `file` (a path under src) follows. */
 function folderOf(file: string): string {
-  for (let folder = path.dirname(file); folder !== '.'; folder = path.dirname(folder))
+  for (
+    let folder = path.dirname(file.replace(FEATURE, 'features/NAME/'));
+    folder !== '.';
+    folder = path.dirname(folder)
+  )
     if (folder in MAY_IMPORT) return folder;
   return path.dirname(file);
 }
 
 const isWithin = (folder: string, other: string): boolean => folder === other || folder.startsWith(`${other}/`);
+
+/** Both files are paths under src. */
+function mayImport(file: string, target: string): boolean {
+  const [from, to] = [folderOf(file), folderOf(target)];
+  const [own, other] = [featureOf(file), featureOf(target)];
+  if (own !== undefined && other !== undefined) {
+    if (own !== other) return to === 'features/NAME/machine' && BUILDS_ON[own]?.includes(other) === true;
+    // Within a feature, each layer may import those before it.
+    const layers = ['features/NAME/machine', 'features/NAME', 'features/NAME/node', 'features/NAME/cli'];
+    return layers.indexOf(to) <= layers.indexOf(from);
+  }
+  if (to === from || target.startsWith('../scripts/') || LIST_READERS[target]?.includes(from) === true) return true;
+  return MAY_IMPORT[from]?.some((folder) => isWithin(to, folder)) === true;
+}
 
 function files(dir: string): string[] {
   return fs.readdirSync(dir, { withFileTypes: true }).flatMap((entry) => {
@@ -217,17 +255,9 @@ describe('the import table', () => {
   test('no file imports what its folder may not', () => {
     const wrong: string[] = [];
     for (const { file, folder, text } of all) {
-      const allowed = MAY_IMPORT[folder] ?? [];
       for (const specifier of importsOf(text)) {
         if (specifier.startsWith('.')) {
-          const target = folderOf(path.join(path.dirname(file), specifier));
-          if (
-            target !== folder &&
-            !specifier.startsWith('../../scripts/') &&
-            !specifier.startsWith('../../../scripts/') &&
-            !allowed.some((other) => isWithin(target, other))
-          )
-            wrong.push(`${file} imports ${specifier}`);
+          if (!mayImport(file, path.join(path.dirname(file), specifier))) wrong.push(`${file} imports ${specifier}`);
         } else if (specifier.startsWith('node:')) {
           if (!OUTSIDE.has(folder) && PURE[file] !== specifier) wrong.push(`${file} imports ${specifier}`);
         } else if (!(PACKAGES[folder] ?? []).includes(specifier)) {
@@ -236,6 +266,16 @@ describe('the import table', () => {
       }
     }
     expect(wrong).toEqual([]);
+  });
+
+  test.each([
+    ['server/server.ts', 'features/shards/feature.ts'],
+    ['node/node.ts', 'features/once/machine/ids.ts'],
+    ['engine/machine/machine.ts', 'features/all.ts'],
+    ['features/once/machine/ids.ts', 'features/shards/machine/state.ts'],
+    ['features/shards/machine/state.ts', 'features/shards/server/report.ts'],
+  ])('%s may not import %s', (file, target) => {
+    expect(mayImport(file, target)).toBe(false);
   });
 
   test('only the named files import one another in a circle, types included', () => {
