@@ -44,7 +44,6 @@ export interface OtherClusters {
   readonly isSeeking: boolean;
   /** Asks them anew, and waits a short time for their answers. */
   refresh(): Promise<void>;
-  own(): SlotShare;
   all(): ReadonlyArray<SlotShare & { readonly report: ClusterReport; readonly isLed: boolean }>;
 }
 

@@ -3,7 +3,7 @@ import type { AccountApi, Refused, Where } from '../commands/acl/api.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import type { ReplicaApi, StockReplica } from '../commands/server/replica-api.ts';
 import type { MachineFeature } from '../engine/machine/definition.ts';
-import type { OtherClusters } from './cluster-report.ts';
+import type { OtherClusters, SlotShare } from './cluster-report.ts';
 import type { ActiveList, ApplyObserver, CommandCheck, OtherProtocol, Service } from './service.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { Endpoint } from '../base/endpoint.ts';
@@ -186,7 +186,7 @@ export interface ServerHost extends ServerApi {
     member(id: number): MemberAddress | undefined;
   };
   readonly snapshots: Snapshots;
-  readonly topology: TopologyApi & { others: OtherClusters | undefined };
+  readonly topology: TopologyApi & { others: OtherClusters | undefined; ownShare: () => SlotShare };
   readonly services: readonly Service[];
   readonly checks: ActiveList<CommandCheck>;
   readonly observers: ActiveList<ApplyObserver>;

@@ -16,7 +16,13 @@ import { ALL_SLOTS } from '../base/slot-ranges.ts';
 import type { GroupMember, SessionApi } from '../commands/api.ts';
 import type { Shard, ShardNode, TopologyApi } from '../commands/cluster/topology.ts';
 import { type Audience, clientAddressOf, endpointOf, shownAddress } from './announced.ts';
-import { type ClusterReport, type OtherClusters, type ReportedMember, seenAt } from './cluster-report.ts';
+import {
+  type ClusterReport,
+  type OtherClusters,
+  type ReportedMember,
+  seenAt,
+  type SlotShare,
+} from './cluster-report.ts';
 import type { ServerHost } from './host.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'profiles' | 'pubsub' | 'sessions'>;
@@ -70,6 +76,7 @@ export function reportedMembers(
 export class Topology implements TopologyApi {
   readonly #server: Host;
   others: OtherClusters | undefined;
+  ownShare = (): SlotShare => ({ slots: ALL_SLOTS, closedSlots: 0 });
   #waiters: Waiter[] = [];
   /** Last known leader. */
   #leader: MemberAddress | undefined;
@@ -122,7 +129,9 @@ export class Topology implements TopologyApi {
             term: engine.term,
             members: reportedMembers(this.#server, members, addressOf(socket?.localAddr ?? '').port),
           };
-          done(this.#shardOf(report, socket, audience, leader === 'last' ? this.#leader?.id : undefined));
+          done(
+            this.#shardOf(report, this.ownShare(), socket, audience, leader === 'last' ? this.#leader?.id : undefined),
+          );
         }),
     );
   }
@@ -133,9 +142,9 @@ export class Topology implements TopologyApi {
     const socket = this.#server.sessions.get(session.id)?.socket;
     const tell = (own: Shard): void =>
       done([
-        { ...own, ...others.own() },
+        own,
         ...others.all().map(({ report, isLed, ...share }): Shard => {
-          const shard = { ...this.#shardOf(report, socket, 'cluster', undefined), ...share };
+          const shard = this.#shardOf(report, share, socket, 'cluster', undefined);
           return isLed ? shard : { ...shard, isLed, master: { ...shard.master, health: 'fail' } };
         }),
       ]);
@@ -195,6 +204,7 @@ export class Topology implements TopologyApi {
    */
   #shardOf(
     report: ClusterReport,
+    share: SlotShare,
     socket: ClientSocket | undefined,
     audience: Audience,
     standIn: number | undefined,
@@ -222,7 +232,7 @@ export class Topology implements TopologyApi {
         'a group must have members',
       ),
       replicas: nodes.filter(({ isMaster }) => !isMaster),
-      slots: ALL_SLOTS,
+      ...share,
     };
   }
 }

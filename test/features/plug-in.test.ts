@@ -94,7 +94,7 @@ test('a feature brings commands, help, a check, an observer, INFO and metrics', 
     '-ERR not here\r\n',
     '+set,tally\r\n',
   ]);
-  expect(ask('HOLDFAST HELP')).toMatch(/\+STEP[^]*\+TALLY\r\n\+ {4}Count\.\r\n\+TRANSFER/);
+  expect(ask('HOLDFAST HELP')).toMatch(/\+STATUS[^]*\+TALLY\r\n\+ {4}Count\.\r\n\+TRANSFER/);
   expect(ask('INFO')).toMatch(/# CPU[^#]*# Tally\r\ntally:1\r\n/);
   expect(metricsText(metricsSource(node.server))).toContain('\nholdfast_tally 1\n');
 });

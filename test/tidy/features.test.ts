@@ -25,8 +25,7 @@ const CORE = [
   'cli/main',
 ];
 
-const OF_FEATURES =
-  /shard|ownership|standby|following|memcached|bloom|\bonce[-_A-Z]|Once\b|changes[-_]|Change(Feed|Stream)/i;
+const OF_FEATURES = /shard|ownership|standby|following|memcached|bloom|^.?once|^.?changes[-_]|change(feed|stream)/i;
 /** Redis's own sharded Pub/Sub. */
 const OF_REDIS = /^'shard'$|shard_?channels/i;
 

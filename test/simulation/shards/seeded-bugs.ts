@@ -47,8 +47,8 @@ export const SHARD_BUGS: readonly SeededBug[] = [
     'only the gate judges reads',
     WRONG_DATA,
     'src/server/sessions/local-commands.ts',
-    'const fault = this.#server.slots.readFault(session, slot);',
-    'const fault = undefined;',
+    'slot !== SEVERAL_SLOTS && context.slots.isOpen(slot)',
+    'true',
   ),
   bug(
     'changes during the copy are not sent after CLOSE',

@@ -38,8 +38,8 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
   bug(
     'only the gate judges writes',
     WRONG_WRITE,
-    'src/features/standby/machine/records.ts',
-    'return passes ? undefined : following.refusalOf(spec);',
+    'src/engine/machine/read-only.ts',
+    'return passes ? undefined : context.role.refusalOf(spec);',
     'return undefined;',
   ),
   {

@@ -1,7 +1,7 @@
 // Puts together what a node does as a shard: its gate and jobs for slots, and its links to the other shards.
 import { addressOf } from '../../../base/endpoint.ts';
-import { slotCount } from '../../../base/slot-ranges.ts';
-import type { OtherClusters } from '../../../server/cluster-report.ts';
+import { ALL_SLOTS, slotCount } from '../../../base/slot-ranges.ts';
+import type { OtherClusters, SlotShare } from '../../../server/cluster-report.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { ShardsApi } from '../machine/api.ts';
 import { ownershipOf, slotsOf } from '../machine/part.ts';
@@ -38,8 +38,9 @@ export class Shards implements ShardsApi {
     const options = given ?? (others && shardOptionsOf(server, others));
     this.gate = new SlotGate(server, options);
     this.keeper = options && new SlotKeeper(server, options, this.gate);
+    server.topology.ownShare = () => ownShare(server, others);
     if (others === undefined) return;
-    server.topology.others = clustersOf(server, others);
+    server.topology.others = clustersOf(others);
     slotsOf(server.engine.machine).redirect = (slot, session) =>
       redirectOf(server, others, slot, server.sessions.get(session));
     this.gate.onChange = () => {
@@ -83,20 +84,22 @@ export class Shards implements ShardsApi {
   }
 }
 
-function clustersOf(server: ServerHost, others: OtherShards): OtherClusters {
-  const { name } = others;
+/** The log may have slots although the directive shard is no longer set. */
+function ownShare({ engine }: ServerHost, others: OtherShards | undefined): SlotShare {
+  const { doubt, isSharded, owned } = ownershipOf(engine.machine);
+  const closedSlots = doubt?.slots.common(owned).size ?? 0;
+  if (others === undefined) return { slots: isSharded ? owned.ranges : ALL_SLOTS, closedSlots };
+  // A cluster that another has replaced knows that one's report under its own name.
+  return { slots: others.report(others.name) === undefined ? others.slotsOf(others.name) : [], closedSlots };
+}
+
+function clustersOf(others: OtherShards): OtherClusters {
   return {
-    name,
+    name: others.name,
     get isSeeking() {
       return others.isSeeking;
     },
     refresh: () => others.refreshBriefly(),
-    own: () => {
-      const { doubt, owned } = ownershipOf(server.engine.machine);
-      // A cluster that another has replaced knows that one's report under its own name.
-      const slots = others.report(name) === undefined ? others.slotsOf(name) : [];
-      return { slots, closedSlots: doubt?.slots.common(owned).size ?? 0 };
-    },
     all: () =>
       others.reports.map((report) => ({
         report,

@@ -2,7 +2,6 @@
 // last one stopped.
 import type { Job } from '../../../../base/job.ts';
 import { LeaderJobs, REST_MS, sleep } from '../../../../server/links/jobs.ts';
-import { followingOf } from '../../../standby/machine/part.ts';
 import { SHARDS_SINCE } from '../../machine/commands.ts';
 import { ownershipOf } from '../../machine/part.ts';
 import { ROSTER_SINCE } from '../../machine/roster.ts';
@@ -141,7 +140,7 @@ export class SlotKeeper {
     const { name, firstSlots, hasSeeds = false } = this.#shard;
     const { machine } = this.#server.engine;
     const reason =
-      followingOf(machine).writeRefusal === undefined
+      machine.role.writeRefusal === undefined
         ? strandedKeysFault(machine, firstSlots)?.replace(/^ERR /, '')
         : 'it takes no writes: promote it first';
     if (reason === undefined)
