@@ -7,7 +7,7 @@ import type { KeyspaceContext } from './keyspace-context.ts';
 import type { ByteSpan, Handle, ValueType } from './types.ts';
 
 export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
-  /** One of ValueType, or `extendedType(n)`. The number is part of the digest: never change it. */
+  /** Number from ValueType, or `extendedType(n)`. It is part of the digest: never change it. */
   readonly type: ValueType;
   /** Name for TYPE. */
   readonly name: string;
