@@ -2,7 +2,7 @@
 // among the parts of a target.
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { pushKeyPositions } from '../../commands/key-positions.ts';
-import { CommandTable } from '../../commands/table.ts';
+import type { CommandTable } from '../../commands/table.ts';
 import { DEFINITION } from '../../features/all.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
