@@ -6,12 +6,12 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const ROOT = path.join(import.meta.dirname, '../..');
 const TESTS = path.join(ROOT, 'test');
 
-/** Code that measures its process, changes it, or may leave real timers, threads or listeners in it. */
+/** Code that measures its process, changes it, or may leave real timers, threads, listeners or bundles in it. */
 const OF_THE_PROCESS = new RegExp(
   [
     /memoryUsage|getHeap|\bgc\b|cpuUsage|resourceUsage|performance\.now|hrtime|\/proc\//,
     /\bvi\.|globalThis|setFlags|process\.(on|once|emit|chdir|exit|exitCode|umask)\b|process\.env\[.*\] = /,
-    /node:worker_threads|NodeClock|createServer|\.listen\(/,
+    /node:worker_threads|NodeClock|createServer|\.listen\(|loadSimulation/,
   ]
     .map(({ source }) => source)
     .join('|'),
