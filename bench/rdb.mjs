@@ -15,13 +15,13 @@ const keys = Number(option('keys', 5_000_000));
 const valueBytes = Number(option('value', 100));
 const dist = path.resolve(option('dist', 'dist'));
 const load = (file) => import(pathToFileURL(path.join(dist, file)).href);
-const { Keyspace } = await load('keyspace/keyspace.js');
-const { RdbWriter } = await load('rdb/writer.js');
-const { RdbReader } = await load('rdb/reader.js');
-const { valueTypes } = await load('types/all.js');
+const { Keyspace } = await load('store/keyspace/keyspace.js');
+const { RdbWriter } = await load('store/rdb/writer.js');
+const { RdbReader } = await load('store/rdb/reader.js');
+const { coreTypes } = await load('commands/all.js');
 const { Crc64 } = await load('base/crc64.js');
 
-const newKeyspace = () => new Keyspace({ databases: 16, types: valueTypes, hashKey: new Uint8Array(16).fill(1) });
+const newKeyspace = () => new Keyspace({ databases: 16, types: coreTypes, hashKey: new Uint8Array(16).fill(1) });
 
 /** Runs `work`, and returns its wall and CPU seconds and its longest step in ms. CPU time holds on a busy machine. */
 function time(work) {

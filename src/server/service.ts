@@ -1,5 +1,5 @@
-// What a feature adds to a running node. Hooks of a service run at most once for each entry, tick or turn of the event
-// loop. Checks and observers run for each command, so a feature lists them only while it needs them.
+// Interfaces by which a feature adds to a running node. Checks and observers run for each command, so a feature lists
+// them only once the node uses it. The hooks of a service run less often, and are always there.
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { CommandContext } from '../commands/context.ts';
 import type { CommandSpec } from '../commands/spec.ts';

@@ -1,4 +1,5 @@
 // Number of keys and state of the data of a machine, while nothing is applied to it.
+import { settingNamesAt } from '../base/replicated-settings.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 
 export function keysOf({ keyspace }: Machine): number {
@@ -11,5 +12,5 @@ export function keysOf({ keyspace }: Machine): number {
 export function dataOf(machine: Machine): string {
   if (!machine.bootstrapped) return '';
   const { low, high } = machine.keyspace.digest();
-  return `${low} ${high} ${JSON.stringify(machine.snapshotState().settings)}`;
+  return `${low} ${high} ${JSON.stringify(settingNamesAt(machine.version).map((name) => [name, machine.settings[name]]))}`;
 }

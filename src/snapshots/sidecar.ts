@@ -143,7 +143,7 @@ export function encodeSidecar(sidecar: Sidecar): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
-/** Decodes a sidecar. Throws OperationalError if it is damaged, or of an unknown version. */
+/** Throws OperationalError for damage or an unknown version. The parts check their own fields, when they are loaded. */
 export function decodeSidecar(bytes: Uint8Array): Sidecar {
   const end = bytes.length - CRC_BYTES;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -249,7 +249,6 @@ function headFrom(head: Head, partBytes: Uint8Array): SidecarHead {
     throw sidecarFault('its header has an invalid value');
   const configuration = configurationAtFrom(members);
   if (members !== undefined && configuration === undefined) throw sidecarFault('its list of members is damaged');
-  // Each part checks its own fields when it is loaded.
   const parts = { fields, bytes: [partBytes] };
   const state = { index, term, timeMs, machineVersion, checkpoint, databases, hashKey, settings, parts, configuration };
   return { state, digest, rdbBytes, rdbChecksum };

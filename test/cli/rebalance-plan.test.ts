@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { KiB, MiB } from '../../src/base/limits.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { shareOfSlots, type SlotRange, SLOTS } from '../../src/base/slot-ranges.ts';
+import { SlotSet } from '../../src/base/slot-set.ts';
 import {
   EVEN_BYTES,
   EVEN_SHARE,
@@ -13,7 +14,6 @@ import {
   planDrain,
   weightOf,
 } from '../../src/features/shards/cli/rebalance-plan.ts';
-import { SlotSet } from '../../src/features/shards/machine/slot-set.ts';
 import { freshSeed } from '../lib/seeds.ts';
 
 const RUNS = Number(process.env['PLAN_RUNS'] ?? 20);

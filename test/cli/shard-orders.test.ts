@@ -1,11 +1,11 @@
 // Giving and watching orders to move slots, against stand-ins for shards that move only when a test says so.
 import { expect, test } from 'vitest';
+import { SlotSet } from '../../src/base/slot-set.ts';
 import { progressLines } from '../../src/features/shards/cli/move-progress.ts';
 import { cancelAt } from '../../src/features/shards/cli/move.ts';
 import { type Ask, carryOut, waitFor } from '../../src/features/shards/cli/orders.ts';
 import type { Order } from '../../src/features/shards/cli/rebalance-plan.ts';
 import type { Doubt, Move } from '../../src/features/shards/machine/record.ts';
-import { SlotSet } from '../../src/features/shards/machine/slot-set.ts';
 
 class Shard {
   owned: SlotSet;

@@ -20,6 +20,8 @@ test('a machine is not made of files that do not belong together, or are damaged
   expect(() => restored({ rdb: second.rdb, sidecar: first.sidecar })).toThrow();
   const sidecar = decodeSidecar(first.sidecar);
   const changed = (part: Partial<typeof sidecar>): Uint8Array => encodeSidecar({ ...sidecar, ...part });
+  const withFields = (fields: Record<string, unknown>): Uint8Array =>
+    changed({ state: { ...sidecar.state, parts: { fields } } });
   const faults: [Uint8Array, RegExp][] = [
     [changed({ digest: { low: 1, high: 2 } }), /holdfast-digest is 0000000200000001, but the RDB file's is/],
     [changed({ state: { ...sidecar.state, databases: 1e9 } }), /has an invalid value/],
@@ -33,6 +35,15 @@ test('a machine is not made of files that do not belong together, or are damaged
       /has digest [0-9a-f]{16} once loaded, and was written with/,
     ],
     [changed({ state: { ...sidecar.state, machineVersion: MACHINE_VERSION + 1 } }), /needs machine version/],
+    [withFields({ published: 5 }), /its record of the previous snapshot is damaged/],
+    [withFields({ waiters: [{ command: '' }] }), /its list of blocked clients is damaged/],
+    [withFields({ stamps: 5 }), /its times of changes are damaged/],
+    [withFields({ scripts: [{}] }), /its list of scripts is damaged/],
+    [withFields({ users: {} }), /its list of users is damaged/],
+    [withFields({ once: {} }), /its ids of HOLDFAST ONCE are damaged/],
+    [withFields({ ownership: 5 }), /its list of slots is damaged/],
+    [withFields({ following: 5 }), /its role towards other clusters is damaged/],
+    [withFields({ scripts: [null] }), /cannot be used: its header has an invalid value/],
     [changed({ enlarged: Uint8Array.of(0, 0, 100) }), /names a key that does not exist/],
     [changed({ enlarged: Uint8Array.of(0, 0, 0x80) }), /a list of keys ends too early/],
     [changed({ keyVersions: Uint8Array.of(0, 0, 1, 1) }), /a list of keys ends too early/],

@@ -1,6 +1,6 @@
 // Reads CLUSTER NODES of a Redis or Valkey Cluster, and finds its masters in the answers of several nodes.
 import { OperationalError } from '../../base/errors.ts';
-import { SlotSet } from '../../features/shards/machine/slot-set.ts';
+import { SlotSet } from '../../base/slot-set.ts';
 
 export interface ClusterNode {
   readonly id: string;

@@ -6,11 +6,11 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { OperationalError } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
+import type { SlotSet } from '../../base/slot-set.ts';
 import { keySlot, slotOfName } from '../../commands/cluster/slots.ts';
 import { IMPORT_KEY } from '../../commands/keys/import-key.ts';
 import { IMPORT_SLOTS_SINCE } from '../../commands/keys/importing.ts';
 import { DEFINITION } from '../../features/all.ts';
-import type { SlotSet } from '../../features/shards/machine/slot-set.ts';
 import { errorOf, RespClient, textOf, type Word } from '../../node/resp-client.ts';
 import { tableText } from '../../platform/terminal.ts';
 import { commandFrame } from '../../resp/frame.ts';

@@ -4,9 +4,9 @@
 // What must hold: every slot lies in exactly one part, and the parts' slots never change; `check` throws instead.
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { SLOTS } from '../../base/slot-ranges.ts';
+import { SlotSet } from '../../base/slot-set.ts';
 import { addressOfMember, askShards } from '../../features/shards/cli/reach.ts';
 import { type OwnershipRecord, parseOwnership } from '../../features/shards/machine/record.ts';
-import { SlotSet } from '../../features/shards/machine/slot-set.ts';
 import { leaderOf } from '../../features/shards/server/report.ts';
 import { RespClient, type RespAddress } from '../../node/resp-client.ts';
 import { infoOf } from '../live-server.ts';

@@ -2,7 +2,6 @@
 // among the parts of a target.
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { pushKeyPositions } from '../../commands/key-positions.ts';
-import type { CommandTable } from '../../commands/table.ts';
 import { DEFINITION } from '../../features/all.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
@@ -25,14 +24,13 @@ const UNFOLLOWED = new Set(['function', 'publish', 'spublish']);
 /** Commands by which Redis 8 and Valkey 9 tell their replicas of an atomic move of slots. */
 const OF_SLOTS = new Set(['cluster', 'trimslots', 'sflush']);
 
-let table: CommandTable | undefined;
 const args = new Args();
 
 /** Parses the command into `args`, and returns the positions of its keys. */
 function keyPositions(bytes: Uint8Array): number[] {
   const positions: number[] = [];
   if (!parseRequestInto(args, bytes, 0, bytes.length)) return positions;
-  const spec = (table ??= DEFINITION.table).lookup(args);
+  const spec = DEFINITION.table.lookup(args);
   if (spec !== undefined) pushKeyPositions(spec, args, (at) => void (at < args.count && positions.push(at)));
   return positions;
 }

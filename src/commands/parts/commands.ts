@@ -69,7 +69,7 @@ function part(context: CommandContext): string | undefined {
   if (!(number >= 0) || args.length(ID) > ID_BYTES_MAX) return Errors.syntax;
   if (number === 0) dropValue(keyspace, idOf(args));
   if (number !== partsSoFar(context)) return PARTS_MISSING;
-  // Another cluster's transfer ends by a record (src/engine/machine/transfers.ts). A client may just go away.
+  // Another cluster's transfer ends by a record (Machine.endTransfer). A client may just go away.
   const deadlineMs = isFromCluster(context) ? NO_EXPIRY : context.nowMs + PARTS_IDLE_MS;
   return hidden.unheard(() => {
     hidden.partCounts.setInteger(args.bytes, args.start(ID), args.end(ID), number + 1, deadlineMs);

@@ -51,27 +51,29 @@ export interface RecordIds {
   dropStaged(): void;
 }
 
+/** Rules that apply asks for each record, in a fixed order. At most one feature gives each. */
+export interface ApplyRules {
+  readonly slots: RecordSlots;
+  readonly role: RecordRole;
+  readonly ids: RecordIds;
+}
+
 const nothing = (): undefined => undefined;
 
-export const NO_SLOTS: RecordSlots = {
-  ...EVERY_SLOT,
-  transfer: '',
-  changes: 0,
-  recordError: nothing,
-  waiterError: nothing,
-  changed: nothing,
-};
-export const NO_ROLE: RecordRole = { ...ALWAYS_WRITABLE, transfer: '', changed: nothing };
-export const NO_IDS: RecordIds = {
-  bytes: 0,
-  begin: nothing,
-  apply: () => assert(false, 'a record with an id needs a feature that keeps ids'),
-  has: () => false,
-  dropStaged: nothing,
+export const NO_RULES: ApplyRules = {
+  slots: { ...EVERY_SLOT, transfer: '', changes: 0, recordError: nothing, waiterError: nothing, changed: nothing },
+  role: { ...ALWAYS_WRITABLE, transfer: '', changed: nothing },
+  ids: {
+    bytes: 0,
+    begin: nothing,
+    apply: () => assert(false, 'a record with an id needs a feature that keeps ids'),
+    has: () => false,
+    dropStaged: nothing,
+  },
 };
 
 /** Machine, as its features see it. */
-export interface MachineHost {
+export interface MachineHost extends ApplyRules {
   readonly table: CommandTable;
   readonly settings: ReplicatedSettings;
   readonly users: Users;
@@ -81,10 +83,6 @@ export interface MachineHost {
   readonly timeMs: number;
   readonly version: number;
   readonly place: LogPlace;
-  /** Rules that apply asks in a fixed order. `install` may replace each. */
-  slots: RecordSlots;
-  role: RecordRole;
-  ids: RecordIds;
 }
 
 export interface MachineFeature {
@@ -93,8 +91,8 @@ export interface MachineFeature {
   readonly subcommands?: readonly CommandSpec[];
   readonly help?: readonly string[];
   readonly types?: readonly ValueTypeDefinition[];
-  /** Adds the feature's parts and rules to a new machine. */
-  readonly install?: (machine: MachineHost) => void;
+  /** Adds the feature's parts to a new machine. Returns its rules. */
+  readonly install?: (machine: MachineHost) => Partial<ApplyRules> | undefined;
 }
 
 export interface MachineDefinition {

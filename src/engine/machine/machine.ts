@@ -40,9 +40,9 @@ import type { Digest } from '../../store/keyspace/types.ts';
 import { settledVersion } from '../../store/keyspace/versions.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
-import { type MachineDefinition, type MachineHost, NO_IDS, NO_ROLE, NO_SLOTS } from './definition.ts';
+import { type ApplyRules, type MachineDefinition, type MachineHost, NO_RULES } from './definition.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
-import { adoptParts, loadParts, saveParts, stateDigest } from './parts.ts';
+import { adoptParts, loadParts, saveParts, stateDigest, versionPart } from './parts.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
 import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
 import { Waiters } from './waiters.ts';
@@ -97,9 +97,9 @@ export class Machine implements MachineHost {
   readonly users = new Users();
   /** All state beside keyspace and settings: the parts above, then the features'. */
   readonly parts = new Registry<MachinePart>();
-  slots = NO_SLOTS;
-  role = NO_ROLE;
-  ids = NO_IDS;
+  readonly slots = NO_RULES.slots;
+  readonly role = NO_RULES.role;
+  readonly ids = NO_RULES.ids;
   hashKey: Uint8Array = new Uint8Array(0);
   /** Keyspace, once the bootstrap entry is applied. */
   #keyspace: Keyspace | undefined;
@@ -161,9 +161,21 @@ export class Machine implements MachineHost {
     this.#accessClockMs = accessClockMs;
     this.#memory = memory;
     const { publishing, waiters, stamps, scripting, users } = this;
-    for (const [name, part] of Object.entries({ publishing, waiters, stamps, scripting, users }))
+    for (const [name, part] of Object.entries({
+      publishing,
+      version: versionPart(this),
+      waiters,
+      stamps,
+      scripting,
+      users,
+    }))
       this.parts.add(new Key<MachinePart>(name), part);
-    for (const { install } of definition.features) install?.(this);
+    for (const { install } of definition.features) {
+      const rules = install?.(this) ?? {};
+      for (const name of Object.keys(rules) as Array<keyof ApplyRules>)
+        assert(this[name] === NO_RULES[name], () => `two features give the rule '${name}'`);
+      Object.assign(this, rules);
+    }
   }
 
   get bootstrapped(): boolean {
@@ -269,6 +281,10 @@ export class Machine implements MachineHost {
   }
 
   snapshotState(): MachineState {
+    return { ...this.#stateWithoutParts(), parts: saveParts(this.parts.all) };
+  }
+
+  #stateWithoutParts(): Omit<MachineState, 'parts'> {
     assert(!this.isOpen, 'a snapshot is of whole entries');
     return {
       index: this.appliedIndex,
@@ -279,7 +295,6 @@ export class Machine implements MachineHost {
       databases: this.keyspace.databases,
       hashKey: this.hashKey,
       settings: settingNamesAt(this.version).map((name) => [name, this.settings[name]] as const),
-      parts: saveParts(this.parts.all),
       configuration: this.configuration,
     };
   }
@@ -295,7 +310,7 @@ export class Machine implements MachineHost {
     this.keyspace.beginRecord(state.checkpoint.index, 0);
   }
 
-  #take(state: MachineState, keyspace: Keyspace | undefined): void {
+  #take(state: Omit<MachineState, 'parts'>, keyspace: Keyspace | undefined): void {
     this.version = state.machineVersion;
     this.#begin(state.databases, state.hashKey, state.settings, keyspace);
     this.configuration = state.configuration;
@@ -316,7 +331,7 @@ export class Machine implements MachineHost {
       other.appliedIndex > this.appliedIndex,
       () => `a machine at ${this.appliedIndex} is to go back to ${other.appliedIndex}`,
     );
-    this.#take(other.snapshotState(), other.keyspace);
+    this.#take(other.#stateWithoutParts(), other.keyspace);
     adoptParts(this.parts.all, other.parts.all);
   }
 

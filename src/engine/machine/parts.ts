@@ -16,7 +16,12 @@ export function loadParts(parts: readonly MachinePart[], { fields, bytes: chunks
   const bytes = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
   let at = 0;
   const source: PartSource = { fields, take: (length) => bytes.subarray(at, (at += length)) };
-  for (const part of parts) part.load(source);
+  try {
+    for (const part of parts) part.load(source);
+  } catch (thrown) {
+    // A field has another shape than its part's checks can read, such as null for a list.
+    throw thrown instanceof TypeError ? sidecarFault(`its header has an invalid value (${thrown.message})`) : thrown;
+  }
   if (at < bytes.length) throw sidecarFault('it has extra bytes');
 }
 
@@ -27,6 +32,15 @@ export function adoptParts(parts: readonly MachinePart[], others: readonly Machi
     else part.takeOver(others[i]!);
   }
 }
+
+/** Puts the machine version at its place in the digest. The machine saves it by itself. */
+export const versionPart = (machine: { readonly version: number }): MachinePart => ({
+  get digestText() {
+    return machine.version > 1 ? `machine-version=${machine.version};` : '';
+  },
+  save: () => ({ fields: {} }),
+  load: () => undefined,
+});
 
 interface State {
   readonly keyspace: Keyspace;
@@ -43,10 +57,6 @@ export function stateDigest({ keyspace, settings, version, parts }: State): Dige
     for (const c of text) rest = Math.imul(rest ^ c.charCodeAt(0), 0x01000193);
   };
   for (const name of settingNamesAt(version)) add(`${name}=${String(settings[name])};`);
-  for (const [i, part] of parts.all.entries()) {
-    add(part.digestText);
-    // Stored digests have the version at this place.
-    if (i === 0 && version > 1) add(`machine-version=${version};`);
-  }
+  for (const part of parts.all) add(part.digestText);
   return { low: (low ^ rest) >>> 0, high: (high + (rest >>> 0)) >>> 0 };
 }

@@ -1,6 +1,7 @@
 // Writes INFO with the names and order of Redis 7.0. Programs read these fields by name, so they exist even for things
 // that Holdfast lacks (fork, AOF rewrite, replication backlog), with the value that Redis gives if there was none.
 // Fields not measured here are left out: docs/compatibility.md, info-fields.
+import { assert } from '../../base/assert.ts';
 import { offsetOf } from '../../commands/server/admin.ts';
 import { REDIS_VERSION } from '../../commands/server/redis-version.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
@@ -390,6 +391,11 @@ const SECTIONS: readonly Section[] = [
 
 /** Returns the core's sections with the features' fields, and the features' own sections among them. */
 function sectionsOf({ features }: InfoSource): Section[] {
+  for (const { section, own } of features)
+    assert(
+      SECTIONS.some(({ name }) => name === (own?.after ?? section)),
+      () => `INFO has no place for the fields of '${section}'`,
+    );
   return SECTIONS.flatMap((core) => [
     {
       ...core,

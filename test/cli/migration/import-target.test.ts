@@ -1,12 +1,12 @@
 // An import into shards that ends at any step, which only some shards have applied, is completed by the next run.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import { type ImportPosition, positionOf, positionText } from '../../../src/cli/migration/import-position.ts';
 import { ImportTarget, type Lane } from '../../../src/cli/migration/import-target.ts';
 import type { Layout } from '../../../src/cli/migration/layout.ts';
 import { routed } from '../../../src/cli/migration/routing.ts';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
-import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import type { RespValue } from '../../../src/resp/reply-parser.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { commandOf, textOfCommand } from './commands.ts';

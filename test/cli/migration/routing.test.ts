@@ -1,10 +1,10 @@
 // How the commands of a stream are divided among the parts of a target.
 import { expect, test } from 'vitest';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import { doubtedKeys } from '../../../src/cli/migration/export-target.ts';
 import { ownersOf } from '../../../src/cli/migration/layout.ts';
 import { libraryChanges } from '../../../src/cli/migration/libraries.ts';
 import { divide, routed } from '../../../src/cli/migration/routing.ts';
-import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { commandOf, textOfCommand } from './commands.ts';
 
 // Slots: b 3300, c 7365, a 15495.

@@ -2,10 +2,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import { ORIGINS_SINCE } from '../../../src/commands/stamps.ts';
 import { itemText } from '../../../src/features/shards/machine/common-items.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
-import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { CommonItems } from '../../../src/features/shards/server/common-items.ts';
 import type { ShardAnswer } from '../../../src/features/shards/server/other-shards.ts';
 import { ManualNode } from '../../server/manual-node.ts';

@@ -2,11 +2,11 @@
 import { describe, expect, test } from 'vitest';
 import { SLOT_WAIT_MS_MAX } from '../../../src/base/limits.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { SHARDS_SINCE } from '../../../src/features/shards/machine/commands.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
-import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { expiredKey } from '../../../src/server/expiry.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';

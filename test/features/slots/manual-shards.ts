@@ -1,11 +1,11 @@
 // Shards of one manual node each. A command from one to another waits until the test delivers it.
 import { expect } from 'vitest';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import type { ShardId } from '../../../src/features/shards/machine/lines.ts';
 import { ownershipOf, slotsOf } from '../../../src/features/shards/machine/part.ts';
 import { ROSTER_SINCE } from '../../../src/features/shards/machine/roster.ts';
-import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';

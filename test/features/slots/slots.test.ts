@@ -1,11 +1,11 @@
 // A shard serves only its own slots: at the gate, at apply, in scripts, and in reads after their barrier.
 import { describe, expect, test } from 'vitest';
 import { SLOT_WAIT_MS_MAX } from '../../../src/base/limits.ts';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import { CROSS_SLOT, slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { onceOf } from '../../../src/features/once/machine/records.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
-import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { ManualShards, replies } from './manual-shards.ts';

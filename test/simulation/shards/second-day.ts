@@ -1,10 +1,10 @@
 // Simulated operator of shards on the second day: adds, removes, restores and loses shards while slots move. It waits for
 // what the commands of `holdfast shards` wait for, and reads the shards' logs where those would ask.
 import type { Prng } from '../../../src/base/prng.ts';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import { disputedName, NOBODY } from '../../../src/features/shards/machine/lines.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
-import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import { Ownership } from '../../../src/features/shards/machine/state.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
 import { Client, type Steps } from '../clusters/client.ts';

@@ -8,13 +8,13 @@
 import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { shareOfSlots, SLOTS } from '../../../src/base/slot-ranges.ts';
+import { SlotSet } from '../../../src/base/slot-set.ts';
 import { keySlot } from '../../../src/commands/cluster/slots.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { areRelated } from '../../../src/features/shards/machine/lines.ts';
 import { ownershipOf, slotsOf } from '../../../src/features/shards/machine/part.ts';
 import type { OwnershipRecord } from '../../../src/features/shards/machine/record.ts';
-import { SlotSet } from '../../../src/features/shards/machine/slot-set.ts';
 import type { Ownership } from '../../../src/features/shards/machine/state.ts';
 import { listedShards } from '../../../src/features/shards/server/listed-shards.ts';
 import type { ShardReport } from '../../../src/features/shards/server/report.ts';

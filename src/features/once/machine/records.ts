@@ -11,7 +11,7 @@
 import { Key } from '../../../base/registry.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import type { MachinePart, PartSource, SavedParts } from '../../../commands/machine-part.ts';
-import type { MachineHost, RecordIds } from '../../../engine/machine/definition.ts';
+import type { ApplyRules, MachineHost, RecordIds } from '../../../engine/machine/definition.ts';
 import { commandsAt, RecordKind, type RecordView } from '../../../engine/machine/record-codec.ts';
 import { RecordedReply, replay } from '../../../resp/recorded-reply.ts';
 import type { Reply } from '../../../resp/reply.ts';
@@ -198,8 +198,8 @@ const ONCE = new Key<OnceRecords>('the ids of HOLDFAST ONCE');
 
 export const onceOf = ({ parts }: Pick<MachineHost, 'parts'>): OnceRecords => parts.get(ONCE);
 
-export function installIds(machine: MachineHost): void {
-  machine.ids = machine.parts.add(ONCE, new OnceRecords(machine));
+export function installIds(machine: MachineHost): Partial<ApplyRules> {
+  return { ids: machine.parts.add(ONCE, new OnceRecords(machine)) };
 }
 
 function replyAgain(reply: Reply, known: Remembered, protocol: 2 | 3): void {

@@ -1,9 +1,9 @@
 // Runs `holdfast shards move`.
 import { OperationalError } from '../../../base/errors.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 import type { RespAddress } from '../../../node/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
-import { SlotSet } from '../machine/slot-set.ts';
 import type { ShardReport } from '../server/report.ts';
 import { progressLines, showingProgress } from './move-progress.ts';
 import { type Ask, askingMembers, carryOut, ordersOf, ownershipOf, refusal, shardsInService } from './orders.ts';

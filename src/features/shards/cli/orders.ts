@@ -5,9 +5,9 @@
 // version 8 does so, since it keeps one order at a time.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 import { errorOf, type RespAddress, RespClient, textOf } from '../../../node/resp-client.ts';
 import { type Move, type OwnershipRecord, parseOwnership } from '../machine/record.ts';
-import { SlotSet } from '../machine/slot-set.ts';
 import type { ShardReport } from '../server/report.ts';
 import { addressOfMember, askShards } from './reach.ts';
 import type { Order } from './rebalance-plan.ts';

@@ -3,7 +3,7 @@
 // What must hold: a slot moves at most once, and a plan for the result of a plan is empty.
 import { KiB } from '../../../base/limits.ts';
 import { type SlotRange, SLOTS } from '../../../base/slot-ranges.ts';
-import { SlotSet } from '../machine/slot-set.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 
 export interface Holding {
   readonly name: string;

@@ -3,11 +3,11 @@
 // What must hold: a plan is made only while no slots move, and while every slot has exactly one shard.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { OperationalError } from '../../../base/errors.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 import { fieldsOf } from '../../../cli/members-command.ts';
 import { type RespAddress, RespClient, textOf } from '../../../node/resp-client.ts';
 import { takeFlag, takeOption } from '../../../platform/options.ts';
 import { print, sizeText, tableText } from '../../../platform/terminal.ts';
-import { SlotSet } from '../machine/slot-set.ts';
 import type { ShardReport } from '../server/report.ts';
 import { briefly, slotProblems } from './list.ts';
 import { showingProgress } from './move-progress.ts';

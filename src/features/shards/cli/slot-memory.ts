@@ -1,10 +1,10 @@
 // Finds out how much memory the keys of each slot take.
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { SLOTS } from '../../../base/slot-ranges.ts';
+import type { SlotSet } from '../../../base/slot-set.ts';
 import { fieldsOf } from '../../../cli/members-command.ts';
 import { errorOf, type RespAddress, RespClient, textOf } from '../../../node/resp-client.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
-import type { SlotSet } from '../machine/slot-set.ts';
 import type { ShardReport } from '../server/report.ts';
 import { addressOfMember } from './reach.ts';
 import { slotsIn, weightOf } from './rebalance-plan.ts';

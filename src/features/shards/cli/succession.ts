@@ -2,11 +2,11 @@
 // one order, and returns once all shards have logged the change. All may be repeated.
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../../base/errors.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 import type { RespAddress } from '../../../node/resp-client.ts';
 import { takeFlag, takeOption, takeWaitMs } from '../../../platform/options.ts';
 import { print } from '../../../platform/terminal.ts';
 import { areRelated, holderOf, NOBODY } from '../machine/lines.ts';
-import { SlotSet } from '../machine/slot-set.ts';
 import { idOf, type ShardReport } from '../server/report.ts';
 import { askingMembers, ownershipOf, refusal } from './orders.ts';
 import { askReports, askShards, takeOnlyTarget, unknownShard, wrongUse } from './reach.ts';

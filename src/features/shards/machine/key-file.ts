@@ -1,5 +1,6 @@
 // Keys of one step of a move, as an RDB file in chunks. RDB has no place for the trailer of a memcached item, so an AUX
 // field behind the key has it, followed by the key's name.
+import type { SlotSet } from '../../../base/slot-set.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { EFFECTS_SINCE } from '../../../commands/effects/effects.ts';
@@ -16,7 +17,6 @@ import { RdbReader } from '../../../store/rdb/reader.ts';
 import { ValueWriter } from '../../../store/rdb/value-writer.ts';
 import { putHead, putKey } from '../../../store/rdb/writer.ts';
 import { slotsOf } from './part.ts';
-import type { SlotSet } from './slot-set.ts';
 
 export const FOREIGN_KEY = 'ERR a key does not belong to the slots that move';
 const UNREADABLE = 'ERR the keys of this step cannot be read';

@@ -11,7 +11,7 @@ import {
   sidecarFault,
 } from '../../../commands/machine-part.ts';
 import type { Redirect, SlotUse } from '../../../commands/rules.ts';
-import type { MachineHost, RecordSlots } from '../../../engine/machine/definition.ts';
+import type { ApplyRules, MachineHost, RecordSlots } from '../../../engine/machine/definition.ts';
 import type { RecordView } from '../../../engine/machine/record-codec.ts';
 import type { Waiter, WaitingSink } from '../../../engine/machine/waiters.ts';
 import type { Args } from '../../../resp/args.ts';
@@ -130,6 +130,6 @@ export const slotsOf = ({ parts }: Pick<MachineHost, 'parts'>): SlotsPart => par
 
 export const ownershipOf = (holder: Pick<MachineHost, 'parts'>): Ownership => slotsOf(holder).ownership;
 
-export function installSlots(machine: MachineHost): void {
-  machine.slots = machine.parts.add(SLOTS, new SlotsPart(machine));
+export function installSlots(machine: MachineHost): Partial<ApplyRules> {
+  return { slots: machine.parts.add(SLOTS, new SlotsPart(machine)) };
 }

@@ -1,7 +1,7 @@
 // Slot state of a shard as JSON: in the digest, in a snapshot's sidecar, and in the reply of HOLDFAST SLOTS. Sets of
 // slots are texts of ranges ("0-8191 9000"). Fields without a value are left out.
+import { SlotSet } from '../../../base/slot-set.ts';
 import { type Line, NOBODY } from './lines.ts';
-import { SlotSet } from './slot-set.ts';
 
 export const SHARD_NAME = /^[A-Za-z0-9_-]{1,32}$/;
 export const CLUSTER_ID = /^[A-Za-z0-9_-]{1,80}$/;

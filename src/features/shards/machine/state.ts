@@ -8,11 +8,11 @@
 // - A cluster that does not hold its shard's name (roster.ts) has no slot open, and takes part in no move.
 // - Every key lies in a slot that is or was owned, in a slot of `taking`, or in one of `strays`.
 import { must } from '../../../base/assert.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 import { slotOfName } from '../../../commands/cluster/slots.ts';
 import { type Line, lineOf, NOBODY } from './lines.ts';
 import type { Copy, Doubt, Giving, Move, OwnershipRecord, Standing, Strays, Taking, Verdict } from './record.ts';
 import { Roster } from './roster.ts';
-import { SlotSet } from './slot-set.ts';
 
 /**
  * End of an attempt, as the receiver tells it. unknown: the receiver was restored, and may have opened the slots in the

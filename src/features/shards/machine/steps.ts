@@ -20,6 +20,7 @@
 //   HANDOVER OPEN to from attempt steps time forgotten
 //   HANDOVER REFUSE to from attempt                            replies the verdict
 import { CLOCK_AHEAD_MS_MAX } from '../../../base/log-clock.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { replyOutcome } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
@@ -34,7 +35,6 @@ import { ownershipOf } from './part.ts';
 import { SHARD_NAME } from './record.ts';
 import { fence, ROSTER_STEPS, type Step } from './roster-steps.ts';
 import { ROSTER_SINCE } from './roster.ts';
-import { SlotSet } from './slot-set.ts';
 import { type Outcome, type Ownership, STALE } from './state.ts';
 
 /** Error for OPEN while the receiver's log time is behind the giver's. The next entry's time is not. */

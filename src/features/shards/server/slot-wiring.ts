@@ -1,6 +1,7 @@
 // Connects the slots in this shard's log to what is known of the other shards: redirects, and the way for moves.
 import { addressOf } from '../../../base/endpoint.ts';
 import { errorText } from '../../../base/errors.ts';
+import { SlotSet } from '../../../base/slot-set.ts';
 import { NOT_SERVED } from '../../../commands/cluster/slots.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
@@ -9,7 +10,6 @@ import type { Word } from '../../../server/links/connection.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 import type { ShardId } from '../machine/lines.ts';
 import { ownershipOf } from '../machine/part.ts';
-import { SlotSet } from '../machine/slot-set.ts';
 import type { OtherShards } from './other-shards.ts';
 import { ownRosterId } from './own-report.ts';
 import type { ShardOptions } from './slots/shard-options.ts';

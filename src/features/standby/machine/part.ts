@@ -4,7 +4,7 @@ import { Key } from '../../../base/registry.ts';
 import { Errors } from '../../../commands/errors.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../../../commands/machine-part.ts';
 import type { JudgedCommand } from '../../../commands/rules.ts';
-import type { MachineHost, RecordRole } from '../../../engine/machine/definition.ts';
+import type { ApplyRules, MachineHost, RecordRole } from '../../../engine/machine/definition.ts';
 import type { WaitingSink } from '../../../engine/machine/waiters.ts';
 import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
@@ -104,6 +104,6 @@ const ROLE = new Key<RolePart>('the role towards other clusters');
 
 export const followingOf = ({ parts }: Pick<MachineHost, 'parts'>): Following => parts.get(ROLE).following;
 
-export function installRole(machine: MachineHost): void {
-  machine.role = machine.parts.add(ROLE, new RolePart(machine));
+export function installRole(machine: MachineHost): Partial<ApplyRules> {
+  return { role: machine.parts.add(ROLE, new RolePart(machine)) };
 }

@@ -4,11 +4,11 @@
 // for a move, and all agreed which clusters are the shards. Every shard is asked twice; equal answers show that all of
 // them held at one moment. Of two shards that doubt the same slot, one gives it up, and the other opens it only after that.
 import type { Job } from '../../../../base/job.ts';
+import { SlotSet } from '../../../../base/slot-set.ts';
 import type { JobHost } from '../../../../server/links/jobs.ts';
 import { disputedName, holderOf, NOBODY } from '../../machine/lines.ts';
 import { ownedByAny, type OwnershipRecord, parseOwnership, receiversBeyond } from '../../machine/record.ts';
 import { presentIn, standingIn } from '../../machine/roster.ts';
-import { SlotSet } from '../../machine/slot-set.ts';
 import type { Ownership } from '../../machine/state.ts';
 import { askShard, logHandover } from './job-steps.ts';
 import type { ShardNetwork } from './shard-options.ts';

@@ -7,6 +7,7 @@
 // - An attempt with closed slots ends only by the receiver's verdict. Any leader may ask for it, by REFUSE.
 import type { Job } from '../../../../base/job.ts';
 import { MiB } from '../../../../base/limits.ts';
+import type { SlotSet } from '../../../../base/slot-set.ts';
 import { Errors } from '../../../../commands/errors.ts';
 import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
 import type { ServerHost } from '../../../../server/host.ts';
@@ -15,7 +16,6 @@ import { type JobHost, REST_MS, sleep } from '../../../../server/links/jobs.ts';
 import { onceOf } from '../../../once/machine/records.ts';
 import { ownershipOf } from '../../machine/part.ts';
 import type { Giving, Move } from '../../machine/record.ts';
-import type { SlotSet } from '../../machine/slot-set.ts';
 import type { Ownership } from '../../machine/state.ts';
 import { addressesOf, TIME_BEHIND } from '../../machine/steps.ts';
 import { askShard, logHandover } from './job-steps.ts';

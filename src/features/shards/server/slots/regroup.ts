@@ -2,10 +2,10 @@
 //
 // What must hold: they do so only if every shard has a copy among them, and no cluster answers that still serves as one
 // of the shards.
+import type { SlotSet } from '../../../../base/slot-set.ts';
 import { holderOf, type Line } from '../../machine/lines.ts';
 import { ownedByAny, type OwnershipRecord, receiversBeyond } from '../../machine/record.ts';
 import { presentIn, standingIn } from '../../machine/roster.ts';
-import type { SlotSet } from '../../machine/slot-set.ts';
 
 /** Knowledge that a copy has of other clusters. */
 export interface Surroundings {

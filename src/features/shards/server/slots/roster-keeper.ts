@@ -2,6 +2,7 @@
 // their lines, and carries out an order to replace a cluster. Each decision may rest on old answers; apply judges it.
 import { begun, type Job } from '../../../../base/job.ts';
 import { SLOTS } from '../../../../base/slot-ranges.ts';
+import { SlotSet } from '../../../../base/slot-set.ts';
 import { type JobHost, sleep } from '../../../../server/links/jobs.ts';
 import {
   areRelated,
@@ -16,7 +17,6 @@ import {
 import { ownershipOf } from '../../machine/part.ts';
 import { ownedByAny, type OwnershipRecord, parseOwnership, type RosterRecord } from '../../machine/record.ts';
 import { standingIn } from '../../machine/roster.ts';
-import { SlotSet } from '../../machine/slot-set.ts';
 import type { Ownership } from '../../machine/state.ts';
 import { logHandover } from './job-steps.ts';
 import { regrouped } from './regroup.ts';

@@ -1,7 +1,7 @@
 // Name and first slots of a shard, and its way to the others.
+import type { SlotSet } from '../../../../base/slot-set.ts';
 import type { Word } from '../../../../server/links/connection.ts';
 import type { ShardId } from '../../machine/lines.ts';
-import type { SlotSet } from '../../machine/slot-set.ts';
 
 /** Way of the jobs to all other shards. Real: ../slot-wiring.ts. Text in commands is ASCII. */
 export interface ShardNetwork {

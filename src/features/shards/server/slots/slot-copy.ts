@@ -6,6 +6,7 @@
 // The pass goes from the end of the order of keys to its start: a removal moves the last key into the hole, so a key
 // that exists all the time is met, and every other key is noted as changed.
 import { BULK_BYTES_DEFAULT, KiB, MiB } from '../../../../base/limits.ts';
+import type { SlotSet } from '../../../../base/slot-set.ts';
 import { keySlot } from '../../../../commands/cluster/slots.ts';
 import { hasMinusZero } from '../../../../commands/zset/values.ts';
 import type { Machine } from '../../../../engine/machine/machine.ts';
@@ -17,7 +18,6 @@ import type { KeyChanges } from '../../../../store/keyspace/keyspace-context.ts'
 import type { Keyspace } from '../../../../store/keyspace/keyspace.ts';
 import { onceOf } from '../../../once/machine/records.ts';
 import { KeyFileWriter } from '../../machine/key-file.ts';
-import type { SlotSet } from '../../machine/slot-set.ts';
 import { LargeKeys } from './large-keys.ts';
 
 /** Size of a step: a few milliseconds of work on either side. A larger value goes in parts. */

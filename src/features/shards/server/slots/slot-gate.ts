@@ -4,6 +4,7 @@
 //
 // What must hold: clients wait for at most SLOT_WAIT_MS_MAX in all for one closing, however many commands they send.
 import { SLOT_WAIT_MS_MAX } from '../../../../base/limits.ts';
+import { SlotSet } from '../../../../base/slot-set.ts';
 import { CROSS_SLOT, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../../../commands/cluster/slots.ts';
 import type { Reach } from '../../../../commands/declaration.ts';
 import type { CommandSpec } from '../../../../commands/spec.ts';
@@ -12,7 +13,7 @@ import type { ServerHost } from '../../../../server/host.ts';
 import type { CommandCheck } from '../../../../server/service.ts';
 import type { SessionView } from '../../../../server/sessions/session-view.ts';
 import { ownershipOf } from '../../machine/part.ts';
-import { SlotSet } from '../../machine/slot-set.ts';
+import type { Ownership } from '../../machine/state.ts';
 import { strandedKeysFault } from '../../machine/steps.ts';
 import { channelRefusal } from '../shard-channels.ts';
 import type { ShardOptions } from './shard-options.ts';
@@ -27,6 +28,7 @@ const NOT_A_SHARD =
 
 export class SlotGate implements CommandCheck {
   readonly #server: Host;
+  readonly #ownership: Ownership;
   readonly #shard: ShardOptions | undefined;
   /** Called outside apply when the owned or the open slots have changed. */
   onChange = (): void => undefined;
@@ -44,6 +46,7 @@ export class SlotGate implements CommandCheck {
   /** `shard`: the configuration names one, even if the log does not yet. */
   constructor(server: Host, shard: ShardOptions | undefined) {
     this.#server = server;
+    this.#ownership = ownershipOf(server.engine.machine);
     this.#shard = shard;
     if (shard !== undefined) server.checks.add(this);
   }
@@ -58,7 +61,7 @@ export class SlotGate implements CommandCheck {
     const slot = slotOfCommand(session, spec, args);
     const meant = hasReach(session, spec, 'flush') ? this.#takeFlushing(session) : undefined;
     if (slot === SEVERAL_SLOTS) return CROSS_SLOT;
-    const ownership = ownershipOf(this.#server.engine.machine);
+    const ownership = this.#ownership;
     const { isSharded, owned } = ownership;
     if (spec.sharedWhen?.(args) === true && ownership.standing !== undefined) return NOT_A_SHARD;
     if (meant?.without(owned).isEmpty === false) return FLUSH_MISSED;
@@ -79,7 +82,7 @@ export class SlotGate implements CommandCheck {
   }
 
   stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
-    const { isSharded, open, owned } = ownershipOf(this.#server.engine.machine);
+    const { isSharded, open, owned } = this.#ownership;
     if (isSharded && open.size === owned.size && this.#closing === undefined) return false;
     if (session.transaction.active && spec.name !== 'exec') return false;
     const slot = slotOfCommand(session, spec, args);
@@ -94,7 +97,7 @@ export class SlotGate implements CommandCheck {
   }
 
   #isClosed(slot: number): boolean {
-    const { isSharded, open } = ownershipOf(this.#server.engine.machine);
+    const { isSharded, open } = this.#ownership;
     return isSharded ? !open.has(slot) || this.#closing?.has(slot) === true : !this.#isConverting;
   }
 
@@ -111,7 +114,7 @@ export class SlotGate implements CommandCheck {
 
   /** Returns whether the command, or the transaction that it runs, may use closed slots in this way. */
   #reaches(session: SessionView, spec: CommandSpec, reach: Reach): boolean {
-    const { giving, open, owned } = ownershipOf(this.#server.engine.machine);
+    const { giving, open, owned } = this.#ownership;
     // An operator may list the keys of a restored shard while it waits for the others.
     const hasClosed = reach === 'list' ? giving?.isClosed === true : open.size < owned.size;
     return (hasClosed || this.#closing !== undefined) && hasReach(session, spec, reach);
@@ -126,7 +129,7 @@ export class SlotGate implements CommandCheck {
 
   /** Must be called after entries are applied, and after a snapshot has taken over. */
   applied(): void {
-    const { changes } = ownershipOf(this.#server.engine.machine);
+    const { changes } = this.#ownership;
     if (changes === this.#changesSeen) return;
     this.#changesSeen = changes;
     this.#server.checks.add(this);

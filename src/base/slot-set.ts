@@ -1,13 +1,6 @@
 // Immutable sets of hash slots. `has` is on the path of every command of a shard.
-import { must } from '../../../base/assert.ts';
-import {
-  ALL_SLOTS,
-  parseSlotRanges,
-  slotCount,
-  type SlotRange,
-  slotRangesText,
-  SLOTS,
-} from '../../../base/slot-ranges.ts';
+import { must } from './assert.ts';
+import { ALL_SLOTS, parseSlotRanges, slotCount, type SlotRange, slotRangesText, SLOTS } from './slot-ranges.ts';
 
 /** Longest text that is parsed. The text of any set is shorter. */
 const TEXT_BYTES_MAX = 6 * SLOTS;
