@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import tseslint from 'typescript-eslint';
-import { plainComments } from './scripts/lint/comment-subject.mjs';
+import { plainComments, plainTitles } from './scripts/lint/comment-subject.mjs';
 import { linear } from './scripts/lint/linear.mjs';
 
 /** JavaScript in scripts and bench is linted like TypeScript, except for the files that this project excludes. */
@@ -46,6 +46,7 @@ export default tseslint.config(
   },
   { files: ['src/**/*.ts'], ...linear },
   { files: ['src/**/*.ts'], ...plainComments },
+  { files: ['test/**/*.ts'], ...plainTitles },
   {
     files: ['vitest.config.ts'],
     extends: [tseslint.configs.disableTypeChecked],

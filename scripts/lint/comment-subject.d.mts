@@ -1,3 +1,4 @@
 import type { Linter } from 'eslint';
 
 export const plainComments: Linter.Config;
+export const plainTitles: Linter.Config;

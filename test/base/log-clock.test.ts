@@ -90,7 +90,7 @@ test('a leader whose clock is behind stamps what the others have, though the log
   expect([late.nowMs(), late.aheadMs]).toEqual([rightMs, 0]);
 });
 
-test('what a majority of clocks has reached, this node counted or not', () => {
+test('the time that a majority of clocks has reached, this node counted or not', () => {
   const clocks = new PeerClocks();
   expect(clocks.majority([1], 1)).toEqual({ withThisMs: Infinity, ofOthersMs: -Infinity });
   expect(clocks.majority([1, 2, 3], 1)).toBeUndefined();

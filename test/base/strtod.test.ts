@@ -51,7 +51,7 @@ test.each([
   expect(read(text)).toBeNaN();
 });
 
-test('what does not fit in a double is no exact number', () => {
+test('a number that does not fit in a double is not exact', () => {
   for (const text of ['1e400', '-1e400', '1e-400', '0x1p5000', '0x1p-5000']) expect(read(text, exactStrtod)).toBeNaN();
   for (const text of ['0', '-0.00e-999', '0x0p9']) expect(read(text, exactStrtod)).toBeCloseTo(0);
   expect(read('-inf', exactStrtod)).toBe(-Infinity);

@@ -35,7 +35,7 @@ describe('the command line', () => {
   });
 });
 
-test('what had expired then did not exist, and what has expired since is left out', () => {
+test('a key that had expired then did not exist, and one that has expired since is left out', () => {
   const log = new LogModel(new Prng(1));
   const [early, then, late, now] = [1, 2, 3, 4].map((hours) => log.timeMs + hours * 3_600_000) as [
     number,

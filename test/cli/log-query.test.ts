@@ -160,7 +160,7 @@ describe('the node of a change, while the members have never changed and the log
   });
 });
 
-describe('who made a change', () => {
+describe('the author of a change', () => {
   const writer = (client: number, name: string, more: object = {}): string =>
     `${JSON.stringify({ event: 'writer', name, boot: 1, sequence: 1, address: `10.0.0.${client}:5`, client, ...more })}\n`;
 

@@ -153,7 +153,7 @@ describe('holdfast restore', () => {
     expect(seen).toBe(3);
   });
 
-  test('what it cannot write is told, and what it made is gone', async () => {
+  test('reports what it cannot write, and removes what it made', async () => {
     const { dir, from, log } = await world();
     const to = path.join(dir, 'new');
     const copy = vi.spyOn(fs, 'copyFileSync').mockImplementation(() => {
@@ -266,7 +266,7 @@ describe('the members of a restored cluster', () => {
       );
   });
 
-  test('where nobody ever came or went, are those of the configuration or its data directory', async () => {
+  test('are those of the configuration or its data directory, if nobody ever came or went', async () => {
     const { dir, log, from } = await world();
     const to = path.join(dir, 'new');
     const words = ['--object-store', from[1]!, '--to-index', String(log.lastIndex)];

@@ -26,7 +26,7 @@ describe('the login', () => {
     return [target?.host, target?.port, target?.user, target?.password];
   };
 
-  test("of a file, of the environment, of the node's configuration; what the command line says wins", async () => {
+  test("comes from a file, the environment or the node's configuration; what the command line says wins", async () => {
     const config = file('port 7001\nbind 10.0.0.1\nrequirepass "of the node"\n');
     const secret = file('of a file\r\nof nobody\n');
     expect(await login('--to', 'db:1')).toEqual(['db', 1, undefined, '']);
@@ -51,7 +51,7 @@ describe('the login', () => {
     ]);
   });
 
-  test('of a live server, whose URL needs none then', async () => {
+  test('can be given for a live server, whose URL needs none then', async () => {
     const words = ['--source-password-file', file('of a file')];
     expect(await serverOf('redis://ann@old', 'source-', words)).toMatchObject({
       host: 'old',

@@ -145,7 +145,7 @@ test('neither rules nor users without end', () => {
   expect([users.set('bob', []), users.set('carol', [])]).toEqual([undefined, 'ERR there may be 16383 users']);
 });
 
-test('what a snapshot keeps makes the same users, and nothing is kept where none was set', () => {
+test('a snapshot restores the same users, and nothing is kept where none was set', () => {
   const users = new Users();
   users.ownPassword = 'f'.repeat(64);
   expect([users.record, users.digestText]).toEqual([undefined, '']);

@@ -131,7 +131,7 @@ describe('CLIENT about all connections', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
+describe.skipIf(oracleMissing !== undefined)('answers match those of redis-server', () => {
   let redis: Oracle;
   beforeAll(async () => {
     redis = await Oracle.start();

@@ -97,7 +97,7 @@ class Pair {
 }
 
 besideRedis('notifications', ['--databases', '4'], (oracle) => {
-  test('of every command', async () => {
+  test('every command notifies as in redis-server', async () => {
     const node = await OneNode.start('--databases', '4', '--enable-debug-command', 'yes');
     onTestFinished(() => node.stop());
     const redis = new Pair(oracle(), await oracle().connect());

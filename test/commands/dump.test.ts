@@ -134,7 +134,7 @@ describe.skipIf(oracleMissing !== undefined)(
   },
 );
 
-test('of Redis 8.8: who gave an entry of a stream back has it no more, and it can be claimed; arrays are named', async () => {
+test('payloads of Redis 8.8: a consumer that gave an entry of a stream back has it no more, and it can be claimed; arrays are named', async () => {
   const node = await OneNode.start();
   onTestFinished(() => node.stop());
   const bytes = (text: string): Buffer => Buffer.from(text, 'base64');

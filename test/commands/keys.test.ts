@@ -132,7 +132,7 @@ describe('OBJECT and MEMORY', () => {
     expect(node.run('OBJECT', 'ENCODING', 'copy')).toBe(encoding);
   });
 
-  test('what is written in part is raw', () => {
+  test('a string that is written in part is raw', () => {
     const node = new Harness();
     node.run('SET', 'k', '12');
     node.run('APPEND', 'k', '3');

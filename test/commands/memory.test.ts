@@ -36,7 +36,7 @@ besideRedis('MEMORY STATS', [], (oracle) => {
   beforeAll(async () => void (node = await OneNode.start()));
   afterAll(() => node.stop());
 
-  test.each([2, 3])('its names and kinds of values, RESP%i', async (protocol) => {
+  test.each([2, 3])('names and kinds of values, RESP%i', async (protocol) => {
     const commands = [['hello', protocol], ['flushall'], ['set', 'k', 'v'], ['memory', 'stats']];
     const shape = (value: ReplyValue): unknown =>
       Array.isArray(value) ? value.map((each, i) => (i % 2 === 0 ? each : shape(each))) : typeof value;

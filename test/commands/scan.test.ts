@@ -29,7 +29,7 @@ describe('SCAN', () => {
     expect(node.run('SCAN', 0, 'COUNT', '9223372036854775807')).toMatchObject(['0', { length: 1000 }]);
   });
 
-  test('what was there all the time is found once, whatever else comes and goes', () => {
+  test('an element that was there all the time is found once, whatever else comes and goes', () => {
     const seed = freshSeed();
     const random = new Prng(seed);
     for (let round = 0; round < 20; round++) {

@@ -202,7 +202,7 @@ describe.skipIf(oracleMissing !== undefined)(
       expect(ours).toEqual(theirs.get(name));
     });
 
-    test('what is said not to be there is not', () => {
+    test('lacks the commands that are listed as not in Redis', () => {
       for (const name of NOT_IN_REDIS.keys()) {
         expect(table.lookupName(name), name).toBeDefined();
         expect(theirs.has(name), name).toBe(false);

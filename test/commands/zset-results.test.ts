@@ -133,7 +133,7 @@ describe('stored results are those of the first build', () => {
     expect(pair.own.keyspace.usedBytes).toBe(0);
   });
 
-  test('what was gathered for a reply is given back', () => {
+  test('memory that was gathered for a reply is given back', () => {
     const harness = new Harness();
     for (let i = 0; i < 3000; i++) harness.run('zadd', i % 2 === 0 ? 'a' : 'b', i, `member:${i}`);
     const before = harness.keyspace.usedBytes;

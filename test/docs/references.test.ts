@@ -43,7 +43,7 @@ function matches(pattern: RegExp): (text: string) => string[] {
   return (text) => [...text.matchAll(pattern)].map((match) => match[1] ?? '');
 }
 
-describe('what the documentation names is there', () => {
+describe('everything that the documentation names exists', () => {
   test('links, with their anchors', () => {
     const found = all(links).filter(({ what }) => !/^https?:/.test(what));
     expect(found.length).toBeGreaterThan(20);

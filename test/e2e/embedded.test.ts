@@ -77,7 +77,7 @@ test('a directory of its own keeps the data, on other ports too', async () => {
   await expect(startCluster({ directory, nodes: 3 })).rejects.toThrow(/holds a cluster of 1 node, not 3/);
 });
 
-test('what is wrong is said, and leaves nothing', async () => {
+test('a mistake is reported, and leaves nothing behind', async () => {
   await expect(startCluster({ nodes: 9 })).rejects.toThrow('nodes must be a whole number from 1 to 7, not 9');
   const untyped = startCluster as (options: unknown) => Promise<Cluster>;
   await expect(untyped({ node: 3 })).rejects.toThrow(

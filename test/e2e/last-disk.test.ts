@@ -6,7 +6,7 @@ import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { Cluster, startCluster } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 
-test('what was acknowledged while all three were connected survives the loss of two disks', async () => {
+test('a write that was acknowledged while all three were connected survives the loss of two disks', async () => {
   const cluster = await startCluster();
   const leader = await cluster.leader();
   const survivor = cluster.nodes.find((node) => node !== leader)!;

@@ -83,7 +83,7 @@ test('clients and operators are told what it is, and no client is sent there', a
   expect(await (await cluster.leader()).ask('SET', 'k', 'w')).toBe('OK');
 });
 
-test('it keeps the entries that only it has beside a lost leader, passes them on, and hands over', async () => {
+test('a witness keeps the entries that only it has beside a lost leader, passes them on, and hands over', async () => {
   const { leader, follower, log } = await start({ ownStores: true, directives: KEEP_NOTHING });
   await write(leader, 'before');
   await leader.ask('SAVE');
@@ -175,7 +175,7 @@ test('holdfast upgrade restarts it first', async () => {
   expect(await run.exited, run.output).toEqual({ code: 0, signal: null });
 });
 
-test('it cannot be a cluster by itself', async () => {
+test('a witness cannot be a cluster by itself', async () => {
   const cluster = await startCluster({ nodes: 1, cold: true, directives: ['--member-data', 'no'] });
   await expect(cluster.node(0).init()).rejects.toThrow(/member-data: .* cannot be a cluster by itself/);
 });

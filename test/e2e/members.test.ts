@@ -237,7 +237,7 @@ test('a snapshotter goes on with members that came later, when all that its conf
   await snapshotter.exited;
 });
 
-test('what is not so is refused, with the reason', async () => {
+test('an invalid request is refused, with the reason', async () => {
   const cluster = await startCluster();
   const leader = await cluster.leader();
   const refusal = async (...words: string[]): Promise<string> =>

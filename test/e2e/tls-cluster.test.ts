@@ -70,7 +70,7 @@ test.each([
   expect([heard().includes('Kennwort-'), heard().includes('Geheimnis-')]).toEqual([found, found]);
 });
 
-test('one without a certificate of the authority gets nothing, and a member with a wrong one stays outside', async () => {
+test('a caller without a certificate of the authority gets nothing, and a member with a wrong one stays outside', async () => {
   const cluster = await startCluster({ directives: serving(ca.sign('member')) });
   const [leader, follower] = [await cluster.leader(), (await cluster.followers())[0]!];
   for (const cert of [undefined, nextCa.sign('stranger')]) {

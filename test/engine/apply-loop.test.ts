@@ -75,7 +75,7 @@ describe('between two records', () => {
     expect(reader.take()).toBe(bulk('1'));
   });
 
-  test('what comes is gathered into one entry, which leaves when this one is applied', () => {
+  test('new writes are gathered into one entry, which leaves when this one is applied', () => {
     const { node } = threeWrites();
     const others = [node.connect(), node.connect()];
     // So many that no more are waited for.
@@ -109,7 +109,7 @@ describe('between two records', () => {
     expect(client.take()).toContain(`{"snapshotIndexMin":${node.machine.appliedIndex + 1}}`);
   });
 
-  test('what consensus has said behind the entry waits for it, in order', () => {
+  test('messages from consensus behind the entry wait for it, in order', () => {
     const { node, writer } = threeWrites();
     begun(node);
     node.state('follower', 2, 2);

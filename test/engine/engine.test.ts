@@ -9,7 +9,7 @@ import { ManualNode, resp } from '../server/manual-node.ts';
 const OK = '+OK\r\n';
 const count = (text: string, part: string): number => text.split(part).length - 1;
 
-describe('what gathers while no leader is known', () => {
+describe('a batch that gathers while no leader is known', () => {
   const WRITES = BATCH_RECORDS_MAX + 5000;
 
   function gathered(): { node: ManualNode; client: ReturnType<ManualNode['connect']> } {
@@ -60,7 +60,7 @@ describe('forwards', () => {
     expect(client.paused).toBe(false);
   });
 
-  test('one that was lost is uncertain as soon as a later one is applied', () => {
+  test('a forward that was lost is uncertain as soon as a later one is applied', () => {
     const node = ManualNode.follower();
     const [first, second] = [node.connect(), node.connect()];
     first.send('SET a 1');
@@ -93,7 +93,7 @@ describe('forwards', () => {
     return { node, client };
   }
 
-  test('those that the leader of an earlier term did not get into the log go again, in order, once an entry of a later one shows it', () => {
+  test('forwards that the leader of an earlier term did not get into the log go again, in order, once an entry of a later one shows it', () => {
     const { node, client } = orphaned();
     node.outbox.length = 0;
     node.state('follower', 3, 3);
@@ -115,7 +115,7 @@ describe('forwards', () => {
     expect(client.take()).toBe(':1\r\n:2\r\n:3\r\n');
   });
 
-  test('one that got there goes only once', () => {
+  test('a forward that got there goes only once', () => {
     const { node, client } = orphaned();
     node.commitForward(node.forwards[0]!);
     expect(client.take()).toBe(':1\r\n');
@@ -125,7 +125,7 @@ describe('forwards', () => {
     expect(node.forwards.map((forward) => forward.count)).toEqual([2]);
   });
 
-  test('of one that the leader cut in two, what did not get there goes again', () => {
+  test('if the leader cut a forward in two, the part that did not get there goes again', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send('APPEND a 1', 'APPEND a 2', 'APPEND a 3');
@@ -148,7 +148,7 @@ describe('forwards', () => {
     expect(count(client.take(), 'not applied')).toBe(3);
   });
 
-  test('one that finds its leader gone before it leaves the node waits for the next one, as what comes after it does', () => {
+  test('a forward that finds its leader gone before it leaves the node waits for the next one, as what comes after it does', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send('APPEND a 1');
@@ -166,7 +166,7 @@ describe('forwards', () => {
     expect(client.take()).toBe(':1\r\n:2\r\n:3\r\n');
   });
 
-  test('one that its leader refuses as deposed waits for the next one, though this node has not heard of that yet', () => {
+  test('a forward that its leader refuses as deposed waits for the next one, though this node has not heard of that yet', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send('APPEND a 1');
@@ -195,7 +195,7 @@ describe('forwards', () => {
     expect(client.take()).toBe(`-${Errors.uncertain}\r\n:1\r\n:2\r\n`);
   });
 
-  test('of one that the leader cut in two and got only the end of into its log, nothing goes again', () => {
+  test('if the leader cut a forward in two and got only its end into the log, nothing goes again', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send('APPEND a 1', 'APPEND a 2');
@@ -208,7 +208,7 @@ describe('forwards', () => {
     expect(node.forwards).toEqual([]);
   });
 
-  test('what has gathered behind one that goes again makes entries of their usual size', () => {
+  test('writes that have gathered behind a forward that goes again make entries of their usual size', () => {
     const { node, client } = orphaned();
     for (let n = 0; n < 8; n++) client.send(...Array.from({ length: 100 }, () => `SET b ${'x'.repeat(1000)}`));
     node.state('leader', 1, 3);
@@ -217,7 +217,7 @@ describe('forwards', () => {
     expect(node.commitAll().reduce((sum, n) => sum + n, 0)).toBe(803);
   });
 
-  test('one that is too large to be kept is known to be lost', () => {
+  test('a forward that is too large to be kept is known to be lost', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.sendBytes(big(1));
@@ -263,7 +263,7 @@ test('clients go on when the batch that held them back was refused for want of a
   expect(waiting.take()).toBe(`-${Errors.clusterDown}\r\n`);
 });
 
-test('what is committed is applied before a connection’s input is looked at, without a turn in between', () => {
+test('committed entries are applied before a connection’s input is read, without a turn in between', () => {
   const node = ManualNode.leader();
   const [writer, reader] = [node.connect(), node.connect()];
   writer.send('SET a 1');

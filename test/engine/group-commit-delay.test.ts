@@ -45,7 +45,7 @@ describe("the leader's batch", () => {
     expect(node.commitAll()).toEqual([1]);
   });
 
-  test('one client alone never waits', () => {
+  test('a single client never waits', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     for (let i = 0; i < 20; i++) {

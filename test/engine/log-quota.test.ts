@@ -30,7 +30,7 @@ test('the leader refuses writes, and proposes nothing of them', () => {
   expect(client.take()).toBe('+OK\r\n');
 });
 
-test('what was queued before is refused whole', () => {
+test('a transaction that was queued before is refused whole', () => {
   const node = ManualNode.leader();
   const client = node.connect();
   client.send('MULTI', 'SET a 1', 'SET b 1');
@@ -41,7 +41,7 @@ test('what was queued before is refused whole', () => {
   expect(node.proposals).toEqual([]);
 });
 
-test('what was on its way when the limit was reached is taken and answered', () => {
+test('a write that was on its way when the limit was reached is taken and answered', () => {
   const node = ManualNode.leader();
   const [first, second] = [node.connect(), node.connect()];
   first.send('SET a 1');
@@ -137,7 +137,7 @@ test('a follower hears it from the leader, refuses for a moment by itself, and t
   expect(client.take()).toBe('+OK\r\n');
 });
 
-test('of another leader a follower knows nothing yet; its own full log is no reason to refuse', () => {
+test('a follower knows nothing yet of another leader; its own full log is no reason to refuse', () => {
   const node = ManualNode.follower();
   const client = node.connect();
   client.send('SET a 1');

@@ -141,7 +141,7 @@ test('a leader that gets nothing into its log refuses what comes after as soon a
   expect(after.take()).toBe('+OK\r\n');
 });
 
-test('what was given up does not keep sockets from being read, and is still known if it is committed', () => {
+test('an entry that was given up does not keep sockets from being read, and is still known if it is committed', () => {
   const proposals = new Proposals();
   proposals.add(1, makeEntry(EntryKind.commands, 1, 3, 0, new Uint8Array(1000)), 0, 0, 100);
   expect([proposals.late(99).length, proposals.bytes > 1000, proposals.records]).toEqual([0, true, 3]);

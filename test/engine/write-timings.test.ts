@@ -30,7 +30,7 @@ describe('the timings of writes', () => {
     expect(figure(timings, 'total').entries).toBe(10);
   });
 
-  test('where the peers were a majority first, the own disk was not waited for', () => {
+  test('if the peers were a majority first, the own disk was not waited for', () => {
     const timings = new WriteTimings();
     add(timings, Infinity, 1003.6);
     expect(Math.round(figure(timings, 'fsync').meanUs)).toBe(2500);

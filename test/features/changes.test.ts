@@ -105,7 +105,7 @@ describe('a change', () => {
     expect(Number.parseInt(feed.position)).toBeGreaterThan(Number.parseInt(before) + 1);
   });
 
-  test('of databases has no key and passes every pattern; an expiry and a served waiter have no user', () => {
+  test('to whole databases has no key and passes every pattern; an expiry and a served waiter have no user', () => {
     const feed = new Followed();
     feed.write('SET a 1', 'SWAPDB 0 1', 'SELECT 1', 'FLUSHDB', 'SET b 1', 'FLUSHALL');
     expect(feed.lines('MATCH nosuch')).toEqual([

@@ -100,7 +100,7 @@ test('members that come are told and asked from then on, those that leave no mor
   expect(third.heard).toHaveLength(2);
 });
 
-test('one that leaves while it is being asked is given up at once', async () => {
+test('a member that leaves while it is being asked is given up at once', async () => {
   const silent = await member(() => undefined);
   const well = await member(() => '+OK\r\n');
   const publisher = publisherTo(silent, well);

@@ -223,7 +223,7 @@ describe('a surviving data directory', () => {
     expect(await run('--from-node', dir, '--dir', path.join(root, 'c'))).toContain(`digest ${log.digests.at(-1)}`);
   });
 
-  test('that has entries of a leader which lost gives none of them where the archive knows better', async () => {
+  test('gives no entries of a leader which lost, where the archive knows better', async () => {
     const root = tempDir();
     const [dir, objects] = [path.join(root, 'n2'), path.join(root, 'objects')];
     const { log } = await archived(freshSeed(), await openDirectoryStore(objects));

@@ -59,7 +59,7 @@ class World {
   }
 }
 
-test('one snapshotter follows the log, whoever leads and whoever is lost, and of two that were apart one ends', () => {
+test('a single snapshotter tails the log, whoever leads and whoever is lost, and of two that were apart one ends', () => {
   const world = new World();
   for (const node of ['n1', 'n2', 'n3']) world.start(node);
   expect(world.pass(25)).toEqual([]);

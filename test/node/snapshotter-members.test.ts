@@ -19,7 +19,7 @@ const known = (
 const hosts = (members: SnapshotterMembers): string[] =>
   members.feed.map(({ name, host, port }) => `${name} ${host}:${port}`);
 
-test('those of the configuration until the log says who they are, its own node first', () => {
+test('the members are those of the configuration until the log says who they are, its own node first', () => {
   const members = membersWith(
     '--node-id',
     'n2',

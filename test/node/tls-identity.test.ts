@@ -36,7 +36,7 @@ function file(name: string, content: string | Buffer): string {
   return path;
 }
 
-test('what works, with all that can be set', () => {
+test('a valid identity, with all that can be set', () => {
   const authorities = join(dir, 'authorities');
   mkdirSync(authorities);
   copyFileSync(ca.cert, join(authorities, 'ca.pem'));

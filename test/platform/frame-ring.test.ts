@@ -44,7 +44,7 @@ test('frames of all sizes come in order and whole, and none is lost where the ri
   expect(refused, 'it was full now and then').toBeGreaterThan(0);
 });
 
-test('who sleeps is woken once, and not where there is a frame already', () => {
+test('a reader that sleeps is woken once, and not where there is a frame already', () => {
   const memory = createRing(2 ** 20);
   const [writer, reader] = [new FrameWriter(memory), new FrameReader(memory)];
   const byte = Uint8Array.of(1);

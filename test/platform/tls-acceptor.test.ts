@@ -94,7 +94,7 @@ async function plain(port: number): Promise<Socket> {
 const count = (server: Server): Promise<number> =>
   new Promise((resolve, reject) => server.getConnections((error, n) => (error === null ? resolve(n) : reject(error))));
 
-test('one that says nothing holds nobody up, and is closed after a while', async () => {
+test('a client that says nothing holds nobody up, and is closed after a while', async () => {
   const { port, troubles, admitted } = await open({ handshakeMsMax: 300 });
   const silent = await Promise.all(Array.from({ length: 20 }, () => plain(port)));
   const closed = Promise.all(silent.map((socket) => once(socket.resume(), 'close')));
@@ -104,7 +104,7 @@ test('one that says nothing holds nobody up, and is closed after a while', async
   expect(admitted.length).toBe(1);
 });
 
-test('one that is slow is closed too, however often it sends a byte', async () => {
+test('a client that is slow is closed too, however often it sends a byte', async () => {
   const { port } = await open({ handshakeMsMax: 300 });
   const slow = await plain(port);
   // The head of a record that would be 16 KiB long.
@@ -114,7 +114,7 @@ test('one that is slow is closed too, however often it sends a byte', async () =
   await once(slow.resume(), 'close');
 });
 
-test('where there is no room for more, the oldest handshake goes', async () => {
+test('the oldest handshake goes if there is no room for more', async () => {
   const { port, admitted } = await open({ room: () => 3, handshakeMsMax: 60_000 });
   const silent: Socket[] = [];
   for (let i = 0; i < 3; i++) silent.push(await plain(port));

@@ -78,7 +78,7 @@ const WANTED = [
   'unit/dump',
 ];
 
-describe("what Redis's suite is expected to say", () => {
+describe("the expected result of Redis's suite", () => {
   test('is known for every unit', () => {
     expect(Object.keys(expectation.units)).toEqual(expect.arrayContaining(WANTED));
     for (const [unit, { err, failures: of }] of Object.entries(expectation.units)) {

@@ -29,7 +29,7 @@ describe('multibulk', () => {
     expect(decodeEveryWay('*1\r').bufferedBytes).toBe(3);
   });
 
-  test('as in Redis, the bytes behind a header’s CR and behind a bulk are not looked at', () => {
+  test('the bytes behind a header’s CR and behind a bulk are ignored, as in Redis', () => {
     const decoded = decodeEveryWay(`*2\rX$3\r\rGETab$1\r\nk\n\n${encode('PING')}`);
     expect(decoded.commands).toEqual([['GET', 'k'], ['PING']]);
   });
@@ -335,7 +335,7 @@ describe('memory', () => {
     expect(decoder.memoryBytes).toBeLessThan(4096);
   });
 
-  test('one command beyond the query buffer limit', () => {
+  test('a single command beyond the query buffer limit', () => {
     const limits = { queryBufferBytesMax: 50_000 };
     const stream = bytesOf(encode('SET', 'k', 'x'.repeat(60_000)));
     for (const step of [1, 4096]) {
@@ -425,7 +425,7 @@ describe('random streams', () => {
     }
   });
 
-  test('one flipped byte never makes parseRequestInto throw or read past the end', () => {
+  test('a flipped byte never makes parseRequestInto throw or read past the end', () => {
     const seed = freshSeed();
     const prng = new Prng(seed);
     const args = new Args();

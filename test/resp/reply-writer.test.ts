@@ -222,7 +222,7 @@ describe('marks', () => {
 });
 
 describe('buffers', () => {
-  test('what was taken is not touched until it is given back, then used again', () => {
+  test('a buffer that was taken is not touched until it is given back, then used again', () => {
     const pool = new ReplyPool();
     const writer = new ReplyWriter(pool);
     writer.bulkText('first');
@@ -251,7 +251,7 @@ describe('buffers', () => {
     expect(pool.freeBytes).toBeLessThan(30 * 1024 * 1024);
   });
 
-  test('what is sent goes in one piece up to 64 KiB, else in buffers that come back', () => {
+  test('output goes in one piece up to 64 KiB, else in buffers that come back', () => {
     const pool = new ReplyPool();
     const writer = new ReplyWriter(pool);
     const random = new Prng(freshSeed());

@@ -68,7 +68,7 @@ describe('XREADGROUP', () => {
     expect(node.machine.waiters.size).toBe(1);
   });
 
-  test('of many consumers of a group one is asked, and of each other group one', () => {
+  test('asks one consumer of each group, however many wait', () => {
     const node = withGroup();
     const other = node.connect();
     send(node, other, 'XGROUP CREATE x h $');
@@ -220,7 +220,7 @@ describe('XREAD', () => {
     expect(send(node, client!, 'PING')).toBe('+PONG\r\n');
   });
 
-  test('what stands behind it waits for its answer, in order', () => {
+  test('a command behind it waits for its answer, in order', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     expect(send(node, client, 'SET a 1', 'XREAD BLOCK 0 STREAMS x $', 'SET a 2', 'PING')).toBe(OK);

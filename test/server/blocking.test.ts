@@ -72,7 +72,7 @@ describe('served', () => {
     expect(client!.take()).toBe(array('a', 'x'));
   });
 
-  test('as long as there is something, and nobody is asked in vain', () => {
+  test('for as long as there is something, and nobody is asked in vain', () => {
     const node = ManualNode.leader();
     const clients = waiting(node, ...Array.from({ length: 50 }, () => 'BLPOP a a 0'));
     const before = node.machine.commandsApplied;
@@ -237,7 +237,7 @@ describe('a client that waits', () => {
     expect(client.take()).toBe('+PONG\r\n');
   });
 
-  test('that has heard that nothing is known of its command does not wait when that is applied after all', () => {
+  test('does not wait when its command is applied after an answer that nothing is known of it', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     client.send('BLPOP a 0');
@@ -296,7 +296,7 @@ function strangerWaits(node: ManualNode, origin: { node: number; boot: number })
 }
 
 describe('waits that have lost their client end', () => {
-  test('those of this node before it started again, before its first write', () => {
+  test('waits of this node before it started again, before its first write', () => {
     const node = ManualNode.leader();
     strangerWaits(node, { node: 1, boot: BOOT - 1 });
     expect(send(node, node.connect(), 'RPUSH a job', 'LLEN a')).toBe(':1\r\n:1\r\n');
@@ -305,7 +305,7 @@ describe('waits that have lost their client end', () => {
   test.each([
     [true, 1],
     [false, 0],
-  ])('those of a member that is connected (%s): %i left', (connected, left) => {
+  ])('waits of a member that is connected (%s): %i left', (connected, left) => {
     const node = ManualNode.leader();
     strangerWaits(node, { node: 2, boot: 3 });
     for (let i = 0; i < 4; i++) {
@@ -327,7 +327,7 @@ describe('waits that have lost their client end', () => {
     expect(node.machine.waiters.size).toBe(1);
   });
 
-  test('that of a client that has sent another command', () => {
+  test('the wait of a client that has sent another command', () => {
     const node = ManualNode.leader();
     const [client] = waiting(node, 'BLPOP a 0');
     // Its node takes it for answered, as after an UNCERTAIN.

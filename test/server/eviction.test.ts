@@ -107,7 +107,7 @@ test('a limit far below what is in use holds no writer up, and memory goes down 
   expect(node.machine.keyspace.usedBytes).toBeLessThan(before / 7);
 });
 
-describe('what a peer forwards', () => {
+describe('a write that a peer forwards', () => {
   test('is judged by the leader: what may need memory is refused, the rest is taken, and each client hears what became of its own', () => {
     const { node, client } = evicting('noeviction');
     client.sendBytes(sets(20_000));
@@ -153,7 +153,7 @@ describe('what a peer forwards', () => {
   });
 });
 
-describe('who is evicted', () => {
+describe('the choice of keys to evict', () => {
   const full = (policy: string): { node: ManualNode; client: ManualSocket; left: () => string[] } => {
     const { node, client } = evicting(policy, 0);
     node.clock.pass(100);
@@ -230,7 +230,7 @@ test('a large value counts before it is there: others make room for it, or it is
   expect(node.machine.keyspace.database(0).size).toBe(keys);
 });
 
-test('what waits to be freed costs no other key its place', () => {
+test('memory that waits to be freed costs no other key its place', () => {
   const { node, client } = evicting('allkeys-lru', 0);
   const { keyspace } = node.machine;
   client.sendBytes(sets(500));

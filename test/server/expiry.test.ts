@@ -54,7 +54,7 @@ test('keys that are alive stay, however many have expired beside them, in every 
   expect(keyspace.database(3).size).toBeLessThan(5);
 });
 
-test('it takes a share of the time, and more with more effort', () => {
+test('expiry takes a share of the time, and more with more effort', () => {
   const share = (effort: string): number => {
     const { node, client } = active('--active-expire-effort', effort);
     for (let from = 0; from < 15_000; from += 5000) write(client, from, 5000, TTL_MS);

@@ -45,7 +45,7 @@ test('the leader deletes fields that nobody reads, and the key with the last', (
   expect(heard(listener).sort()).toEqual(['del all', 'hexpired all', 'hexpired h']);
 });
 
-test('one that a read finds past its deadline is deleted before the answer, and stays gone when the clock goes back', () => {
+test('a field that a read finds past its deadline is deleted before the answer, and stays gone when the clock goes back', () => {
   const node = ManualNode.leader('--notify-keyspace-events', 'EA');
   const client = node.connect();
   client.send('HSET h a 1 b 2', 'HPEXPIRE h 200 FIELDS 1 a');

@@ -77,7 +77,7 @@ describe('files made for Redis', () => {
     expect(load(text).passedOver.length).toBe(passedOver);
   });
 
-  test('what would change a promise is refused with the reason', () => {
+  test('a directive that would change a promise is refused with the reason', () => {
     const refused = [
       'appendfsync no',
       'no-appendfsync-on-rewrite yes',

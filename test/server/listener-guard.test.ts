@@ -89,7 +89,7 @@ describe('a reply that cannot be written', () => {
     return { node, digestOf };
   }
 
-  test('of a write costs its client the connection, and the write is whole', () => {
+  test('the reply of a write costs its client the connection, and the write is whole', () => {
     const { node, digestOf } = nodes();
     const client = node.connect();
     const commands = [
@@ -108,7 +108,7 @@ describe('a reply that cannot be written', () => {
     expect(node.threw).toEqual([]);
   });
 
-  test('of a script ends with what has room', () => {
+  test('the reply of a script ends with what has room', () => {
     const { node } = nodes();
     const client = node.connect();
     client.sendBytes(
@@ -119,7 +119,7 @@ describe('a reply that cannot be written', () => {
     expect(node.machine.keyspace.database(0).size).toBe(1);
   });
 
-  test('of a table that holds itself very often is an error', () => {
+  test('the reply of a table that holds itself very often is an error', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     client.sendBytes(resp(['EVAL', 'local t = {} for i = 1, 1000000 do t[i] = t end return t', '0']));
@@ -127,7 +127,7 @@ describe('a reply that cannot be written', () => {
     expect(client.take()).toMatch(/^-ERR a script's reply has at most \d+ MiB\r\n$/);
   });
 
-  test('of a read is an error, and the connection goes on', () => {
+  test('the reply of a read is an error, and the connection goes on', () => {
     const { node } = nodes();
     const client = node.connect();
     client.sendBytes(resp(['RPUSH', 'l', ...Array.from({ length: 10 }, () => LONG)]));

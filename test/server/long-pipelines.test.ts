@@ -54,7 +54,7 @@ test('short pipelines are not held up by long ones, which share what there is', 
   expect([first.take(), second.take()]).toEqual([OK.repeat(WRITES), OK.repeat(WRITES)]);
 });
 
-test('what counts the answers to come copies each of them once at most, however long the pipeline', () => {
+test('the counter of the answers to come copies each of them once at most, however long the pipeline', () => {
   const stats = new PendingStats();
   const [even, odd] = [new CommandStat(), new CommandStat()];
   let copied = 0;

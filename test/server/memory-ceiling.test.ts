@@ -206,7 +206,7 @@ describe('a standby', () => {
   test.each([
     ['behind the changes', '64mb'],
     ['before a copy', '1mb'],
-  ])('that is too small stays %s with its data, and goes on with more memory', async (_where, backlog) => {
+  ])('a standby that is too small stays %s with its data, and goes on with more memory', async (_where, backlog) => {
     const { regions, a, b } = await pair('--follow-backlog-bytes', backlog);
     b.ask('CONFIG SET memory-limit 16mb');
     regions.cut(a);

@@ -13,7 +13,7 @@ function commitAll(node: ManualNode): void {
   while (node.commitAll().length > 0);
 }
 
-describe('what does not wait for the replies before it', () => {
+describe('commands that do not wait for the replies before them', () => {
   test('a hundred pipelined transactions are one log entry', () => {
     const node = ManualNode.leader();
     const client = node.connect();
@@ -55,7 +55,7 @@ describe('what does not wait for the replies before it', () => {
   });
 });
 
-describe('what waits', () => {
+describe('commands that wait', () => {
   test('EXEC for the versions that its WATCH takes, and MULTI before it does not', () => {
     const node = ManualNode.leader();
     const [client, other] = [node.connect(), node.connect()];

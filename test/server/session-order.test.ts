@@ -8,7 +8,7 @@ const OK = '+OK\r\n';
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 
 describe('a read between two writes in flight', () => {
-  test('that meets a key past its deadline keeps its place', () => {
+  test('keeps its place if it meets a key past its deadline', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     client.send('SET short v PX 100');

@@ -97,7 +97,7 @@ test('a snapshot that the snapshotter makes by itself counts as one under way', 
   expect(info(client)['rdb_bgsave_in_progress']).toBe('0');
 });
 
-test('what the snapshotter said before its snapshot was published does not keep the next SAVE from being taken', () => {
+test('a report that the snapshotter made before its snapshot was published does not keep the next SAVE from being taken', () => {
   const node = ManualNode.leader(...STORE);
   const client = node.connect();
   orders(client, { state: 'verifying' });
@@ -171,7 +171,7 @@ test('the lag of the archive grows also where the snapshotter gets no log and kn
   expect(lag()).toBe(0);
 });
 
-test('of several snapshotters the best is told of, and one that is in trouble or gone does no harm', () => {
+test('the best of several snapshotters is reported, and one that is in trouble or gone does no harm', () => {
   const node = ManualNode.leader(...STORE);
   const client = node.connect();
   orders(client, { name: 'a', archivedIndex: 5, fault: 'no room' });
@@ -336,7 +336,7 @@ test('a full log gets a checkpoint a minute, also if what the snapshotter waits 
   expect(confirmed.size).toBeGreaterThanOrEqual(3);
 });
 
-test('whoever asks for checkpoints without end gets ten a second at most, however often the server looks', () => {
+test('a client that asks for checkpoints without end gets ten a second at most, however often the server ticks', () => {
   const node = ManualNode.leader(...STORE, '--hz', '500');
   const client = node.connect();
   let checkpoints = 0;

@@ -20,7 +20,7 @@ function write(node: ManualNode, ...commands: string[]): void {
 }
 
 describe('on one node', () => {
-  test('whoever has read a key hears once that it has changed, and again when it has read it again', () => {
+  test('a client that has read a key is notified once that it has changed, and again when it has read it again', () => {
     const node = ManualNode.leader();
     const client = caching(node);
     client.send('GET a', 'MGET b c');
@@ -33,7 +33,7 @@ describe('on one node', () => {
     expect([node.server.tracking.keys, node.server.tracking.items]).toEqual([1, 1]);
   });
 
-  test('its own changes too, behind their replies, unless it has said NOLOOP', () => {
+  test('a client is notified of its own changes too, behind their replies, unless it has said NOLOOP', () => {
     const node = ManualNode.leader();
     const [client, quiet] = [caching(node), caching(node, 'NOLOOP')];
     for (const each of [client, quiet]) {

@@ -18,7 +18,7 @@ const call = (text: string, reply: Reply, calledMs: number, returnedMs = Infinit
 const verdict = (...calls: ReturnType<typeof call>[]): string => judge(stringModel, calls, 100_000);
 
 describe('a history is linearizable', () => {
-  test('one after the other', () => {
+  test('with one call after the other', () => {
     expect(
       verdict(call('SET k a', 'OK', 1, 2), call('GET k', 'a', 3, 4), call('DEL k', 1, 5, 6), call('GET k', null, 7, 8)),
     ).toBe('linearizable');

@@ -78,7 +78,7 @@ function regular(snapshots: number): Catalog {
 const rules: RetentionRules = { windowMs: 3 * HOUR, snapshotsMin: 1, unpublishedMs: HOUR / 2 };
 const indexesOf = (snapshots: readonly StoredSnapshot[]): number[] => snapshots.map(({ index }) => index);
 
-describe('what may be deleted', () => {
+describe('the choice of objects to delete', () => {
   test('keeps the window: the snapshot before its start, all after it, and the segments behind that one', () => {
     const plan = planRetention(regular(10), 1000, rules, 10.5 * HOUR);
     // The window begins at 7.5 h: a restore to that moment starts from the snapshot of 7 h.
@@ -115,7 +115,7 @@ describe('what may be deleted', () => {
     ]);
   });
 
-  test('of several attempts at the newest index all stay, and count once: the log names one of them', () => {
+  test('several attempts at the newest index all stay, and count once: the log names one of them', () => {
     const { snapshots, segments } = regular(4);
     const attempts = [stored(400, 4 * HOUR, 'whole', 'bbbbbbbb'), stored(400, 4 * HOUR, 'whole', 'cccccccc')];
     const catalog = { snapshots: [...snapshots, ...attempts], segments };
@@ -144,7 +144,7 @@ describe('what may be deleted', () => {
     expect(planRetention(damaged, 1000, rules, 1000 * HOUR).deletions).toEqual([]);
   });
 
-  test('what is on its way stays until it is old and left behind', () => {
+  test('an object that is on its way stays until it is old and left behind', () => {
     const { snapshots, segments } = regular(10);
     const at = (nowMs: number, extra: StoredSnapshot[], published = 1000): string[] => {
       const all = [...snapshots, ...extra].sort((a, b) => a.index - b.index);

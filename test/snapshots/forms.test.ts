@@ -205,7 +205,7 @@ describe('forms of older releases', () => {
 });
 
 describe('strings', () => {
-  test('as integers, compressed, with lengths of all forms', () => {
+  test('stored as integers, compressed, with lengths of all forms', () => {
     const file = new FileBuilder();
     file.raw(0).string('8').raw(0xc0, 0x85);
     file.raw(0).string('16').raw(0xc1, 0x00, 0x80);
@@ -227,7 +227,7 @@ describe('strings', () => {
   });
 });
 
-describe('what stands around keys', () => {
+describe('the fields around keys', () => {
   test('module data, functions, clocks and unknown fields are passed over', () => {
     const file = new FileBuilder();
     file.raw(250).string('redis-ver').string('7.0.0').raw(250).string('bits').raw(0xc0, 64);
@@ -311,7 +311,7 @@ describe('what stands around keys', () => {
   });
 });
 
-describe('what is refused, with its byte', () => {
+describe('bad files are refused, with the byte', () => {
   const nan = Buffer.from('000000000000f87f', 'hex');
   test.each<[string, Uint8Array, string]>([
     ['another file', Buffer.from('SQLite format 3'), 'this is no RDB file, at byte 0'],

@@ -20,7 +20,7 @@ test('gives the same chunks, one asked for ahead and never two', async () => {
   expect(seen).toEqual([0, 1, 2, 3, 4]);
 });
 
-test('what the source throws comes behind the chunks before it', async () => {
+test('an error of the source comes behind the chunks before it', async () => {
   async function* source(): AsyncGenerator<Uint8Array> {
     yield chunk(0);
     yield await Promise.resolve(chunk(1));
@@ -37,7 +37,7 @@ test('what the source throws comes behind the chunks before it', async () => {
   expect(seen).toEqual([0, 1]);
 });
 
-test('who leaves early does not wait for a source that hangs, which ends once it does not', async () => {
+test('a reader that leaves early does not wait for a source that hangs, which ends once it does not', async () => {
   let release = (): void => {};
   let isEnded = false;
   async function* source(): AsyncGenerator<Uint8Array> {

@@ -12,7 +12,7 @@ import { fill } from './fill.ts';
 
 const SEEDS = 6;
 
-describe('what is written is loaded again', () => {
+describe('a file that is written is loaded again', () => {
   test('keys, orders, elements, deadlines; whole and in pieces of any length', () => {
     for (let i = 0; i < SEEDS; i++) {
       const seed = freshSeed();
@@ -45,7 +45,7 @@ describe('what is written is loaded again', () => {
     }
   });
 
-  test('one byte at a time', () => {
+  test('byte by byte', () => {
     const harness = new Harness();
     fill(harness, new Prng(5), 40);
     const file = write(harness.keyspace);

@@ -29,7 +29,7 @@ test.each(names)('%s finds nothing where every promise is kept', async (name) =>
   expect(await findingsOn(name, new Store())).toEqual([]);
 });
 
-describe('one write of a hundred is acknowledged and lost:', () => {
+describe('a write in a hundred is acknowledged and lost:', () => {
   class Forgetful extends Store {
     #writes = 0;
     override answer(words: readonly string[]): Answer {

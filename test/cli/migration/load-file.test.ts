@@ -51,7 +51,7 @@ async function read(...parts: Uint8Array[]): Promise<{ keys: unknown[]; leftOut:
 }
 
 test.skipIf(oracleMissing !== undefined).each(['yes', 'no'])(
-  'what a redis-server writes, with aof-use-rdb-preamble %s: its folder, its manifest, and the single file of older releases',
+  'the files that a redis-server writes, with aof-use-rdb-preamble %s: its folder, its manifest, and the single file of older releases',
   async (preamble) => {
     const dir = folder();
     const seed = freshSeed();

@@ -77,7 +77,7 @@ test.each([
   expect(harness.run('PEXPIRETIME', 'h')).toBe(2_000_000_000_000);
 });
 
-test('what is laid out in another way stays as it is', () => {
+test('a payload that is laid out in another way stays as it is', () => {
   for (const bytes of [payload(29, 0, packed('f1', 'f2'), packed(0, 'a')), payload(31, 1, 2, '\x02f1')]) {
     const units = new StreamUnits(0, 0, 'source');
     const command = commandFrame(['RESTORE', 'h', '0', bytes]);

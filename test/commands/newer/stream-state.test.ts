@@ -79,7 +79,7 @@ describe('idempotent adds', () => {
     expect(idempotence(harness)).toEqual([100, 1, 1, 1, 3, 0]);
   });
 
-  test('of an import follow what its source has decided', () => {
+  test('in an import follow what its source has decided', () => {
     const harness = after();
     harness.context.isImported = true;
     for (const line of ['i 5-0', 'j 6-0', 'i 7-0', 'j *', 'k *']) run(harness, `XADD x IDMP p ${line} f v`);

@@ -102,7 +102,7 @@ function run(body: string): { state: LuaState; results: readonly unknown[] } {
   return { state, results: compile(SETUP + body, '@old', false).run(state) };
 }
 
-test('what scripts of older logs use has not changed', () => {
+test('the budget that scripts of older logs use has not changed', () => {
   const used = USED.map(([body]) => {
     const { budget } = run(body).state;
     return [body, STEPS - budget.steps, BYTES - budget.bytes];

@@ -196,7 +196,7 @@ test.each([
   ],
   ['the stack is too short', overflow],
   ['the system gives no memory', () => new ArrayBuffer(Number.MAX_SAFE_INTEGER)],
-] as const)('where %s, apply ends without an answer: other nodes have no such fault', (_name, handler) => {
+] as const)('if %s, apply ends without an answer: other nodes have no such fault', (_name, handler) => {
   const set = DEFINITION.table.specs.find(({ name }) => name === 'set')!;
   const { machine, threw } = bootstrapped([{ ...set, name: 'breaks', arity: 1, handler }]);
   const reply = new ReplyWriter();

@@ -181,7 +181,7 @@ describe('time', () => {
 });
 
 describe('meta commands', () => {
-  test('as Dalli 5 sends them', () => {
+  test('work as Dalli 5 sends them', () => {
     const { cache } = new CacheNode();
     const key = btoa('with space');
     expect(cache.ask('version', 'ms a 2 c F1 T60 MS', 'hi')).toMatch(/^VERSION 1\.6\.\d+ \| HD c\d+$/);
@@ -194,7 +194,7 @@ describe('meta commands', () => {
     );
   });
 
-  test('one client wins a stale item, also right behind the command that invalidates it', () => {
+  test('a single client wins a stale item, also right behind the command that invalidates it', () => {
     const one = new CacheNode();
     expect(one.cache.ask('ms k 1', 'v', 'md k I', 'mg k v', 'mg k v')).toBe('HD | HD | VA 1 X W | v | VA 1 Z X | v');
     one.cache.ask('md k I');

@@ -90,7 +90,7 @@ test.each(['DEL {a}string', 'SET {a}string short', 'RENAME {a}string {a}other'])
   },
 );
 
-test('what has arrived is hidden, is in snapshots, and goes when the move is cancelled', () => {
+test('the part that has arrived is hidden, is in snapshots, and goes when the move is cancelled', () => {
   const shards = moving();
   const { machine } = shards.node('to');
   const { hidden } = machine.keyspace;

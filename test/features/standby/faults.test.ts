@@ -90,7 +90,7 @@ describe('a planned change', () => {
     expect(b.ask('GET k')).toBe('2');
   });
 
-  test('that was taken back fences a successor which had taken over', async () => {
+  test('fences a successor which had taken over, if it was taken back', async () => {
     const { regions, a, b } = await pair();
     await yieldUnheard(regions, a, b);
     regions.unreachable.delete(a.address);
@@ -101,7 +101,7 @@ describe('a planned change', () => {
     expect(a.role).toBe('primary');
   });
 
-  test('that is forced on the successor fences the old primary, which keeps its data', async () => {
+  test('can be forced on the successor: the old primary is fenced, and keeps its data', async () => {
     const { regions, a, b } = await pair();
     await yieldUnheard(regions, a, b);
     b.ask('HOLDFAST PROMOTE FORCE');

@@ -183,7 +183,7 @@ describe('a copy', () => {
     expect(new Set(counts).size).toBeGreaterThan(5);
   });
 
-  test('that is promoted before its ids are whole runs none of them again', async () => {
+  test('a standby that is promoted before its ids are whole runs none of them again', async () => {
     const regions = new Regions();
     const [a, b] = [regions.add('a'), regions.add('b')];
     addLargeIds(a, 1500);

@@ -9,7 +9,7 @@ import { MemoryStore } from './one-consensus.ts';
 /** One has room in the cache of a node alone, two have not. */
 const RECORD_BYTES = Math.ceil((LOG_CACHE_ALONE_BYTES * 2) / 3);
 
-describe('what the cache does with entries that it has no room for', () => {
+describe('entries that the cache has no room for', () => {
   let clock: StepClock;
   let members: number;
   let discarded: number[];
@@ -43,12 +43,12 @@ describe('what the cache does with entries that it has no room for', () => {
     }
   }
 
-  test('those on disk are discarded, the last stays', () => {
+  test('entries on disk are discarded, the last stays', () => {
     write(1, 4);
     expect(discarded).toEqual([1, 2, 3]);
   });
 
-  test('those that the store still needs are not', () => {
+  test('entries that the store still needs are not', () => {
     append(entry(1));
     append(entry(2));
     expect(discarded).toEqual([]);
@@ -57,7 +57,7 @@ describe('what the cache does with entries that it has no room for', () => {
     expect(discarded).toEqual([2, 3]);
   });
 
-  test('those that somebody was given are not; a look leaves nothing behind', () => {
+  test('entries that somebody was given are not; a peek leaves nothing behind', () => {
     write(1, 2);
     log.entries(2, 2, 1000);
     write(3, 3);
@@ -66,7 +66,7 @@ describe('what the cache does with entries that it has no room for', () => {
     expect(discarded).toEqual([1, 3, 4]);
   });
 
-  test('those that were appended, or were on their way to the disk, while there were other members are not', () => {
+  test('entries that were appended, or were on their way to the disk, while there were other members are not', () => {
     write(1, 1);
     members = 2;
     append(entry(2));
@@ -80,7 +80,7 @@ describe('what the cache does with entries that it has no room for', () => {
     expect(discarded).toEqual([1, 4, 5]);
   });
 
-  test('those of other kinds than commands are not', () => {
+  test('entries of other kinds than commands are not', () => {
     append(entry(1, EntryKind.membership));
     clock.pass(1);
     write(2, 3);

@@ -21,7 +21,7 @@ test('the first member of a new cluster asks for votes as soon as a majority is 
   expect(preVotes(node)).toBeGreaterThan(0);
 });
 
-test('where there ever was a term, the timeout holds', () => {
+test('the timeout applies if there ever was a term', () => {
   const node = new Follower(['n1', 'n2', 'n3'], (store) => {
     store.entries = [entry(1, 1, 'a').bytes];
     store.hardState = { term: 1, vote: 2, commit: 1 };

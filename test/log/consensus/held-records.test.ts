@@ -13,7 +13,7 @@ function ended(count = 3): Group {
 }
 
 describe('a record that ended processes', () => {
-  test('it is refused once it ended two members, and the others promised to wait', () => {
+  test('is refused once it ended two members, and the others promised to wait', () => {
     const group = ended();
     group.commits = false;
     group.talk();
@@ -42,7 +42,7 @@ describe('a record that ended processes', () => {
     expect(group.refused).toEqual(['50 1']);
   });
 
-  test('it stays where a member has applied it, and the others try again; whom it ends once more needs a snapshot', () => {
+  test('stays if a member has applied it, and the others try again; a member that it ends once more needs a snapshot', () => {
     const group = ended();
     group.member(3).applies(50, 2);
     group.talk();
@@ -103,7 +103,7 @@ describe('a record that ended processes', () => {
     expect([group.refused, stuck.held.deliverTo]).toEqual([['60 0'], 49]);
   });
 
-  test('one that ended one member only is left to the others, who have not come there', () => {
+  test('a record that ended one member only is left to the others, who have not come there', () => {
     const group = new Group(3);
     group.member(2).endsAt(FATAL);
     group.talk();
@@ -114,7 +114,7 @@ describe('a record that ended processes', () => {
     ]);
   });
 
-  test('of two in one entry both are refused', () => {
+  test('two records in one entry are both refused', () => {
     const group = ended();
     group.talk();
     for (const member of group.members.slice(0, 2)) member.endsAt({ index: 50, record: 4 });
@@ -174,7 +174,7 @@ describe('an operator decides', () => {
         group.member(2).endsAt(FATAL);
       },
     ],
-  ])('where %s', (_what, reason, prepare) => {
+  ])('if %s', (_what, reason, prepare) => {
     const group = ended();
     prepare(group);
     group.talk();
@@ -199,7 +199,7 @@ describe('an operator decides', () => {
 });
 
 describe('a promise', () => {
-  test('it outlives its process, and another record that ends that', () => {
+  test('outlives its process, and another record that ends that', () => {
     const group = ended();
     group.commits = false;
     group.talk();
@@ -210,7 +210,7 @@ describe('a promise', () => {
     expect(group.members.slice(1).map(({ held }) => held.deliverTo)).toEqual([49, 49]);
   });
 
-  test('it ends neither by an earlier leader’s word, nor by an earlier question’s', () => {
+  test('ends neither by an earlier leader’s word, nor by an earlier question’s', () => {
     const group = ended();
     group.commits = false;
     group.talk();
@@ -259,7 +259,7 @@ describe('beside a member with the log only', () => {
     expect(group.refused).toEqual(['50 1']);
   });
 
-  test('it does not stand in for a member with data that is away', () => {
+  test('the witness does not stand in for a member with data that is down', () => {
     const group = new Group(3, [3]);
     group.member(2).isAway = true;
     group.member(1).endsAt(FATAL);

@@ -60,7 +60,7 @@ class Disk {
   }
 }
 
-describe('what peers say that committed entries say', () => {
+describe('a peer’s report of committed entries', () => {
   function replacedUnseen(): { disk: Disk; membership: Incarnations } {
     const disk = new Disk();
     const membership = disk.membership();
@@ -96,7 +96,7 @@ describe('what peers say that committed entries say', () => {
   });
 });
 
-test('who was removed is refused in words that it knows; who is not known yet is let in', () => {
+test('a removed member is refused in words that it knows; one that is not known yet is let in', () => {
   const membership = new Disk().membership();
   const removed = membership.admit(identity(4, NEW), 1);
   expect(removed).toMatchObject({ admit: false });
@@ -104,7 +104,7 @@ test('who was removed is refused in words that it knows; who is not known yet is
   expect(membership.admit(identity(5, NEW), 1)).toEqual({ admit: true, muted: false });
 });
 
-test('whoever connects is told what committed entries say of the members', () => {
+test('a peer that connects is told what committed entries say of the members', () => {
   const sent: { to: number; head: Uint8Array }[] = [];
   const host = {
     raft: { status: () => ({ role: 'follower' }), commit: 50, setReady: silent },

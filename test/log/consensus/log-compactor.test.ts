@@ -137,7 +137,7 @@ describe('the log is cut', () => {
     expect(least.cuts).toEqual([950]);
   });
 
-  test('as if there were none, where a follower is not connected or not known', () => {
+  test('without regard to a follower that is not connected or not known', () => {
     const away = make({ peers: [peer(2, 10)], connected: [3] });
     away.published(950);
     expect(away.cuts).toEqual([900]);
@@ -184,7 +184,7 @@ test('a log that grows is told of each time that it has doubled, and anew once i
   expect(told()).toBe(1);
 });
 
-describe('what a follower needs that starts from a snapshot', () => {
+describe('the log for a follower that starts from a snapshot', () => {
   const loading = (at: number): PeerStatus => peer(2, 10, { state: 'snapshot', pendingSnapshot: at });
   const grown = (state: { last: number; persisted: number }, last: number): void =>
     void Object.assign(state, { last, persisted: last });
@@ -243,7 +243,7 @@ describe('what a follower needs that starts from a snapshot', () => {
   });
 });
 
-test('it says what the log waits for', () => {
+test('the compactor reports what the log waits for', () => {
   const { state, published, keeper } = make({ peers: [peer(2, 700), peer(3, 990)] });
   expect(keeper.held()).toEqual({ heldBy: 0, heldAt: 0, heldEntries: 1000, heldBytes: 1000 });
   published(950);

@@ -92,7 +92,7 @@ describe('the serving side of a log feed', () => {
     expect(node.answers.at(-1)).toMatchObject({ indexes: [4] });
   });
 
-  test('what is committed in small pieces gathers for a moment, once the end was reached', () => {
+  test('small commits gather for a moment, once the end was reached', () => {
     const node = new Served();
     node.log.grow(1000);
     node.onAnswer = (observer, { entries }) => node.events.fetch(observer, entryIndex(entries.at(-1)!) + 1);
@@ -140,7 +140,7 @@ describe('the serving side of a log feed', () => {
     expect(node.answers.at(-1)).toMatchObject({ indexes: [], answer: { commitIndex: 0 } });
   });
 
-  test('what the log has lost is said at once, and nothing is read for it', () => {
+  test('entries that the log has lost are reported at once, and nothing is read for them', () => {
     const node = new Served();
     node.log.grow(9).firstIndex = 5;
     node.commit = 9;
@@ -201,7 +201,7 @@ describe('the serving side of a log feed', () => {
     expect(node.answers).toMatchObject([{ observer: 2, indexes: [5, 6, 7, 8, 9] }]);
   });
 
-  test('one that goes is forgotten; a node that stops answers nothing', () => {
+  test('an observer that goes is forgotten; a node that stops answers nothing', () => {
     const node = new Served();
     node.log.grow(1);
     node.events.fetch(1, 1);

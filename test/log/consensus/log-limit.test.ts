@@ -47,7 +47,7 @@ test('warned of at 75 %, reached, and left again by itself', () => {
   expect(said(node)).toEqual(['the log is close to log-disk-bytes-max, at which writes are refused']);
 });
 
-test('it can be raised, lowered and taken away while the node runs', () => {
+test('the limit can be raised, lowered and taken away while the node runs', () => {
   const node = alone(0);
   size(node, 500 * MiB);
   expect(rooms(node)).toEqual([]);

@@ -120,7 +120,7 @@ class Leader {
 }
 
 describe('a member comes', () => {
-  test('as a learner, under an id that was never given; answered when it is committed', () => {
+  test('first as a learner, under an id that was never given; answered when it is committed', () => {
     const leader = new Leader();
     leader.configuration = { ...leader.configuration, lastId: 8 };
     expect(leader.add(4)).toBeUndefined();
@@ -242,7 +242,7 @@ describe('a member goes', () => {
     expect(forced.proposed.at(-1)).toEqual({ voters: [1, 2], learners: [4], size: 4 });
   });
 
-  test('one at a time', () => {
+  test('only one at a time', () => {
     const leader = new Leader();
     leader.remove('n3');
     expect(leader.remove('n2')).toMatch(/another membership change or leadership transfer is in progress/);

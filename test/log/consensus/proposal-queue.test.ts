@@ -59,7 +59,7 @@ test('a handover that comes to nothing costs them its time, and no more', () => 
   expect(refusals(node)).toEqual([]);
 });
 
-test('one that succeeds refuses them, for another term has begun', () => {
+test('a transfer that succeeds refuses them, for another term has begun', () => {
   const node = leader();
   node.fromEngine({ type: 'transfer', id: 1, target: 2 });
   propose(node, 1);

@@ -62,7 +62,7 @@ test('members of earlier releases do not say so, and are taken for ready', () =>
   expect(successor(node)).toBe(2);
 });
 
-test('who asks for a member that is not ready waits a moment for it, and is refused', () => {
+test('a transfer to a member that is not ready waits a moment for it, and is refused', () => {
   const node = leader();
   say(node, 3, true);
   const outcome = (id: number): unknown =>

@@ -44,7 +44,7 @@ test('a member that is away holds the log after a restart too, until it is remov
   expect(member.hears(1, 20, false)).toBe(20);
 });
 
-test('one report suffices once all have found the same snapshot in their store', () => {
+test('a single report suffices once all have found the same snapshot in their store', () => {
   const member = new LogMember();
   for (const from of [1, 2]) member.hears(from, 10, true);
   member.restart();

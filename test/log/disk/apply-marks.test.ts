@@ -34,8 +34,8 @@ beforeEach(() => {
 
 const at = (index: number, record = 0): { index: number; record: number } => ({ index, record });
 
-describe('what a process leaves behind', () => {
-  test('it is certain of what earlier processes have shown, and nothing else', () => {
+describe('the marks that a process leaves behind', () => {
+  test('a node is certain of what earlier processes have shown, and nothing else', () => {
     const { engine, history } = machine.start();
     engine.begins(7, 0);
     engine.shown(7, 2);
@@ -78,7 +78,7 @@ describe('what a process leaves behind', () => {
     expect(machine.start().history.ended).toEqual({ index: 7, record: 0, deaths: 1, mayBeKnown: true });
   });
 
-  test('what was applied after a retry may be known when it ends a process again', () => {
+  test('a record that was applied after a retry may be known when it ends a process again', () => {
     const die = (): void => {
       const { engine, name } = machine.start();
       engine.begins(7, 0);
@@ -95,7 +95,7 @@ describe('what a process leaves behind', () => {
 });
 
 describe('after the machine has started again', () => {
-  test('it is certain of nothing, however often the process starts, and clients may know of all that the log has', () => {
+  test('a node is certain of nothing, however often the process starts, and clients may know of all that the log has', () => {
     machine.start().engine.shown(50, 0);
     machine.boot++;
     for (let i = 0; i < 2; i++) {
@@ -109,7 +109,7 @@ describe('after the machine has started again', () => {
     }
   });
 
-  test('what ended a process and what was promised still count', () => {
+  test('poison records and promises still count', () => {
     const { engine, name } = machine.start();
     engine.begins(7, 0);
     name();

@@ -49,12 +49,12 @@ for (const [held, tried] of [
   });
 }
 
-test('where neither command is there, it says what to install', () => {
+test('the error says what to install if neither command is there', () => {
   vi.stubEnv('PATH', paths.neither);
   expect(() => lockDirectory(tempDir())).toThrow(/neither flock nor perl was found; install flock/);
 });
 
-test('where open(2) takes the lock, as on macOS, no command is needed', () => {
+test('no command is needed where open(2) takes the lock, as on macOS', () => {
   const dir = tempDir();
   vi.stubEnv('PATH', paths.neither);
   const { openSync } = fs;

@@ -91,7 +91,7 @@ describe('writes past the page cache', () => {
     ).toBe(true);
   });
 
-  test('what is too long for it is left to the caller, and nothing is written', () => {
+  test('a write that is too long is left to the caller, and nothing is written', () => {
     const path = file();
     const writer = writerFor(path);
     expect(writer.write(path, [filled(MiB, 1)], 4096, 4096 + MiB)).toBe(false);

@@ -383,7 +383,7 @@ describe('a reset', () => {
     expect(log.hardState).toEqual({ term: 7, vote: 0, commit: 500 });
   });
 
-  test('of a failed store is not reported', async () => {
+  test('on a failed store is not reported', async () => {
     let failing = false;
     const { path, log } = fresh({
       beforeSync: () => {

@@ -226,7 +226,7 @@ test('no nonce comes twice with a key: in a tail that is written again, in copie
   expect(nonces.size).toBeGreaterThan(300);
 });
 
-test('what was written in the clear is gone with the cut, and comes back in no segment or spare', async () => {
+test('entries written in the clear are gone with the cut, and come back in no segment or spare', async () => {
   const path = fresh();
   const plain = open(path, LogKeys.none);
   await fill(plain, 200);

@@ -65,7 +65,7 @@ describe('big appends', () => {
     again.close();
   });
 
-  test('what fails in the middle of one fails all that wait behind it, in order', async () => {
+  test('a failure in the middle of one fails all that wait behind it, in order', async () => {
     const dir = tempDir();
     createWalLog(path.join(dir, 'log'), identity);
     const log = open(dir, failAfterSyncs(1));

@@ -599,7 +599,7 @@ describe.each(FORMS)('damage, %s', (form) => {
     }
   });
 
-  test('what a client wrote never passes for a frame', async () => {
+  test('bytes that a client wrote never pass for a frame', async () => {
     const { path, log } = fresh();
     await sample(log);
     // The last append is torn, and holds a copy of an earlier frame as a value would.

@@ -97,7 +97,7 @@ describe('frames', () => {
     expect(decode(Array.from(stream, (byte) => Uint8Array.of(byte))).items.map(shown)).toEqual(expected);
   });
 
-  test('of any sizes survive any splitting', () => {
+  test('survive any splitting, whatever their size', () => {
     const seed = freshSeed();
     const prng = new Prng(seed);
     for (let round = 0; round < 40; round++) {
@@ -123,7 +123,7 @@ describe('frames', () => {
     }
   });
 
-  test('of other messages stand between the chunks of a big one', () => {
+  test('frames of other messages stand between the chunks of a big one', () => {
     const body = [Buffer.alloc(2.5 * MiB, 'a'), Buffer.alloc(100, 'b')];
     const bulk = frames(ascii('big'), body);
     expect(bulk.length).toBe(3);

@@ -303,7 +303,7 @@ describe('a log feed over the peer port', () => {
     await new Reader(feed, 11).reaches(20);
   });
 
-  test('what a member said that is none any more ends nothing', async () => {
+  test('the answer of a former member ends nothing', async () => {
     const cut = new MemoryFeedLog().grow(20);
     cut.firstIndex = 11;
     const gone = await new Member(cut, 1).start();

@@ -52,7 +52,7 @@ test('two nodes with certificates of one authority speak, small and large', asyn
   expect(b.received.find(({ head }) => head === 'bulk')?.body[0]?.length).toBe(part.length);
 });
 
-describe('one that does not belong gets nothing, and the log says why, once', () => {
+describe('a caller that does not belong gets nothing, and the log says why, once', () => {
   const stranger = identityOf(otherCa.sign('stranger'), ca);
   const expired = identityOf(ca.sign('expired', { days: -1 }));
 

@@ -219,7 +219,7 @@ describe('two nodes', () => {
   });
 });
 
-describe('who does not belong', () => {
+describe('a caller that does not belong', () => {
   test('a wrong secret is refused in the log of both, rarely, and nobody is asked', async () => {
     const [a, b] = await pair({}, { clusterSecret: 'some other secret of a cluster' });
     const complaints = (node: Node): string[] => node.log.filter((line) => line.includes('cluster-secret differs'));
@@ -427,7 +427,7 @@ describe('the peer port', () => {
     expect(c.up.has(2)).toBe(true);
   });
 
-  test('that is taken is an error with a code', async () => {
+  test('gives an error with a code if it is taken', async () => {
     const book = await addressBook(2);
     await new Node(1, book).start();
     await expect(new Node(1, book).transport.listen()).rejects.toMatchObject({

@@ -71,7 +71,7 @@ describe('quorum', () => {
     expect(quorumValue([[1, 2, 3], []], valueOf)).toBe(5);
   });
 
-  test('where nobody votes nothing is agreed on', () => {
+  test('nothing is agreed on if nobody votes', () => {
     for (const quorum of [[], [[]], [[], []]]) {
       expect(quorumValue(quorum, () => 5)).toBe(-Infinity);
       expect(quorumHas(quorum, () => true)).toBe(false);
@@ -518,7 +518,7 @@ describe('node', () => {
     expect(must(messagesAfterPersist[0])).toMatchObject({ index: 2, reject: false });
   });
 
-  test('what would replace a committed entry ends the node, what is merely old does not', () => {
+  test('a message that would replace a committed entry ends the node, one that is merely old does not', () => {
     const { node } = follower(entriesOf(1, 1, 1), 2);
     const append = (index: number, logTerm: number, entries: readonly Entry[] = []): void => {
       node.step(makeMessage(MessageType.append, 1, 2, 3, { index, logTerm, entries }), 0);

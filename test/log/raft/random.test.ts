@@ -504,7 +504,7 @@ describe('random groups', () => {
   });
 });
 
-describe('what is broken on purpose is found', () => {
+describe('seeded bugs are found', () => {
   test.each(MEMBERSHIP_BUGS.map(({ name, breaks }) => [name, breaks] as const))('%s', (_name, breaks) => {
     const mend = breaks();
     try {

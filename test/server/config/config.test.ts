@@ -246,7 +246,7 @@ describe('CONFIG SET', () => {
       expect(set(name, 'auto')).toMatch(/ - can't set immutable config: it is always /);
   });
 
-  test('what only a start can change', () => {
+  test('refuses directives that only a start can change', () => {
     const { set } = node();
     for (const name of ['port', 'peers', 'dir', 'databases', 'node-id', 'election-timeout-ms', 'bind']) {
       expect(set(name, '1')).toBe(
@@ -305,7 +305,7 @@ describe('CONFIG REWRITE', () => {
     expect(loadConfig(files, PATH, []).values).toEqual(config.values);
   });
 
-  test('what an included file sets goes to the end, where it wins', () => {
+  test('a directive that an included file sets goes to the end, where it wins', () => {
     const { set, config, files } = node('maxmemory 1mb\ninclude b.conf\nhz 20', [], {
       '/etc/b.conf': 'maxmemory 2mb\ntimeout 5\n',
     });
@@ -367,7 +367,7 @@ describe('CONFIG REWRITE', () => {
     expect(config.rewrite()).toBeUndefined();
   });
 
-  test('its errors', () => {
+  test('reports its errors', () => {
     const files = new MemoryFiles();
     expect(new Config(loadConfig(files, undefined, []), files).rewrite()).toBe(
       'ERR The server is running without a config file',
@@ -399,7 +399,7 @@ describe('the example', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
+describe.skipIf(oracleMissing !== undefined)('answers match those of redis-server', () => {
   let redis: Oracle;
   beforeAll(async () => {
     redis = await Oracle.start();

@@ -208,7 +208,7 @@ test('a command that writes under another name is known as a write, also as a pr
   expect(await run(cookie, [once], { write: true })).toEqual([1]);
 });
 
-test('where the database is refused, no command runs', async () => {
+test('no command runs if the database is refused', async () => {
   admin('ACL SETUSER ada on >secret +@all -select ~*', 'SET a 1');
   const ada = await logIn('ada', 'secret');
   const refused = { error: expect.stringContaining('NOPERM') as string };
@@ -237,7 +237,7 @@ test('a transaction that a question leaves open ends with it', async () => {
   expect(await run(cookie, [['GET', 'a']])).toEqual([null]);
 });
 
-test('what was changed meanwhile is not overwritten, and who wanted to is told', async () => {
+test('a value that was changed meanwhile is not overwritten, and the user is told', async () => {
   const cookie = await logIn();
   admin('SET a old', 'SET b 1');
   const write = (reply: unknown, ...commands: unknown[]): Promise<unknown> =>
@@ -355,7 +355,7 @@ test('without a password only this machine gets in, as by the port for clients',
   expect(node.server.sessions.size).toBe(0);
 });
 
-test('of many logins the one that was not used for longest ends', async () => {
+test('the least recently used of too many logins ends', async () => {
   const first = await logIn();
   const second = await logIn();
   node.clock.pass(10);

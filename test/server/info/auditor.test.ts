@@ -67,7 +67,7 @@ test('a connection is told at its first write, and again under another name or i
   expect(told('CLIENT SETNAME till', `HOLDFAST ONCE ${node.clock.wallMs()}-1 INCR a`)).toEqual([writer('till')]);
 });
 
-test('what clients send is text, of bounded length', () => {
+test('input from clients is recorded as text, of bounded length', () => {
   const node = ManualNode.leader();
   const client = node.connect();
   const names = ['Zo\xc3\xab', 'a\r\n{"event":"login"}', '\xff\x00', 'n'.repeat(5000)];

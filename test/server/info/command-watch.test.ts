@@ -86,7 +86,7 @@ describe('MONITOR', () => {
     expect([watcher.closing, node.server.watching.monitors.size, client.take()]).toEqual([true, 0, ':1\r\n']);
   });
 
-  test('what a client writes stays text on one line, and passwords are not shown', () => {
+  test('a client’s input stays text on one line, and passwords are not shown', () => {
     const node = ManualNode.leader();
     const [watcher, client] = [monitor(node), node.connect()];
     client.sendBytes(
@@ -134,7 +134,7 @@ describe('MONITOR', () => {
     expect(lines(watcher)).toEqual(['[0 us] "SET" "a" "1"']);
   });
 
-  test('whoever monitors reads no keys, and ends it by RESET', () => {
+  test('a client that monitors reads no keys, and ends it by RESET', () => {
     const node = ManualNode.leader();
     const watcher = monitor(node);
     watcher.send('GET a');
@@ -214,7 +214,7 @@ describe('with commands that take their time', () => {
     expect(client.take()).toBe('+OK\r\n:1\r\n+OK\r\n:0\r\n');
   });
 
-  test('what cannot take long is timed only for whoever asks for short times, or for LATENCY', () => {
+  test('a command that cannot take long is timed only for whoever asks for short times, or for LATENCY', () => {
     node = ManualNode.leader();
     const client = node.connect();
     // The first calls of a command are timed for INFO commandstats.

@@ -346,7 +346,7 @@ describe('fields', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)('as redis-server answers', () => {
+describe.skipIf(oracleMissing !== undefined)('answers match those of redis-server', () => {
   let redis: Oracle;
   beforeAll(async () => {
     redis = await Oracle.start();

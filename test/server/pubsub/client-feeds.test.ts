@@ -94,7 +94,7 @@ describe('clients of one node', () => {
     ).toBe(0);
   });
 
-  test('one that does not read is closed at its output limit, and nobody else feels it', () => {
+  test('a client that does not read is closed at its output limit, and nobody else feels it', () => {
     const node = ManualNode.leader();
     node.server.options.config.apply(
       node.server.options.config.check([['client-output-buffer-limit', 'pubsub 100000 0 0']]) as never,
@@ -242,7 +242,7 @@ describe('other nodes', () => {
     expect(said(node)).toEqual([]);
   });
 
-  test('one that comes back gets what it missed; one that was away for long does not, nor one that is new', () => {
+  test('a node that comes back gets what it missed; one that was down for long does not, nor one that is new', () => {
     const node = ManualNode.leader();
     const there = (...ids: number[]): void =>
       node.tell({
@@ -335,7 +335,7 @@ describe('other nodes', () => {
     expect(client.take()).toBe('+PONG\r\n$1\r\nx\r\n');
   });
 
-  test('what cannot be read is left alone', () => {
+  test('a message that cannot be read is ignored', () => {
     const node = ManualNode.leader();
     for (const payload of [
       Buffer.from('x'),
@@ -351,7 +351,7 @@ describe('other nodes', () => {
 describe('while a node applies what was committed before it started', () => {
   afterEach(() => (ManualNode.replayTo = 0));
 
-  test('its subscribers hear nothing of that', () => {
+  test('subscribers are not notified of it', () => {
     const node = ManualNode.leader('--notify-keyspace-events', 'KEA');
     const client = subscriber(node, 'SUBSCRIBE c __keyspace@0__:k');
     const other = ManualNode.follower();

@@ -52,7 +52,7 @@ test('a replica that takes a mark has nothing behind it before it has acknowledg
   expect(node.server.replicas.heldBytes(node.server.sessions.get(1)!)).toBe(0);
 });
 
-test('it is a replica in CLIENT LIST, may not read, and is told that the node is there', () => {
+test('a replica is shown as one in CLIENT LIST, may not read, and is told that the node is there', () => {
   const node = ManualNode.leader('--repl-ping-replica-period', '5', '--repl-timeout', '20');
   const replica = follow(node);
   const other = node.connect();
@@ -69,7 +69,7 @@ test('it is a replica in CLIENT LIST, may not read, and is told that the node is
   expect(replica.closing).toBe(true);
 });
 
-test('one that does not read is closed by the limit of its class', () => {
+test('a replica that does not read is closed by the limit of its class', () => {
   const node = ManualNode.leader('--client-output-buffer-limit', 'replica', '1mb', '0', '0');
   const replica = node.connect();
   replica.send('REPLCONF capa eof', 'SYNC');
@@ -117,7 +117,7 @@ test('a replica hears of what SPOP has taken, however much that is', () => {
   expect(node.threw).toEqual([]);
 });
 
-test('what a record brings is not gathered for a replica beyond its limit', () => {
+test('the effects of a record are not gathered for a replica beyond its limit', () => {
   const node = ManualNode.leader('--client-output-buffer-limit', 'replica', '3mb', '0', '0');
   const replica = follow(node);
   const { stream } = node.server.replicas;

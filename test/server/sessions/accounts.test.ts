@@ -35,7 +35,7 @@ test('rights are looked at again where a write is applied: they may have changed
   expect(run(node, client, 'EXISTS a')).toBe(':0\r\n');
 });
 
-test('of a transaction the commands that are not allowed any more are refused, and the others run', () => {
+test('in a transaction the commands that are not allowed any more are refused, and the others run', () => {
   const node = ManualNode.leader();
   const [admin, client] = [node.connect(), node.connect()];
   run(node, admin, 'ACL SETUSER alice on nopass ~* &* +@all');
@@ -108,7 +108,7 @@ test('a follower judges a login by the users as of now', () => {
   expect(client.take()).toBe('+OK\r\n+PONG\r\n');
 });
 
-test('what a deleted user has asked before is not answered as to the default one', () => {
+test('a command that a deleted user has sent before is not answered as to the default one', () => {
   const node = ManualNode.leader();
   const [admin, client] = [node.connect(), node.connect()];
   run(node, admin, 'SET secret x', 'ACL SETUSER alice on nopass ~a +@all');
@@ -130,7 +130,7 @@ test('HELLO with AUTH waits for what was asked before, which is judged as that u
   expect(client.take()).toMatch(/^\+OK\r\n\$1\r\nx\r\n\*14\r\n[^]*-NOPERM[^\r]*\r\n$/);
 });
 
-test('who comes in before a node knows that default has a password does not stay', () => {
+test('a client that comes in before a node knows that default has a password does not stay', () => {
   const node = ManualNode.leader();
   const [admin, first] = [node.connect(), node.connect()];
   admin.send('ACL SETUSER default resetpass >x');
@@ -212,7 +212,7 @@ test('the rules of all users together have a limit, below which they can always 
   expect(setUser('one-more', big)).toBe('+OK\r\n');
 });
 
-test('what ACL SETUSER has just allowed is not refused on a node that does not know of it yet', () => {
+test('a command that ACL SETUSER has just allowed is not refused on a node that does not know of it yet', () => {
   const node = ManualNode.leader();
   const [admin, alice, other] = [node.connect(), node.connect(), node.connect()];
   run(node, admin, 'ACL SETUSER alice on nopass ~* &* -@all +get +readonly +multi', 'ACL SETUSER default off');
@@ -263,7 +263,7 @@ test('an entry of ACL LOG keeps its id and time of creation while it is repeated
   expect(newest()[0]).toBe(1);
 });
 
-test('what changes the cluster is for operators: neither @connection nor @write brings it', () => {
+test('a command that changes the cluster is for operators: neither @connection nor @write brings it', () => {
   const node = ManualNode.leader();
   const client = node.connect();
   run(node, client, 'ACL SETUSER alice on nopass ~* &* +@all -@admin -@dangerous +@connection +@write', 'AUTH alice x');
@@ -294,7 +294,7 @@ test('what changes the cluster is for operators: neither @connection nor @write 
   ).toEqual([undefined, 'command']);
 });
 
-test('who may not import may not write the key that stops expiry', () => {
+test('a user who may not import may not write the key that stops expiry', () => {
   const node = ManualNode.leader();
   const client = node.connect();
   run(

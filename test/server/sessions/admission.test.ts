@@ -22,7 +22,7 @@ describe('with maxclients connected', () => {
     expect(node.server.stats.rejectedConnections).toBe(1);
   });
 
-  test('one that says nothing hears so after a moment, and one too many of them at once', () => {
+  test('a client that says nothing is refused after a moment, and one too many of them at once', () => {
     const node = fullNode();
     const silent = Array.from({ length: GUESTS_MAX }, () => node.connect());
     const next = node.connect();
@@ -32,7 +32,7 @@ describe('with maxclients connected', () => {
     expect(silent.map(({ received, closing }) => [received, closing])).toEqual(silent.map(() => [FULL, true]));
   });
 
-  test('one that comes in as another leaves is a client', () => {
+  test('a client that comes in as another leaves is admitted', () => {
     const node = fullNode();
     const client = node.connect();
     const [first] = node.server.sessions.values();

@@ -94,7 +94,7 @@ describe('maxmemory-clients', () => {
   });
 });
 
-describe('what a client watches and listens to counts as its memory', () => {
+describe('a client’s watches and subscriptions count as its memory', () => {
   const long = 'x'.repeat(MiB / 4);
 
   test.each([

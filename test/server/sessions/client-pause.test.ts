@@ -103,7 +103,7 @@ test('the answer to CLIENT PAUSE comes once the writes before it are applied', (
   expect([client.take(), control.take(), waiting.take()]).toEqual(['+OK\r\n', '+OK\r\n', '']);
 });
 
-test('what waits for the end of the pause is dropped with its client, as in Redis', () => {
+test('a command that waits for the end of the pause is dropped with its client, as in Redis', () => {
   const { node, control, client } = paused();
   client.send('SET key gone', 'SET key gone');
   node.server.ended(client);

@@ -42,7 +42,7 @@ function nodeWithAlice(): {
   };
 }
 
-test('what stands behind the login waits for it, and is the token’s user’s', () => {
+test('a command behind the login waits for it, and is the token’s user’s', () => {
   const { node, client, aliceFor } = nodeWithAlice();
   client.send('ACL WHOAMI', `AUTH ${TOKEN}`, 'ACL WHOAMI', 'PING');
   expect(client.take()).toBe('$7\r\ndefault\r\n');

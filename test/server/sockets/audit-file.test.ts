@@ -35,7 +35,7 @@ test('a line an event, whatever is in it; a file that was moved away is followed
   expect(said).toEqual([]);
 });
 
-test('where it cannot be written the node goes on, and says so once, and how much is missing', () => {
+test('if the file cannot be written the node goes on, and says so once, and how much is missing', () => {
   const dir = join(tempDir(), 'logs');
   mkdirSync(dir);
   const audit = new AuditFile('n1', new StepClock());

@@ -136,7 +136,7 @@ test.runIf(process.platform === 'linux')('an idle client is probed after tcp-kee
   }
 });
 
-test('it is probed three times, a third of tcp-keepalive apart', async () => {
+test('an idle connection is probed three times, a third of tcp-keepalive apart', async () => {
   const setKeepAlive = vi.spyOn(Socket.prototype, 'setKeepAlive');
   const events = new Recorder();
   const listener = createClientListener({ bind: ['127.0.0.1'], port: 0, backlog: 511, keepAliveSeconds: 300 }, events);

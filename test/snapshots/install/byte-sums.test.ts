@@ -78,7 +78,7 @@ describe('sums', () => {
     expect(await sumOf(onThread(REAL), new Uint8Array(0), () => 1)).toEqual(expected(new Uint8Array(0)));
   });
 
-  test('of two at a time do not meet', async () => {
+  test('stay apart when two are computed at a time', async () => {
     const random = new Prng(3);
     const files = [randomBytes(random, 3_000_000), randomBytes(random, 3_000_000)];
     const sums = await Promise.all(files.map((bytes) => sumOf(onThread(REAL), bytes, () => 65_537)));

@@ -180,7 +180,7 @@ describe('a fetch', () => {
     expect(world.fetched().list()).toEqual([{ folder, meta }]);
   });
 
-  test('that breaks off goes on where it was: with other peers, and after a restart', async () => {
+  test('goes on where it broke off: with other peers, and after a restart', async () => {
     const world = new World();
     const snapshot = await world.snapshot();
     // Passing trouble, less often in a row than ends it.
@@ -227,7 +227,7 @@ describe('a fetch', () => {
     expectMachine(await restored(world.installer(), snapshot), snapshot);
   });
 
-  test('of bytes that are damaged on the way, or on this disk, begins anew, with somebody else', async () => {
+  test('begins anew, with another peer, if bytes are damaged on the way or on this disk', async () => {
     const world = new World();
     const snapshot = await world.snapshot();
     let flips = 2;
@@ -294,7 +294,7 @@ describe('a fetch', () => {
     }
   });
 
-  test('of a snapshot that is gone fails; of the newer one that took its place it is done, and what was begun is removed', async () => {
+  test('fails for a snapshot that is gone; succeeds for the newer one that took its place, and what was begun is removed', async () => {
     const world = new World();
     const old = await world.snapshot();
     world.peers.before = (number) => {
@@ -332,7 +332,7 @@ describe('a fetch', () => {
     ).toEqual([newer.index]);
   });
 
-  test('of an older one takes nothing of a later one away', async () => {
+  test('for an older snapshot takes nothing of a later one away', async () => {
     const world = new World();
     const old = await world.snapshot();
     const newer = await world.snapshot();
@@ -354,7 +354,7 @@ describe('a fetch', () => {
     ).toEqual([newest.index]);
   });
 
-  test('of what was named as another entry, or is another cluster’s, is refused', async () => {
+  test('refuses a snapshot that was named as another entry, or is another cluster’s', async () => {
     const world = new World();
     const snapshot = await world.snapshot();
     await expect(world.fetched().fetch({ ...snapshot, index: snapshot.index + 1 })).rejects.toThrow(/was expected/);

@@ -62,7 +62,7 @@ const STORES: readonly {
 for (const { name, needsS3, open } of STORES) {
   const skipped = needsS3 && swiftMissing !== undefined;
   describe.skipIf(skipped)(`object store: ${name}${skipped ? ` (skipped: ${swiftMissing})` : ''}`, () => {
-    test('what is put comes back: empty, small, on the edges of chunks and parts, in chunks of any size', async () => {
+    test('an object that is put comes back: empty, small, on the edges of chunks and parts, in chunks of any size', async () => {
       const store = await open();
       const seed = freshSeed();
       const prng = new Prng(seed);

@@ -21,7 +21,7 @@ function failing(step: PutStep, code: string): (at: PutStep) => void {
 }
 
 describe('the directory store', () => {
-  test('what the file system refuses is said with code, path and advice; the old object stays, nothing else does', async () => {
+  test('an error of the file system is reported with code, path and advice; the old object stays, nothing else does', async () => {
     const dir = tempDir();
     await (await openDirectoryStore(dir)).put('a/k', [content(10)]);
     const cases = [
@@ -44,7 +44,7 @@ describe('the directory store', () => {
     }
   });
 
-  test('one that shares its disk writes no further than the room that is to be left there', async () => {
+  test('a store that shares its disk writes no further than the room that is to be left there', async () => {
     const dir = tempDir();
     const { bsize, blocks, bavail } = fs.statfsSync(dir);
     const free = bavail / blocks;

@@ -476,7 +476,7 @@ describe.skipIf(swiftMissing !== undefined)(
       }
     });
 
-    test('nobody there, wrong bucket, wrong secret, no credentials', async () => {
+    test('no server, wrong bucket, wrong secret, no credentials', async () => {
       const nobody = await open({ endpoint: 'http://127.0.0.1:9', attempts: 2 });
       expect(await refusal(nobody.put('k', [SMALL]), 'OBJECT_STORE_UNREACHABLE')).toMatch(
         /s3:\/\/.* at http:\/\/127.0.0.1:9: .*ECONNREFUSED/,

@@ -44,7 +44,7 @@ describe('freeing', () => {
     expect(harness.keyspace.pendingFreeBytes).toBeGreaterThan(0.9 * waiting);
   });
 
-  test('what waits to be freed is told in bytes until it is', () => {
+  test('memory that waits to be freed is reported in bytes until it is', () => {
     const harness = new Harness();
     const { keyspace } = harness;
     harness.run('set', 'other', 'x');

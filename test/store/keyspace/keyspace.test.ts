@@ -412,7 +412,7 @@ describe('flushing', () => {
     expect(text(keyspace, find(keyspace.database(1), 'stays'))).toBe('v');
   });
 
-  test('it comes back through later commands alone, too', () => {
+  test('memory comes back through later commands alone, too', () => {
     const keyspace = make();
     set(keyspace.database(1), 'stays', 'v');
     for (let i = 0; i < 500; i++) set(keyspace.database(0), `k${i}`, 'v');

@@ -86,7 +86,7 @@ describe('loaded strings', () => {
     },
   );
 
-  test('of which one comes twice are settled up to it, whether the first is in the batch or before it', () => {
+  test('are settled up to a key that comes twice, whether the first is in the batch or before it', () => {
     const load = (keyspace: Keyspace, ...names: string[]): void => {
       for (const name of names)
         keyspace.database(0).loadString(Buffer.from(name), 0, name.length, Buffer.from('v'), 0, 1, -1, false);
@@ -102,7 +102,7 @@ describe('loaded strings', () => {
     expect(newKeyspace().database(0).settle(5)).toBe(0);
   });
 
-  test('of which many more are expected than come take little more memory', () => {
+  test('take little more memory if many more are expected than come', () => {
     const count = 20_000;
     const [wrong, right] = [2 ** 62, count].map((expected) => {
       const keyspace = newKeyspace();

@@ -118,7 +118,7 @@ describe('dictionary', () => {
     expect(table.memory.usedBytes - records).toBeLessThan(1000 * 6.5 + 3 * 4096);
   });
 
-  test('one that is freed in slices leaves nothing', () => {
+  test('a dictionary that is freed in slices leaves nothing', () => {
     for (const size of [1, 7, 500, 20_000]) {
       const table = new Table(goodHash);
       for (let i = 0; i < size; i++) table.add(`k${i}`);
@@ -131,7 +131,7 @@ describe('dictionary', () => {
     }
   });
 
-  test('its blocks move out of sparse segments, its order stays', () => {
+  test('moves its blocks out of sparse segments, and keeps its order', () => {
     const table = new Table(goodHash);
     const { memory } = table;
     const ballast: number[] = [];

@@ -57,7 +57,7 @@ describe('array of handles', () => {
     }
   });
 
-  test('its blocks move out of sparse segments', () => {
+  test('moves its blocks out of sparse segments', () => {
     const memory = new Memory();
     const words = new Uint32Array(HANDLE_ARRAY_WORDS);
     const array = new HandleArray(memory);

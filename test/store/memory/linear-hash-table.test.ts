@@ -213,7 +213,7 @@ describe('table of members', () => {
     expect(table.memory.usedBytes).toBe(0);
   });
 
-  test('its blocks move out of sparse segments', () => {
+  test('moves its blocks out of sparse segments', () => {
     const table = new Table(goodHash);
     const { memory } = table;
     const ballast: number[] = [];

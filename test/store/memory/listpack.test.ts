@@ -217,7 +217,7 @@ describe.skipIf(oracleMissing !== undefined)('the bytes of redis-server', () => 
     return reply.subarray(skip, -10);
   }
 
-  test.each([1, fresh])('of hashes (seed %i)', async (seed) => {
+  test.each([1, fresh])('for hashes (seed %i)', async (seed) => {
     const random = new Prng(seed);
     await redis.one('DEL', 'h');
     const list = emptyList(8_000_000);
