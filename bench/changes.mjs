@@ -1,7 +1,7 @@
-// Measures what the hearers of effects add to the processor time of a write, on the node that serves them: the feed of
-// changes while another node has its consumer, the feed with a consumer here, and a standby.
+// Measures what the listeners of effects add to the processor time of a write, on the node that serves them: the change
+// stream while another node has its consumer, the stream with a consumer here, and a standby.
 //
-// Two nodes get the same load at the same time, and one of them has the hearer. A busy neighbouring core makes every
+// Two nodes get the same load at the same time, and one of them has the listener. A busy neighbouring core makes every
 // instruction slower by up to a half, so a node that was measured alone would be no fair base.
 import { setTimeout as pause } from 'node:timers/promises';
 import { COMMON } from './cost.mjs';
@@ -26,7 +26,7 @@ const MODES = ['feed recorded', 'feed consumed', 'standby'];
 /** Pause between two calls of a consumer that has caught up. */
 const POLL_MS = 10;
 
-/** Reads the feed without parsing the changes, which would take the load generator's processor. Returns its end. */
+/** Reads the change stream without parsing the changes, which would slow the load generator. Returns its end. */
 async function consume(port) {
   const connection = await Connection.open(port);
   let isOver = false;
@@ -47,7 +47,7 @@ async function until(holds) {
   while (!(await holds())) await pause(100);
 }
 
-/** Has the node serve one kind of hearer. Returns the function that ends this. */
+/** Has the node serve one kind of listener. Returns the function that ends this. */
 async function begin(mode, peer, standby) {
   const { control } = peer;
   if (mode === 'standby') {

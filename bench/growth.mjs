@@ -25,7 +25,7 @@ const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const inMiB = (bytes) => (bytes === undefined ? undefined : fixed(bytes / MiB, 0));
 const keyOf = (i) => `key:${twelveDigits(i)}`;
 
-/** Yields commands 0 to count − 1 as RESP, in pieces of a few hundred KiB. */
+/** Yields commands 0 to count − 1 as RESP, in chunks of a few hundred KiB. */
 function* piecesOf(count, command) {
   let text = '';
   for (let i = 0; i < count; i++) {
@@ -37,7 +37,7 @@ function* piecesOf(count, command) {
   yield text;
 }
 
-/** Sends all pieces at once, and reads replies meanwhile. */
+/** Sends all chunks at once, and reads replies meanwhile. */
 async function pipeline(port, pieces, replies) {
   const connection = await Connection.open(port);
   try {
@@ -54,7 +54,7 @@ async function pipeline(port, pieces, replies) {
   }
 }
 
-/** Reads no reply until the kernel has taken all pieces, like a client that builds its whole pipeline first. */
+/** Reads no reply until the kernel has taken all chunks, like a client that builds its whole pipeline first. */
 async function sendThenRead(port, pieces, replyBytes) {
   const socket = net.connect({ port, host: '127.0.0.1' });
   try {

@@ -1,4 +1,4 @@
-// Measures a member with the log only: its memory while the data grow, and SETs a second beside three full members.
+// Measures a witness: its memory while the data grow, and SETs a second beside three full members.
 import { expectCount, stringOf } from './lib/datasets.mjs';
 import { load } from './lib/load.mjs';
 import { LOG_ONLY_PEER, titleOf } from './lib/peers.mjs';

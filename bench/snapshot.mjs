@@ -1,5 +1,5 @@
 // Measures how a snapshot affects a node's clients, at half the saturation load. The windows are: alone, with the
-// snapshotter following the log, during a snapshot, and next to a process that burns as much CPU at the same priority.
+// snapshotter tailing the log, during a snapshot, and next to a process that burns as much CPU at the same priority.
 // Compares with redis-server running BGSAVE under the same load.
 import { loadStrings, stringOf } from './lib/datasets.mjs';
 import { saturationOf } from './lib/load.mjs';

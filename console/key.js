@@ -26,7 +26,7 @@ const STRETCH_MAX = 100;
 
 /**
  * @param {import('./app.js').App} app @param {HTMLElement} place where it is shown @param {Place} at
- * @param {() => void} changed hears that keys have come or gone
+ * @param {() => void} changed is called when keys have come or gone
  * @param {boolean} [isEditing]
  */
 export async function showKey(app, place, at, changed, isEditing = false) {

@@ -5,8 +5,8 @@ import { writeAll } from './key.js';
 import { KINDS } from './values.js';
 
 /**
- * @param {import('./app.js').App} app @param {number} db @param {(at: import('./key.js').Place) => void} made hears
- * where it is
+ * @param {import('./app.js').App} app @param {number} db @param {(at: import('./key.js').Place) => void} made
+ * is called with its place
  */
 export function newKey(app, db, made) {
   const name = h('input', {

@@ -279,7 +279,7 @@ function showNodes(place, app) {
       const { isUp, hasData, text } = app.stateOf(member);
       return h(
         isHere ? 'a.node.here' : 'a.node',
-        // A member with the log only has no console.
+        // A witness has no console.
         { href: isHere || !hasData ? '#members' : app.consoleOf(member) },
         h(`i.dot.${isUp ? 'good' : 'bad'}`),
         h('span', h('b', member['name']), h('small', `${member['host']}:${member['client-port']}`)),

@@ -10,7 +10,7 @@
 // shrunk for a minute and saved in test/simulation/regressions.json, which the unit tests and --kept run.
 //
 // --shards runs two or three shards whose slots move, in place of one cluster.
-// --standby runs a primary and its standby, which change places.
+// --standby runs a primary and its standby, with switchovers.
 // --founding runs nodes that start by `holdfast start`, and lose their volumes.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can

@@ -1,5 +1,5 @@
 // Incarnation: the id of a data directory, 32 hex digits. It is random, but begins with a mark if the directory belongs
-// to a member with the log only (`member-data no`).
+// to a witness (`member-data no`).
 //
 // Handshake, pins and log carry incarnations already, so all members know each other's kind from the first contact on.
 // A member can change its kind only by rejoining with a new directory, which the others must agree to.

@@ -1,4 +1,4 @@
-// Place of a string that was read from a file piece by piece.
+// Place of a string that was read from a file chunk by chunk.
 
 /** Room for a string that is stored as a number. */
 export const INTEGER_TEXT_BYTES = 24;

@@ -552,7 +552,7 @@ function shards({ running, members: others }: Facts): Finding[] {
   );
 }
 
-/** Counts the copies of the data, if a member has the log only. A member that does not answer counts as a copy. */
+/** Counts the copies of the data, if a member is a witness. A member that does not answer counts as a copy. */
 function copies({ values, members: others }: Facts): Finding[] {
   const check = 'copies';
   const logOnly = [

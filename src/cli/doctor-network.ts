@@ -32,7 +32,7 @@ const STORE_MS = 6000;
 export interface NodeAnswer {
   readonly name: string;
   readonly clusterId: string;
-  /** False for a member with the log only. */
+  /** False for a witness. */
   readonly hasData: boolean;
   readonly release: string;
   readonly nodeVersion: string;
@@ -124,7 +124,7 @@ async function placeOf(client: RespClient): Promise<Place> {
   };
 }
 
-/** Reads the same from INFO, which is all that a member with the log only answers. */
+/** Reads the same from INFO, which is all that a witness answers. */
 function logOnlyPlaceOf(info: ReadonlyMap<string, string>): Place {
   const members = [...info]
     .filter(([field]) => /^raft_member\d+$/.test(field))

@@ -1,6 +1,7 @@
 // Runs `holdfast export redis://host:port --from host:port`: a live Redis or Valkey receives the data and changes of a
 // cluster or of all shards, until told to cut over. One server for one cluster becomes a stock replica of the named
-// member (REPLICAOF), and a master again at the end. Otherwise this process follows the source and writes as a client.
+// member (REPLICAOF), and a master again at the end. Otherwise this process replicates from the source and writes as a
+// client.
 import { errorText, OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
 import { RespClient, textOf, type RespAddress } from '../node/resp-client.ts';
@@ -86,7 +87,7 @@ class Export {
   readonly #cutsOver: boolean;
   readonly #order: CutOverOrder;
   readonly line: ProgressLine;
-  /** Commands of a master that the server had refused before it began to follow. 0 if it was following already. */
+  /** Commands of a master that the server had refused before it began to replicate. 0 if it was replicating already. */
   #refusedBefore = 0;
 
   constructor(there: RespClient, here: RespClient, from: RespAddress, { line, order }: Operator, cutsOver: boolean) {
@@ -98,7 +99,7 @@ class Export {
     this.#cutsOver = cutsOver;
   }
 
-  /** Does nothing if the server follows already. */
+  /** Does nothing if the server is a replica already. */
   async begin(flushes: boolean): Promise<void> {
     const { host, port, password, tls, user } = this.#from;
     const there = this.#there;
@@ -184,7 +185,7 @@ class Export {
     }
   }
 
-  /** Returns undefined until the member lists the server as a follower with all data. */
+  /** Returns undefined until the member lists the server as a replica with all data. */
   async #behindBytes(): Promise<number | undefined> {
     const port = (await this.#there.askText('INFO', 'server')).match(/^tcp_port:(\d+)/m)?.[1];
     const followers = [...(await infoOf(this.#here, 'replication'))].filter(
@@ -195,7 +196,7 @@ class Export {
       : greatest(followers.map(([, value]) => Number(/behind=(\d+)/.exec(value)?.[1])));
   }
 
-  /** Holds writes on every member until the server has the last of them, then makes it a master. */
+  /** Stalls writes on every member until the server has the last of them, then makes it a master. */
   async cutOver(): Promise<void> {
     const members = await Promise.all(
       (await clientAddresses(this.#from, this.#here)).map((address) => RespClient.connect(address)),

@@ -1,6 +1,6 @@
-// Runs `holdfast import redis://host:port --to host:port`: follows a live redis-server or Valkey, all masters of their
-// clusters, or another Holdfast, until told to cut over. Then writes wait at the source, and the command ends once all of
-// them are here.
+// Runs `holdfast import redis://host:port --to host:port`: replicates from a live redis-server or Valkey, all masters
+// of their clusters, or another Holdfast, until told to cut over. Then writes wait at the source, and the command ends
+// once all of them are here.
 import { OperationalError } from '../base/errors.ts';
 import { RespClient } from '../node/resp-client.ts';
 import { takeFlag } from '../platform/options.ts';

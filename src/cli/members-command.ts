@@ -14,7 +14,7 @@ export interface KnownMember extends MemberAddress {
   readonly incarnation: string;
   readonly matchIndex: number;
   readonly connected: boolean;
-  /** False for a member with the log only. */
+  /** False for a witness. */
   readonly hasData: boolean;
 }
 

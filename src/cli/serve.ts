@@ -21,8 +21,8 @@ const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
  */
 const V8_FLAGS_AMONG_PEERS = ['--heap-growing-percent=500'];
 /**
- * Flags for a member with the log only. A small heap frees the buffers of passing entries early. Doing without the
- * optimizing compiler saves 12 MiB, for a third more of the little CPU time that such a member takes.
+ * Flags for a witness. A small heap frees the buffers of passing entries early. Doing without the optimizing compiler
+ * saves 12 MiB, for a third more of the little CPU time that such a member takes.
  */
 const V8_FLAGS_LOG_ONLY = [
   '--semi-space-growth-factor=1',
@@ -31,7 +31,7 @@ const V8_FLAGS_LOG_ONLY = [
   '--no-opt',
 ];
 
-/** Returns which snapshotters may follow the log: any, one on this machine, or none. */
+/** Returns which snapshotters may tail the log: any, one on this machine, or none. */
 function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {
   if (loaded.values['object-store'] !== '') return 'anywhere';
   return hasOwnStore(loaded) && loaded.values.snapshotter ? 'here' : 'none';

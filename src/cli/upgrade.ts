@@ -71,7 +71,7 @@ class Rolling {
   async run(): Promise<void> {
     const first = await this.#until('a leader', () => this.#view());
     demandWhole(first);
-    // Members with the log only come first: they may not know the login, and then nothing is restarted.
+    // Witnesses come first: they may not know the login, and then nothing is restarted.
     const followers = first.members.filter(({ name }) => name !== first.leader);
     followers.sort((a, b) => Number(a.hasData) - Number(b.hasData));
     const order = [...followers.map(({ name }) => name), first.leader];

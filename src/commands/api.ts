@@ -168,7 +168,7 @@ export interface WatchApi {
   /** Sends the connection every command that this node's clients run. */
   monitor(session: SessionApi): void;
   /**
-   * Starts to time a command that holds up its connection; the returned function ends this. The time counts as the
+   * Starts to time a command that stalls its connection; the returned function ends this. The time counts as the
    * command's own.
    */
   holdsUp(running: {
@@ -217,7 +217,7 @@ export interface RaftStatus {
   readonly lastIndex: number;
   /** Newest committed index that is known to be on this node's own disk. */
   readonly syncedIndex: number;
-  /** Replication offset of `lastIndex`. The two differ once stock replicas have followed this node. */
+  /** Replication offset of `lastIndex`. The two differ once stock replicas have replicated from this node. */
   readonly offset: number;
   readonly changing: boolean;
   readonly members: readonly RaftMemberStatus[];
@@ -247,7 +247,7 @@ export interface RaftMemberStatus {
   readonly rejoining: boolean;
   readonly connected: boolean;
   readonly lagMs: number;
-  /** False for a member with the log only: no client may be sent there. */
+  /** False for a witness: no client may be sent there. */
   readonly hasData: boolean;
 }
 

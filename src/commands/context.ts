@@ -58,7 +58,7 @@ export interface LocalWait {
   readonly look: (context: CommandContext, i: number) => boolean;
 }
 
-/** Tells this node's clients about applied commands. Never influences the state. */
+/** Notifies this node's clients of applied commands. Never influences the state. */
 export interface ApplyListener {
   /** Called before each entry. */
   watch(keyspace: Keyspace): void;

@@ -125,7 +125,10 @@ interface CommandTraits {
    * handler checks everything again: declare it where it is cheap.
    */
   readonly validate?: (args: Args) => string | undefined;
-  /** How replicas, standbys and the feed learn what a write has done (effects/propagation.ts). Every write has this. */
+  /**
+   * How replicas, standbys and the change stream learn what a write has done (effects/propagation.ts). Every write has
+   * this.
+   */
   readonly propagates?: Propagation;
   /** Keyspace notifications of a write (effects/events.ts). Every write has this. */
   readonly events?: EventRule;

@@ -31,7 +31,7 @@ interface Behaviour {
   /** Command that replaces this one for some arguments, for example one of another class. */
   readonly instead?: { readonly when: (args: Args) => boolean; readonly spec: CommandSpec };
   readonly wraps?: Wrapper;
-  /** Session command that waits for earlier replies without holding up the connection. */
+  /** Session command that waits for earlier replies without stalling the connection. */
   readonly inTurn?: boolean;
   /** Returns the words (latin1) for the log in place of the client's, which may hold a password; or an error text. */
   readonly forLog?: (args: Args, server: ServerApi, users: Users, session: SessionApi) => readonly string[] | string;

@@ -51,7 +51,7 @@ const BACKLOG_BYTES_MAX = 64 * MiB;
 /** Unsettled bytes forwarded to the leader above which sockets are not read; far below the limit of a peer's queue. */
 const FORWARDED_BYTES_MAX = 8 * MiB;
 /**
- * Applied bytes after which consensus is told; it hands over entries while fewer than four times as many are
+ * Applied bytes after which consensus is notified; it hands over entries while fewer than four times as many are
  * unconfirmed.
  */
 const APPLIED_BYTES_TOLD = APPLY_WINDOW_BYTES / 4;

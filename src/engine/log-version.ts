@@ -66,7 +66,9 @@ export class LogVersion {
     if (id === this.#pending?.id) this.#pending = undefined;
   }
 
-  /** Tells consensus a new version, so that it refuses peers that can't run it. Called after entries were applied. */
+  /**
+   * Notifies consensus of a new version, so that it refuses peers that can't run it. Called after entries were applied.
+   */
   applied(): void {
     const { machine, link } = this.#options;
     if (machine.version !== this.#told) {

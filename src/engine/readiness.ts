@@ -1,5 +1,5 @@
 // Readiness of this node: it could serve at once as leader, having applied nearly everything that it knows to be
-// committed. Consensus is told of each change, and prefers ready members as leaders.
+// committed. Consensus is notified of each change, and prefers ready members as leaders.
 import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
 import type { EngineLink } from '../base/interfaces/link.ts';
 import type { Machine } from './machine/machine.ts';

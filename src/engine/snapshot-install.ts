@@ -5,8 +5,8 @@
 // What must hold:
 // - One snapshot at a time. Each request of consensus is answered once, by `restored` or `restore-failed`.
 // - A restored machine is used only if consensus accepts it, and then before the next entry is applied.
-// - Consensus, which cuts the log after published snapshots, is told of one only once this node has found it where the
-//   record says: anyone who may write can log such a record, and another node's object store may not be ours.
+// - Consensus, which cuts the log after published snapshots, is notified of one only once this node has found it where
+//   the record says: anyone who may write can log such a record, and another node's object store may not be ours.
 import type { LogBase } from '../base/log-base.ts';
 import type { ConsensusMessage, EngineLink, SnapshotReference } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
@@ -22,7 +22,9 @@ export interface SnapshotInstaller {
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void): void;
   /** Returns the snapshot from which the last machine was restored, if peers can be given it. */
   loaded(): SnapshotReference | undefined;
-  /** Reads a piece of a snapshot that was loaded or confirmed; calls `done` later, with the piece or why there is none. */
+  /**
+   * Reads a chunk of a snapshot that was loaded or confirmed; calls `done` later, with the chunk or why there is none.
+   */
   piece(request: PieceRequest, done: (answer: PieceAnswer) => void): void;
   /**
    * Looks repeatedly for the snapshot that `wanted` returns; calls `done` with the first that this node could start
@@ -53,7 +55,7 @@ export class SnapshotInstall {
     this.#installer?.start(base, (machine) => this.#done(machine));
   }
 
-  /** Handles a request of consensus for a machine, or of a peer for a piece of a snapshot. */
+  /** Handles a request of consensus for a machine, or of a peer for a chunk of a snapshot. */
   asked(message: Extract<ConsensusMessage, { type: 'restore' | 'piece-asked' }>): void {
     if (message.type === 'restore') this.#restore(message.snapshot);
     else this.#piece(message.id, message.request);
@@ -112,7 +114,7 @@ export class SnapshotInstall {
     return accepted ? machine : undefined;
   }
 
-  /** Tells consensus of a published snapshot, once, as soon as it is found. */
+  /** Notifies consensus of a published snapshot, once, as soon as it is found. */
   tellPublished(machine: Machine): void {
     const { newest, index } = machine.publishing;
     if (newest === undefined || index <= (this.#published?.index ?? 0)) return;

@@ -44,7 +44,7 @@ export interface ConsensusSettings {
   /** Contents of a data directory to make first, if the starting process wants one. */
   readonly create: DataDirInit | undefined;
   readonly nodeName: string;
-  /** False for a member with the log only. */
+  /** False for a witness. */
   readonly hasData: boolean;
   /** '' if not configured. */
   readonly clusterId: string;
@@ -58,7 +58,7 @@ export interface ConsensusSettings {
   readonly peerBind: string;
   readonly peerPort: number;
   /**
-   * Snapshotters that may follow the log. `anywhere`: the peer port is open even without peers. `here`: a port for this
+   * Snapshotters that may tail the log. `anywhere`: the peer port is open even without peers. `here`: a port for this
    * machine suffices.
    */
   readonly observers: 'anywhere' | 'here' | 'none';

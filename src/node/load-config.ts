@@ -1,5 +1,5 @@
 // Loads the configuration with its users. Their rules name commands, so this file needs the code of all commands, which
-// config-file.ts does not: a member with the log only saves that memory.
+// config-file.ts does not: a witness saves that memory.
 import { errorText } from '../base/errors.ts';
 import { DEFINITION } from '../features/all.ts';
 import { readConfig, type ConfigFiles, type LoadedConfig } from '../server/config/config-file.ts';

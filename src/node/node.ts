@@ -246,7 +246,7 @@ export class Node {
     this.#snapshotter.start(store.isOwn);
   }
 
-  /** Returns the configuration of a process that follows the log beside this node. */
+  /** Returns the configuration of a process that tails the log beside this node. */
   #childArgs({ clusterId, observerPort }: ConsensusReady): string[] {
     const port = observerPort === undefined ? [] : ['--peer-port', String(observerPort)];
     return [...this.#args, '--cluster-id', clusterId, ...port];

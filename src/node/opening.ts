@@ -2,7 +2,7 @@
 // an open port for a serving node. So a node in a cluster first applies everything committed before its start.
 //
 // What must hold: if no member can serve, the ports open anyway. Clients then learn why, as from a redis-server that is
-// loading. A node that holds before a poison record opens them for the operator, who may have to decide on it.
+// loading. A node that has stopped before a poison record opens them for the operator, who may have to decide on it.
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -54,7 +54,8 @@ function look({ engine, nodeId, clock, patienceMs }: OpeningOptions, open: () =>
       const nowMs = clock.monotonicMs();
       const hasLeader = engine.leader !== 0;
       const othersServe = hasLeader && members.some(({ id, ready }) => id !== nodeId && ready);
-      // Only the leader takes HOLDFAST REFUSE, so no other member can stand in for one that holds.
+      // Only the leader takes HOLDFAST REFUSE, so no other member can stand in for one that has stopped before a poison
+      // record.
       const isNeeded = !othersServe || (engine.isLeader && held.isHolding);
       neededSinceMs = isNeeded ? (neededSinceMs ?? nowMs) : undefined;
       // The pause before the next try of the record runs already, and may be shorter than the patience.

@@ -1,4 +1,4 @@
-// Runs `holdfast snapshotter`: follows a cluster's log, archives it and makes snapshots (src/snapshots/snapshotter.ts).
+// Runs `holdfast snapshotter`: tails a cluster's log, archives it and makes snapshots (src/snapshots/snapshotter.ts).
 // Ends with the node that started it.
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';

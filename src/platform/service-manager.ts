@@ -1,4 +1,4 @@
-// Tells systemd that this node serves, if it waits for that (Type=notify). Node.js can't write to such a socket, so
+// Notifies systemd that this node serves, if it waits for that (Type=notify). Node.js can't write to such a socket, so
 // systemd's own program does.
 import { spawn } from 'node:child_process';
 import type { Logger } from '../base/interfaces/logger.ts';

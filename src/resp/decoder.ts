@@ -36,7 +36,7 @@ const CARRY_BYTES_MIN = 1024;
 /** Size above which a carry is freed as soon as its command is done. */
 const CARRY_BYTES_KEPT = 1024;
 const EMPTY = new Uint8Array(0);
-/** Size from which a command that came in pieces becomes a log entry in the buffer that it came in. */
+/** Size from which a command that came in chunks becomes a log entry in the buffer that it came in. */
 export const LARGE_COMMAND_BYTES = 1 * MiB;
 /** Bytes before such a carry, where the log entry's header goes. */
 const HEADROOM_BYTES = 64;
@@ -461,7 +461,7 @@ export class RequestDecoder {
 
   /**
    * Leaves the buffer of the last command to the caller, with HEADROOM_BYTES before the command. `bytes` must be that
-   * command's buffer. Returns false unless the command is large and came in pieces.
+   * command's buffer. Returns false unless the command is large and came in chunks.
    */
   giveAway(bytes: Uint8Array): boolean {
     if (bytes !== this.#carry || bytes.length < LARGE_COMMAND_BYTES || this.inline) return false;

@@ -61,7 +61,7 @@ const EMPTY = Buffer.alloc(0);
 const MARK_OFFSET = 2 ** 30;
 const MARK_INDEX = 2 ** 20;
 const MARK_TAKES = 2 ** 3;
-/** Size of the pieces in which `raw` copies. */
+/** Size of the chunks in which `raw` copies. */
 const RAW_PIECE_BYTES = 64 * MiB;
 
 /** Part of a connection that `sendTo` needs; see src/base/interfaces/client-listener.ts. */

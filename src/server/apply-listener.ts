@@ -1,5 +1,5 @@
-// Tells this node's clients what apply changes: subscribers, clients that cache, replicas, monitors and the features'
-// observers; and keeps statistics for operators.
+// Notifies this node's clients of what apply changes: subscribers, clients that cache, replicas, monitors and the
+// features' observers; and keeps statistics for operators.
 //
 // What must hold: a fault here closes the connections of clients that may have missed something, and never reaches
 // apply: nodes with other clients must have the same state. Only damaged memory of the keyspace ends the node, as it
@@ -80,7 +80,7 @@ function keyEvents({ effects, engine, pubsub, tracking }: Host, failed: (thrown:
   const { machine } = engine;
   return new KeyEvents(
     {
-      // Clients were told of entries from before this start when those were committed.
+      // Clients were notified of entries from before this start when those were committed.
       hasListeners: () => (pubsub.local.clients > 0 || tracking.clients > 0) && !engine.loading,
       hasCaches: () => tracking.clients > 0,
       changed: (key, by) => tracking.changed(key, by),

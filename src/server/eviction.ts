@@ -171,7 +171,7 @@ export class Eviction {
     const heldBytes = this.#heldBytes;
     this.#ceilingBytes = Math.max(bytes, Math.min(this.#ceilingBytes, heldBytes));
     const excess = heldBytes + this.#wantedBytes - bytes;
-    // A follower deletes only what its primary deletes.
+    // A standby deletes only what its primary deletes.
     const decides = engine.isLeader && engine.machine.role.writeRefusal === undefined;
     const may = decides && !engine.congested && !engine.logQuota.isFull && bytes > 0 && policy !== 'noeviction';
     if (may && excess > 0) {

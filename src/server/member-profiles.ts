@@ -74,7 +74,7 @@ export class MemberProfiles {
     return endpointOf(shownAddress(real, audience, values), isTls);
   }
 
-  /** Makes this node's profile anew, and tells the others if it has changed. */
+  /** Makes this node's profile anew, and notifies the others if it has changed. */
   renewOwn(): void {
     const { ceiling, options } = this.#server;
     const { nodeId: id, config } = options;

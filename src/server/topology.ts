@@ -3,7 +3,7 @@
 //
 // Invariants:
 // - The master is the leader. An answer that needs the next one waits as long as a write would.
-// - Members with the log only are left out.
+// - Witnesses are left out.
 // - The state of the others is current: a client that is sent to a dead node would wait for it.
 // - Members with loopback addresses run on this machine, so others reach them where they reached this node.
 //   An announced address is given as it is.
@@ -174,7 +174,7 @@ export class Topology implements TopologyApi {
     if (before !== undefined) this.#tellSwitch(before, leader);
   }
 
-  /** Tells subscribers about a new leader, as a Sentinel does. Each library listens for one of the two messages. */
+  /** Notifies subscribers of a new leader, as a Sentinel does. Each library listens for one of the two messages. */
   #tellSwitch(former: MemberAddress, leader: MemberAddress): void {
     const { profiles, pubsub } = this.#server;
     const before = profiles.endpoint(former, 'replication', false);

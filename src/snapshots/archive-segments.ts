@@ -51,7 +51,7 @@ export function segmentBytes(entries: readonly Uint8Array[]): number {
 }
 
 /**
- * Yields the segment's bytes. Small entries are copied together, since each piece costs a store more processor time
+ * Yields the segment's bytes. Small entries are copied together, since each chunk costs a store more processor time
  * than its bytes.
  */
 export function* encodeSegment(clusterId: string, entries: readonly Uint8Array[]): Generator<Uint8Array> {
@@ -223,7 +223,7 @@ async function readFooter(bytes: Bytes, header: SegmentHeader, where: string, en
   if (!(await bytes.isAtEnd())) throw fault(where, bytes.offset, 'extra bytes after the end');
 }
 
-/** Reads pieces of any length, and tracks the offset and the CRC. */
+/** Reads chunks of any length, and tracks the offset and the CRC. */
 class Bytes {
   readonly #iterator: AsyncIterator<Uint8Array>;
   readonly #where: string;

@@ -1,4 +1,4 @@
-// Follows the log with a machine that has no clients: applies entries in slices, and compares the digests of checkpoint
+// Tails the log with a machine that has no clients: applies entries in slices, and compares the digests of checkpoint
 // records.
 //
 // What must hold: after a checkpoint that does not match, nothing more is applied, and the machine is not used.

@@ -1,4 +1,4 @@
-// Checks that the followed log is the archive's. A cluster created anew under an old id, or whose nodes went back to
+// Checks that the tailed log is the archive's. A cluster created anew under an old id, or whose nodes went back to
 // earlier disks, has other entries at the same indexes. A snapshot of both would belong to no cluster, and nodes would
 // cut their logs for it.
 //

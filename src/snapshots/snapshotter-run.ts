@@ -77,7 +77,7 @@ export class SnapshotterRun {
   #archiver: Archiver | undefined;
   #sameLog: SameLog | undefined;
   /**
-   * Machine that follows the log; undefined while one is loaded. Nothing else may hold it across an await, or two would
+   * Machine that tails the log; undefined while one is loaded. Nothing else may hold it across an await, or two would
    * be in memory.
    */
   #machine: Machine | undefined;

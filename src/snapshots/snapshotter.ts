@@ -1,4 +1,4 @@
-// Follows a cluster's committed log from outside, archives it, and makes snapshots with a machine of its own. The nodes
+// Tails a cluster's committed log from outside, archives it, and makes snapshots with a machine of its own. The nodes
 // only hand out their log.
 //
 //   feed ──► archiver ──► object store: segments

@@ -30,7 +30,7 @@ function bytesOf(sizes: Record<number, number>, others = 0): Float64Array {
   return Float64Array.from({ length: SLOTS }, (_, slot) => sizes[slot] ?? others);
 }
 
-/** Carries a plan out. Every order must be for slots that its giver had at the start, and still has. */
+/** Carries a plan out. Every order must be for slots that its source had at the start, and still has. */
 function after(shards: readonly Holding[], orders: readonly Order[]): Holding[] {
   const now = new Map(shards.map(({ name, slots }) => [name, slots]));
   for (const { from, to, slots } of orders) {

@@ -51,7 +51,7 @@ const askOf =
 const order = (from: string, to: string, slots: string): Order => ({ from, to, slots: SlotSet.ofText(slots) });
 const unheard = (): void => undefined;
 
-test('all givers have all their orders before any slot has moved', async () => {
+test('all sources have all their orders before any slot has moved', async () => {
   const [a, b] = [new Shard('0-99'), new Shard('100-199')];
   const lines: string[] = [];
   const orders = [order('a', 'c', '0-9'), order('a', 'd', '10-19'), order('b', 'd', '100')];
@@ -70,7 +70,7 @@ test('all givers have all their orders before any slot has moved', async () => {
   ]);
 });
 
-test('a giver that does not answer keeps no other from its order', async () => {
+test('a source that does not answer keeps no other from its order', async () => {
   const b = new Shard('100-199');
   let giveUp: (fault: Error) => void = unheard;
   const silence = new Promise<string>((_, reject) => (giveUp = reject));
@@ -131,7 +131,7 @@ test("a shard's refusal ends the command", async () => {
   );
 });
 
-test('--cancel ends all orders and a claim without keys, but not the doubt of a restored shard', async () => {
+test('--cancel ends all orders and a claim without keys, but not the unconfirmed slots of a restored shard', async () => {
   const orders = ['b', 'c'].map((to, slot) => ({ to, slots: String(slot) }));
   const a = Object.assign(new Shard('0-9'), { orders, doubt: { slots: '7', sinceMs: 0 }, claimed: '7' });
   const restored = Object.assign(new Shard('10'), { doubt: { slots: '10', sinceMs: 1_700_000_000_000 } });

@@ -23,7 +23,7 @@ test('a new machine gets its share, from followers', () => {
   expect(planSpread(reportsOf('abc', 'abc'), [])).toEqual([]);
 });
 
-test('a member with the log only keeps its name and its machine to itself', () => {
+test('a witness keeps its name and its machine to itself', () => {
   const place = { name: 'n3', host: 'c', plainPort: 7002, tlsPort: 0, peerPort: 17_002 };
   expect(planSpread(reportsOf('aa'), ['c', 'd'], [{ shard: 's0', place }])).toMatchObject([
     { to: { name: 'n4', host: 'd' } },

@@ -1,5 +1,4 @@
-// What subscribers hear of changes of keys, beside redis-server: every command that writes, with all that it can do to
-// a key.
+// Keyspace notifications, beside redis-server: every command that writes, with all that it can do to a key.
 import { expect, onTestFinished, test } from 'vitest';
 import { formatNotificationClasses, parseNotificationClasses } from '../../src/base/notification-classes.ts';
 import { besideRedis } from './beside-redis.ts';
@@ -62,7 +61,7 @@ const MEANT: ReadonlySet<string> = new Set(['ltrim l 0 9', 'set x over']);
 
 type Connection = Pick<Oracle, 'wire'>;
 
-/** Who changes keys, and who hears of it, in the databases of one server. */
+/** Who changes keys, and who is notified, in the databases of one server. */
 class Pair {
   readonly #writer: Connection;
   readonly #listener: Connection;

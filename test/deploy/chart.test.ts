@@ -84,7 +84,7 @@ test('clients reach only members with data; a disruption budget counts the witne
   expect(selected('StatefulSet', 'db-holdfast-s1-witness')).toEqual(s1!.slice(2));
 });
 
-test('a witness has the log only, is ready when it votes, and has the files for its preStop hook', () => {
+test('a witness has no data, is ready when it votes, and has the files for its preStop hook', () => {
   const release = new Release({ replicas: 2, witness: { enabled: true } });
   expect(
     release.members.map((pod) => {

@@ -1,4 +1,4 @@
-// The feed of changes on real nodes: over a failover, from the archive, and through `holdfast changes`.
+// The change stream on real nodes: over a failover, from the archive, and through `holdfast changes`.
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startCluster, tempDir } from './lib/cluster.ts';

@@ -285,7 +285,7 @@ test('all nodes hold the same at the end', async () => {
   await cluster.agree();
 });
 
-test('a write that CLIENT PAUSE holds does not run once its client has gone', async () => {
+test('a write that CLIENT PAUSE stalls does not run once its client has gone', async () => {
   await leader.ask('CLIENT', 'PAUSE', 60_000, 'WRITE');
   const gone = await leader.connect();
   gone.send('SET', 'held', 'yes').catch(() => undefined);

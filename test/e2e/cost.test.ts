@@ -55,7 +55,7 @@ const LISTENERS: Readonly<Record<string, readonly (readonly (string | number)[])
   replica: [],
 };
 
-/** Our node and a redis-server, both new, and who follows the node. */
+/** Our node and a redis-server, both new, and the listeners to the node's effects. */
 class Pair {
   readonly #cluster: Cluster;
   readonly ours: MeasuredServer;

@@ -84,7 +84,7 @@ test('an fsync that fails on a single node: no acknowledgement after it', async 
   await node.running.says(CANNOT_WRITE);
   expect(acked.length).toBeGreaterThan(5);
   expect(await node.withClient((client) => client.send('SET', 'after', 1))).toBeInstanceOf(ErrorReply);
-  // The disk is mended: all that was acknowledged is there.
+  // The disk is fixed: all that was acknowledged is there.
   await node.kill9();
   const healthy = node.directives.filter((word) => !word.includes('failpoint') && !word.startsWith('log-fsync'));
   const mended = await startAgain(cluster, healthy);

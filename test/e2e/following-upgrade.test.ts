@@ -105,7 +105,7 @@ test(
 );
 
 test(
-  'a standby copies an older primary and takes over from it, which follows once it is upgraded',
+  'a standby copies an older primary and takes over from it, which becomes its standby once it is upgraded',
   { timeout: TIMEOUT_MS },
   async (context) => {
     const random = new Prng(2);

@@ -1,5 +1,5 @@
-// A cluster that follows another, with real processes: under load with kills and cuts, through planned changes of
-// places, and through a forced one with TLS and a user. FOLLOW_SECONDS and FOLLOW_SWAPS make the first two longer.
+// A standby, with real processes: under load with kills and cuts, through switchovers, and through a forced failover
+// with TLS and a user. FOLLOW_SECONDS and FOLLOW_SWAPS make the first two longer.
 import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
@@ -54,7 +54,7 @@ class Way {
 }
 
 test(
-  'a follower ends with the same data, while leaders of both sides are killed and the link is cut',
+  'a standby ends with the same data, while leaders of both sides are killed and the link is cut',
   { timeout: TIMEOUT_MS },
   async () => {
     // In a long run the backlog lasts for the kills, and not for a cut.
@@ -171,7 +171,7 @@ class Application {
   }
 }
 
-test('planned changes of places lose and repeat nothing', { timeout: TIMEOUT_MS }, async () => {
+test('switchovers lose and repeat nothing', { timeout: TIMEOUT_MS }, async () => {
   let [primary, follower] = await Promise.all([
     startCluster({ directives: DEBUG }),
     startCluster({ directives: DEBUG }),
@@ -225,7 +225,7 @@ test('planned changes of places lose and repeat nothing', { timeout: TIMEOUT_MS 
   );
 });
 
-test('a forced promotion fences the old primary when it returns; the link has TLS and a user of its own', async () => {
+test('a forced failover fences the old primary when it returns; the link has TLS and a user of its own', async () => {
   const ca = new ThrowawayCa();
   onTestFinished(() => ca.dispose());
   const secret = 'the-secret-of-the-link';

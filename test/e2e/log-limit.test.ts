@@ -1,5 +1,5 @@
 // The object store fails, the log grows to its limit: writes are refused with the reason, all else goes on, and once
-// the store is mended a snapshot lets the log be cut and writes come back by themselves. Nothing that was acknowledged
+// the store is fixed a snapshot lets the log be cut and writes come back by themselves. Nothing that was acknowledged
 // is missing.
 import fs from 'node:fs';
 import path from 'node:path';
@@ -31,7 +31,7 @@ async function fill(node: TestNode, acked: Map<string, string>, round: string): 
   });
 }
 
-test('a store that fails: writes are refused at the limit, and come back when it is mended', async () => {
+test('a store that fails: writes are refused at the limit, and come back when it is fixed', async () => {
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
   const [store, away] = [path.join(dir, 'store'), path.join(dir, 'away')];

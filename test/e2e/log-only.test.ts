@@ -1,4 +1,4 @@
-// Two members with data and one with the log only, as real processes.
+// Two members with data and a witness, as real processes.
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

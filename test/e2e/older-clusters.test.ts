@@ -59,7 +59,7 @@ test.each(commits)('the shards of %s have their slots, and move one', async (com
   await verifySnapshots(nodes);
 });
 
-test.each(commits)('the standby of %s goes on following, and is promoted', async (commit) => {
+test.each(commits)('the standby of %s goes on replicating, and is promoted', async (commit) => {
   const { nodes, idMs, replies } = await openOlderPair(commit, 'standby');
   const [primary, standby] = nodes;
   const tag = TAGS.stays;

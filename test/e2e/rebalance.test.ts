@@ -34,7 +34,7 @@ test('shards are drained and evened out by memory and by slots, also after a kil
   for (const node of [s1, s2, s3])
     expect(Math.abs(Number(await node.ask('DBSIZE')) - keys.length / 3)).toBeLessThan(keys.length / 60);
 
-  // The receiver is down, so the first giver cannot finish before the command is killed.
+  // The receiver is down, so the first source cannot finish before the command is killed.
   await s3.kill9();
   const move = start('move --slots 0,8000 --into s3');
   for (const giver of [s1, s2])

@@ -38,7 +38,7 @@ class Counters {
     this.#workers = Array.from({ length: WORKERS }, (_, worker) => this.#work(worker));
   }
 
-  /** Points the application at another cluster. Writes that the old one holds back are sent there. */
+  /** Points the application at another cluster. Writes that the old one stalls are sent there. */
   switchTo(client: IoredisCluster): void {
     this.#client.disconnect();
     this.#client = client;

@@ -30,7 +30,7 @@ async function hasSame(replica: Oracle, node: TestNode): Promise<boolean> {
 }
 
 test.skipIf(oracleMissing !== undefined)(
-  'a redis-server that follows a node ends with the same data, whenever it begins',
+  'a redis-server that replicates from a node ends with the same data, whenever it begins',
   async () => {
     const node = (await startCluster({ nodes: 1, directives: ['--enable-debug-command', 'yes'] })).node(0);
     const seed = Number(process.env['SEED'] ?? freshSeed());

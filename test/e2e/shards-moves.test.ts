@@ -21,13 +21,13 @@ test('a key of 100 MiB moves', async () => {
   expect(await receiver.ask('GETRANGE', key, -MiB, -1)).toBe(part);
 });
 
-test('all givers of a killed command go on', async () => {
+test('all sources of a killed command go on', async () => {
   const shards = await startShards({ nodes: [1, 1, 1] });
   const [first, second, receiver] = [shards.shard(0).node(0), shards.shard(1).node(0), shards.shard(2).node(0)];
   const keys = [keyOfShard(0, 3), keyOfShard(1, 3)] as const;
   await first.ask('SET', keys[0], 'moved');
   await second.ask('SET', keys[1], 'moved');
-  // Without the receiver no giver can finish before the command is killed.
+  // Without the receiver no source can finish before the command is killed.
   await receiver.kill9();
   const slots = keys.map(slotOfKey).join();
   const move = new HoldfastProcess(['shards', 'move', '--slots', slots, '--into', 's3', '--to', addressOf(first)]);

@@ -224,7 +224,7 @@ describe('the buffer', () => {
     expect(keys).toEqual(keys.map((_, i) => 200 - keys.length + i));
   });
 
-  test('is there only while somebody follows', () => {
+  test('is there only while somebody reads', () => {
     expect(feedOf(ManualNode.leader().server).recorder).toBeUndefined();
     const feed = new Followed('--changes-idle-seconds', '2');
     feed.ask('$ BLOCK 3000');
@@ -235,7 +235,7 @@ describe('the buffer', () => {
   });
 });
 
-test('the commands of the feed give another node the same data, after any writes', async () => {
+test('the commands of the change stream give another node the same data, after any writes', async () => {
   const seed = Number(process.env['SEED'] ?? freshSeed());
   const random = new Prng(seed);
   const nodes = [await OneNode.start(DEBUG, 'yes'), await OneNode.start(DEBUG, 'yes')] as const;

@@ -1,4 +1,4 @@
-// The client port of a member with the log only.
+// The client port of a witness.
 import { expect, test } from 'vitest';
 import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
 import {

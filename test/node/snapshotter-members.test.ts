@@ -40,7 +40,7 @@ test('the members are those of the configuration until the log says who they are
   members.learn([known(2), known(4), { ...known(5), name: 'n3' }]);
   expect(hosts(members)).toEqual(['n2 10.0.0.2:16379', 'n4 10.0.0.4:16379', 'n3 10.0.0.5:16379']);
   expect(members.clients.map(({ host }) => host)).toEqual(['10.0.0.2', '10.0.0.4', '10.0.0.5']);
-  // Its own node is gone: the others are followed.
+  // Its own node is gone: the others are tailed.
   members.learn([known(4), known(6)]);
   expect(members.names).toBe('n4 n6');
 });

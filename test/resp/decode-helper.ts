@@ -27,7 +27,7 @@ export const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(
 export const encode = (...parts: string[]): string =>
   `*${parts.length}\r\n` + parts.map((part) => `$${part.length}\r\n${part}\r\n`).join('');
 
-/** Feeds the pieces, each in a buffer that is overwritten as soon as the decoder has let go of it. */
+/** Feeds the chunks, each in a buffer that is overwritten as soon as the decoder has let go of it. */
 export function decodePieces(pieces: readonly Uint8Array[], options: DecodeOptions = {}): Decoded {
   const decoder = new RequestDecoder({ ...LIMITS, ...options.limits });
   decoder.authenticated = options.authenticated ?? true;

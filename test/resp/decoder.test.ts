@@ -208,7 +208,7 @@ describe('inline', () => {
 });
 
 describe('memory', () => {
-  test('a big bulk in pieces: bounded, and given back', () => {
+  test('a big bulk in chunks: bounded, and given back', () => {
     const decoder = new RequestDecoder({ ...LIMITS, bulkBytesMax: 1 << 26 });
     const args = new Args();
     const head = bytesOf('*2\r\n$4\r\nECHO\r\n$33554432\r\n');
@@ -235,7 +235,7 @@ describe('memory', () => {
     expect(decoder.memoryBytes).toBeLessThan(4096);
   });
 
-  test('a command of very many bulks in pieces takes linear time', () => {
+  test('a command of very many bulks in chunks takes linear time', () => {
     const bulks = Array.from({ length: 200_000 }, (_, i) => `$${String(i).length + 1}\r\nk${i}\r\n`);
     const stream = bytesOf(`*200001\r\n$4\r\nMSET\r\n${bulks.join('')}`);
     const started = performance.now();

@@ -113,7 +113,7 @@ describe('EXEC', () => {
     expect(await client.wire([['exec']])).toEqual(['*2\r\n$5\r\nvalue\r\n:0\r\n']);
   });
 
-  test('with SELECT in it holds up what is pipelined behind it until the database is known', async () => {
+  test('with SELECT in it stalls what is pipelined behind it until the database is known', async () => {
     const replies = await client.wire([
       ['multi'],
       ['select', 1],

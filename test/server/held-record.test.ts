@@ -1,8 +1,8 @@
-// What clients hear from a node that holds before a record which ended a process.
+// What clients get from a node that has stopped before a poison record.
 import { expect, test } from 'vitest';
 import { ManualNode } from './manual-node.ts';
 
-test('a node that holds answers INFO, and refuses the rest with an error that names the record', () => {
+test('a node that has stopped before a poison record answers INFO, and refuses the rest with an error that names the record', () => {
   const node = ManualNode.leader();
   const client = node.connect();
   node.clock.pass(2000);
@@ -11,7 +11,7 @@ test('a node that holds answers INFO, and refuses the rest with an error that na
   const error =
     '-LOADING this node is held before record 3 of entry 12, which crashed a process; INFO raft says what it waits for\r\n';
   expect(client.take()).toMatch(new RegExp(`^${error}${error}\\$\\d+\r\n.*raft_held_at:12 3\r\n`, 's'));
-  // Another member holds: that is for operators to know, and no matter for clients.
+  // Another member has stopped before a poison record: that is for operators to know, and no matter for clients.
   node.clock.pass(2000);
   node.tellStatus(true, { index: 12, record: 3 }, false);
   client.send('GET a');

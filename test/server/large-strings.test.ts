@@ -47,7 +47,7 @@ function expectWhole({ node, client }: Place, key: string): void {
   expect({ ...keyspace.digest() }).toEqual({ ...keyspace.digestSlow() });
 }
 
-test('in pieces: it stays where it came, and a copy goes to the log', () => {
+test('in chunks: it stays where it came, and a copy goes to the log', () => {
   const place = leader();
   const { node, client, discarded } = place;
   client.send('SET other 1');

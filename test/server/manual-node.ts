@@ -372,7 +372,7 @@ export class ManualNode {
   static replayTo = 0;
   /** Theirs; time stands still here, so that by their own they would never pause. */
   static pace: ApplyPace | undefined;
-  /** Hears what they give back. */
+  /** Listens to what they give back. */
   static discard: ((bytes: Uint8Array) => void) | undefined;
 
   /** A node that leads term 1, with its bootstrap entry applied. */

@@ -24,7 +24,7 @@ describe('a read between two writes in flight', () => {
     expect([`${OK}${bulk('v')}${OK}${bulk('new')}`, `${OK}$-1\r\n${OK}${bulk('new')}`]).toContain(replies);
   });
 
-  test('at a causal index that is far ahead holds the write behind it', () => {
+  test('at a causal index that is far ahead stalls the write behind it', () => {
     const node = ManualNode.leader();
     const client = node.connect();
     client.send('HOLDFAST READ causal 1000000');

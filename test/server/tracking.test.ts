@@ -1,4 +1,5 @@
-// Client-side caching: who hears that a key has changed, when, and never after what was read from the changed state.
+// Client-side caching: who is notified that a key has changed, when, and never after what was read from the changed
+// state.
 import { describe, expect, test } from 'vitest';
 import { Tracking } from '../../src/server/pubsub/tracking.ts';
 import { ManualNode, type ManualSocket, resp } from './manual-node.ts';

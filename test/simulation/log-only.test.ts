@@ -1,4 +1,4 @@
-// Two members with data and one with the log only, in the simulation: scripted failures, and random faults.
+// Two members with data and a witness, in the simulation: scripted failures, and random faults.
 import { expect, test } from 'vitest';
 import { loadSimulation } from '../../scripts/simulation.mjs';
 import type { SimNode } from './node.ts';
@@ -6,7 +6,7 @@ import type { RunOptions, Simulator } from './simulator.ts';
 
 const { describeFailure, runSeed } = await loadSimulation();
 
-/** The log member has the lowest id, so nothing depends on its being the last. */
+/** The witness has the lowest id, so nothing depends on its being the last. */
 const LOG_ID = 1;
 const STEP_MS = 2500;
 const QUIET: Omit<RunOptions, 'seed'> = {
@@ -58,12 +58,12 @@ function play(sharesStore: boolean, steps: readonly ((cast: Cast) => void)[]): R
   return mustHold({ ...QUIET, seed: 1, chaosMs, logOnly: { ids: [LOG_ID], sharesStore }, script });
 }
 
-test.each([false, true])('only the log member has the newest entries; shared store: %s', (sharesStore) => {
+test.each([false, true])('only the witness has the newest entries; shared store: %s', (sharesStore) => {
   const counts = play(sharesStore, [
     ({ second }) => second.keepDown(),
     ({ log, first, second }) => {
       expect(log.disk.durable.lastIndex).toBeGreaterThan(second.disk.durable.lastIndex);
-      // With a shared store the second member needs a snapshot, which the log member must know after a restart.
+      // With a shared store the second member needs a snapshot, which the witness must know after a restart.
       expect(log.disk.durable.base.index > second.disk.durable.lastIndex).toBe(sharesStore);
       first.keepDown();
       log.crash();
@@ -75,7 +75,7 @@ test.each([false, true])('only the log member has the newest entries; shared sto
   expect(counts['log-only leaders']).toBe(1);
 });
 
-test('the log member does not lead while a member with data has as much', () => {
+test('the witness does not lead while a member with data has as much', () => {
   const counts = play(false, [
     ({ log }) => log.keepDown(),
     ({ log, first }) => {
@@ -91,7 +91,7 @@ test('the log member does not lead while a member with data has as much', () => 
   expect(counts['log-only leaders']).toBe(0);
 });
 
-test('a log member behind the compaction begins anew, and so does one with a new disk', () => {
+test('a witness behind the compaction begins anew, and so does one with a new disk', () => {
   let lastIndex = 0;
   play(false, [
     ({ log }) => log.keepDown(),
@@ -105,7 +105,7 @@ test('a log member behind the compaction begins anew, and so does one with a new
       log.replace();
       log.start();
     },
-    // Writes now need the log member's acknowledgement.
+    // Writes now need the witness's acknowledgement.
     ({ second }) => second.keepDown(),
   ]);
 });

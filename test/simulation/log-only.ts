@@ -1,4 +1,4 @@
-// Chooses the members with the log only, and checks what is promised of them:
+// Chooses the witnesses, and checks what is promised of them:
 //   log-only leader   no node tells its engine of such a leader
 //   log-only cut      without a shared object store, such a member keeps every entry that a member with data lacks
 import { Prng } from '../../src/base/prng.ts';
@@ -9,7 +9,7 @@ import type { Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
 
 export interface LogOnlyProfile {
-  /** Ids of the members with the log only, also of those that may be added later. */
+  /** Ids of the witnesses, also of those that may be added later. */
   readonly ids: readonly number[];
   /** Whether members report that they found their snapshots in a shared object store. */
   readonly sharesStore: boolean;

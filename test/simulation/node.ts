@@ -58,7 +58,7 @@ export class SimNode {
   readonly disk: SimDisk;
   readonly bugs: NodeBugs;
   readonly prng: Prng;
-  /** False for a member with the log only. */
+  /** False for a witness. */
   readonly hasData: boolean;
   incarnation: string;
   /** In the data directory: survives a crash. */
@@ -72,7 +72,7 @@ export class SimNode {
   readonly joined: readonly MemberAddress[] | undefined;
   life: Life | undefined;
   lives = 0;
-  /** Why it is down, for the operator: a failing disk must be mended before it starts again. */
+  /** Why it is down, for the operator: a failing disk must be fixed before it starts again. */
   restartAtMs = 0;
 
   constructor(
@@ -192,7 +192,7 @@ export class Life {
       throw new Violation('checkpoint', `node ${this.node.id} has digest ${own} at ${index}, the leader ${leader}`);
     },
   };
-  /** Present on a member with the log only, whose engine and server then never start. */
+  /** Present on a witness, whose engine and server then never start. */
   readonly #standIn: LogOnlyEngine | undefined;
   readonly marks: ApplyMarks;
   readonly #marksStore: MarksStore;

@@ -59,7 +59,7 @@ describe('the cluster in simulation', () => {
       expect(totals.counts[name], name).toBeGreaterThan(0);
   });
 
-  test('a primary and its standby change places', () => {
+  test('switchovers between a primary and its standby', () => {
     const totals = newTotals();
     for (let seed = 1; seed <= STANDBY_SEEDS; seed++)
       addTo(totals, mustHold({ seed, standby: true, forces: seed % 2 === 0 }));

@@ -63,7 +63,7 @@ export interface RunOptions {
   readonly shards?: boolean;
   /** Whether shards also join, leave and are restored; chosen by the seed if absent. */
   readonly secondDay?: boolean;
-  /** If true, a primary and its standby change places. */
+  /** If true, runs switchovers between a primary and its standby. */
   readonly standby?: boolean;
   /** If true, nodes start by `holdfast start`, lose their volumes, and the cluster is resized. */
   readonly founding?: boolean;
@@ -99,9 +99,9 @@ export interface RunOptions {
   readonly hastyMembers?: { readonly gapMs: number; readonly votersMin: number };
   /** Whether clients send commands that crash nodes. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly fatalRecords?: boolean;
-  /** Whether a client follows the feed of changes. If absent, the seed chooses; off in runs with seeded bugs. */
+  /** Whether a client reads the change stream. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly consumer?: boolean;
-  /** Members with the log only; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
+  /** Witnesses; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
   readonly logOnly?: LogOnlyProfile | false;
   /** Called before the run, to schedule faults and checks of a test's own. */
   readonly script?: (sim: Simulator) => void;

@@ -1,4 +1,4 @@
-// Simulated clients. Each sends batches of commands to some node as bytes, sometimes in pieces, and parses the replies.
+// Simulated clients. Each sends batches of commands to some node as bytes, sometimes in chunks, and parses the replies.
 // The history checker sees every command and reply. Some clients also subscribe to a channel on which others publish.
 import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
 import type { Prng } from '../../src/base/prng.ts';

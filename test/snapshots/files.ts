@@ -1,4 +1,4 @@
-// RDB files for tests: ours whole, loaded in any pieces, and hand-made ones byte by byte.
+// RDB files for tests: ours whole, loaded in any chunks, and hand-made ones byte by byte.
 import { Crc64 } from '../../src/base/crc64.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { hashesOf } from '../../src/commands/hash/values.ts';
@@ -17,7 +17,7 @@ export function write(keyspace: Keyspace, aux: ReadonlyArray<readonly [string, s
   return Buffer.concat([...new RdbWriter(keyspace, { aux }).chunks()]);
 }
 
-/** Feeds the file in pieces of at most `pieceMax` bytes, random lengths where a generator is given. */
+/** Feeds the file in chunks of at most `pieceMax` bytes, random lengths where a generator is given. */
 export function load(
   file: Uint8Array,
   options: RdbReadOptions,

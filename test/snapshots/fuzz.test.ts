@@ -49,7 +49,7 @@ function smallFile(): Buffer {
   return file.end('none');
 }
 
-/** Loads in two pieces; true if it went well. */
+/** Loads in two chunks; true if it went well. */
 function attempt(file: Uint8Array, cut: number, exact: boolean, what: string): boolean {
   const keyspace = newKeyspace(3);
   const reader = new RdbReader(keyspace, exact ? {} : { settings });

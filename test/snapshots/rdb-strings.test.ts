@@ -33,7 +33,7 @@ function fileOf(random: Prng, longest: number): Uint8Array {
 }
 
 describe('strings added up beside a load', () => {
-  test('give the digest, in pieces of any length', () => {
+  test('give the digest, in chunks of any length', () => {
     const seed = freshSeed();
     const random = new Prng(seed);
     const file = fileOf(random, 600_000);

@@ -13,7 +13,7 @@ import { fill } from './fill.ts';
 const SEEDS = 6;
 
 describe('a file that is written is loaded again', () => {
-  test('keys, orders, elements, deadlines; whole and in pieces of any length', () => {
+  test('keys, orders, elements, deadlines; whole and in chunks of any length', () => {
     for (let i = 0; i < SEEDS; i++) {
       const seed = freshSeed();
       const random = new Prng(seed);

@@ -83,7 +83,7 @@ export type EngineMessage =
    * unknown outcome.
    */
   | { readonly type: 'change-members'; readonly id: number; readonly change: MemberChange }
-  /** Refuses the record at which nodes hold, as an operator asked. Answered by `members-changed`. */
+  /** Refuses the poison record before which nodes have stopped, as an operator asked. Answered by `members-changed`. */
   | { readonly type: 'refuse-record'; readonly id: number; readonly at: LogPlace }
   /** Reports the log's machine version, as of the entries applied: peers that cannot run it are refused. */
   | { readonly type: 'log-version'; readonly version: number }
@@ -140,7 +140,7 @@ export interface MemberState extends MemberAddress {
   readonly isVoteBlocked?: boolean;
   /** True if the member could serve clients if it led. */
   readonly ready: boolean;
-  /** False for a member with the log only. */
+  /** False for a witness. */
   readonly hasData: boolean;
   /** Milliseconds since the last message from it; −1 if there was none. */
   readonly silentMs: number;
@@ -151,7 +151,7 @@ export interface MemberVersion {
   readonly name: string;
   /** Newest machine version of the member's build; 0 while it is not connected. */
   readonly machineVersion: number;
-  /** False for a member with the log only: it has no engine. */
+  /** False for a witness: it has no engine. */
   readonly hasData?: boolean;
 }
 
@@ -207,7 +207,7 @@ export type ConsensusMessage =
    * Answered by `restored` or `restore-failed`.
    */
   | { readonly type: 'restore'; readonly snapshot: SnapshotReference }
-  /** Asks for a piece of a snapshot that this node may have. Answered by `piece`. */
+  /** Asks for a chunk of a snapshot that this node may have. Answered by `piece`. */
   | { readonly type: 'piece-asked'; readonly id: number; readonly request: PieceRequest }
   /**
    * Says whether the restored machine takes over. If `accepted`, the next committed entry is the one after `index`;

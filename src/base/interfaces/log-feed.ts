@@ -1,4 +1,4 @@
-// Committed log of a cluster, followed from outside, for example by the snapshotter. Real:
+// Committed log of a cluster, tailed from outside, for example by the snapshotter. Real:
 // src/log/peers/peer-log-feed.ts, over the peer port of any member that answers. Tests have their own.
 //
 // What must hold:

@@ -1,4 +1,4 @@
-// Observers of a node: clients on the peer port that follow its committed log without being members (their side is
+// Observers of a node: clients on the peer port that tail its committed log without being members (their side is
 // src/base/interfaces/log-feed.ts), and members that fetch a snapshot (src/base/interfaces/snapshot-pieces.ts). Real:
 // src/log/peers/tcp-peers.ts. src/log/consensus/log-feed.ts answers them.
 //
@@ -6,7 +6,7 @@
 // - An observer has proved the cluster secret. It never counts in any majority, and receives only answers to its
 //   requests.
 // - An observer has one request at a time. Sending a second before the first is answered ends its connection, and so
-//   does any message other than a fetch of the log or a request for a piece of a snapshot.
+//   does any message other than a fetch of the log or a request for a chunk of a snapshot.
 import type { PieceAnswer, PieceRequest } from './snapshot-pieces.ts';
 
 export interface FeedAnswer {
@@ -36,7 +36,7 @@ export interface ObserverTransport {
   observe(events: ObserverEvents): void;
   /** Answers the observer's fetch. Its next request is read only once the kernel has taken the whole answer. */
   answer(observer: number, answer: FeedAnswer): void;
-  /** Answers the observer's request for a piece, in the same way. */
+  /** Answers the observer's request for a chunk, in the same way. */
   answerPiece(observer: number, answer: PieceAnswer): void;
   /** Ends the observer's connection; calls `gone` before it returns. */
   dropObserver(observer: number, reason: string): void;

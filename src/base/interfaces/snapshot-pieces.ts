@@ -1,10 +1,10 @@
-// Pieces of snapshots, fetched from peers by a node that finds no snapshot of the cluster in its own object store.
+// Chunks of snapshots, fetched from peers by a node that finds no snapshot of the cluster in its own object store.
 // Real: src/log/peers/peer-pieces.ts asks, src/log/consensus/piece-server.ts answers.
 //
 // What must hold:
 // - A request names a part of a snapshot by the reference of its manifest, never by a path; or it asks which snapshot
 //   is the newest.
-// - A piece has the bytes that the peer sent. The reader must check them against the SHA-256 in the reference and in
+// - A chunk has the bytes that the peer sent. The reader must check them against the SHA-256 in the reference and in
 //   the manifest.
 import { KiB } from '../limits.ts';
 
@@ -37,19 +37,19 @@ export const NEWEST_SNAPSHOT: PieceRequest = {
 };
 
 export interface Piece {
-  /** Bytes of the piece; at least one, unless the part is empty. */
+  /** Bytes of the chunk; at least one, unless the part is empty. */
   readonly bytes: Uint8Array;
   /** Size of the whole part. */
   readonly totalBytes: number;
 }
 
-/** Piece, or the reason why the peer does not have it. */
+/** Chunk, or the reason why the peer does not have it. */
 export type PieceAnswer = Piece | { readonly absent: string };
 
 export interface PieceReader {
   readonly hasPeers: boolean;
   /**
-   * Reads a piece. Throws OperationalError OBJECT_NOT_FOUND if every peer has answered that it does not have it, PEER
+   * Reads a chunk. Throws OperationalError OBJECT_NOT_FOUND if every peer has answered that it does not have it, PEER
    * if not all could be asked.
    */
   read(request: PieceRequest): Promise<Piece>;

@@ -10,7 +10,7 @@ const DECISION_MS_MAX = 90_000;
 const LOOK_MS = 250;
 const ANSWER_MS_MAX = 1000;
 
-/** Reads before which record a node holds; undefined: it does not answer. */
+/** Reads before which poison record a node has stopped; undefined: it does not answer. */
 async function heldAt(
   member: Member,
 ): Promise<{ readonly at: string; readonly reason: string; readonly refused: number } | undefined> {

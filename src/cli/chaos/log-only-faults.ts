@@ -1,4 +1,4 @@
-// Brings about the case for which a member with the log only may lead: it alone has the newest entries.
+// Brings about the case for which a witness may lead: it alone has the newest entries.
 import { setTimeout as pause } from 'node:timers/promises';
 import { until } from './member-faults.ts';
 import type { ChaosNodes } from './nodes.ts';

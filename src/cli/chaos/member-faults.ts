@@ -41,7 +41,7 @@ async function known(
 /** Repeats the request until the change is done: an answer may be lost, or another change under way. */
 async function change(nodes: ChaosNodes, node: number, isMember: boolean): Promise<void> {
   const name = nodes.nameOf(node);
-  // Beside a member with the log only, a single member with data may be left for a moment.
+  // Beside a witness, a single member with data may be left for a moment.
   const force = nodes.serving.length < nodes.members.length ? ['FORCE'] : [];
   await until(`${name} ${isMember ? 'to be added' : 'to be removed'}`, async () => {
     if ((await known(nodes)).members.some((member) => member.name === name) === isMember) return true;

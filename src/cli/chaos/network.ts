@@ -23,7 +23,7 @@ export interface Trouble {
   readonly delayMs?: number;
   /** Bandwidth of each connection. */
   readonly bytesPerSecond?: number;
-  /** Chance of each piece to stall or to break its connection. */
+  /** Chance of each chunk to stall or to break its connection. */
   readonly loss?: { readonly chance: number; readonly random: Prng };
 }
 
@@ -51,7 +51,7 @@ class Road {
     return this.#trouble.bytesPerSecond === undefined ? Infinity : NARROW_PIECE_BYTES;
   }
 
-  /** Waits until a piece may pass. False: its connection breaks. */
+  /** Waits until a chunk may pass. False: its connection breaks. */
   async pass(bytes: number): Promise<boolean> {
     await this.open();
     const { bytesPerSecond, delayMs, loss } = this.#trouble;

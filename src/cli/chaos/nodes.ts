@@ -22,7 +22,7 @@ export interface Changed {
 
 export interface Cluster {
   readonly members: readonly Member[];
-  /** Members that take clients: the first ones. The others have the log only. */
+  /** Members that take clients: the first ones. The others are witnesses. */
   readonly serving: readonly Member[];
   /** Nodes' directories in the run's folder. */
   readonly names: readonly string[];

@@ -268,7 +268,7 @@ export class ChaosRun implements Notes {
     { kind, calledMs, returnedMs, node, reply, error }: Outcome,
   ): void {
     this.counts[kind]++;
-    // A standby answers its consumer of the feed also while no cluster takes writes.
+    // A standby answers its consumer of the change stream also while no cluster takes writes.
     if (kind === 'answered' && id <= CLIENTS) {
       this.longestGapMs = Math.max(this.longestGapMs, returnedMs - this.#lastAnswerMs);
       this.#lastAnswerMs = returnedMs;

@@ -34,7 +34,7 @@ export interface ClusterPlan {
   /** Contains a directory for each node. */
   readonly dir: string;
   readonly nodes: number;
-  /** Number of nodes, the last ones, that have the log only. */
+  /** Number of nodes, the last ones, that are witnesses. */
   readonly logOnly?: number;
   /** Port of the first node; the others have the next ones. */
   readonly port: number;
@@ -64,7 +64,7 @@ export interface NodePlan {
   readonly create: DataDirInit | undefined;
 }
 
-/** Returns how many nodes may have the log only, so that each majority has a node with data. */
+/** Returns how many nodes may be witnesses, so that each majority has a node with data. */
 export const logOnlyMax = (nodes: number): number => (nodes - 1) >> 1;
 
 /** Checks the configuration of all nodes before any is started. */

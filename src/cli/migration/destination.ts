@@ -31,7 +31,7 @@ export interface Destination {
   add(part: number, commands: RoutedUnit['commands'], after: AppliedPlace): void;
   /** Applies all that was added. */
   commit(): Promise<void>;
-  /** Notes that the streams can't be followed from here, so that --flush does not resume them. */
+  /** Notes that the streams can't be replicated from here, so that --flush does not resume them. */
   giveUp(): Promise<void>;
   /** Sends a command of FUNCTION to every part. */
   changeLibraries(words: readonly Word[]): Promise<void>;

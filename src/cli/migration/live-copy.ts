@@ -1,5 +1,5 @@
-// Follows every part of a live source as a replica, and hands its RDB file and then its stream of commands to a
-// destination. Ends once everything up to each feed's `endAt` is applied.
+// Replicates from every part of a live source, and hands its RDB file and then its stream of commands to a destination.
+// Ends once everything up to each feed's `endAt` is applied.
 //
 // What must hold: the streams of a source have no order among each other, so no two may touch the same key. The copy
 // ends at the first key that lies outside the slots of its part.

@@ -53,7 +53,7 @@ function streamOptionLength(args: Args, i: number): number {
   return isAny(args, i, 'NOMKSTREAM', 'KEEPREF', 'DELREF', 'ACKED') ? 1 : 0;
 }
 
-/** Leaves out LIMIT. Sources make an approximate threshold exact but repeat its LIMIT, which is then an error. */
+/** Leaves out LIMIT. Sources make an approximate threshold exact but propagate its LIMIT, which is then an error. */
 function withoutLimit(args: Args): Words[] | undefined {
   const limits = new Set<number>();
   for (let i = 2, length = 1; i < args.count && length > 0; i += length) {

@@ -19,7 +19,7 @@ export interface RoutedUnit {
   readonly commands: readonly RoutedCommand[];
 }
 
-/** Commands that are not followed: libraries are compared at the cut-over, and no client subscribes before it. */
+/** Commands that are not replicated: libraries are compared at the cut-over, and no client subscribes before it. */
 const UNFOLLOWED = new Set(['function', 'publish', 'spublish']);
 /** Commands by which Redis 8 and Valkey 9 tell their replicas of an atomic move of slots. */
 const OF_SLOTS = new Set(['cluster', 'trimslots', 'sflush']);

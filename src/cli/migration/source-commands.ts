@@ -1,4 +1,4 @@
-// Finds commands that Holdfast could not follow among those that clients have used at a live source.
+// Finds commands that Holdfast could not replicate among those that clients have used at a live source.
 import { type RespClient, errorOf, textOf } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { isRepeated } from './newer-commands.ts';

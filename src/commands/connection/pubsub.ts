@@ -1,7 +1,7 @@
 // Publish and subscribe. Subscriptions belong to the node (PubSubApi), not to the machine's state.
 //
 // PUBLISH outside a transaction bypasses the log, but follows the earlier writes of its connection. In a transaction it
-// is a write: each node tells its own subscribers when it applies it.
+// is a write: each node notifies its own subscribers when it applies it.
 import type { Reply } from '../../resp/reply.ts';
 import type { PublicationKind, SubscriptionKind, SubscriptionQuery } from '../api.ts';
 import { replyLatin1 } from '../common/reply-forms.ts';

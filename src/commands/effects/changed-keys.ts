@@ -13,7 +13,7 @@ export interface ExpiryJudge {
   readonly isImported: boolean;
 }
 
-/** Key that a command has changed. Valid until the command's effects were heard. */
+/** Key that a command has changed. Valid until the command's effects have reached their listeners. */
 export class ChangedKey {
   db = 0;
   /** The name is names.bytes[start, end). */

@@ -1,6 +1,6 @@
-// Effects of one write: the keys that it has changed, and commands that repeat those changes elsewhere. Replicas,
-// standbys, the feed of changes, key histories and keyspace notifications all read this, and nothing else. The keyspace
-// reports the keys. The commands come from the write's declaration (propagation.ts) or from its handler.
+// Effects of one write: the keys that it has changed, and commands that propagate those changes. Replicas, standbys,
+// the change stream, key histories and keyspace notifications all read this, and nothing else. The keyspace reports the
+// keys. The commands come from the write's declaration (propagation.ts) or from its handler.
 //
 // What must hold:
 // - Nothing here influences the state, and nothing that a handler calls throws.
@@ -47,7 +47,7 @@ export type Tell = (letter: NotificationClass, event: string, key: ChangedKey) =
 /** Publishes the events of a write that has changed these keys. */
 export type EventRule = (tell: Tell, args: Args, keys: readonly ChangedKey[]) => void;
 
-/** Command that repeats a change: `Effects.frames` from `start` to `end`. */
+/** Command that propagates a change: `Effects.frames` from `start` to `end`. */
 export interface Propagated {
   /** Undefined: the command stands for all changes of the write. */
   key: ChangedKey | undefined;
@@ -229,8 +229,8 @@ export class Effects {
   }
 
   /**
-   * Gives another server all that repeats the write. `has` is for a receiver in the middle of a copy: it returns
-   * whether the receiver has a key that exists here.
+   * Gives another server all commands that propagate the write. `has` is for a receiver in the middle of a copy: it
+   * returns whether the receiver has a key that exists here.
    */
   propagate(audience: number, sink: EffectSink, has?: (key: ChangedKey) => boolean): void {
     const { frames } = this;

@@ -43,8 +43,8 @@ export const outcome =
   };
 
 /**
- * Propagates a write of several keys as it was sent, to servers that have them all. `apart` serves the feed, and servers
- * in the middle of a copy.
+ * Propagates a write of several keys as it was sent, to servers that have them all. `apart` serves the change stream,
+ * and servers in the middle of a copy.
  */
 export const jointly =
   (apart: Propagation, words?: (args: Args) => readonly (string | Uint8Array)[]): Propagation =>

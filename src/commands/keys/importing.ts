@@ -1,5 +1,6 @@
-// Support for `holdfast import`, which follows another server. That server deletes expired keys and fields itself, by
-// DEL and HDEL. Deadlines must delete nothing here, since a command that extends one may still be on its way.
+// Support for `holdfast import`, which replicates from another server. That server deletes expired keys and fields
+// itself, by DEL and HDEL. Deadlines must delete nothing here, since a command that extends one may still be on its
+// way.
 //
 // What must hold:
 // - The key IMPORT_KEY has the position of the import, written in the same transaction as the data.

@@ -10,7 +10,7 @@ import { Errors } from '../errors.ts';
 import { runWrite } from './add.ts';
 import { copyOf } from './part.ts';
 
-/** Runs handlers with other arguments. They see no deadline, tell no listener, and count no change. */
+/** Runs handlers with other arguments. They see no deadline, notify no listener, and count no change. */
 export function aside<Result>(context: CommandContext, other: Args, run: () => Result): Result {
   const { args, db, dirty, isImported, listener, mayWait } = context;
   Object.assign(context, { args: other, isImported: true, listener: undefined, mayWait: false });

@@ -93,7 +93,7 @@ function shutdown({ args, reply, server, session }: CommandContext): void {
 /**
  * Counts the other voters that have everything up to `index`, which is applied here, on disk. Every node knows that a
  * majority has it; only the leader knows of more. `mayRise`: a connected voter is still behind. Learners and leaving
- * members do not count, since they can't become leader. A member with the log only counts: it can pass the write on.
+ * members do not count, since they can't become leader. A witness counts: it can pass the write on.
  */
 export function acknowledged(
   { members, nodeName, role: ownRole }: RaftStatus,

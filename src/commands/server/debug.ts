@@ -1,5 +1,5 @@
-// DEBUG, for tests of clients and of Holdfast, if enable-debug-command allows it. SLEEP holds up only its own
-// connection, since no client may stop the engine.
+// DEBUG, for tests of clients and of Holdfast, if enable-debug-command allows it. SLEEP stalls only its own connection,
+// since no client may stop the engine.
 import { encodingName } from '../../store/keyspace/types.ts';
 import type { ServerApi, SessionApi } from '../api.ts';
 import { replyHelp } from '../connection/commands.ts';

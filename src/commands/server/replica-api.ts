@@ -12,12 +12,12 @@ export interface ReplicaTraits {
   port?: number;
 }
 
-/** Stock redis-server that follows this node. */
+/** Stock redis-server that replicates from this node. */
 export interface StockReplica {
   readonly address: string;
   /** 0 if unknown. */
   readonly port: number;
-  /** Has all data, and follows the changes. */
+  /** Has all data, and gets the changes. */
   readonly isOnline: boolean;
   /** Bytes sent but not acknowledged. */
   readonly behindBytes: number;

@@ -25,7 +25,7 @@ function memberOf(sets: ReturnType<typeof setsOf>): Uint8Array {
 /** Members that replicas get in one SREM. */
 const MEMBERS_PER_SREM = 1000;
 
-/** Tells replicas what SPOP removed. */
+/** Propagates what SPOP removed. */
 class TakenMembers {
   readonly #context: CommandContext;
   readonly #isTold: boolean;

@@ -102,7 +102,7 @@ function handleAdd(context: CommandContext): void {
   streams.append(id, args, options.at + 1, { bytes: settings['stream-node-max-bytes'], entries });
   const trim = options.strategy === 'none' ? undefined : trimOf(options, entries);
   let trimmed = trim !== undefined && policy === 'KEEPREF' ? streams.trim(trim) : 0;
-  // How much `~` trims depends on the server's blocks: tell replicas the length.
+  // How much `~` trims depends on the server's blocks: propagate the length.
   context.effects?.add(context, [
     'XADD',
     args.view(1),

@@ -192,7 +192,7 @@ function handleRemoval(context: CommandContext, kind: RangeKind): void {
   editor.removeRanks(from, to - from);
   editor.close();
   context.dirty += to - from;
-  // Ranges of members are undefined if scores differ: tell replicas the ranks.
+  // Ranges of members are undefined if scores differ: propagate the ranks.
   if (to > from && kind === 'lex') context.effects?.add(context, ['ZREMRANGEBYRANK', args.view(1), from, to - 1]);
   reply.integer(to - from);
 }

@@ -54,7 +54,7 @@ export interface WaitingSink {
 /** Returns true for types that commands wait for. */
 const isWaitedFor = (type: ValueType): boolean =>
   type === ValueType.list || type === ValueType.zset || type === ValueType.stream;
-/** Returns true for readers of a group, which are also told when their stream is deleted or replaced. */
+/** Returns true for readers of a group, which are also notified when their stream is deleted or replaced. */
 const hearsOfEnd = ({ group }: Waiter): boolean => group !== undefined;
 
 const nameOf = (db: number, key: string): string => `${db}:${key}`;

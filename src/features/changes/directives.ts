@@ -1,4 +1,4 @@
-// Directives for the feed of changes.
+// Directives for the change stream.
 import { MiB } from '../../base/limits.ts';
 import { int, memory } from '../../server/config/config-kinds.ts';
 

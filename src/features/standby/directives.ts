@@ -1,4 +1,4 @@
-// Directives for a cluster that follows another, or is followed.
+// Directives for a standby and its primary.
 import { MiB } from '../../base/limits.ts';
 import { memory, text } from '../../server/config/config-kinds.ts';
 

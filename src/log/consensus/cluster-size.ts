@@ -1,5 +1,5 @@
-// Rules for the size of a cluster: the number of members that it should have, members with the log only included. Nodes
-// may add themselves while it has fewer (holdfast start), and the leader removes members while it has more.
+// Rules for the size of a cluster: the number of members that it should have, witnesses included. Nodes may add
+// themselves while it has fewer (holdfast start), and the leader removes members while it has more.
 import type { Configuration, MemberAddress } from '../../base/configuration.ts';
 import { byName } from '../../base/inquiry.ts';
 import type { ConfigurationChange } from '../raft/types.ts';

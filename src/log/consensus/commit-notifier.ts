@@ -11,7 +11,7 @@ const COMMIT_NEWS_MS = 1;
  */
 const BUSY_COMMIT_NEWS_MS = 8;
 const BUSY_RECORDS = 8;
-/** Time after a forwarded write in which a peer hears of commits at once: it answers clients by its own apply. */
+/** Time after a forwarded write in which a peer is notified of commits at once: it answers clients by its own apply. */
 const FORWARDING_MS = 100;
 
 export class CommitNotifier {
@@ -21,7 +21,7 @@ export class CommitNotifier {
   readonly #guard: (input: () => void) => void;
   /** Time at which each peer last forwarded writes to this node. */
   readonly #forwardedAtMs = new Map<number, number>();
-  /** Newest commit index that was held back, and the time at which followers must be told of it. */
+  /** Newest commit index that was held back, and the time at which followers must be notified of it. */
   #commit = 0;
   #dueMs = 0;
   #timerRuns = false;
@@ -42,7 +42,7 @@ export class CommitNotifier {
     this.#isBusy = records >= BUSY_RECORDS;
   }
 
-  /** Tells followers of a commit that the core holds back; returns true if there are messages to send. */
+  /** Notifies followers of a commit that the core holds back; returns true if there are messages to send. */
   held(): boolean {
     const nowMs = this.#clock.monotonicMs();
     let toldAny = false;

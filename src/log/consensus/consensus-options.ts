@@ -23,12 +23,12 @@ export interface ConsensusOptions {
   readonly unreachable?: string | undefined;
   readonly store: LogStore;
   readonly transport: Transport;
-  /** Observers: they follow the log without being members. undefined: there are none. */
+  /** Observers: they tail the log without being members. undefined: there are none. */
   readonly observers?: ObserverTransport | undefined;
   readonly link: ConsensusLink;
   /**
-   * Record of how far this node has applied its log, and what ended it there. Without it no record is ever held or
-   * refused.
+   * Record of how far this node has applied its log, and what ended it there. Without it no node ever stops before a
+   * poison record, and none is refused.
    */
   readonly marks?: ApplyHistory | undefined;
   /** HeldRecordsOptions.retryPauseMs; only the simulation shortens it. */

@@ -67,7 +67,7 @@ export class Consensus {
   readonly #reads: ReadRequests;
   readonly #maintenance: LogMaintenance;
   readonly #held: HeldRecords | undefined;
-  /** Held record with its description, which is cached. */
+  /** Poison record with its description, which is cached. */
   #described: { readonly at: LogPlace; readonly command: RecordDescription | undefined } | undefined;
   readonly #departures: Departures;
   #delivered: number;
@@ -623,7 +623,7 @@ export class Consensus {
     return marks === undefined ? this.#commit : Math.min(this.#commit, marks.appliedIndex);
   }
 
-  /** Hands committed entries to the engine, as far as its window allows and not beyond a held record. */
+  /** Hands committed entries to the engine, as far as its window allows and not beyond a poison record. */
   #deliver(): void {
     const to = Math.min(this.#commit, this.#held?.deliverTo ?? Infinity);
     while (!this.#raft.loading && this.#delivered < to && this.#unappliedBytes < this.#unappliedBytesMax) {

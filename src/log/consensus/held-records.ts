@@ -16,8 +16,8 @@
 //   later one ends it.
 // - A leader decides only once an entry of its own term is committed and every refusal in its log is settled: it then
 //   knows what an earlier leader decided.
-// - Members with the log only apply nothing: they are not asked, and count nowhere above.
-// - A node that holds at an entry gives its engine nothing from that entry on.
+// - Witnesses apply nothing: they are not asked, and count nowhere above.
+// - A node that has stopped before an entry gives its engine nothing from that entry on.
 // - A node tries again only while no promise binds it, and from then on stands as one that is applying the entry.
 import type { LogBase } from '../../base/log-base.ts';
 import { firstOf, isSamePlace, type LogPlace } from '../../base/log-place.ts';
@@ -57,7 +57,7 @@ interface Question extends LogPlace {
 
 /** Message between members about a record that ended a process. */
 export type HeldMessage =
-  /** Standing of a member. Round 0: unasked, as this member holds at the entry. */
+  /** Standing of a member. Round 0: unasked, as this member has stopped before the entry. */
   | {
       readonly what: 'stands';
       readonly index: number;
@@ -126,7 +126,7 @@ const HOUR_MS = 3_600_000;
 const REFUSALS_AN_HOUR_MAX = 3;
 /** Rounds available to a leader: more than it uses in a year. */
 const ROUNDS_A_TERM = 2 ** 27;
-/** Records that stay and are remembered: more than there are members to hold at them. */
+/** Records that stay and are remembered: more than there are members to stop before them. */
 const STAYING_MAX = 16;
 const NO_QUESTION: Question = { index: 0, record: 0, promises: false, round: 0 };
 
@@ -157,14 +157,14 @@ export class HeldRecords {
   readonly #options: HeldRecordsOptions;
   /** Last answer of each other member, while this node leads. */
   readonly #reports = new Map<number, Report>();
-  /** Places at which other members hold, as they said unasked, while this node leads. */
+  /** Places before which other members have stopped, as they said unasked, while this node leads. */
   readonly #holding = new Map<number, Report>();
   #question = NO_QUESTION;
   /** Questions of this term that ended with the record staying, newest first. */
   #staying: readonly Question[] = [];
   /** Record refused by an operator: not all members need to answer, and a client may have been told of it. */
   #overruled: LogPlace = NO_QUESTION;
-  /** Place at which this node holds. */
+  /** Place before which this node has stopped. */
   #at: LogPlace | undefined;
   /** Value of `deliverTo` at the last check. */
   #deliveredTo = Infinity;
@@ -207,7 +207,7 @@ export class HeldRecords {
     return this.#options.refusals.isSettled(place);
   }
 
-  /** Record that ended this node's process and at which it holds. */
+  /** Poison record that ended this node's process, and before which it has stopped. */
   get #ended(): EndedRecord | undefined {
     const { marks } = this.#options;
     const { ended } = marks;
@@ -359,7 +359,7 @@ export class HeldRecords {
     this.#update();
   }
 
-  /** Decides, while this node leads, on the first record at which any member holds. */
+  /** Decides, while this node leads, on the first poison record before which any member has stopped. */
   #lead(nowMs: number): void {
     const { raft, refusals } = this.#options;
     const others = this.#others;
@@ -387,14 +387,14 @@ export class HeldRecords {
     this.#holding.clear();
   }
 
-  /** Returns the first place at which any member holds, except for those in `passedOver`. */
+  /** Returns the first place before which any member has stopped, except for those in `passedOver`. */
   #firstHeld(passedOver: readonly LogPlace[]): LogPlace | undefined {
     const counts = (place: LogPlace | undefined): place is LogPlace =>
       place !== undefined && !this.#isRefused(place) && !passedOver.some((other) => isSamePlace(other, place));
     const reports = [...this.#reports.values(), ...this.#holding.values()];
     const ended = reports.filter(({ standing }) => standing === Standing.ended || standing === Standing.endedLater);
     const waiting = reports.filter(({ standing }) => standing === Standing.waits);
-    // A member that holds says `applied` if the record ended it while it replayed its log.
+    // A member that has stopped says `applied` if the record ended it while it replayed its log.
     const replaying = reports.filter(({ standing, round }) => standing === Standing.applied && round === 0);
     const first = firstOf([...ended, ...waiting, ...replaying, this.#at].filter(counts));
     // A promise may name a later record of the entry than the one that has ended a process since.
@@ -486,7 +486,8 @@ export class HeldRecords {
   /** Returns why some member that may have applied this entry can't be asked, or ''. */
   #cannotAsk(index: number, others: readonly number[]): string {
     const { memberName, canAsk, hasLostMember, isRejoining } = this.#options;
-    // Nobody should wait for a rejoining member: it may need a snapshot, and none is published while a record is held.
+    // Nobody should wait for a rejoining member: it may need a snapshot, and none is published while a member has
+    // stopped before a poison record.
     const silent = others.filter((member) => !canAsk(member) && !isRejoining(member));
     if (silent.length > 0) return `${silent.map(memberName).join(', ')} cannot be asked`;
     return hasLostMember(index) || others.some(isRejoining)

@@ -5,7 +5,7 @@
 // `admit`:
 // - removed member: refused, in words that it recognizes (saysRemoved);
 // - build that cannot run the log's machine version: refused;
-// - build that does not know members with the log only, if this is one: refused;
+// - build that does not know witnesses, if this is one: refused;
 // - pinned incarnation, or one that an entry in our log names: admitted;
 // - other incarnation that asks to rejoin: admitted, but muted (its votes and acknowledgements don't count) until the
 //   log names it;
@@ -26,11 +26,11 @@ export interface IncarnationChange {
   readonly op: 'pin' | 'replace';
   readonly node: number;
   readonly incarnation: string;
-  /** True if the replaced directory had the log only: no knowledge of applied records is lost with it. */
+  /** True if the replaced directory was a witness's: no knowledge of applied records is lost with it. */
   readonly wasLogOnly?: boolean;
 }
 
-/** First machine version whose builds know members with the log only. */
+/** First machine version whose builds know witnesses. */
 const LOG_ONLY_SINCE = 6;
 
 export type Admission =
@@ -109,7 +109,7 @@ export class Incarnations {
     return this.#pins.get(node);
   }
 
-  /** Returns true if the member is known to have the log only, and no entry in our log may give it data. */
+  /** Returns true if the member is known to be a witness, and no entry in our log may give it data. */
   isLogOnly(node: number): boolean {
     const pin = this.pin(node);
     return isLogOnly(pin) && isLogOnly(this.logged(node) ?? pin);

@@ -8,7 +8,7 @@ export interface LeaderNotifierOptions {
   readonly raft: RaftNode;
   readonly link: ConsensusLink;
   readonly isConnected: (node: number) => boolean;
-  /** Returns true while this node takes no part in the cluster: the engine is then told of no leader. */
+  /** Returns true while this node takes no part in the cluster: the engine is then notified of no leader. */
   readonly isAway: () => boolean;
 }
 
@@ -24,7 +24,7 @@ export class LeaderNotifier {
     this.#options = options;
   }
 
-  /** Tells the engine of a change. Called after every change of role, term, leader or connections. */
+  /** Notifies the engine of a change. Called after every change of role, term, leader or connections. */
   tell(): void {
     const { id, raft, link, isConnected, isAway } = this.#options;
     const { term, leader } = raft;

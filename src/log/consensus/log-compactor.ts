@@ -26,7 +26,7 @@ export interface LogCompactorOptions {
   readonly keepBytesMax: number;
   /** Returns the limit of the log on disk, 0 for none. */
   readonly diskBytesMax: () => number;
-  /** Returns the member with data whose snapshot a member with the log only waits for; 0: none. */
+  /** Returns the member with data whose snapshot a witness waits for; 0: none. */
   readonly laggard?: () => number;
 }
 
@@ -89,7 +89,7 @@ export class LogCompactor {
 
   /**
    * Offers a snapshot that the log continues. The loaded one stands in until a publication is applied, since a node
-   * that holds at a record never gets that far.
+   * that stops before a poison record never gets that far.
    */
   #offer(): void {
     const { log, raft } = this.#options;

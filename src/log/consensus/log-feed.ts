@@ -33,7 +33,7 @@ export interface FeedLog {
 export interface LogFeedOptions {
   readonly log: FeedLog;
   readonly observers: ObserverTransport;
-  /** Link to the engine, which reads the pieces of snapshots for observers. */
+  /** Link to the engine, which reads the chunks of snapshots for observers. */
   readonly link: ConsensusLink;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -41,7 +41,7 @@ export interface LogFeedOptions {
   readonly leadership: () => { readonly leads: boolean; readonly hasLeader: boolean };
   /** Returns true once nothing may be read or sent any more. */
   readonly isHalted: () => boolean;
-  /** False on a member with the log only: it can't know that an entry can be applied, so it serves no observer. */
+  /** False on a witness: it can't know that an entry can be applied, so it serves no observer. */
   readonly hasData?: boolean;
 }
 
@@ -91,7 +91,7 @@ export class LogFeedServer {
     });
   }
 
-  /** Passes on the engine's answer to a request for a piece of a snapshot. */
+  /** Passes on the engine's answer to a request for a chunk of a snapshot. */
   pieceRead(observer: number, answer: PieceAnswer): void {
     this.#pieces.answered(observer, answer);
   }

@@ -1,5 +1,5 @@
 // Upkeep of the log: cuts it (log-compactor.ts) and watches its size (log-limit.ts). Members with data report their
-// snapshots to members with the log only, which cut their logs by these reports (snapshot-holders.ts).
+// snapshots to witnesses, which cut their logs by these reports (snapshot-holders.ts).
 import { isLogOnly } from '../../base/incarnation.ts';
 import type { LogState } from '../../base/interfaces/link.ts';
 import { quorumOf } from '../raft/membership.ts';
@@ -31,7 +31,7 @@ export class LogMaintenance {
   readonly #limit: LogLimit;
   readonly #transport: ConsensusOptions['transport'];
   readonly #host: LogMaintenanceHost;
-  /** Present on a member with the log only. */
+  /** Present on a witness. */
   readonly #holders: SnapshotHolders | undefined;
   /** Newest snapshot of this node, if it has data. */
   #own: HeldSnapshot | undefined;
@@ -64,7 +64,7 @@ export class LogMaintenance {
     });
   }
 
-  /** Offers the snapshot that a member with the log only chose before its restart. */
+  /** Offers the snapshot that a witness chose before its restart. */
   start(): void {
     const { raft } = this.#host;
     const chosen = this.#holders?.chosen;

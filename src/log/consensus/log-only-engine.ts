@@ -1,4 +1,4 @@
-// Stand-in for the engine on a member with the log only: it answers consensus on the same thread, and applies nothing.
+// Stand-in for the engine on a witness: it answers consensus on the same thread, and applies nothing.
 //
 // What must hold:
 // - It never reports readiness, and proposes no entry.

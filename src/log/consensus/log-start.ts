@@ -1,5 +1,5 @@
-// Start of a new log, for a member with the log only that is too far behind. Other members find time and configuration
-// in the snapshot; this one gets them in place of the snapshot's reference, as JSON:
+// Start of a new log, for a witness that is too far behind. Other members find time and configuration in the snapshot;
+// this one gets them in place of the snapshot's reference, as JSON:
 //   {timeMs, configuration: {index, configuration} or absent while the group has its first, reference: hex}
 //
 // The leader no longer knows the configuration at the snapshot, and sends its newest committed one. That is safe with a

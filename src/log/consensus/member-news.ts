@@ -1,7 +1,7 @@
 // Distributor of news about the members: tells the transport whom to connect with, the engine the addresses, peers the
 // committed configuration, and this node that it was removed.
 //
-// What must hold: peers and the operator are told of a removal only after a committed configuration says so.
+// What must hold: peers and the operator are notified of a removal only after a committed configuration says so.
 import {
   encodeHistory,
   isMemberOf,
@@ -83,7 +83,7 @@ export class MemberNews {
     if (this.addresses.update(at)) this.#newest();
   }
 
-  /** Tells a peer the newest committed configuration, which it may have missed. */
+  /** Notifies a peer of the newest committed configuration, which it may have missed. */
   meet(peer: number): void {
     const { newest } = this.addresses;
     if (newest.index > 0) this.#options.transport.send(peer, encodeConfigurationNews(newest), NO_BODY);

@@ -15,7 +15,7 @@ import { sizeOf, surplusOf, withSize } from './cluster-size.ts';
 /** Most members of a cluster. More voters make each write wait for more disks, and the group no safer. */
 export const MEMBERS_MAX = 9;
 
-/** Fewest voters with data beside a member with the log only: it keeps no cluster serving without one of them. */
+/** Fewest voters with data beside a witness: it keeps no cluster serving without one of them. */
 export const DATA_VOTERS_MIN = 2;
 
 export interface ChangesOptions {

@@ -58,7 +58,7 @@ const FORWARD_QUEUE_BYTES_MAX = INFLIGHT_BYTES_MAX;
 const REFUSAL_QUIET_MS = 60_000;
 const REFUSALS_KEPT_MAX = 64;
 /**
- * Ticks after which peers are told of members again: such messages may get lost, or dropped while the receiver pins
+ * Ticks after which peers are notified of members again: such messages may get lost, or dropped while the receiver pins
  * this node.
  */
 const TICKS_BETWEEN_NEWS = 20;
@@ -98,7 +98,7 @@ export class PeerAdmission {
     this.clocks = new ClockWatch({ ...options, raft: host.raft });
     this.#incarnations = new Incarnations(options, host.memberNews.addresses, options.store);
     host.raft.setReady(options.id, false);
-    // A member with the log only must not leave elections to members that it has not heard from.
+    // A witness must not leave elections to members that it has not heard from.
     if (isLogOnly(options.incarnation))
       for (const { id } of host.raft.configuration.members) host.raft.setReady(id, false);
   }
@@ -107,7 +107,7 @@ export class PeerAdmission {
     return this.#connected.has(node);
   }
 
-  /** Returns false for a member with the log only. One that this node has never heard of counts as having data. */
+  /** Returns false for a witness. One that this node has never heard of counts as having data. */
   hasData(node: number): boolean {
     const present =
       node === this.#options.id ? this.#incarnations.ownIncarnation : this.#connected.get(node)?.incarnation;
@@ -323,7 +323,7 @@ export class PeerAdmission {
     return reason;
   }
 
-  /** Returns why a member that had data may not rejoin with the log only, or undefined. */
+  /** Returns why a member that had data may not rejoin as a witness, or undefined. */
   #dataLoss({ nodeId, incarnation, rejoining }: PeerIdentity): string | undefined {
     const before = this.#incarnations.pin(nodeId);
     if (!rejoining || !isLogOnly(incarnation) || before === undefined || isLogOnly(before)) return undefined;
@@ -369,7 +369,7 @@ export class PeerAdmission {
     else this.#host.raft.unmute(peer.nodeId);
   }
 
-  /** Takes over the log's machine version or this node's readiness; tells the other members of the latter. */
+  /** Takes over the log's machine version or this node's readiness; notifies the other members of the latter. */
   fromEngine(message: Extract<EngineMessage, { type: 'log-version' | 'readiness' }>): void {
     if (message.type === 'log-version') {
       this.logVersion = message.version;
@@ -404,7 +404,7 @@ export class PeerAdmission {
     this.#reconcile(peer);
   }
 
-  /** Tells a peer the members, their data directories, and the state of this node. */
+  /** Notifies a peer of the members, their data directories, and the state of this node. */
   #tell(peer: PeerIdentity): void {
     this.#host.memberNews.meet(peer.nodeId);
     this.tellMembers(peer.nodeId);
@@ -426,7 +426,7 @@ export class PeerAdmission {
   }
 
   /**
-   * Tells a peer of the committed entry that readmitted it. After a snapshot that stands for the entry, neither side
+   * Notifies a peer of the committed entry that readmitted it. After a snapshot that stands for the entry, neither side
    * would see it.
    */
   #tellTakenIn({ nodeId, incarnation }: PeerIdentity): void {

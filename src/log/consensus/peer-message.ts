@@ -19,7 +19,7 @@
 //  [12, 2, round, index, record, promises]   the leader asks for the standing
 //  [12, 3, round, index, record, retries]    the leader says that the entry is to be applied
 //  [13, index, term, isInStore]  newest snapshot from which the sender could start (snapshot-holders.ts); body: one part,
-//                                its reference; only to members with the log only
+//                                its reference; only to witnesses
 import { Packr } from 'msgpackr';
 import { copyBytes } from '../../base/bytes.ts';
 import { isCount } from '../../base/checks.ts';

@@ -1,4 +1,4 @@
-// Pieces of snapshots for observers, which the engine reads. Owns the pace.
+// Chunks of snapshots for observers, which the engine reads. Owns the pace.
 //
 // What must hold: all observers together get PIECE_BYTES_PER_SECOND_MAX, and each has one request under way, so that
 // they overload neither disk, network nor threads. Raft does not wait for them: they have connections of their own.
@@ -21,7 +21,7 @@ export class PieceServer {
   readonly #options: PieceServerOptions;
   /** Observers that wait for an answer. */
   readonly #asking = new Set<number>();
-  /** Time at which all pieces requested so far fit the limit of bytes per second. */
+  /** Time at which all chunks requested so far fit the limit of bytes per second. */
   #paidMs = 0;
 
   constructor(options: PieceServerOptions) {

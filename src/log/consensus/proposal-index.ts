@@ -1,5 +1,5 @@
 // Engine's proposals that are in the log and not yet committed, with the times for INFO. What must hold: the engine is
-// told the place of each before it may be lost, or hears that it is committed.
+// notified of the place of each before it may be lost, or that it is committed.
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { Entry } from '../raft/types.ts';
 

@@ -1,6 +1,5 @@
-// Snapshots that the members with data have, as a member with the log only knows them. It has no snapshot itself, so
-// its log may be the only other copy of what a single member with data holds. Decides up to which snapshot that log may
-// be cut.
+// Snapshots that the members with data have, as a witness knows them. It has no snapshot itself, so its log may be the
+// only other copy of what a single member with data holds. Decides up to which snapshot that log may be cut.
 //
 // What must hold:
 // - A snapshot is chosen only if every voter with data has it or a later one, or can load it from a shared object store.

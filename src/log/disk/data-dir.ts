@@ -46,7 +46,7 @@ export type DataDirInit = Pick<
   readonly incarnation?: string;
   /** Set for a member that had another directory: it does not vote until it is readmitted. */
   readonly rejoinReason?: string | undefined;
-  /** False for a member with the log only; the directory keeps that for life. */
+  /** False for a witness; the directory keeps that for life. */
   readonly hasData?: boolean;
   /** Last entry of the snapshot in restore/, after which the log begins. */
   readonly logBase?: LogBase;

@@ -1,5 +1,5 @@
 // Inquiries on the peer port (src/base/inquiry.ts). The asker connects as an observer with the incarnation INQUIRER,
-// sends one message and gets one. Unlike other observers it is answered by every node: with the log only, or empty.
+// sends one message and gets one. Unlike other observers it is answered by every node: a witness or an empty node too.
 //
 //  asker → node   the inquiry as JSON, in a head (peer-frame.ts)
 //  node → asker   its standing as JSON, in a head

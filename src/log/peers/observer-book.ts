@@ -25,7 +25,7 @@ interface Observer {
   next: Question | undefined;
 }
 
-/** Request of an observer: an index of the log to fetch from, or a piece of a snapshot. */
+/** Request of an observer: an index of the log to fetch from, or a chunk of a snapshot. */
 type Question = number | PieceRequest;
 
 export class ObserverBook {

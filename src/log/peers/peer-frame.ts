@@ -18,7 +18,7 @@
 //
 // A bulk message is one `bulk first` and as many `bulk more` as its parts need. Whole frames of the other kinds may
 // come between them, so that a heartbeat can overtake a big entry. Data has no check here: every part is a log entry or
-// snapshot piece with its own.
+// snapshot chunk with its own.
 //
 // Valid: zeros are zero, the CRC matches, and no length exceeds its limit: meta and data of a frame together
 // PEER_CHUNK_BYTES_MAX, a head PEER_HEAD_BYTES_MAX, parts PEER_PARTS_MAX, a message PEER_MESSAGE_BYTES_MAX. Bytes that

@@ -91,7 +91,7 @@ export interface HandshakeSelf {
   readonly rejoining: boolean;
   /** Newest machine version that this build runs. */
   readonly machineVersion: number;
-  /** True for an observer, which follows the log without being a member; `nodeId` is 0 then. */
+  /** True for an observer, which tails the log without being a member; `nodeId` is 0 then. */
   readonly observer?: boolean;
 }
 

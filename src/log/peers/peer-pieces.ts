@@ -1,7 +1,7 @@
-// Pieces of snapshots from the peers of this node: one connection at a time, as an observer, to the first member that
-// has the piece.
+// Chunks of snapshots from the peers of this node: one connection at a time, as an observer, to the first member that
+// has the chunk.
 //
-// What must hold: each returned piece has the CRC and lengths that its sender states. One read at a time.
+// What must hold: each returned chunk has the CRC and lengths that its sender states. One read at a time.
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -11,7 +11,7 @@ import type { PeerTls } from './peer-dial.ts';
 import { decodePieceAnswer, encodePieceRequest } from './piece-messages.ts';
 
 export interface PieceTimings extends ObserverTimings {
-  /** Time after which a member that gives no piece is left for another: its object store may not answer. */
+  /** Time after which a member that gives no chunk is left for another: its object store may not answer. */
   readonly answerTimeoutMs: number;
 }
 
@@ -32,7 +32,7 @@ export interface PeerPiecesOptions {
 export class PeerPieces implements PieceReader {
   readonly #options: PeerPiecesOptions;
   #connection: ObserverConnection | undefined;
-  /** Names of members whose pieces proved wrong. */
+  /** Names of members whose chunks proved wrong. */
   readonly #distrusted = new Set<string>();
   #reading = false;
 
@@ -75,7 +75,7 @@ export class PeerPieces implements PieceReader {
     const reasons: string[] = [];
     let absent = 0;
     const now = this.#connection;
-    // Start with the member that gave the last piece.
+    // Start with the member that gave the last chunk.
     const order = now === undefined ? members : [now.member, ...members.filter(({ name }) => name !== now.member.name)];
     for (const member of order) {
       const answer = await this.#ask(member, request);
@@ -87,7 +87,7 @@ export class PeerPieces implements PieceReader {
     throw new OperationalError(absent === all.length ? 'OBJECT_NOT_FOUND' : 'PEER', text);
   }
 
-  /** Returns the piece, that this member lacks it (`absent`), or what went wrong. */
+  /** Returns the chunk, that this member lacks it (`absent`), or what went wrong. */
   async #ask(member: FeedMember, request: PieceRequest): Promise<Piece | { readonly absent: string } | string> {
     const connection = await this.#connected(member);
     if (typeof connection === 'string') return connection;

@@ -1,11 +1,11 @@
-// Messages about pieces of snapshots between an observer and a member, as heads of peer messages (peer-frame.ts); see
+// Messages about chunks of snapshots between an observer and a member, as heads of peer messages (peer-frame.ts); see
 // also feed-messages.ts. This file checks the bytes of both sides before any use.
 //
 //  observer → member   [8, manifest key, its SHA-256, part, from, bytes at most]   no body; part: 0 manifest, 1 state,
 //                                                                                  2 data
-//  member → observer   [9, bytes of the whole part, CRC-32, '']                    body: one part, the piece, unless it
+//  member → observer   [9, bytes of the whole part, CRC-32, '']                    body: one part, the chunk, unless it
 //                                                                                  is empty
-//  member → observer   [9, 0, 0, reason why it lacks the piece]                    no body
+//  member → observer   [9, 0, 0, reason why it lacks the chunk]                    no body
 import { Packr } from 'msgpackr';
 import { isCount } from '../../base/checks.ts';
 import { crc32 } from '../../base/crc32.ts';

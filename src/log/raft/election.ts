@@ -7,7 +7,7 @@ import { MessageType } from './types.ts';
 
 /** Election timeouts that a node which is not ready lets pass for ready ones. */
 const TIMEOUTS_LEFT_MAX = 2;
-/** Election timeouts that a member with the log only lets pass: members with data come first, ready or not. */
+/** Election timeouts that a witness lets pass: members with data come first, ready or not. */
 const LOG_ONLY_TIMEOUTS_LEFT_MAX = 6;
 
 function timeoutsLeftMax(core: RaftCore): number {
@@ -93,8 +93,8 @@ export function handleVoteRequest(core: RaftCore, m: Message): void {
 }
 
 /**
- * Lets no more timeouts pass for a candidate that lacks entries. A member with the log only campaigns at its next tick,
- * once no member with data is left that could win.
+ * Lets no more timeouts pass for a candidate that lacks entries. A witness campaigns at its next tick, once no member
+ * with data is left that could win.
  */
 function stopWaitingFor(core: RaftCore, candidate: NodeId): void {
   if (core.hasData(core.id)) {

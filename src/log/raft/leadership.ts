@@ -71,7 +71,7 @@ export class Leadership {
   wasReady = false;
   /** Ticks since the last attempt to hand over, on a leader that was never ready. */
   unreadyTicks = 0;
-  /** Attempts to hand over, on a leader with the log only. */
+  /** Attempts to hand over, on a witness that leads. */
   handovers = 0;
   /**
    * True once a member may campaign with our consent: followers' promises are void, so this term has no more lease.

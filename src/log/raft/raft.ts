@@ -16,7 +16,7 @@
 // - Numbers of rounds and reads replace etcd's opaque contexts.
 // - A configuration is in force from its append on, as in the thesis (etcd: from its application), and the leader
 //   always ends a joint one at once.
-// - A member with the log only campaigns last, and hands over as soon as it can (election.ts, transfer.ts).
+// - A witness campaigns last, and hands over as soon as it can (election.ts, transfer.ts).
 import { assert } from '../../base/assert.ts';
 import type { Configuration, ConfigurationAt } from '../../base/configuration.ts';
 import { ENTRY_HEADER_BYTES } from '../../base/entry.ts';
@@ -272,7 +272,7 @@ export class RaftNode {
     return !this.#core.unready.has(id);
   }
 
-  /** Returns false for a member with the log only. */
+  /** Returns false for a witness. */
   hasData(id: NodeId): boolean {
     return this.#core.hasData(id);
   }
@@ -367,7 +367,7 @@ export class RaftNode {
     return leaseUntilMs(this.#core, leadership);
   }
 
-  /** True when a follower has not been told of a commit: tellCommit is due soon. */
+  /** True when a follower has not been notified of a commit: tellCommit is due soon. */
   get holdsCommit(): boolean {
     return this.#core.leadership?.commitHeld === true;
   }

@@ -3,13 +3,13 @@
 //
 // What must hold:
 // - A leader that has not been ready in its term hands over once another member is.
-// - A member with the log only is never a target. As leader it hands over once a voter with data has its whole log.
+// - A witness is never a target. As leader it hands over once a voter with data has its whole log.
 import type { RaftCore } from './core.ts';
 import type { Leadership } from './leadership.ts';
 import type { NodeId } from './types.ts';
 import { MessageType } from './types.ts';
 
-/** Election timeouts after which a leader with the log only gives up if it can send entries to no voter with data. */
+/** Election timeouts after which a witness that leads gives up if it can send entries to no voter with data. */
 const FRUITLESS_ELECTIONS = 10;
 
 /**
@@ -74,8 +74,8 @@ export function tickReadiness(core: RaftCore, leadership: Leadership): void {
 }
 
 /**
- * Hands over as a leader with the log only. Successors take turns, since one that still loads its data ignores the
- * request. Returns false when this leader should step down: another one may have older entries that a voter needs.
+ * Hands over as a witness that leads. Successors take turns, since one that still loads its data ignores the request.
+ * Returns false when this leader should step down: another one may have older entries that a voter needs.
  */
 export function tickLogOnly(core: RaftCore, leadership: Leadership): boolean {
   if (core.hasData(core.id) || leadership.transferee !== 0) return true;

@@ -185,9 +185,7 @@ export interface RaftConfig {
    * campaign before RaftNode.restored.
    */
   readonly loading?: boolean;
-  /**
-   * Returns false for a member with the log only, which leads only to pass entries on. Absent: all members have data.
-   */
+  /** Returns false for a witness, which leads only to pass entries on. Absent: all members have data. */
   readonly hasData?: (id: NodeId) => boolean;
   /** Returns a whole number in [0, bound). */
   readonly random: (bound: number) => number;

@@ -1,5 +1,5 @@
-// Client port of a node without data, which has the log only or waits for a cluster: answers INFO, PING, AUTH and QUIT,
-// and refuses every other command.
+// Client port of a node without data, which is a witness or waits for a cluster: answers INFO, PING, AUTH and QUIT, and
+// refuses every other command.
 //
 // What must hold:
 // - Clients cost little memory: they are few, their commands are short, and one that does not read is disconnected.

@@ -1,4 +1,4 @@
-// Runs a member with the log only (`member-data no`): consensus on the main thread, without engine, data or snapshotter.
+// Runs a witness (`member-data no`): consensus on the main thread, without engine, data or snapshotter.
 import { randomBytes } from 'node:crypto';
 import type { DataDirInit } from '../../log/disk/data-dir.ts';
 import { LogOnlyEngine } from '../../log/consensus/log-only-engine.ts';

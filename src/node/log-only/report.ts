@@ -1,5 +1,5 @@
-// Writes INFO and the metrics of a member with the log only. Names mean what they mean on a member with data; those
-// that describe data or clients are absent.
+// Writes INFO and the metrics of a witness. Names mean what they mean on a member with data; those that describe data
+// or clients are absent.
 import type { MemberState } from '../../base/interfaces/link.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { ConsensusStatus, LogOnlyEngine } from '../../log/consensus/log-only-engine.ts';

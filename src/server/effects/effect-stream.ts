@@ -1,9 +1,10 @@
 // The one place where the effects of writes leave the machine (src/commands/effects/effects.ts). It gathers them once
-// for each command, and passes them to all hearers.
+// for each command, and passes them to all listeners.
 //
 // What must hold:
-// - Nothing here influences the state. A hearer that throws is told so, and neither apply nor the others notice.
-// - Without hearers the keyspace reports no changes, and handlers state nothing.
+// - Nothing here influences the state. A listener that throws is notified of that, and neither apply nor the others
+//   notice.
+// - Without listeners the keyspace reports no changes, and handlers state nothing.
 import { LocalFault } from '../../base/assert.ts';
 import type { ApplyListener, CommandContext } from '../../commands/context.ts';
 import type { ExpiryJudge } from '../../commands/effects/changed-keys.ts';
@@ -27,7 +28,7 @@ export interface EffectHearer {
 export class EffectStream implements ApplyListener {
   readonly #machine: () => ExpiryJudge;
   readonly #monotonicMs: () => number;
-  /** Replaced by each change, since hearers leave while they are called. */
+  /** Replaced by each change, since listeners leave while they are called. */
   #hearers: readonly EffectHearer[] = [];
   #hearing: KeyChanges | undefined;
   #lapMs = 0;
@@ -40,7 +41,7 @@ export class EffectStream implements ApplyListener {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Adds a hearer, or takes its new audience. A new one must come between two records. */
+  /** Adds a listener, or takes its new audience. A new one must come between two records. */
   add(hearer: EffectHearer, keyspace: Keyspace): void {
     if (!this.has(hearer)) this.#hearers = [...this.#hearers, hearer];
     this.#listenTo(keyspace);
@@ -75,7 +76,7 @@ export class EffectStream implements ApplyListener {
 
   // --- ApplyListener
 
-  /** Follows a snapshot that has replaced the keyspace. Each hearer must find out for itself that it has a gap. */
+  /** Follows a snapshot that has replaced the keyspace. Each listener must find out for itself that it has a gap. */
   watch(keyspace: Keyspace): void {
     if (this.effects === undefined) return;
     if (keyspace !== this.effects.keyspace) this.#listenTo(keyspace);

@@ -46,7 +46,7 @@ export class Auditor {
   }
 
   /**
-   * Tells a connection's first write, and its first under a new name or in a new file: records hold only its number.
+   * Reports a connection's first write, and its first under a new name or in a new file: records hold only its number.
    */
   tellWriter(session: SessionApi, user: string, file: string, boot: number, sequence: number): void {
     const { name } = session;

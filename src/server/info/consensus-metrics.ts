@@ -1,4 +1,4 @@
-// Writes the metrics that every member has, with data or with the log only: its build, Raft, and the log's size.
+// Writes the metrics that every member has, with data or as a witness: its build, Raft, and the log's size.
 import type { LogState } from '../../base/interfaces/link.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Labels, MetricsText } from './metrics-text.ts';

@@ -152,7 +152,7 @@ export interface InfoRaft {
   readonly machineVersion: number;
   readonly waitsFor: readonly string[];
   readonly held: HeldState;
-  /** Command before which this node holds, with user and size; '' if none. */
+  /** Command of the poison record before which this node has stopped, with user and size; '' if none. */
   readonly heldCommand: string;
   /** Reason why this node has no majority. */
   readonly waitingReason?: string | undefined;
@@ -164,7 +164,7 @@ export interface InfoRaft {
   readonly rejoining: readonly string[];
   /** Number of members that this node reaches, itself included. */
   readonly connected: number;
-  /** Names of the members with the log only. */
+  /** Names of the witnesses. */
   readonly logOnly: readonly string[];
 }
 

@@ -235,8 +235,8 @@ function statsSection({ stats }: InfoSource): InfoField[] {
 }
 
 /**
- * Shows Raft in Redis's terms: the leader is the master. Offsets are log indexes, or bytes while stock replicas follow
- * (src/server/replicas/replicas.ts).
+ * Shows Raft in Redis's terms: the leader is the master. Offsets are log indexes, or bytes while stock replicas are
+ * connected (src/server/replicas/replicas.ts).
  */
 function replicationSection({ followers, raft, server }: InfoSource): InfoField[] {
   const fields: InfoField[] = [['role', server.isMaster ? 'master' : 'slave']];

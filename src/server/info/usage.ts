@@ -1,4 +1,4 @@
-// Tells observers what each command of this node's clients has cost: HOTKEYS, CLUSTER SLOT-STATS and the console.
+// Reports to observers what each command of this node's clients has cost: HOTKEYS, CLUSTER SLOT-STATS and the console.
 //
 // What must hold: without an observer no command is timed or measured for this.
 import { keySlot } from '../../commands/cluster/slots.ts';

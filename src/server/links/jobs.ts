@@ -1,4 +1,4 @@
-// Runs the longer jobs between clusters (src/base/job.ts): following, and moving slots.
+// Runs the longer jobs between clusters (src/base/job.ts): a standby's replication, and moving slots.
 //
 // What must hold:
 // - A job never runs inside apply.

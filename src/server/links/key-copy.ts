@@ -1,5 +1,5 @@
 // Copies keys to another cluster while commands go on: gives pages of commands that load the scripts, create keys, and
-// repeat the changes of those created before. The receiver pulls the pages, so nothing piles up here but changes.
+// propagate the changes of those created before. The receiver pulls the pages, so nothing piles up here but changes.
 //
 // What must hold: a receiver that applies all pages in order has the keys as they are here whenever `isWhole`.
 // Before that a page may end inside a value or a transaction, so the receiver must not serve its keys.

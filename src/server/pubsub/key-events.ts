@@ -12,12 +12,12 @@ export interface KeyEventsHost {
   /** Returns whether a client of this node has a subscription or caches keys. */
   hasListeners(): boolean;
   hasCaches(): boolean;
-  /** Tells clients that cache the key. `by` is the client of this node that changed it, or 0. */
+  /** Notifies clients that cache the key. `by` is the client of this node that changed it, or 0. */
   changed(key: string, by: number): void;
   allChanged(): void;
   /** Returns notify-keyspace-events as bits. */
   classes(): number;
-  /** Returns whether another shard has the key. That shard tells of its changes. */
+  /** Returns whether another shard has the key. That shard reports its changes. */
   isForeign(key: string): boolean;
   /** Publishes to the subscribers of this node, or of all nodes. */
   tell(channel: Uint8Array, message: Uint8Array, everywhere: boolean): void;

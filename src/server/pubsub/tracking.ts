@@ -2,9 +2,9 @@
 // invalidate them.
 //
 // What must hold:
-// - A client hears of a key's change before it gets anything that was read after the change. Both happen on its own
-//   node, in that order.
-// - A key leaves the table only after all clients that have read it were told that it is invalid.
+// - A client is notified of a key's change before it gets anything that was read after the change. Both happen on its
+//   own node, in that order.
+// - A key leaves the table only after all clients that have read it were notified that it is invalid.
 // - The table is bounded in keys (tracking-table-max-keys) and in bytes, however long the keys are and however many
 //   clients have read them.
 // Names of keys are latin1 and without their database, as in Redis.
@@ -211,7 +211,7 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
     }
   }
 
-  /** Tells the clients with prefixes what the record has changed. */
+  /** Notifies the clients with prefixes of what the record has changed. */
   recordEnded(): void {
     if (this.#changed.size > 0) for (const prefix of this.#changed) this.#tellChanged(prefix);
   }

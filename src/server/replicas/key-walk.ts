@@ -1,7 +1,7 @@
 // Visits every key once, in slices between which commands go on. Goes from the end of each database's dense order to
 // its beginning.
 //
-// What must hold: a follower gets each key once, whole or by the commands that create it. A key is `known` once it was
+// What must hold: a reader gets each key once, whole or by the commands that create it. A key is `known` once it was
 // visited, or at once if it was created after the walk began. Changes of known keys must be sent. Changes of other keys
 // must not, since the visit will find them.
 import type { Handle } from '../../store/keyspace/database.ts';

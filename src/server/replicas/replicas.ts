@@ -1,5 +1,5 @@
-// Serves stock redis-servers that follow this node as replicas, and tools that fetch its data as an RDB file. Owns
-// their dumps and the commands that wait behind them.
+// Serves stock redis-servers that are replicas of this node, and tools that fetch its data as an RDB file. Owns their
+// dumps and the commands that wait behind them.
 //
 // Invariants:
 // - A dump never blocks the event loop for long, and runs only a little ahead of its reader.
@@ -108,7 +108,8 @@ export class Replicas implements ReplicaApi<SessionView> {
   }
 
   /**
-   * Returns `master_repl_offset`, which never goes back. It counts bytes while replicas follow, otherwise log entries.
+   * Returns `master_repl_offset`, which never goes back. It counts bytes while replicas are connected, otherwise log
+   * entries.
    */
   offsetAt(lastIndex: number): number {
     return this.#all.size > 0 ? this.#offset : lastIndex + this.#beyondIndex;

@@ -1,7 +1,7 @@
-// Passes the effects of writes to followers that begin with a copy of the data: stock replicas, and other clusters while
+// Passes the effects of writes to readers that begin with a copy of the data: stock replicas, and other clusters while
 // they are copied to. The commands of a record are sent together, to a replica between MULTI and EXEC.
 //
-// What must hold: a follower in the middle of its copy gets no command for a key that the copy has yet to reach.
+// What must hold: a reader in the middle of its copy gets no command for a key that the copy has yet to reach.
 import { BULK_BYTES_DEFAULT, MiB } from '../../base/limits.ts';
 import type { PublicationKind } from '../../commands/api.ts';
 import type { CommandContext } from '../../commands/context.ts';
@@ -28,7 +28,7 @@ export interface Follower {
   hear?(frame: Uint8Array): void;
   /** Takes commands that belong together, and the time that their record took here. For another Holdfast. */
   hearUnit?(unit: readonly Told[], workMs: number): void;
-  /** Returns whether there is room for more bytes. If not, the follower gets nothing more and must begin anew. */
+  /** Returns whether there is room for more bytes. If not, the reader gets nothing more and must begin anew. */
   takes(bytes: number): boolean;
 }
 
@@ -43,7 +43,7 @@ interface Hearer {
   bytes: number;
 }
 
-/** Growth of a unit after which its follower is asked again whether it has room. */
+/** Growth of a unit after which its reader is asked again whether it has room. */
 const ASKED_BYTES = 1 * MiB;
 /** Memory above which no redis-server accepts a value whole: a string in a command has at most 512 MiB. */
 const WHOLE_BYTES_MAX = 4 * BULK_BYTES_DEFAULT;
@@ -54,7 +54,7 @@ const EXEC = commandFrame(['EXEC']);
 export class ReplicaStream implements EffectHearer {
   audience = 0;
   readonly commandBytesMax = WHOLE_BYTES_MAX;
-  /** Reports a change that could not be sent; the followers must then begin anew. */
+  /** Reports a change that could not be sent; the readers must then begin anew. */
   readonly failed: (thrown: unknown) => void;
   readonly #effects: EffectStream;
   readonly #hearers = new Map<Follower, Hearer>();
@@ -74,7 +74,7 @@ export class ReplicaStream implements EffectHearer {
     return this.#hearers.has(follower);
   }
 
-  /** Returns false once a snapshot has replaced the keyspace that the followers know. */
+  /** Returns false once a snapshot has replaced the keyspace that the readers know. */
   isAbout(keyspace: Keyspace): boolean {
     return this.#keyspace === undefined || this.#keyspace === keyspace;
   }
@@ -97,14 +97,14 @@ export class ReplicaStream implements EffectHearer {
     this.#keyspace = undefined;
   }
 
-  /** Ends the follower's dump, which has all keys. */
+  /** Ends the reader's dump, which has all keys. */
   dumped(follower: Follower): void {
     const dump = this.#hearers.get(follower)?.dump;
     if (follower.dump !== undefined && dump !== undefined) this.#keyspace?.hear(dump, false);
     follower.dump = undefined;
   }
 
-  /** Puts a SELECT before each follower's next command, so that all get the same bytes from there on. */
+  /** Puts a SELECT before each reader's next command, so that all get the same bytes from there on. */
   selectAgain(): void {
     for (const hearer of this.#hearers.values()) hearer.db = -1;
   }
@@ -114,12 +114,12 @@ export class ReplicaStream implements EffectHearer {
     if (this.#hearers.delete(follower)) this.#listen();
   }
 
-  /** Removes all followers, which have missed changes. */
+  /** Removes all readers, which have missed changes. */
   clear(): void {
     for (const follower of [...this.#hearers.keys()]) this.remove(follower);
   }
 
-  /** Removes the follower if it has no room for its unit. */
+  /** Removes the reader if it has no room for its unit. */
   #gather(hearer: Hearer, told: Told): void {
     const before = hearer.bytes;
     hearer.unit.push(told);

@@ -1,4 +1,4 @@
-// Decides which commands CLIENT PAUSE holds back. A pause of writes holds everything that may change data or is sent to
+// Decides which commands CLIENT PAUSE stalls. A pause of writes stalls everything that may change data or is sent to
 // replicas, as in Redis: also PFCOUNT, PUBLISH, and scripts not declared read-only.
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';

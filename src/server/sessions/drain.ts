@@ -21,7 +21,7 @@ const MODES_KEPT = SessionMode.monitor | SessionMode.replica;
 export function drain(server: Host, waitMs: number, done: () => void): void {
   const beganMs = server.monotonicMs();
   const sessions = Array.from(server.sessions.values()).filter(({ modes }) => (modes & MODES_KEPT) === 0);
-  /** Time of the last input of each session that was quiet at the last look. */
+  /** Time of the last input of each session that was quiet at the last tick. */
   const quietAfterMs = new Map<SessionView, number>();
   const isPausing = (session: SessionView): boolean => {
     if (!session.isQuiet || session.lastActiveMs <= beganMs) return false;

@@ -1,5 +1,6 @@
-// Modes that change which commands a session may run, or who must hear of them. They share one word, `session.modes`,
-// so that an ordinary command needs one comparison for all of them. The owner of a mode sets and clears its bit.
+// Modes that change which commands a session may run, or who must be notified of them. They share one word,
+// `session.modes`, so that an ordinary command needs one comparison for all of them. The owner of a mode sets and
+// clears its bit.
 export const SessionMode = {
   /** Admitted beyond maxclients until it identifies itself (admission.ts). */
   guest: 1,

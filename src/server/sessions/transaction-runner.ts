@@ -46,7 +46,7 @@ export class TransactionRunner {
     return this.#watching > 0 && spec !== undefined && AFTER_WATCH.includes(spec.name);
   }
 
-  /** Holds all later commands until everything so far is answered. */
+  /** Stalls all later commands until everything so far is answered. */
   waitForAll(): void {
     this.#waitsForAll = true;
   }

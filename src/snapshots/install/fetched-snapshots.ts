@@ -43,7 +43,7 @@ const PARTS = ['state', 'data'] as const;
 const REPORT_MS = 5000;
 const RETRY_MS_MIN = 500;
 const RETRY_MS_MAX = 10_000;
-/** Consecutive failures without a piece after which a fetch is given up. Its files stay for the next one. */
+/** Consecutive failures without a chunk after which a fetch is given up. Its files stay for the next one. */
 const ATTEMPTS = 6;
 /** Attempts to fetch a whole part or the manifest before the snapshot is given up. */
 const WHOLE_ATTEMPTS = 3;
@@ -261,7 +261,7 @@ export class FetchedSnapshots {
     }
   }
 
-  /** Asks peers repeatedly for one piece. `fault` judges the whole part's length that a peer reports. */
+  /** Asks peers repeatedly for one chunk. `fault` judges the whole part's length that a peer reports. */
   async #read(
     named: ManifestReference,
     part: PiecePart,

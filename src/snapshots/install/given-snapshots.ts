@@ -1,4 +1,4 @@
-// Gives peers pieces of the snapshots that this node has loaded, or found complete since the log named them.
+// Gives peers chunks of the snapshots that this node has loaded, or found complete since the log named them.
 //
 // What must hold: a request gets only bytes of a noted manifest or its parts, or the newest reference. Offsets are
 // checked before anything is read.

@@ -124,7 +124,9 @@ export class Database extends KeyTable {
     return next;
   }
 
-  /** Changes an item's trailer. Redis's clients can't see it, so the key keeps its version and no listener hears. */
+  /**
+   * Changes an item's trailer. Redis's clients can't see it, so the key keeps its version and no listener is notified.
+   */
   replaceTrailer(h: Handle, trailer: ItemTrailer): void {
     const { records } = this.internals;
     const at = records.length(h) - ITEM_TRAILER_BYTES;

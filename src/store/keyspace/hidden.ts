@@ -47,7 +47,7 @@ export class HiddenDatabases {
     return this.#all[this.#visible + number]!;
   }
 
-  /** Runs changes of which no listener hears. */
+  /** Runs changes of which no listener is notified. */
   unheard<Result>(run: () => Result): Result {
     const internals = this.#internals;
     const { changes } = internals;
@@ -69,7 +69,10 @@ export class HiddenDatabases {
     }
   }
 
-  /** Makes the staged databases the visible ones, and deletes those that were. Listeners hear that all were emptied. */
+  /**
+   * Makes the staged databases the visible ones, and deletes those that were. Listeners are notified that all were
+   * emptied.
+   */
   install(): void {
     this.#exchange();
     this.dropStaged();

@@ -239,7 +239,7 @@ export class KeyTable {
     this.internals.freeSomeDiscarded();
   }
 
-  /** Ends a change of bookkeeping only. The key keeps its version for WATCH, and no client is told. */
+  /** Ends a change of bookkeeping only. The key keeps its version for WATCH, and no client is notified. */
   endQuietChange(h: Handle): void {
     this.#account(h);
     this.internals.changes?.changedQuietly?.(this.#number, h);

@@ -72,7 +72,7 @@ export const ModuleItem = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4,
 
 /** Approximate size of a writer's chunks; the last is shorter. */
 export const CHUNK_BYTES = 256 * KiB;
-/** Size of the pieces in which long values are copied. */
+/** Size of the chunks in which long values are copied. */
 export const PIECE_BYTES = 64 * KiB;
 /** Longest string in a file: what one log record can hold. */
 export const STRING_BYTES_MAX = RECORD_BYTES_MAX;

@@ -76,7 +76,7 @@ test('a lossy road ends connections', async () => {
   await closed;
 });
 
-test('a slow one delays each piece', async () => {
+test('a slow one delays each chunk', async () => {
   const { network, socket, echoed } = await connected();
   network.trouble(0, 1, { delayMs: 50 });
   const startMs = performance.now();

@@ -97,7 +97,7 @@ export class Store {
       case 'DEL':
         return Number(this.lists.delete(key));
       case 'HOLDFAST': {
-        // The feed of one list that only grows: a position is a number of elements.
+        // The change stream of one list that only grows: a position is a number of elements.
         const pushed = this.lists.get(words[5] ?? '') ?? [];
         const changes = pushed.slice(Number(third)).map((element) => ['', 0, 0, '', '', '', ['RPUSH', '', element]]);
         return [String(pushed.length), changes, 0];

@@ -86,7 +86,7 @@ async function loaded(): Promise<Shard[]> {
   return shards;
 }
 
-/** Follows the streams to their ends, as LiveCopy does. A unit's offset is its number from 1. */
+/** Reads the streams to their ends, as LiveCopy does. A unit's offset is its number from 1. */
 async function follow(target: ImportTarget, streams: readonly string[][], random: Prng): Promise<void> {
   const offsets = streams.map((_, part) => target.places(part)[0]!.offset);
   while (streams.some((stream, part) => offsets[part]! < stream.length)) {

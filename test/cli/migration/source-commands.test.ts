@@ -1,4 +1,4 @@
-// Commands that an import could not repeat are known by what the source says that its clients have sent.
+// Commands that an import could not replicate are known by what the source says that its clients have sent.
 import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { unknownWrites } from '../../../src/cli/migration/source-commands.ts';

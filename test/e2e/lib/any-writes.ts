@@ -1,5 +1,5 @@
-// Random writes whose results redis-server 7.0 can hold. It refuses the newer commands among them, but follows a node
-// that runs them.
+// Random writes whose results redis-server 7.0 can hold. It refuses the newer commands among them, but replicates from
+// a node that runs them.
 import { RARE, WRITES, type Make, type Situation } from '../../snapshots/any-command.ts';
 
 /** Matches the commands on hash field TTLs and Bloom filters, which redis-server 7.0 lacks. Scripts call them too. */

@@ -16,7 +16,7 @@ export async function holdfast(...args: string[]): Promise<string> {
   return output;
 }
 
-/** Waits until the follower has a write that the primary takes now. */
+/** Waits until the standby has a write that the primary takes now. */
 export async function caughtUp(follower: Cluster, primary: Cluster): Promise<void> {
   const mark = String(performance.now());
   await until('a write', () => primary.alive[0]!.ask('SET', 'mark', mark));

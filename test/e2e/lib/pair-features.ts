@@ -156,7 +156,7 @@ function once(world: World): Feature {
 
 type Change = readonly [string, number, number, string, string, string | null, Reply, string, number, string | null];
 
-/** Consumer of one cluster's feed, with the length of each string that it tells of, by database and key. */
+/** Consumer of one cluster's change stream, with the length of each string that it reports, by database and key. */
 class Mirror {
   readonly #world: World;
   readonly #nodes: readonly TestNode[];

@@ -34,7 +34,7 @@ test('payloads of Redis restore its filters, and DEBUG DIGEST is that of Redis',
   ]));
 
 test.each([1, 7, Infinity])(
-  'a dump of Redis, read in pieces of up to %d bytes, has what the commands make',
+  'a dump of Redis, read in chunks of up to %d bytes, has what the commands make',
   (piece) => {
     const made = new Harness();
     for (const command of FILLING) made.runList(command);

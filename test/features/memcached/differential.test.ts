@@ -48,7 +48,7 @@ async function startMemcached(): Promise<Exchange> {
   return exchange;
 }
 
-/** Sends the bytes in random pieces. */
+/** Sends the bytes in random chunks. */
 function startHoldfast(random: Prng): Exchange {
   const cache = new CacheNode();
   const { node } = cache;

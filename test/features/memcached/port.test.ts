@@ -82,7 +82,7 @@ describe('values are shared with Redis clients', () => {
     expect(cache.ask('set h 0 0 1', 'x', 'delete s')).toBe('STORED | DELETED');
   });
 
-  test('subscribers and the feed of changes hear of them', () => {
+  test('subscribers and the change stream are notified of them', () => {
     const one = new CacheNode('--notify-keyspace-events', 'EA');
     const subscriber = new Client(one.node);
     subscriber.ask('PSUBSCRIBE __keyevent@15__:*');
@@ -111,7 +111,7 @@ test('flags, cas and marks are in the digest and come back from a snapshot', () 
   expect(digests.size).toBe(4);
 });
 
-test('a following cluster serves items with their flags, and refuses writes', async () => {
+test('a standby serves items with their flags, and refuses writes', async () => {
   const { regions, a, b } = await pair(...WITH_PORT);
   a.node.connect(MEMCACHED_PORT).sendBytes(bytesOf('set k 7 0 2\r\nhi\r\n'));
   a.commit();

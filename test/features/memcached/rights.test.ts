@@ -118,7 +118,7 @@ describe('a command needs the right to what it does', () => {
       ({ actsAs, class: kind, flags, group }) =>
         ['memcached', 'holdfast'].includes(group) && kind !== 'session' && !flags.includes('admin') && !actsAs,
     );
-    // The feed is limited by the user's key patterns instead.
+    // The change stream is limited by the user's key patterns instead.
     expect(silent.map((spec) => table.fullName(spec))).toEqual(['holdfast|changes']);
     const writes = specs.filter(({ flags }) => flags.includes('write') && !flags.includes('admin'));
     expect(writes.filter((spec) => !aclCategoriesOf(spec).includes('write')).map(({ name }) => name)).toEqual([]);

@@ -26,14 +26,14 @@ function closed(...writes: readonly string[]): ManualShards {
   return shards;
 }
 
-/** Makes the receiver refuse the attempt, and keeps the giver from another. */
+/** Makes the receiver refuse the attempt, and keeps the source from another. */
 function fail(shards: ManualShards): void {
   shards.ask('from', 'HOLDFAST MOVESLOTS CANCEL');
   shards.ask('to', 'FLUSHALL');
   shards.runToEnd();
 }
 
-/** Sends commands, separated by "|", on a new connection to the giver. */
+/** Sends commands, separated by "|", on a new connection to the source. */
 function send(shards: ManualShards, commands: string): ManualSocket {
   const client = shards.node('from').connect();
   client.send(...commands.split('|')); // at most 4: the commands of these tests
@@ -45,7 +45,7 @@ function passSeconds(shards: ManualShards, seconds: number): void {
   for (let i = 0; i < 10 * seconds; i++) shards.pass(100);
 }
 
-describe('the giver deletes no key of a closed slot', () => {
+describe('the source deletes no key of a closed slot', () => {
   const eventsOf = (listener: ManualSocket): string[] =>
     replies(listener).flatMap((message) =>
       String(message).startsWith('pmessage') ? (message as string[]).slice(2).join(' ').split('__:')[1]! : [],

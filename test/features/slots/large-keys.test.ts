@@ -102,7 +102,7 @@ test('the part that has arrived is hidden, is in snapshots, and goes when the mo
   expect([hidden.isEmpty, shards.ask('from', 'XLEN {a}stream')]).toEqual([true, 100]);
 });
 
-test('the receiver waits while the giver cuts a large value', () => {
+test('the receiver waits while the source cuts a large value', () => {
   const shards = new ManualShards({ from: '0-16383', to: '' });
   shards.ask('from', ['SETRANGE', 'k', 20 * MiB, 'x']);
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');

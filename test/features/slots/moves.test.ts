@@ -42,7 +42,7 @@ const NAMES = ['string', 'long', 'hash', 'list', 'set', 'zset', 'stream', 'empty
 );
 const READS = NAMES.flatMap((name) => [`DUMP ${name}`, `PEXPIRETIME ${name}`]);
 
-test('values of every type arrive as they were, and leave the giver', () => {
+test('values of every type arrive as they were, and leave the source', () => {
   const shards = pair();
   for (const command of [...VALUES, 'SET c stays']) expect(String(shards.ask('from', command))).not.toMatch(/^-/);
   const before = READS.map((read) => shards.ask('from', read));
@@ -65,7 +65,7 @@ test('changes during the copy arrive, and the keys of a slot show on one shard a
   expect(shards.ask('to', 'MGET {b}changed {b}deleted {b}kept {b}new')).toEqual(['2', null, '1', '3']);
 });
 
-test('the receiver ends with the data of the giver, whatever is written between the steps', () => {
+test('the receiver ends with the data of the source, whatever is written between the steps', () => {
   const seed = freshSeed();
   const random = new Prng(seed);
   const shards = new ManualShards({ from: '0-16383', to: '' });
@@ -141,7 +141,7 @@ test('ids of ONCE go with their slot, and come back', () => {
 });
 
 describe('clocks', () => {
-  test('a key that has expired on the giver is not alive on a receiver whose clock is behind', () => {
+  test('a key that has expired on the source is not alive on a receiver whose clock is behind', () => {
     const shards = pair();
     shards.node('from').clock.wallErrorMs = 1500;
     shards.ask('from', 'SET b 1 PX 100');
@@ -332,7 +332,7 @@ describe('a restored shard', () => {
 
   const STEPS = ['TAKE', 'RECEIVE', 'OPEN', 'end'];
   test.each(STEPS.flatMap((from) => STEPS.map((to) => [from, to])))(
-    'giver back to %s, receiver back to %s: the slot is open once, with its key',
+    'source back to %s, receiver back to %s: the slot is open once, with its key',
     (fromStep, toStep) => {
       const shards = pair();
       shards.ask('from', 'SET b 1');

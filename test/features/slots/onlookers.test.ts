@@ -1,4 +1,4 @@
-// A move as those see it who follow the changes of a shard: replicas, the feed, notifications and caching clients.
+// A move as the listeners to a shard's changes see it: replicas, the change stream, notifications and caching clients.
 import { expect, test } from 'vitest';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
@@ -43,7 +43,7 @@ test('the replicas of both shards end with the keys of their shard', () => {
   ]);
 });
 
-test('the feed tells keys that move from the changes of clients', () => {
+test('the change stream tells keys that move apart from the changes of clients', () => {
   const shards = pair();
   const positions = NAMES.map((name) => (shards.ask(name, 'HOLDFAST CHANGES FROM $') as string[])[0]);
   moveKeys(shards);

@@ -1,4 +1,4 @@
-// Changes of places, planned and forced, at each crash point of docs/protocols.md and under random faults.
+// Switchovers and forced failovers, at each crash point of docs/protocols.md and under random faults.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { Follow } from '../../../src/features/standby/server/follow.ts';
@@ -30,8 +30,8 @@ async function yieldUnheard(regions: Regions, a: Region, b: Region): Promise<voi
   expect([a.role, b.role]).toEqual(['yielded', 'follower']);
 }
 
-describe('a planned change', () => {
-  test('makes the old primary and its other follower follow the new one, without a copy', async () => {
+describe('a switchover', () => {
+  test('makes the old primary and its other standby replicate from the new one, without a copy', async () => {
     const { regions, a, b } = await pair();
     const c = regions.add('c');
     await regions.follow(c, a);
@@ -141,8 +141,8 @@ describe('a planned change', () => {
   });
 });
 
-describe('a forced promotion', () => {
-  test('fences the old primary once it is reached, and that one follows only with FLUSH', async () => {
+describe('a forced failover', () => {
+  test('fences the old primary once it is reached, and that one becomes a standby only with FLUSH', async () => {
     const { regions, a, b } = await pair();
     regions.cut(a);
     a.ask('SET unsent 1');
@@ -182,7 +182,7 @@ describe('a forced promotion', () => {
     expect(await regions.ask(a, 'INCR k')).toMatch(/^READONLY .* was replaced/);
   });
 
-  test('is not waited for long by a node whose followers do not answer', async () => {
+  test('is not waited for long by a node whose standbys do not answer', async () => {
     const { regions, a, b } = await pair();
     b.node.server.data = () => undefined;
     restartFollow(a.node.server);

@@ -1,4 +1,4 @@
-// A cluster that follows another: what it gets, what it refuses, and how it starts over.
+// A standby: what it gets, what it refuses, and how it starts over.
 import { describe, expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
@@ -21,7 +21,7 @@ function fill(region: Region, prefix: string): void {
   for (let i = 0; i < 8; i++) region.ask(['SET', `${prefix}${i}`, LARGE]);
 }
 
-describe('a follower', () => {
+describe('a standby', () => {
   test.each(SEEDS)(
     'has the data of a primary that takes random writes, also during the copy: seed %i',
     async (seed) => {
@@ -129,7 +129,7 @@ describe('a follower', () => {
     ).toBe('eval evalsha fcall flush load publish spublish');
   });
 
-  test('refuses at apply what passed the gate before it began to follow, and ends waits', async () => {
+  test('refuses at apply what passed the gate before it became a standby, and ends waits', async () => {
     const regions = new Regions();
     const [a, b] = [regions.add('a'), regions.add('b')];
     const [waiting, writing] = [b.node.connect(), b.node.connect()];
@@ -235,7 +235,7 @@ describe('a new copy', () => {
   });
 });
 
-test('HOLDFAST FOLLOW changes nothing unless the primary can be followed', async () => {
+test('HOLDFAST FOLLOW changes nothing unless the cluster can be a standby of the primary', async () => {
   const { regions, a, b } = await pair();
   const c = regions.add('c');
   regions.add('small', '--databases', '2');
@@ -281,7 +281,7 @@ test('each role is in snapshots and in the digest, and a cluster restored from a
   expect(roles).toEqual(['primary', 'follower', 'yielded', 'fencing', 'fenced']);
 });
 
-test('another cluster at the address of the primary is neither followed nor fenced', async () => {
+test('another cluster at the address of the primary is neither replicated from nor fenced', async () => {
   const { regions, a, b } = await pair();
   Object.assign(a.node.server.options, { clusterId: 'restored' });
   regions.cut(a);

@@ -133,7 +133,7 @@ test('a standby has an id exactly if it has its write, before each record', asyn
   expect(seen.size).toBeGreaterThan(3);
 });
 
-test('a write that a forced promotion has lost runs again, and the old primary drops its id with its data', async () => {
+test('a write that a forced failover has lost runs again, and the old primary drops its id with its data', async () => {
   const { regions, a, b } = await pair();
   regions.cut(a);
   const [retried, lost] = [withId(a, 0, 'INCR n'), withId(a, 0, 'INCR m')];

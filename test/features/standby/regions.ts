@@ -178,7 +178,7 @@ export class Regions {
     await this.caughtUp(follower, primary);
   }
 
-  /** Waits until the follower has all that the primary has now. */
+  /** Waits until the standby has all that the primary has now. */
   async caughtUp(follower: Region, primary: Region): Promise<void> {
     const nowMs = primary.node.engine.logClock.nowMs();
     await this.until(`${follower.address} to catch up`, () => {
@@ -192,7 +192,7 @@ export class Regions {
   }
 }
 
-/** Returns a primary with one key, and its follower. */
+/** Returns a primary with one key, and its standby. */
 export async function pair(...directives: string[]): Promise<{ regions: Regions; a: Region; b: Region }> {
   const regions = new Regions();
   const [a, b] = [regions.add('a', ...directives), regions.add('b', ...directives)]; // at most 4: two directives

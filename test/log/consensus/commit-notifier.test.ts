@@ -1,4 +1,4 @@
-// When followers hear of a commit that no entry has carried.
+// When followers are notified of a commit that no entry has carried.
 import { expect, test } from 'vitest';
 import { CommitNotifier } from '../../../src/log/consensus/commit-notifier.ts';
 import type { RaftNode } from '../../../src/log/raft/raft.ts';
@@ -46,7 +46,7 @@ test('other events do not postpone the message', () => {
   expect(told).toEqual([[8, 0]]);
 });
 
-test('a follower that has just forwarded writes is told at once, however busy the leader is', () => {
+test('a follower that has just forwarded writes is notified at once, however busy the leader is', () => {
   const { told, notifier, commit } = leader();
   notifier.forwarded(3);
   commit(50);

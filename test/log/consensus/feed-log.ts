@@ -1,4 +1,4 @@
-// A log of sealed entries to be followed, and what reads it in place of a node.
+// A log of sealed entries to be tailed, and what reads it in place of a node.
 import { EntryKind, makeEntry, sealEntry } from '../../../src/base/entry.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';

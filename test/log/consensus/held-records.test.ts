@@ -122,7 +122,7 @@ describe('a record that ended processes', () => {
     expect(group.refused).toEqual(['50 1', '50 4']);
   });
 
-  test('a member that holds at an earlier record is heard while a later one is decided on', () => {
+  test('a member that has stopped before an earlier record is heard while a later one is decided on', () => {
     const group = ended();
     group.member(3).start();
     group.talk(300);
@@ -250,7 +250,7 @@ test('a refusal that the log loses again refuses nothing', () => {
   expect(held.deliverTo).toBe(49);
 });
 
-describe('beside a member with the log only', () => {
+describe('beside a witness', () => {
   test('the members with data refuse a record, even while that member is away', () => {
     const group = new Group(3, [3]);
     group.member(3).isAway = true;

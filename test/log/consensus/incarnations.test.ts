@@ -131,7 +131,7 @@ test('a peer that connects is told what committed entries say of the members', (
   ]);
 });
 
-describe('a member with the log only', () => {
+describe('a witness', () => {
   const LOG_ONLY = incarnationFrom(OLD, false);
 
   test('refuses builds that would take it for a member with data', () => {

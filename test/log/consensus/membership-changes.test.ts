@@ -257,7 +257,7 @@ describe('a member goes', () => {
   });
 });
 
-describe('beside a member with the log only', () => {
+describe('beside a witness', () => {
   function leaderOf(count: number, logOnly: readonly number[]): Leader {
     const leader = new Leader();
     leader.configuration = initialConfiguration(Array.from({ length: count }, (_, i) => address(i + 1)));

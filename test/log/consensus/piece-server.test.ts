@@ -1,4 +1,4 @@
-// The pace at which pieces of snapshots are given out, on manual time.
+// The pace at which chunks of snapshots are given out, on manual time.
 import { expect, test } from 'vitest';
 import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
 import type { PieceAnswer, PieceRequest } from '../../../src/base/interfaces/snapshot-pieces.ts';

@@ -1,4 +1,4 @@
-// Up to which snapshot a member with the log only may cut its log. n1 and n2 have the data.
+// Up to which snapshot a witness may cut its log. n1 and n2 have the data.
 import { expect, test } from 'vitest';
 import { SnapshotHolders } from '../../../src/log/consensus/snapshot-holders.ts';
 

@@ -95,7 +95,7 @@ describe('the data directory', () => {
     open(dir); // a refusal released the lock
   });
 
-  test('identity.json is mended from its copy, and the copy from it, whatever has become of the one', () => {
+  test('identity.json is recovered from its copy, and the copy from it, whatever has become of the one', () => {
     const dir = fresh();
     const [own, copy] = ['identity.json', 'identity.copy.json'].map((name) => join(dir, name)) as [string, string];
     const whole = fs.readFileSync(own);

@@ -1,4 +1,4 @@
-// Large files of a data directory in both forms: what is written in pieces, with breaks, is what is read, whole and in
+// Large files of a data directory in both forms: what is written in chunks, with breaks, is what is read, whole and in
 // any range.
 import fs from 'node:fs';
 import { join } from 'node:path';

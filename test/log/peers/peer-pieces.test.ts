@@ -1,4 +1,4 @@
-// Pieces of snapshots over the real peer port: who is asked, what is believed of the answers, and what a member takes
+// Chunks of snapshots over the real peer port: who is asked, what is believed of the answers, and what a member takes
 // as a request.
 import { connect } from 'node:net';
 import { Packr } from 'msgpackr';
@@ -115,7 +115,7 @@ const failure = async (reading: Promise<unknown>): Promise<OperationalError> => 
 };
 
 describe('a node that asks its peers', () => {
-  test('gets all of a part, a piece at a time, on one connection', async () => {
+  test('gets all of a part, a chunk at a time, on one connection', async () => {
     const content = Buffer.alloc(3 * PIECE_BYTES_MAX + 17);
     for (let at = 0; at < content.length; at += 4)
       content.writeUInt32LE(at % 2 ** 32, Math.min(at, content.length - 4));

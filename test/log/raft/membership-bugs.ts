@@ -6,7 +6,7 @@ import type { Quorum } from '../../../src/log/raft/quorum.ts';
 
 export interface MembershipBug {
   readonly name: string;
-  /** Breaks it for every node; the result mends it. */
+  /** Breaks it for every node; the result fixes it. */
   readonly breaks: () => () => void;
 }
 

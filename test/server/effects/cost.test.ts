@@ -1,5 +1,5 @@
 // Each write of the command table, on values of two sizes: where it changes as much, it propagates no more bytes and
-// costs its hearers no more time. Only a declaration that chooses the whole key may cost as much as the key.
+// costs its listeners no more time. Only a declaration that chooses the whole key may cost as much as the key.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import type { Audience } from '../../../src/commands/effects/effects.ts';
@@ -21,7 +21,7 @@ const SAMPLES = Number(process.env['EFFECTS_SAMPLES'] ?? 5);
 /** Room for numbers that have more digits, such as a length or an id, and for other random elements. */
 const SLACK_BYTES = 64;
 const SLACK_SHARE = 1.25;
-/** Writes of which the feed shows the whole new key, up to its limit: its commands never name a second key. */
+/** Writes of which the change stream shows the whole new key, up to its limit: its commands never name a second key. */
 const NEW_KEY_IN_FEED = ['copy', 'move', 'rename', 'renamenx'];
 /** Redis has no command that prepends to a string. */
 const isPrepend = (words: readonly Word[]): boolean => words[0] === 'MEMCACHED' && words.includes('MP');
@@ -50,7 +50,7 @@ class Sized {
     return client.take();
   }
 
-  /** Gives the write fresh values, and runs it with a replica, a standby's backlog and the feed listening. */
+  /** Gives the write fresh values, and runs it with a replica, a standby's backlog and the change stream listening. */
   cost(words: readonly Word[]): Cost {
     const { machine, server } = this.node;
     const { effects, replicas } = server;

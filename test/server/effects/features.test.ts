@@ -1,4 +1,5 @@
-// Effects where features meet: fields with deadlines, streams, slow writes and large values, with a standby and the feed.
+// Effects where features meet: fields with deadlines, streams, slow writes and large values, with a standby and the
+// change stream.
 import { afterEach, expect, test, vi } from 'vitest';
 import { logStep } from '../../../src/server/links/steps.ts';
 import { ManualShards } from '../../features/slots/manual-shards.ts';
@@ -13,7 +14,7 @@ const fieldsOf = (count: number): Word[] => Array.from({ length: count }, (_, i)
 const difference = (a: Region, b: Region): string | undefined =>
   differenceOf(observed(a.node.machine), observed(b.node.machine));
 
-/** Begins the feed. Returns a function that gives the changes since then, as "event key: command". */
+/** Begins the change stream. Returns a function that gives the changes since then, as "event key: command". */
 function feedOf(ask: (command: string) => unknown): () => string[] {
   const [position] = ask('HOLDFAST CHANGES FROM $') as [string];
   return () => {
@@ -39,7 +40,7 @@ test('a session store with expiring fields keeps its standby', async () => {
   expect(difference(a, b)).toBeUndefined();
 });
 
-test('the feed has the fields that a command has changed, and calls their expiry hexpired', async () => {
+test('the change stream has the fields that a command has changed, and calls their expiry hexpired', async () => {
   const { regions, a, b } = await pair();
   a.node.server.expiry.active = true;
   a.ask('HSET h a 1 b 2 c 3 d 4');
@@ -140,7 +141,7 @@ test('a large result reaches a standby in parts, and shows only with the rest of
   expect(b.state.role).toMatchObject({ copies: 1 });
 });
 
-test('the feed of a shard does not show a library that it takes from another', () => {
+test('the change stream of a shard does not show a library that it takes from another', () => {
   const shards = new ManualShards({ one: '0-16383' });
   const feed = feedOf((command) => shards.ask('one', command));
   const source = "#!lua name=taken\nredis.register_function('taken', function() return 1 end)";

@@ -3,7 +3,7 @@ import type { Prng } from '../../../src/base/prng.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { RARE, type Word, WRITES } from '../../snapshots/any-command.ts';
 
-/** Writes that would change who follows whom, who has which slots, or who may write. */
+/** Writes that would change who is whose standby, who has which slots, or who may write. */
 const OF_OPERATORS = /^(holdfast|acl|debug)/;
 export const DATA_WRITES = Object.keys(WRITES).filter((name) => !OF_OPERATORS.test(name));
 

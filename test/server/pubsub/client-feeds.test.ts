@@ -127,7 +127,7 @@ describe('pushes and replies', () => {
     ]);
   });
 
-  test('PUBLISH comes behind what its connection wrote, without holding up what follows', () => {
+  test('PUBLISH comes behind what its connection wrote, without stalling what follows', () => {
     const node = ManualNode.leader();
     const listener = subscriber(node, 'SUBSCRIBE c');
     const client = node.connect();

@@ -104,7 +104,7 @@ test('REPLCONF rdb-only: the file, and the end', () => {
   expect(tool.closing).toBe(true);
 });
 
-test('a replica hears of what SPOP has taken, however much that is', () => {
+test('a replica is sent what SPOP has taken, however much that is', () => {
   const node = ManualNode.leader();
   const members = Array.from({ length: 130_001 }, (_, i) => String(i));
   node.connect().sendBytes(resp(['SADD', 's', ...members]));
@@ -141,7 +141,9 @@ test('the effects of a record are not gathered for a replica beyond its limit', 
   expect(replica.closing).toBe(true);
 });
 
-/** Follows as a redis-server does; `count` is its offset then: what FULLRESYNC said, and the bytes behind the dump. */
+/**
+ * Replicates as a redis-server does; `count` is its offset then: what FULLRESYNC said, and the bytes behind the dump.
+ */
 function followStock(node: ManualNode): { readonly socket: ManualSocket; readonly count: () => number } {
   const socket = node.connect();
   socket.send('REPLCONF capa eof', 'PSYNC ? -1');

@@ -53,7 +53,7 @@ class Source extends Harness {
   }
 }
 
-/** Follows, and has all that it was told. */
+/** Receives the stream, and keeps all that it was sent. */
 class Replica extends Harness implements Follower {
   dump: Dump | undefined;
   readonly #reader = new RdbReader(this.keyspace, { settings: this.settings });

@@ -50,7 +50,7 @@ export interface Shard {
   readonly name: string;
   readonly id: string;
   readonly cluster: Simulator;
-  /** Machine that follows its committed log. */
+  /** Machine that tails its committed log. */
   readonly log: Machine;
   /** Clusters whose addresses it knows. */
   readonly known: Set<Shard>;
@@ -333,7 +333,7 @@ export class ShardSimulator extends Clusters {
     return Object.defineProperty(world, 'isCalm', { get: () => this.isCalm }) as typeof world & { isCalm: boolean };
   }
 
-  /** `isTidy`: also no shard waits for a giver that has given up, or has keys to delete. */
+  /** `isTidy`: also no shard waits for a source that has given up, or has keys to delete. */
   #isQuiet(isTidy: boolean): boolean {
     return this.#states.every(
       ({ isSharded, move, giving, doubt, hasForeignKeys }) =>

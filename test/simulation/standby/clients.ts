@@ -1,7 +1,7 @@
 // Clients of a primary and its standby. Each writes to the region that it takes for the primary, turns to the other
 // when it is refused, and also reads from the standby. Besides the rules of clusters/ledger.ts:
 //   standby read   a read in any region shows whole data that the region had during the read
-//   once           a retry of an id gets its first reply, unless a forced promotion has lost the first attempt;
+//   once           a retry of an id gets its first reply, unless a forced failover has lost the first attempt;
 //                  no id is refused
 import type { Prng } from '../../../src/base/prng.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
@@ -13,8 +13,8 @@ import { type RegionLog, VIEWED, viewText } from './region-log.ts';
 import { ONCE_LIST } from './role-checker.ts';
 
 /**
- * Time without a forced promotion, in which the two regions are one linearizable database. Each has keys of its own,
- * since a forced promotion may lose writes. While a replaced primary may still take writes, the era is over from its
+ * Time without a forced failover, in which the two regions are one linearizable database. Each has keys of its own,
+ * since a forced failover may lose writes. While a replaced primary may still take writes, the era is over from its
  * start.
  */
 export interface Era {

@@ -1,5 +1,6 @@
-// Operator of two regions: has one follow the other, orders switchovers and forced promotions, and makes a fenced region
-// follow again. It sees the committed logs, but its orders take the way of any client's, so they may be lost or late.
+// Operator of two regions: makes one a standby of the other, orders switchovers and forced failovers, and makes a
+// fenced region a standby again. It sees the committed logs, but its orders take the way of any client's, so they may
+// be lost or late.
 import type { Word } from '../../../src/server/links/connection.ts';
 import type { Steps } from '../clusters/client.ts';
 import { StandbyClient } from './clients.ts';
@@ -45,7 +46,7 @@ export class Operator extends StandbyClient {
     yield* this.#order(region, ['FOLLOW', named, ...(mayDelete ? ['FLUSH'] : [])]);
   }
 
-  /** Has the second region follow the first. */
+  /** Makes the second region a standby of the first. */
   *#connect(): Steps {
     const standby = this.world.logs[1]!;
     while (standby.role === 'primary' && standby.state.epoch === 0) {
@@ -78,7 +79,7 @@ export class Operator extends StandbyClient {
     else yield* this.#order(region, ['PROMOTE', 'TIMEOUT', this.prng.pick([30, 300, 30_000, 30_000])]);
   }
 
-  /** Makes a fenced region follow, and then has the standby take over. */
+  /** Makes a fenced region a standby, and then has it take over. */
   *switchOver(standby: RegionLog): Steps {
     while (standby.role !== 'primary') {
       if (standby.role === 'fenced') yield* this.#follow(standby, true);

@@ -1,9 +1,9 @@
 // Checks roles and data of both regions after every committed record:
-//   one primary    a planned takeover comes only after the other region has stopped its writes for it, with its data
+//   one primary    a switchover comes only after the other region has stopped its writes for it, with its data
 //   standby state  a standby has exactly the data that the primary had at its position; no step fails there
 //   survivor       a region that is promoted by force has data that a primary had
 //   frozen         the data of a region that has yielded, or is fenced, do not change
-//   fence          a primary is fenced only by a later forced promotion, or by one that took a switchover back
+//   fence          a primary is fenced only by a later forced failover, or by one that took a switchover back
 //   needless copy  a standby that has a position loads no new copy while the primary must have its changes
 //   once           no write with an id is twice in the data of a region
 import { isSamePlace } from '../../../src/base/log-place.ts';

@@ -1,4 +1,4 @@
-// Seeded bugs in following, switchovers and fencing.
+// Seeded bugs in a standby's replication, switchovers and fencing.
 import type { SeededBug } from '../seeded-bugs.ts';
 
 const FOLLOWING = 'src/features/standby/machine/following.ts';

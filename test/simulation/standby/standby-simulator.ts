@@ -1,5 +1,5 @@
-// Runs one seed of a primary and its standby, which change places all the time: by switchovers, and in some runs also by
-// force. link.ts is the network between them; role-checker.ts and clients.ts have the rules that hold at every step.
+// Runs one seed of a primary and its standby, with switchovers all the time, and in some runs also forced failovers.
+// link.ts is the network between them; role-checker.ts and clients.ts have the rules that hold at every step.
 //
 // Once the faults stop:
 // - A replaced primary is fenced without help, and a switchover that has begun ends.

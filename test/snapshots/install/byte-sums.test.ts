@@ -1,4 +1,4 @@
-// Checksums of what passes: the same on this thread and on one of their own, in whatever pieces the bytes come; and
+// Checksums of what passes: the same on this thread and on one of their own, in whatever chunks the bytes come; and
 // what is heard of a thread that fails.
 import { createHash } from 'node:crypto';
 import { Worker } from 'node:worker_threads';
@@ -45,7 +45,7 @@ function randomBytes(random: Prng, length: number): Uint8Array {
   return bytes;
 }
 
-/** In pieces, each spoilt once it was taken: sums that look at it later show. */
+/** In chunks, each spoilt once it was taken: sums that look at it later show. */
 async function sumOf(sums: ByteSums, bytes: Uint8Array, pieceBytes: () => number): Promise<Sums> {
   for (let at = 0; at < bytes.length;) {
     const piece = bytes.slice(at, at + pieceBytes());
@@ -57,7 +57,7 @@ async function sumOf(sums: ByteSums, bytes: Uint8Array, pieceBytes: () => number
 }
 
 describe('sums', () => {
-  test('on this thread, of few bytes and in any pieces', async () => {
+  test('on this thread, of few bytes and in any chunks', async () => {
     const seed = freshSeed();
     const random = new Prng(seed);
     for (let length = 0; length < 30; length++) {
@@ -67,7 +67,7 @@ describe('sums', () => {
     }
   });
 
-  test('on a thread, of more than its ring holds at once, in pieces that fit no slot', async () => {
+  test('on a thread, of more than its ring holds at once, in chunks that fit no slot', async () => {
     const seed = freshSeed();
     const random = new Prng(seed);
     const bytes = randomBytes(random, 9_000_000);

@@ -54,7 +54,7 @@ class Peers implements PieceReader {
   readonly reads: PieceRequest[] = [];
   distrusts = 0;
   closes = 0;
-  /** Small pieces make many of them. */
+  /** Small chunks make many of them. */
   pieceBytes = 1000;
   /** Before the read with this number (from 1): throws, or alters the answer. */
   before: (number: number) => void = () => undefined;

@@ -1,5 +1,5 @@
-// Arguments of BF.RESERVE and BF.INSERT. The parsers are as lax as those of Redis 8: replicas and live imports repeat
-// these commands word for word, so the same words must make the same filter. Errors are returned as text.
+// Arguments of BF.RESERVE and BF.INSERT. The parsers are as lax as those of Redis 8: replicas and live imports get
+// these commands propagated word for word, so the same words must make the same filter. Errors are returned as text.
 import { exactStrtod } from '../../../base/strtod.ts';
 import { integerClamped } from '../../../commands/arguments.ts';
 import { wrongArity } from '../../../commands/errors.ts';

@@ -143,7 +143,7 @@ function addItems(context: CommandContext, key: Handle, chain: Chain, first: num
     const growth = refusal ?? (chain.isFull ? growthOf(context, chain) : undefined);
     if (typeof growth === 'string') {
       refusal = growth;
-      // Redis repeats commands whose items it has refused too. That is no fault of an import.
+      // Redis propagates commands whose items it has refused too. That is no fault of an import.
       if (context.isImported && refusal !== tooLarge) reply.boolean(false);
       else reply.error(refusal);
       continue;

@@ -1,6 +1,6 @@
-// Workload that appends numbers to a list, while one consumer reads the feed of changes from whichever node its client
-// is on. In the end the consumer has seen exactly the list: each number once, in order. With a standby each cluster
-// has a consumer, which stays with it through all switchovers.
+// Workload that appends numbers to a list, while one consumer reads the change stream from whichever node its client is
+// on. In the end the consumer has seen exactly the list: each number once, in order. With a standby each cluster has a
+// consumer, which stays with it through all switchovers.
 import type { Prng } from '../../../base/prng.ts';
 import type { Caller } from '../../../cli/chaos/client.ts';
 import type { Answer } from '../../../cli/chaos/models.ts';
@@ -15,7 +15,7 @@ const At = { command: 6, size: 8 } as const;
 
 type Page = readonly [next: string, changes: readonly (readonly Answer[])[], more: number];
 
-/** Clusters that each have a feed of the same writes. */
+/** Clusters that each have a change stream of the same writes. */
 export interface Feeds {
   /** Clients that each stay with one cluster. */
   readonly callers: readonly Caller[];
@@ -26,7 +26,7 @@ export interface Feeds {
 class Consumer {
   readonly #notes: Notes;
   readonly #own: Caller | undefined;
-  /** The list as the feed tells it. undefined: the element came with a standby's new copy. */
+  /** The list as the change stream reports it. undefined: the element came with a standby's new copy. */
   #seen: Array<string | undefined> = [];
   #position = '$';
   isReading = false;

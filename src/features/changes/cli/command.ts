@@ -1,5 +1,5 @@
-// Runs `holdfast changes`: prints the feed of changes as lines of JSON. With --follow it goes on at another node when
-// one fails, from the position that it has reached, so no line is missed or repeated.
+// Runs `holdfast changes`: prints the change stream as lines of JSON. With --follow it goes on at another node when one
+// fails, from the position that it has reached, so no line is missed or repeated.
 import { isUtf8 } from 'node:buffer';
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,5 +1,5 @@
-// HOLDFAST CHANGES: the feed of changes in log order. src/features/changes/server implements it; this file owns the arguments
-// and the text of a position.
+// HOLDFAST CHANGES: the change stream in log order. src/features/changes/server implements it; this file owns the
+// arguments and the text of a position.
 import type { LogPlace } from '../../../base/log-place.ts';
 import { Key } from '../../../base/registry.ts';
 import type { CommandContext } from '../../../commands/context.ts';

@@ -1,5 +1,5 @@
 // Keeps the newest changes of keys, in blocks outside the JavaScript heap. Hot: runs for every write while a consumer
-// follows.
+// reads.
 //
 // Layout of a change, little-endian; it lives only in memory, and between processes of one release:
 //    0  u32  length of the change

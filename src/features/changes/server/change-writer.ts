@@ -1,5 +1,5 @@
-// Writes changes of the feed into a reply. Hot: a consumer reads every write, so the bytes are put together here, and
-// the connection's writer gets them in large pieces.
+// Writes the change stream's changes into a reply. Hot: a consumer reads every write, so the bytes are put together
+// here, and the connection's writer gets them in large chunks.
 import { assert } from '../../../base/assert.ts';
 import { KiB } from '../../../base/limits.ts';
 import { Args } from '../../../resp/args.ts';
@@ -40,7 +40,7 @@ export class ChangeWriter {
     this.#hasValues = hasValues;
     this.#null = reply.protocol === 3 ? '_\r\n' : '$-1\r\n';
     this.#recordMin = 0;
-    // A reply that was too long has left its last piece here.
+    // A reply that was too long has left its last chunk here.
     this.#out.clear();
     for (const at of offsets) {
       this.#writeChange(page, at);

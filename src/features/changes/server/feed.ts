@@ -60,7 +60,7 @@ export class ChangeFeed implements ChangesApi {
   #askedMs = -Infinity;
   #followedMs = -Infinity;
   #toldMs = -Infinity;
-  /** Undefined while nobody follows. */
+  /** Undefined while nobody reads. */
   recorder: ChangeRecorder | undefined;
 
   constructor(server: Host) {
@@ -151,7 +151,7 @@ export class ChangeFeed implements ChangesApi {
     this.#older.clear();
   }
 
-  /** Tells a node that has just started at once, so that it records while it catches up. */
+  /** Notifies a node that has just started at once, so that it records while it catches up. */
   peersMet(): void {
     this.#toldMs = -Infinity;
     this.#tell(this.#server.monotonicMs());

@@ -1,5 +1,5 @@
-// Writes the effects of writes into the buffer of the feed. Nodes and the replay of older changes both use it. Hot: runs
-// for every write while a consumer follows.
+// Writes the effects of writes into the buffer of the change stream. Nodes and the replay of older changes both use it.
+// Hot: runs for every write while a consumer reads.
 //
 // What must hold:
 // - A change follows from the machine's state and the record alone, so a position gives the same changes everywhere.
@@ -49,7 +49,7 @@ function isTooLarge(keyspace: Keyspace, h: Handle): boolean {
   return type !== ValueType.string && keyspace.values(type).count(h) > WHOLE_ELEMENTS_MAX;
 }
 
-/** Returns whether the feed gets none of the write's commands. This must not depend on who else listens. */
+/** Returns whether the change stream gets none of the write's commands. This must not depend on who else listens. */
 function areTooLarge({ commands, count, frames, isCut }: Effects): boolean {
   if (isCut || frames.length <= COMMANDS_BYTES_MAX) return isCut;
   const own = commands.slice(0, count).filter(({ audience }) => (audience & Audience.feed) !== 0);
@@ -85,7 +85,7 @@ export class ChangeRecorder implements EffectHearer {
     for (let i = 0; i < keys.expired.length; i++) this.#writeWhole('expired', keys.expired[i]!);
     // A client that has waited is served in another client's record, and the log does not keep its user.
     if (comeKey === 0) this.#user = this.#machine.recordUser;
-    // A standby's new copy replaces all databases, and no command repeats that.
+    // A standby's new copy replaces all databases, and no command propagates that.
     if (keys.areDatabases && count === 0) return this.#writeKeyless('overflow', -1);
     if (keys.areDatabases) return this.#writeKeyless(undefined, args.is(0, 'FLUSHDB') ? db.number : -1, effects);
     // The leader's expiry deletes whole keys above, and here fields of keys that live on.

@@ -232,7 +232,7 @@ function count(context: CommandContext, { mode, cas = 0, creates, delta, initial
   expireAt(context, h, deadlineMs);
 }
 
-/** Gives a string that fits an item these flags and marks, and a new cas. Listeners hear of it as of a new value. */
+/** Gives a string that fits an item these flags and marks, and a new cas. Listeners take it for a new value. */
 function renew({ db, entryIndex, keyspace }: CommandContext, h: Handle, flags: number, marks: number): Handle {
   const trailer = { flags, cas: newCas(keyspace, entryIndex), marks };
   return isItem(keyspace, h) ? db.appendToItem(h, NO_BYTES, 0, 0, trailer) : setTrailer(keyspace, db, h, trailer);

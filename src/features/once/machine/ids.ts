@@ -153,7 +153,7 @@ export class OnceIds {
   /** Time before which a standby may lack ids whose effects it has; 0: it lacks none. Always 0 in a primary. */
   #lackedBeforeMs = 0;
   readonly #ownKey: Uint8Array;
-  /** Key of the hashes: the cluster's own, or that of a primary which it follows or has followed. */
+  /** Key of the hashes: the cluster's own, or that of a primary whose standby it is or was. */
   hashKey: Uint8Array;
   count = 0;
   /** Bytes that count towards once-bytes-max. */

@@ -25,7 +25,7 @@ const isAtRest = ({ move, giving, taking, open, owned }: OwnershipRecord): boole
 export class ChaosShards implements Pick<Cluster, 'members' | 'serving' | 'names' | 'nameOf' | 'end'> {
   readonly groups: readonly ChaosNodes[];
   readonly members: readonly Member[];
-  /** Has all members, so that clients number them alike. Those with the log only are of no shard, and get no client. */
+  /** Has all members, so that clients number them alike. Witnesses are of no shard, and get no client. */
   readonly serving: readonly Member[];
   readonly names: readonly string[];
 

@@ -3,7 +3,7 @@ import { bar, print, ProgressLine } from '../../../platform/terminal.ts';
 import type { Progress } from './orders.ts';
 import type { Order } from './rebalance-plan.ts';
 
-/** Tells each order's progress whenever its line changes. */
+/** Reports each order's progress whenever its line changes. */
 export function progressLines(tell: (line: string) => void): Progress {
   const told = new Map<Order, string>();
   return (order, moved, hindrance) => {

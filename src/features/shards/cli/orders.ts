@@ -1,7 +1,7 @@
-// Gives shards their orders to move slots, and watches them. The givers' logs have the orders, so moves go on without
+// Gives shards their orders to move slots, and watches them. The sources' logs have the orders, so moves go on without
 // this process.
 //
-// What must hold: no order waits for another to be carried out, unless its giver answers BUSY. A shard below machine
+// What must hold: no order waits for another to be carried out, unless its source answers BUSY. A shard below machine
 // version 8 does so, since it keeps one order at a time.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, OperationalError } from '../../../base/errors.ts';
@@ -22,7 +22,7 @@ const PASSING = /^(?:CLUSTERDOWN|LOADING|MISCONF|MOVED|READONLY|TRYAGAIN|UNCERTA
 /** Sends a subcommand of HOLDFAST to the named shard. Errors begin with "-". */
 export type Ask = (shard: string, ...words: string[]) => Promise<string>;
 
-/** Hears how many slots of an order have left, and what holds up the rest. */
+/** Is called with how many slots of an order have left, and what holds up the rest. */
 export type Progress = (order: Order, moved: number, hindrance: string | undefined) => void;
 
 /** Returns the reports of all shards. Refuses a restored copy as the target, since it lists no other shard. */
@@ -88,7 +88,7 @@ function demandNoRival({ from, to, slots }: Order, record: OwnershipRecord): voi
   for (const other of record.given) check({ to: other.to, slots: SlotSet.ofText(other.slots) }, 'has given');
 }
 
-/** Turns the giver's last fault into words for the operator. A receiver takes from one shard at a time. */
+/** Turns the source's last fault into words for the operator. A receiver takes from one shard at a time. */
 function hindranceOf({ fault }: OwnershipRecord): string | undefined {
   if (fault === undefined) return undefined;
   return fault.includes(' is taking slots from ') ? 'waits for its turn' : `the last attempt failed: ${fault}`;
@@ -163,7 +163,7 @@ async function watch(ask: Ask, orders: readonly Order[], progress: Progress, are
   if (faults.length > 0) throw faults[0];
 }
 
-/** Gives the orders to all givers at once, and waits until they are carried out. A fault ends only the waiting. */
+/** Gives the orders to all sources at once, and waits until they are carried out. A fault ends only the waiting. */
 export const carryOut = (ask: Ask, orders: readonly Order[], progress: Progress): Promise<void> =>
   watch(ask, orders, progress, false);
 

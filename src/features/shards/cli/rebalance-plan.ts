@@ -48,7 +48,7 @@ class Layout {
     return [...this.loads.keys()].sort((a, b) => this.loads[b]! - this.loads[a]!);
   }
 
-  /** Returns the giver's slots, beginning at the end that touches the receiver's, so that ranges stay few. */
+  /** Returns the source's slots, beginning at the end that touches the receiver's, so that ranges stay few. */
   offer(giver: number, receiver: number): number[] {
     const slots: number[] = [];
     for (let slot = 0; slot < SLOTS; slot++) if (this.#owners[slot] === giver) slots.push(slot);

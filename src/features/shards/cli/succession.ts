@@ -156,7 +156,7 @@ export async function forgetShard(args: readonly string[]): Promise<void> {
   const heir = others.find((each) => each.name === (into ?? each.name) && each.leader !== 0);
   if (heir === undefined) throw failure(`no other shard${into === undefined ? '' : ` named '${into}'`} answers`);
   const orphans = orphansOf(others);
-  // The lost shard may have opened slots that their giver still counts as its own.
+  // The lost shard may have opened slots that their source still counts as its own.
   const unsure = await notOpenIn(target, others);
   const fate =
     into === undefined

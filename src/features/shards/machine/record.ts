@@ -33,7 +33,7 @@ export interface Taking<Slots> {
 /** Own slots that stay closed until the other shards have said that they do not have them. */
 export interface Doubt<Slots> {
   readonly slots: Slots;
-  /** Log time of their data. Of two shards that doubt the same slot, the later one keeps it. */
+  /** Log time of their data. Of two shards that have the same unconfirmed slot, the later one keeps it. */
   readonly sinceMs: number;
 }
 
@@ -44,7 +44,7 @@ export interface Strays<Slots> {
   readonly left: number;
 }
 
-/** Outcome of the newest attempt of one giver that has ended here. */
+/** Outcome of the newest attempt of one source that has ended here. */
 export interface Verdict {
   readonly attempt: number;
   readonly isOpened: boolean;
@@ -99,7 +99,7 @@ export interface OwnershipRecord extends RosterRecord {
   readonly verdicts: ReadonlyArray<Verdict & { readonly from: string }>;
   /** Orders that follow `move`. */
   readonly queued?: ReadonlyArray<Move<string>> | undefined;
-  /** Doubted slots that HOLDFAST TAKESLOTS has claimed. */
+  /** Unconfirmed slots that HOLDFAST TAKESLOTS has claimed. */
   readonly claimed?: string | undefined;
   /** Log time at which the cluster became a shard. */
   readonly sinceMs?: number | undefined;

@@ -56,14 +56,17 @@ export class Ownership {
   giving: Giving<SlotSet> | undefined;
   taking: Taking<SlotSet> | undefined;
   doubt: Doubt<SlotSet> | undefined;
-  /** Doubted slots that an operator has claimed, and may give up again. They have no keys. */
+  /** Unconfirmed slots that an operator has claimed, and may give up again. They have no keys. */
   #claimed = SlotSet.NONE;
   strays: Strays<SlotSet> | undefined;
   #given: ReadonlyArray<Move<SlotSet>> = [];
   #verdicts = new Map<string, Verdict>();
-  /** Log time that a giver waits for. It only tells leaders how to stamp entries, so it is no state of the machine. */
+  /** Log time that a source waits for. It only tells leaders how to stamp entries, so it is no state of the machine. */
   wantedTimeMs = 0;
-  /** Time that the giver may need for its next step. It only keeps leaders from refusing early, so it is no state either. */
+  /**
+   * Time that the source may need for its next step. It only keeps leaders from refusing early, so it is no state
+   * either.
+   */
   announcedSilenceMs = 0;
 
   /** Returns the shard that got the slot when it last left this one. */
@@ -272,7 +275,7 @@ export class Ownership {
     return this.doubt === undefined ? 'refused' : 'unknown';
   }
 
-  // --- doubts
+  // --- unconfirmed slots
 
   get #doubting(): string {
     return `TRYAGAIN shard ${this.name} has yet to ask the other shards which slots are its own`;
@@ -320,8 +323,8 @@ export class Ownership {
   }
 
   /**
-   * Gives up the doubted slots that others have, or opens all if `lost` is empty. `changes` names the state that the
-   * others' answers were compared with.
+   * Gives up the unconfirmed slots that others have, or opens all if `lost` is empty. `changes` names the state that
+   * the others' answers were compared with.
    */
   settleDoubt(changes: number, lost: SlotSet): void {
     if (this.doubt === undefined || changes !== this.changes || this.giving?.isClosed === true) return;

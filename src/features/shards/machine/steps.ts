@@ -3,13 +3,13 @@
 //
 // A shard's leader logs these for itself:
 //   HANDOVER SHARD name slots                      the group becomes a shard
-//   HANDOVER JOIN name slots                       the same; without keys, it doubts its slots until the others are asked
+//   HANDOVER JOIN name slots                       the same; without keys, its slots are unconfirmed at first
 //   HANDOVER BEGIN attempt slots driver
 //   HANDOVER CLOSE attempt
 //   HANDOVER END attempt outcome RETRY|STOP reason  outcome: the receiver's verdict, or "none"
 //   HANDOVER SWEEP                                 deletes some keys of foreign slots
-//   HANDOVER SETTLE changes slots                  ends a doubt
-// A giver sends these to the receiver. Each names both, as name@cluster once both have a roster, so neither a wrong
+//   HANDOVER SETTLE changes slots                  decides on unconfirmed slots
+// A source sends these to the receiver. Each names both, as name@cluster once both have a roster, so neither a wrong
 // address nor a restored copy changes anything:
 //   HANDOVER TAKE to from attempt slots time
 //   RECEIVE to from attempt step KEYS count key... chunk...    deletes `count` keys, and stores those of an RDB file
@@ -37,7 +37,7 @@ import { fence, ROSTER_STEPS, type Step } from './roster-steps.ts';
 import { ROSTER_SINCE } from './roster.ts';
 import { type Outcome, type Ownership, STALE } from './state.ts';
 
-/** Error for OPEN while the receiver's log time is behind the giver's. The next entry's time is not. */
+/** Error for OPEN while the receiver's log time is behind the source's. The next entry's time is not. */
 export const TIME_BEHIND = "TRYAGAIN the log's time is being raised";
 /** Largest difference between the log times of two shards in a move. Keys may expire this much too early. */
 const TIMES_APART_MS_MAX = 2 * CLOCK_AHEAD_MS_MAX;
@@ -47,7 +47,7 @@ const SWEEP_KEYS_MAX = 2048;
 const REASON_BYTES_MAX = 512;
 const OUTCOMES: readonly Outcome[] = ['opened', 'refused', 'unknown'];
 
-/** Argument positions in the steps that a giver sends. */
+/** Argument positions in the steps that a source sends. */
 const TO = 3;
 const FROM = 4;
 const ATTEMPT = 5;
@@ -160,7 +160,7 @@ function open(context: CommandContext): string | void {
   if (!ownership.isTaking(shardAt(args, FROM), args.integer(ATTEMPT)) || ownership.taking?.steps !== steps)
     return STALE;
   if (closedMs - logTimeMs > TIMES_APART_MS_MAX) return timesApart(context, closedMs);
-  // A key that had expired on the giver must not be alive here.
+  // A key that had expired on the source must not be alive here.
   if (closedMs > logTimeMs) {
     ownership.wantedTimeMs = closedMs;
     return TIME_BEHIND;

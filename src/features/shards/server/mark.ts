@@ -1,5 +1,5 @@
 // Marks one moment in the logs of all shards, for a backup (HOLDFAST SHARDMARK). The operator's tool has every leader
-// log a mark and hold back what follows. Once all have done so, it releases them.
+// log a mark and stall what follows. Once all have done so, it releases them.
 //
 // What must hold: a release succeeds only if no write was committed behind the mark until then. If all succeed, there
 // was a moment at which every log ended at its mark, so the marks together are a state that the cluster really had.

@@ -14,9 +14,9 @@ import { askNow, bulkTextOf } from './replies.ts';
 const SHARED_BYTES_MAX = 8 * KiB;
 /** Interval between questions about a step that is not answered yet. */
 const LOOK_MS = 1000;
-/** Looks without progress after which a step has failed. They are counted, so a stall of this process is no failure. */
+/** Ticks without progress after which a step has failed. They are counted, so a stall of this process is no failure. */
 const STILL_LOOKS_MAX = 4;
-/** Looks that the receiver gets besides, for each of these bytes that it must log and apply. */
+/** Ticks that the receiver gets besides, for each of these bytes that it must log and apply. */
 const BYTES_PER_LOOK = 2 * MiB;
 /** Time after which an unused connection is closed. */
 const IDLE_MS = 2000;
@@ -82,7 +82,7 @@ export class StepSender {
     this.#idle.set(shard, { channel, timer: this.#clock.after(IDLE_MS, close) });
   }
 
-  /** Closes the connection once the receiver has got no byte of it for this many looks. */
+  /** Closes the connection once the receiver has got no byte of it for this many ticks. */
   #watch(shard: string, channel: Channel, stillLooksMax: number): Timer {
     let [arrivedBytes, stillLooks, isAsking] = [0, 0, false];
     const ask = async (): Promise<void> => {

@@ -35,7 +35,7 @@ type Switched = (to: string, fault?: string) => void;
 export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' | 'nameOf' | 'end'> {
   readonly groups: readonly ChaosNodes[];
   readonly members: readonly Member[];
-  /** Has all members, so that clients number them alike. Those with the log only get no client. */
+  /** Has all members, so that clients number them alike. Witnesses get no client. */
   readonly serving: readonly Member[];
   readonly names: readonly string[];
   /** Set once both clusters were seen as primaries. */

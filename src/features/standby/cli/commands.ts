@@ -29,7 +29,7 @@ const COPY_LOOK_MS = 100;
 const PATIENCE_MS = 60_000;
 /** Wait beyond the deadline of a promotion, for a request that left just before it. */
 const LATE_MS = 2000;
-/** Longest wait for the old primary to follow, or to be fenced. */
+/** Longest wait for the old primary to become a standby, or to be fenced. */
 const OTHER_SIDE_MS = 5000;
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
@@ -99,7 +99,7 @@ class AnyMember {
     return jsonIn(this.#client.address, await this.ask(['FOLLOWING']), isFollowReport);
   }
 
-  /** Asks until `isOver` accepts a report. Tells of each new problem meanwhile. */
+  /** Asks until `isOver` accepts a report. Reports each new problem meanwhile. */
   async watch(everyMs: number, isOver: (report: FollowReport) => boolean): Promise<FollowReport> {
     for (let told: string | undefined; ; await pause(everyMs)) {
       const report = await this.report();
@@ -155,7 +155,7 @@ export async function promote(args: readonly string[]): Promise<void> {
   if (mayBeIncomplete && ways.length === 0) throw wrong('--incomplete needs --force or --detach');
   const way = ways.length === 0 ? ['TIMEOUT', timeoutMs ?? PROMOTE_MS_DEFAULT] : ways;
   await AnyMember.during(words, 'promote', async (cluster) => {
-    // A cluster that has just yielded can be promoted again once it follows.
+    // A cluster that has just yielded can be promoted again once it is a standby.
     const untilMs = performance.now() + (ways.length === 0 ? OTHER_SIDE_MS : 0);
     const { state, machineVersion } = await cluster.watch(
       LOOK_MS,
@@ -180,7 +180,9 @@ export async function promote(args: readonly string[]): Promise<void> {
   });
 }
 
-/** Says that the cluster cannot follow one of this machine version; undefined if it can, for all that is known. */
+/**
+ * Says that the cluster cannot be a standby of one of this machine version; undefined if it can, as far as is known.
+ */
 function olderText(other: OtherCluster, ownVersion: number): string | undefined {
   if ((other.machineVersion ?? ownVersion) >= ownVersion) return undefined;
   return (

@@ -1,4 +1,4 @@
-// Part of the server that the commands of following use.
+// Part of the server that the standby commands use.
 import type { LogPlace } from '../../../base/log-place.ts';
 import { Key } from '../../../base/registry.ts';
 import type { FollowReport, PageHead } from './state.ts';
@@ -17,14 +17,16 @@ export interface PulledPage {
   readonly commands: Uint8Array;
 }
 
-/** Page as its sender has it. The commands are in pieces, which are valid until the next write. */
+/** Page as its sender has it. The commands are in chunks, which are valid until the next write. */
 export interface OfferedPage {
   readonly head: PageHead;
   readonly commands: readonly Uint8Array[];
 }
 
 export interface FollowApi {
-  /** Checks that the primary can be followed, and has that logged. Calls back with an error text, if any. */
+  /**
+   * Checks that this cluster can be the primary's standby, and has that logged. Calls back with an error text, if any.
+   */
   begin(wish: FollowWish, done: (error: string | undefined) => void): void;
   /** `nowMs` is the time of the read. */
   report(session: number, nowMs: number): FollowReport;

@@ -1,5 +1,5 @@
-// Subcommands of HOLDFAST for a cluster that follows another: FOLLOW, PROMOTE and FOLLOWING for operators, PULL and
-// LINK for the other cluster, STEP for this one's nodes.
+// Subcommands of HOLDFAST for a standby: FOLLOW, PROMOTE and FOLLOWING for operators, PULL and LINK for the other
+// cluster, STEP for this one's nodes.
 import { must } from '../../../base/assert.ts';
 import { isReplicatedSettingValue, isSettingAt } from '../../../base/replicated-settings.ts';
 import { replyOutcome, replyOutcomeLater } from '../../../commands/common/reply-forms.ts';
@@ -90,7 +90,7 @@ function pull({ args, nowMs, reply, server, sessionId }: CommandContext): void {
   }
 }
 
-/** Writes the pieces as one string. Joining them first would cost the primary two large allocations a page. */
+/** Writes the chunks as one string. Joining them first would cost the primary two large allocations a page. */
 function replyJoined(reply: Reply, pieces: readonly Uint8Array[]): void {
   const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
   if (reply.raw === undefined) return reply.bulk(Buffer.concat(pieces), 0, length);

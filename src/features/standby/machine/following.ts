@@ -21,7 +21,7 @@ import {
   type Takeover,
 } from './state.ts';
 
-/** Change that a follower's leader logs, as the guard of a step. */
+/** Change that a standby's leader logs, as the guard of a step. */
 export type Step =
   /** The commands delete all data, and begin a copy. */
   | { readonly kind: 'copy' }
@@ -48,7 +48,7 @@ const STALE = 'ERR this step was made for an earlier state';
 const RIVAL = 'ERR this cluster was promoted too, and goes on taking writes: make one of the two follow the other';
 const COPYING = 'LOADING this cluster is loading a copy of its primary';
 
-/** Returns whether the command changes what a follower gets from its primary. Scripts are judged call by call. */
+/** Returns whether the command changes what a standby gets from its primary. Scripts are judged call by call. */
 const writes = ({ essential, flags, forLog }: JudgedCommand): boolean =>
   essential !== true && (flags.includes('write') || forLog !== undefined);
 
@@ -144,7 +144,7 @@ export class Following {
     const { role, fencing } = this.state;
     if (role.kind === 'follower' && mayDelete && role.primary.id === primary.id)
       return this.#advance({ role: { ...this.#needingCopy(role), primary, promoteUntilMs: 0 } });
-    // A follower keeps its position: another primary may have taken over exactly there.
+    // A standby keeps its position: another primary may have taken over exactly there.
     if (role.kind === 'follower' && (mayDelete || role.primary.id === primary.id))
       return this.#advance({ role: { ...role, primary, promoteUntilMs: 0 } });
     if (!mayDelete && role.kind === 'yielded' && role.primary.id === primary.id)
@@ -213,7 +213,7 @@ export class Following {
     return this.#change({ role: { ...role, followers } });
   }
 
-  /** Stops the writes for a follower that has this cluster's epoch. */
+  /** Stops the writes for a standby that has this cluster's epoch. */
   yieldTo(successor: OtherCluster, epoch: number, askedMs: number): string | undefined {
     const { role } = this.state;
     if (role.kind === 'yielded' && role.primary.id === successor.id) return undefined;
@@ -286,7 +286,7 @@ export class Following {
     }
   }
 
-  /** Returns the role of a follower whose data the present step leaves in a state that the primary never had. */
+  /** Returns the role of a standby whose data the present step leaves in a state that the primary never had. */
   #partial(role: Follower): Follower {
     const before = this.#beforeStep.kind === 'follower' ? this.#beforeStep : role;
     const wasWhole = before.position !== undefined && this.#log.version >= STAGING_SINCE;

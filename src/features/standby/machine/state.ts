@@ -2,7 +2,7 @@
 //
 // What must hold:
 // - Only a primary takes writes. The data of any other cluster change by steps alone.
-// - A follower without a position has no state that the primary ever had, and serves no keys.
+// - A standby without a position has no state that the primary ever had, and serves no keys.
 // - `steps` rises with each step and each change of role, so a step counts only in the state that it was made for.
 import { isCount, isRecord } from '../../../base/checks.ts';
 import type { LogPlace } from '../../../base/log-place.ts';
@@ -63,9 +63,9 @@ export interface Primary {
   readonly takeover?: Takeover | undefined;
 }
 
-/** Last state that the primary had too, which a follower's backups can bring back. */
+/** Last state that the primary had too, which a standby's backups can bring back. */
 export interface LastWhole {
-  /** Entry of the follower's own log, for `holdfast restore --to-index`. */
+  /** Entry of the standby's own log, for `holdfast restore --to-index`. */
   readonly index: number;
   /** `Follower.asOfMs` of that state. */
   readonly asOfMs: number;
@@ -104,10 +104,10 @@ export type Role = Primary | Follower | Former;
 
 export interface FollowState {
   readonly role: Role;
-  /** Rises with each promotion. A follower has its primary's. */
+  /** Rises with each promotion. A standby has its primary's. */
   readonly epoch: number;
   readonly steps: number;
-  /** Stays while this cluster follows its successor, so that its other followers find that one. */
+  /** Stays while this cluster is a standby of its successor, so that its other standbys find that one. */
   readonly handover?: Handover | undefined;
   /** Replaced primary that does not know yet, and the epoch that replaced it. */
   readonly fencing?: { readonly cluster: OtherCluster; readonly epoch: number } | undefined;

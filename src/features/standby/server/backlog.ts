@@ -1,5 +1,5 @@
 // Keeps the newest changes as commands for the standbys, by their places in the log. Every node of a primary has one, so
-// a standby can go on at any of them. Hot: runs for every write while the cluster is followed.
+// a standby can go on at any of them. Hot: runs for every write while the cluster has a standby.
 //
 // What must hold:
 // - The backlog has every change from its first place up to apply, in whole records, or it is lost.
@@ -33,7 +33,7 @@ export interface BacklogPage {
   readonly parts: readonly Uint8Array[];
   /** Log time up to which a standby has all changes while it gets the parts. */
   readonly partsTimeMs: number;
-  /** Pieces that are valid until the next write. */
+  /** Chunks that are valid until the next write. */
   readonly commands: readonly Uint8Array[];
 }
 

@@ -1,7 +1,7 @@
-// Puts together what a node does for clusters that follow one another: serves followers, and as leader follows the
-// primary or fences a replaced one.
+// Puts together what a node does for primaries and standbys: serves standbys, and as leader replicates from the primary
+// or fences a replaced one.
 //
-// What must hold: after its start, a node of a primary takes no write until it has asked the followers whether one of
+// What must hold: after its start, a node of a primary takes no write until it has asked the standbys whether one of
 // them has taken over, or has tried for ASK_MS_MAX.
 import { addressOf } from '../../../base/endpoint.ts';
 import { OperationalError } from '../../../base/errors.ts';
@@ -50,12 +50,12 @@ export class Follow implements CommandCheck, FollowApi {
   readonly #server: Host;
   readonly source: FollowSource;
   readonly #jobs: readonly LeaderJobs[];
-  /** Machine version in the first report to each session: the one that a follower has checked. */
+  /** Machine version in the first report to each session: the one that a standby has checked. */
   readonly #checkedVersions = new WeakMap<object, number>();
   #attempts = 0;
-  /** Progress of the question to the followers after the start. */
+  /** Progress of the question to the standbys after the start. */
   #asking: 'not-yet' | 'now' | 'over' = 'not-yet';
-  /** Role at the last look; undefined before the first. */
+  /** Role at the last tick; undefined before the first. */
   #toldRole: string | undefined;
   #isStopped = false;
 
@@ -133,7 +133,7 @@ export class Follow implements CommandCheck, FollowApi {
     yield* this.#log(['STEP', 'FOLLOW', JSON.stringify(primary), ...(mayDelete ? ['FLUSH'] : [])]);
   }
 
-  /** Returns the id of the node's cluster, if this one can follow it. */
+  /** Returns the id of the node's cluster, if this one can be its standby. */
   *#checkPrimary(remote: Connection, mayDelete: boolean): Job<string> {
     const report = yield* reportOf(remote);
     const { role } = report.state;
@@ -171,7 +171,7 @@ export class Follow implements CommandCheck, FollowApi {
     const { engine, sessions } = this.#server;
     const asker = sessions.get(session);
     const checked = asker && this.#checkedVersions.get(asker);
-    // A follower of an older release would fail at the first command that it lacks, and lose its position.
+    // A standby of an older release would fail at the first command that it lacks, and lose its position.
     if (checked !== undefined && checked !== engine.machine.version)
       return `ERR this cluster has moved to machine version ${engine.machine.version}: connect again`;
     return this.source.pull(session, request, nowMs);
@@ -226,7 +226,7 @@ export class Follow implements CommandCheck, FollowApi {
 
   // --- After the start
 
-  /** Returns whether the command must wait for the followers' answer. Its session is resumed then. */
+  /** Returns whether the command must wait for the standbys' answer. Its session is resumed then. */
   stalls(_session: SessionView, spec: CommandSpec): boolean {
     if ((spec.class !== 'write' && spec.name !== 'exec') || spec.essential === true) return false;
     this.look();
@@ -252,7 +252,7 @@ export class Follow implements CommandCheck, FollowApi {
     for (const session of server.sessions.values()) server.resumeSoon(session);
   }
 
-  /** Fences this cluster if one of its followers has replaced it. */
+  /** Fences this cluster if one of its standbys has replaced it. */
   *#giveWay(followers: readonly OtherCluster[]): Job {
     const server = this.#server;
     const { options } = server;
@@ -261,7 +261,7 @@ export class Follow implements CommandCheck, FollowApi {
       return firstResult(server, questions, ASK_MS_MAX);
     });
     for (const [i, follower] of followers.entries()) {
-      // A follower that cannot be asked fences this cluster itself, once it reaches it.
+      // A standby that cannot be asked fences this cluster itself, once it reaches it.
       const fencing = (yield* asked[i]!)?.state.fencing;
       if (fencing?.cluster.id !== options.clusterId) continue;
       while (this.#state.role.kind === 'primary' && this.#state.epoch < fencing.epoch) {

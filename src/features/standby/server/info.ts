@@ -14,7 +14,7 @@ export interface FollowInfo {
 
 type Field = readonly [string, string | number];
 
-/** Undefined for a cluster that follows none. */
+/** Undefined for a cluster that has no primary. */
 function linkOf({ state: { role, problem }, nowMs }: FollowInfo): 'up' | 'down' | 'copying' | undefined {
   if (role.kind !== 'follower') return role.kind === 'yielded' ? 'down' : undefined;
   if (problem !== undefined || nowMs - role.heardMs > SILENT_MS) return 'down';

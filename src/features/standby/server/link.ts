@@ -1,5 +1,5 @@
-// Work of a follower's leader: pulls pages from a node of the primary and logs each as a step, asks the primary to
-// yield when a promotion is wanted, and takes over once it has.
+// Work of a standby's leader: pulls pages from a node of the primary and logs each as a step, asks the primary to yield
+// when a promotion is wanted, and takes over once it has.
 //
 // What must hold:
 // - A step names the state that its page was pulled for. After any failure the work begins again at the machine's
@@ -38,7 +38,7 @@ const IDLE_MS = 20;
 const PACE_MS = 10;
 /** Longest time without a step, since all nodes tell the lag from the last one. */
 const HEARTBEAT_MS = 500;
-/** Interval at which the primary is told of this follower, and asked for its members. */
+/** Interval at which the primary is notified of this standby, and asked for its members. */
 const REPORT_MS = 60_000;
 /** Time for which one node of a successor is asked whether it has taken over. */
 const TAKEOVER_WAIT_MS = 5000;
@@ -46,7 +46,7 @@ const TAKEOVER_WAIT_MS = 5000;
 /** End of a visit to one node. ended: the state has changed, or the connection broke after it had worked. */
 type Outcome = 'ended' | 'lacks-changes';
 
-/** Follows the primary until something changes. `first` picks the address to begin with. */
+/** Replicates from the primary until something changes. `first` picks the address to begin with. */
 export function* followPrimary(server: Host, primary: OtherCluster, first: number): Job {
   const { addresses, isTls } = primary;
   const { options } = server;
@@ -160,7 +160,7 @@ class Visit implements CopyLink {
     }
   }
 
-  /** Tells the primary of this follower, so that it keeps a backlog, and learns its members and version. */
+  /** Notifies the primary of this standby, so that it keeps a backlog, and learns its members and version. */
   *#report({ addresses: members, machineVersion }: FollowReport): Job {
     const primary = this.primary;
     yield* tell(this.remote, ['LINK', 'JOIN', ...this.#ownWords]);
@@ -257,7 +257,7 @@ class Visit implements CopyLink {
     const { engine } = this.#server;
     if (engine.logQuota.isFull)
       throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
-    // A follower cannot refuse its primary's writes, so it falls behind instead.
+    // A standby cannot refuse its primary's writes, so it falls behind instead.
     const fault = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.copyFault() : undefined;
     if (fault !== undefined) throw new OperationalError('CONFIG', fault);
     const { steps } = this.#state;

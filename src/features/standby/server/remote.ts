@@ -1,4 +1,4 @@
-// Asks the nodes of another cluster the questions of following.
+// Asks the nodes of another cluster the questions that a standby and its primary have for each other.
 import { OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';

@@ -1,4 +1,4 @@
-// Serves HOLDFAST PULL to the clusters that follow this one. Owns the node's backlog and the copies under way.
+// Serves HOLDFAST PULL to this cluster's standbys. Owns the node's backlog and the copies under way.
 //
 // What must hold:
 // - Nothing here influences the state.
@@ -28,15 +28,15 @@ type Host = Pick<
   'effects' | 'engine' | 'keyspace' | 'log' | 'monotonicMs' | 'options' | 'replicas' | 'sessions'
 >;
 
-/** Time after the last report of a follower at which changes are no longer kept: repl-backlog-ttl of Redis. */
+/** Time after the last report of a standby at which changes are no longer kept: repl-backlog-ttl of Redis. */
 const BACKLOG_MS = 3_600_000;
-/** Time for which a former primary keeps its last changes, for its other followers. */
+/** Time for which a former primary keeps its last changes, for its other standbys. */
 const ENDED_BACKLOG_MS = 60_000;
 /** Time without a request after which a copy is given up. */
 const COPY_IDLE_MS = 300_000;
-/** Size from which a reply gets no more pages. A far follower gets this much in each round trip. */
+/** Size from which a reply gets no more pages. A far standby gets this much in each round trip. */
 const REPLY_BYTES = 4 * MiB;
-/** Most pages in a reply. Pages of slow writes have few bytes, and the follower asks again only behind the last. */
+/** Most pages in a reply. Pages of slow writes have few bytes, and the standby asks again only behind the last. */
 const REPLY_PAGES = 128;
 const GONE = 'GONE this node does not have the changes after that place';
 
@@ -84,7 +84,7 @@ export class FollowSource implements ApplyObserver {
     this.#seen = state;
     const { role, handover } = state;
     if (role.kind !== 'primary') this.#backlog?.end();
-    // A follower's ids may be replaced, which no copy would notice.
+    // A standby's ids may be replaced, which no copy would notice.
     if (role.kind === 'follower') for (const session of this.#copies.keys()) this.#endCopy(session);
     const isFollowed =
       role.kind === 'primary' && role.followers.some(({ heardMs }) => machine.timeMs - heardMs < BACKLOG_MS);
@@ -119,7 +119,7 @@ export class FollowSource implements ApplyObserver {
     }
   }
 
-  /** Runs after the stream has told the record's changes. */
+  /** Runs after the stream has delivered the record's changes. */
   recordEnded(): void {
     try {
       this.#recordEnded();
@@ -162,7 +162,7 @@ export class FollowSource implements ApplyObserver {
     return typeof page === 'string' ? page : [page];
   }
 
-  /** Place behind the last change that followers get. */
+  /** Place behind the last change that standbys get. */
   get #end(): LogPlace {
     const { place } = this.#server.engine.machine;
     const following = followingOf(this.#server.engine.machine);

@@ -1,8 +1,9 @@
-// Asks the other shards whether they have slots that this one doubts, as after a restore.
+// Asks the other shards whether they have slots that are unconfirmed here, as after a restore.
 //
-// What must hold: doubted slots open only if there was a moment at which no other shard had them, none had slots closed
-// for a move, and all agreed which clusters are the shards. Every shard is asked twice; equal answers show that all of
-// them held at one moment. Of two shards that doubt the same slot, one gives it up, and the other opens it only after that.
+// What must hold: unconfirmed slots open only if there was a moment at which no other shard had them, none had slots
+// closed for a move, and all agreed which clusters are the shards. Every shard is asked twice; equal answers show that
+// all of them held at one moment. Of two shards that have the same unconfirmed slot, one gives it up, and the other
+// opens it only after that.
 import type { Job } from '../../../../base/job.ts';
 import { SlotSet } from '../../../../base/slot-set.ts';
 import type { JobHost } from '../../../../server/links/jobs.ts';
@@ -13,7 +14,7 @@ import type { Ownership } from '../../machine/state.ts';
 import { askShard, logHandover } from './job-steps.ts';
 import type { ShardNetwork } from './shard-options.ts';
 
-/** Returns why the doubt cannot be ended now, or undefined after a step was logged. */
+/** Returns why the slots must stay unconfirmed for now, or undefined after a step was logged. */
 export function* askOthers(server: JobHost, network: ShardNetwork, ownership: Ownership): Job<string | undefined> {
   const { changes, doubt, name, roster } = ownership;
   const known = network.names();

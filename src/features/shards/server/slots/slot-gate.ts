@@ -120,7 +120,7 @@ export class SlotGate implements CommandCheck {
     return (hasClosed || this.#closing !== undefined) && hasReach(session, spec, reach);
   }
 
-  /** Holds commands for these slots from now on; undefined: no longer. */
+  /** Stalls commands for these slots from now on; undefined: no longer. */
   closing(slots: SlotSet | undefined): void {
     this.#closing = slots;
     if (slots === undefined) this.#resumeAll();

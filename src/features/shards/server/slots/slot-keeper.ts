@@ -13,11 +13,11 @@ import { RosterKeeper } from './roster-keeper.ts';
 import type { ShardOptions } from './shard-options.ts';
 import type { SlotGate } from './slot-gate.ts';
 
-/** Silence of a giver after which its attempt is refused, so that its keys go and other givers get their turn. */
+/** Silence of a source after which its attempt is refused, so that its keys go and other sources get their turn. */
 const TAKING_IDLE_MS = 10_000;
-/** Interval between questions to the other shards while slots are doubted. */
+/** Interval between questions to the other shards while slots are unconfirmed. */
 const DOUBT_MS = 100;
-/** Time after which a lasting doubt is logged. */
+/** Time after which slots that stay unconfirmed are logged. */
 const DOUBT_TOLD_MS = 5000;
 
 export class SlotKeeper {
@@ -27,7 +27,7 @@ export class SlotKeeper {
   readonly #jobs: readonly LeaderJobs[];
   readonly giver: Giver;
   readonly #roster: RosterKeeper;
-  /** Why the doubt has not ended, as of the last questions. */
+  /** Why the slots are still unconfirmed, as of the last questions. */
   #doubtReason: string | undefined;
   /** Time since when this cluster has not served as its shard. */
   #outsideSinceMs: number | undefined;
