@@ -35,7 +35,7 @@ export function alarmsOf(status, info) {
     [
       text('raft_held_at') !== '',
       'bad',
-      `This node is held before a command that crashed a process: ${text('raft_held_command')}`,
+      `This node has stopped before a poison record, which crashed a process: ${text('raft_held_command')}`,
     ],
     [
       text('follow_role') === 'fenced',

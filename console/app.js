@@ -358,7 +358,7 @@ export class App {
             ? 'catching up'
             : hasData
               ? 'follows'
-              : 'keeps the log only',
+              : 'witness',
     };
   }
 

@@ -240,10 +240,10 @@ function followingText(info) {
   const { follow_primary: primary, follow_lag_seconds: seconds, follow_lag_entries: entries } = info;
   if (primary === undefined) {
     const followers = Number(info['follow_followers'] ?? 0);
-    return followers === 0 ? '' : `Primary, followed by ${followers} ${followers === 1 ? 'cluster' : 'clusters'}`;
+    return followers === 0 ? '' : `Primary with ${followers} ${followers === 1 ? 'standby' : 'standbys'}`;
   }
   if (seconds === undefined) return `The primary is at ${primary}`;
-  return `Follows the primary at ${primary}: ${count(Number(seconds))} s and ${count(Number(entries))} entries behind`;
+  return `Standby of the primary at ${primary}: ${count(Number(seconds))} s and ${count(Number(entries))} entries behind`;
 }
 
 /** @param {HTMLElement} place @param {Fields} fields of this node @param {string} shard */

@@ -10,7 +10,7 @@ const OF_ONE_SHARD = new Set(['keys', 'commands', 'activity', 'clients', 'member
 
 /** @type {Record<string, [title: string, relation: string]>} */
 const ROLES = {
-  follower: ['Standby', 'follows the primary at'],
+  follower: ['Standby', 'replicates from the primary at'],
   yielded: ['Standby', 'has handed its writes over to'],
   fenced: ['Replaced', 'was replaced by the primary at'],
 };

@@ -10,7 +10,7 @@ const STATES = {
   none: 'No snapshotter has reported to this node yet.',
   silent: 'The snapshotter has stopped reporting: see the log of its node.',
   starting: 'Starting.',
-  following: 'Following the log.',
+  following: 'Tailing the log.',
   writing: 'A snapshot is being written.',
   verifying: 'A snapshot was written, and is being verified.',
 };

@@ -43,7 +43,7 @@ export class SnapshotterDuty {
     if (this.#running === undefined) {
       if (leads() && snapshots.isUntended) this.#running = begin();
     } else if (!leads() && snapshots.isTendedBesides(name)) {
-      logger.info({}, 'another snapshotter follows the log: stopping the one on this node');
+      logger.info({}, 'another snapshotter tails the log: stopping the one on this node');
       this.#running.stop();
       this.#running = undefined;
     }

@@ -201,7 +201,7 @@ export class SnapshotterRun {
     this.#state = 'following';
     logger.info(
       { snapshotIndex: this.#last.index, archivedIndex: this.#archiver.lastIndex, store: store.location },
-      'following the log',
+      'tailing the log',
     );
   }
 

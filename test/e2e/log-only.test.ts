@@ -139,7 +139,7 @@ test('a member changes its kind only by rejoining, and never so that one copy is
   const flipped = await runHoldfast(['serve', ...log.directives, '--member-data', 'yes']);
   expect([flipped.exit.code, flipped.output]).toEqual([1, expect.stringContaining('was made with member-data no')]);
   log.start();
-  await log.running.says(/this member has the log only/);
+  await log.running.says(/this member is a witness/);
 
   await rejoin(follower, 'no');
   await follower.running.says(/would leave fewer than 2 members with data/);

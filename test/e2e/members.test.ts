@@ -232,7 +232,7 @@ test('a snapshotter goes on with members that came later, when all that its conf
   await stopsRemoved(first);
   for (const node of others) await saves(node, `${node.name} again`);
   expect(snapshotter.output).toMatch(/read the members from the log members="?n2 n3/);
-  expect(snapshotter.output).toMatch(/following the log of this member member=n[23]/);
+  expect(snapshotter.output).toMatch(/tailing the log of this member member=n[23]/);
   snapshotter.kill('SIGTERM');
   await snapshotter.exited;
 });

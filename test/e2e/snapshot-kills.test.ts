@@ -159,7 +159,7 @@ async function check({ node, root, clusterId }: World, where: string): Promise<v
 
 const MOMENTS = [
   /snapshotter started/,
-  /following the log/,
+  /tailing the log/,
   /a snapshot was written/,
   /confirms the snapshot/,
   /snapshot published/,

@@ -555,7 +555,7 @@ export class HeldRecords {
     if (at !== undefined) {
       this.#options.logger.error(
         { entry: at.index, record: at.record, ...(reason === '' ? {} : { undecided: reason }) },
-        `${this.isHolding ? 'this node' : 'another member'} is held before a record that crashed a process: ` +
+        `${this.isHolding ? 'this node' : 'another member'} has stopped before a poison record, which crashed a process: ` +
           'the members decide whether to refuse it, or an operator does with HOLDFAST REFUSE',
       );
     }

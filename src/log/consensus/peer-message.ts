@@ -187,7 +187,7 @@ export function decodePeerMessage(
         : 'clock message is malformed';
     case 12: {
       const message = decodeHeld(list);
-      return message === undefined ? 'held-record message is malformed' : { kind: 'held', message };
+      return message === undefined ? 'poison-record message is malformed' : { kind: 'held', message };
     }
     case 13: {
       const [, index, term, isInStore] = list;

@@ -200,7 +200,7 @@ export class PeerLogFeed implements LogFeed {
     if (this.#clusterId === '') this.#clusterId = connection.clusterId;
     this.#options.logger.info(
       { member: member.name, address: `${member.host}:${member.port}` },
-      'following the log of this member',
+      'tailing the log of this member',
     );
     return connection;
   }
@@ -219,7 +219,7 @@ export class PeerLogFeed implements LogFeed {
     const level = failure.kind === 'lost' ? 'debug' : 'warn';
     logger[level](
       { member: member.name, address: `${member.host}:${member.port}`, reason: failure.text },
-      'stopped following the log of this member',
+      'stopped tailing the log of this member',
     );
     this.#failures.set(keyOf(member), failure);
     this.#next++;

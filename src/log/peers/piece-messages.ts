@@ -31,7 +31,7 @@ export function encodePieceRequest({ manifestKey, manifestSha256, part, from, by
 
 /** Returns the request, or a text that says what is wrong. Never throws. */
 export function decodePieceRequest(fields: readonly unknown[], body: readonly Uint8Array[]): PieceRequest | string {
-  const malformed = 'an observer sent a malformed request for a snapshot piece';
+  const malformed = 'an observer sent a malformed request for a snapshot chunk';
   const [, manifestKey, manifestSha256, partNumber, from, bytesMax] = fields;
   if (fields.length !== 6 || body.length > 0 || !isCount(partNumber) || !isCount(from) || !isCount(bytesMax))
     return malformed;

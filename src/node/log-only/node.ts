@@ -93,7 +93,7 @@ export async function serveLogOnly(
     );
   logger.info(
     { port: listener.port ?? 'none', cluster: facts.clusterId, lastIndex: facts.lastIndex, pid: process.pid },
-    'this member has the log only: it votes, and answers only INFO',
+    'this member is a witness: it votes, and answers only INFO',
   );
   tellServiceManager(logger);
   tellReady();

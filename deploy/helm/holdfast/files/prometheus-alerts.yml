@@ -26,7 +26,7 @@ groups:
         expr: holdfast_record_held == 1
         for: 1m
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} is held before a command that crashed a process; INFO raft says why the members have not decided on it" }
+        annotations: { summary: "{{ $labels.instance }} has stopped before a poison record, which crashed a process; INFO raft says why the members have not decided on it" }
       - alert: HoldfastRecordRefused
         expr: increase(holdfast_refused_records[1h]) > 0
         labels: { severity: warning }
@@ -40,7 +40,7 @@ groups:
         expr: holdfast_follow_link_up == 0
         for: 2m
         labels: { severity: warning }
-        annotations: { summary: "The cluster of {{ $labels.instance }} does not hear from its primary, or has no whole copy; INFO following says why" }
+        annotations: { summary: "The cluster of {{ $labels.instance }} has no link to its primary, or has no whole copy; INFO following says why" }
       - alert: HoldfastFollowBehind
         expr: holdfast_follow_lag_seconds > 30
         for: 2m

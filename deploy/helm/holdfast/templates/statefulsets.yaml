@@ -104,7 +104,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
-          # One command may hold the node for record-seconds-max, and the node deals with that itself.
+          # One command may stall the node for record-seconds-max, and the node deals with that itself.
           livenessProbe:
             httpGet: { path: /health, port: http }
             periodSeconds: 10

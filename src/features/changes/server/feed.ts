@@ -91,7 +91,7 @@ export class ChangeFeed implements ChangesApi {
   /** Drops the buffer, which has a hole. The next call or notice begins another. */
   readonly failed = (thrown: unknown): void => {
     if (thrown instanceof LocalFault) throw thrown;
-    this.#server.log.error({ error: errorText(thrown) }, 'internal error in the feed of changes: please report this');
+    this.#server.log.error({ error: errorText(thrown) }, 'internal error in the change stream: please report this');
     this.#stop();
   };
 

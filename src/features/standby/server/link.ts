@@ -213,7 +213,7 @@ class Visit implements CopyLink {
         next = pullFrom(position);
       }
       if (!this.#isStreaming)
-        this.#server.log.info({ primary: this.remote.address, index: position.index }, 'following the primary');
+        this.#server.log.info({ primary: this.remote.address, index: position.index }, 'replicating from the primary');
       this.#isStreaming = true;
       yield* this.reportIfDue();
       if (this.#needsCopy) return true;
