@@ -125,7 +125,7 @@ export function overview(app) {
   const database = h('div.page');
   const nodes = h('div.nodes');
   const alarms = h('div.alarms');
-  const following = h('p.dim.note');
+  const standby = h('p.dim.note');
   const tiles = h('div.tiles');
   const note = h('p.dim.note');
   const place = h('div.charts');
@@ -198,7 +198,7 @@ export function overview(app) {
       alarms,
       shard === '' ? null : [database, h('h1.part', `Shard ${shard}`)],
       nodes,
-      following,
+      standby,
       h(
         'div.bar',
         choice(
@@ -225,7 +225,7 @@ export function overview(app) {
     update: async () => {
       showNodes(nodes, app);
       if (shard !== '') put(database, allShards(app));
-      following.textContent = followingText(app.info);
+      standby.textContent = standbyText(app.info);
       // A single alarm is already shown above the page.
       put(alarms, app.alarms.length < 2 ? null : app.alarms.map(({ kind, text }) => h('p', h(`i.dot.${kind}`), text)));
       // The long ranges change only once a minute.
@@ -236,11 +236,11 @@ export function overview(app) {
 }
 
 /** Returns how this cluster stands towards others; empty if it has none. @param {Record<string, string>} info */
-function followingText(info) {
+function standbyText(info) {
   const { follow_primary: primary, follow_lag_seconds: seconds, follow_lag_entries: entries } = info;
   if (primary === undefined) {
-    const followers = Number(info['follow_followers'] ?? 0);
-    return followers === 0 ? '' : `Primary with ${followers} ${followers === 1 ? 'standby' : 'standbys'}`;
+    const standbys = Number(info['follow_followers'] ?? 0);
+    return standbys === 0 ? '' : `Primary with ${standbys} ${standbys === 1 ? 'standby' : 'standbys'}`;
   }
   if (seconds === undefined) return `The primary is at ${primary}`;
   return `Standby of the primary at ${primary}: ${count(Number(seconds))} s and ${count(Number(entries))} entries behind`;

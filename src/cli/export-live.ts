@@ -49,7 +49,7 @@ export async function exportLive(args: readonly string[]): Promise<void> {
   const run = new Export(there, here, from, operator, cutsOver);
   try {
     await run.begin(flushes);
-    await run.follow();
+    await run.replicate();
     await run.cutOver();
   } finally {
     run.line.clear();
@@ -135,7 +135,7 @@ class Export {
   }
 
   /** Returns once the server has all data and a cut over is due. */
-  async follow(): Promise<void> {
+  async replicate(): Promise<void> {
     const startedMs = performance.now();
     for (let isTold = false; ; await sleep()) {
       const info = await this.#state();
@@ -188,12 +188,12 @@ class Export {
   /** Returns undefined until the member lists the server as a replica with all data. */
   async #behindBytes(): Promise<number | undefined> {
     const port = (await this.#there.askText('INFO', 'server')).match(/^tcp_port:(\d+)/m)?.[1];
-    const followers = [...(await infoOf(this.#here, 'replication'))].filter(
+    const replicas = [...(await infoOf(this.#here, 'replication'))].filter(
       ([name, value]) => /^stock_replica\d+$/.test(name) && value.includes(`,port=${port},state=online,`),
     );
-    return followers.length === 0
+    return replicas.length === 0
       ? undefined
-      : greatest(followers.map(([, value]) => Number(/behind=(\d+)/.exec(value)?.[1])));
+      : greatest(replicas.map(([, value]) => Number(/behind=(\d+)/.exec(value)?.[1])));
   }
 
   /** Stalls writes on every member until the server has the last of them, then makes it a master. */

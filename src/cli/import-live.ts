@@ -90,14 +90,14 @@ async function demandKnown(control: RespClient, known: ReadonlySet<string>): Pro
 }
 
 /** Servers whose replication stream is known. */
-const FOLLOWED = /^(redis-server [78]|Valkey [789])\./;
+const REPLICABLE = /^(redis-server [78]|Valkey [789])\./;
 
 async function demandSource(control: RespClient): Promise<void> {
   const server = await infoOf(control, 'server');
   const valkey = server.get('valkey_version');
   const program =
     valkey === undefined ? `redis-server ${server.get('redis_version') ?? 'of unknown version'}` : `Valkey ${valkey}`;
-  if (!FOLLOWED.test(program)) {
+  if (!REPLICABLE.test(program)) {
     throw new OperationalError(
       'CONFIG',
       `${control.address} is ${program}, and only redis-server 7 and 8 and Valkey up to 9 can be imported ` +

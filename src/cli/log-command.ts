@@ -84,7 +84,7 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
     if (name !== undefined) out(rowText(row));
   });
   try {
-    await follow(words, to, teller, writers, events, out);
+    await tail(words, to, teller, writers, events, out);
     line.show(() => 'building the index');
     changes?.finish();
   } catch (thrown) {
@@ -97,7 +97,7 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
 }
 
 /** Reads the log of an object store or of a stopped node. */
-async function follow(
+async function tail(
   words: string[],
   to: RestoreTarget | undefined,
   onlooker: Teller,

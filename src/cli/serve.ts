@@ -4,7 +4,7 @@ import { OperationalError } from '../base/errors.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { ConsensusThread } from '../node/consensus-start.ts';
 import type { NodeTls } from '../node/node-tls.ts';
-import { followParent } from '../node/parent.ts';
+import { watchParent } from '../node/parent.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { hasOwnStore, readConfig, type LoadedConfig } from '../server/config/config-file.ts';
 import { clientPortOf, usesTls, type ConfigValues } from '../server/config/directives.ts';
@@ -64,7 +64,7 @@ export async function start(file: string | undefined, directives: readonly strin
 
 /** Ends the process when the node stops. */
 export async function serve(file: string | undefined, directives: readonly string[]): Promise<void> {
-  const parent = followParent();
+  const parent = watchParent();
   const words = [...directives];
   const logOnly = logOnlyConfig(file, words);
   if (logOnly !== undefined) {

@@ -6,12 +6,12 @@ import { changesDirectives } from './changes/directives.ts';
 import { memcachedDirectives, memcachedRules } from './memcached/directives.ts';
 import { onceDirectives } from './once/directives.ts';
 import { shardDirectives, shardRules } from './shards/directives.ts';
-import { followDirectives } from './standby/directives.ts';
+import { standbyDirectives } from './standby/directives.ts';
 
 /** In config/holdfast.conf each stands at the end of its group. */
 export const featureDirectives = {
   ...shardDirectives,
-  ...followDirectives,
+  ...standbyDirectives,
   ...changesDirectives,
   ...memcachedDirectives,
   ...onceDirectives,

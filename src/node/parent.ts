@@ -23,7 +23,7 @@ export interface Upbringing {
 export const READY = 'ready';
 
 /** Returns undefined without a parent. Otherwise this process ends when its parent does. */
-export function followParent(): Upbringing | undefined {
+export function watchParent(): Upbringing | undefined {
   const text = process.env[PARENT_VARIABLE];
   if (text === undefined || process.send === undefined) return undefined;
   const upbringing = JSON.parse(text) as Upbringing;

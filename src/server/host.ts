@@ -248,7 +248,7 @@ export interface ServerHost extends ServerApi {
     heldBytes(session: SessionView): number;
     offsetAt(lastIndex: number): number;
     readonly stream: ReplicaStream;
-    readonly followers: readonly StockReplica[];
+    readonly connected: readonly StockReplica[];
     watch(keyspace: Keyspace): void;
     readonly failed: (thrown: unknown) => void;
   };

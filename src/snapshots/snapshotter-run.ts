@@ -150,7 +150,7 @@ export class SnapshotterRun {
     await this.#runAll([
       () => this.#pump(archiver),
       () => archiver.run(),
-      () => this.#follow(archiver),
+      () => this.#tail(archiver),
       () => this.#publish(),
       () => this.#retention.run(() => (this.#sameLog?.proven === true ? this.#publishedIndex : 0)),
     ]);
@@ -304,7 +304,7 @@ export class SnapshotterRun {
     }
   }
 
-  async #follow(archiver: Archiver): Promise<void> {
+  async #tail(archiver: Archiver): Promise<void> {
     try {
       for (;;) await this.#step(archiver);
     } catch (thrown) {

@@ -71,7 +71,7 @@ async function writeOnce(primary: Cluster, key: string): Promise<(next: Cluster)
   };
 }
 
-const follow = (standby: Cluster, primary: Cluster): Promise<string> =>
+const makeStandby = (standby: Cluster, primary: Cluster): Promise<string> =>
   holdfast('follow', addressOf(primary.node(0)), '--to', addressOf(standby.node(0)));
 const promote = (standby: Cluster): Promise<string> => holdfast('promote', '--to', addressOf(standby.node(0)));
 
@@ -82,7 +82,7 @@ test(
     const random = new Prng(1);
     const [east, west] = await Promise.all([startOlder(context, 3), startOlder(context, 1)]);
     await write(east, random);
-    await follow(west, east);
+    await makeStandby(west, east);
     await upgrade(west);
     await expectChangesArrive(west, east, random);
     const retryOlder = await writeOnce(east, 'before the upgrade');
@@ -112,7 +112,7 @@ test(
     const [east, west] = await Promise.all([startOlder(context, 1), startCluster({ nodes: 1, directives: DEBUG })]);
     await write(east, random);
     const retries = [await writeOnce(east, 'in the copy')];
-    await follow(west, east);
+    await makeStandby(west, east);
     await expectChangesArrive(west, east, random);
     retries.push(await writeOnce(east, 'in the changes'));
 

@@ -1,5 +1,5 @@
 // A standby, with real processes: under load with kills and cuts, through switchovers, and through a forced failover
-// with TLS and a user. FOLLOW_SECONDS and FOLLOW_SWAPS make the first two longer.
+// with TLS and a user. STANDBY_SECONDS and STANDBY_SWITCHOVERS make the first two longer.
 import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
@@ -11,9 +11,9 @@ import { freePort } from './lib/ports.ts';
 import { ErrorReply, type Reply, type RespClient } from './lib/resp.ts';
 import { pause, spreadText, until } from './lib/until.ts';
 
-const SECONDS = Number(process.env['FOLLOW_SECONDS'] ?? 0);
-const SWAPS = Number(process.env['FOLLOW_SWAPS'] ?? 2);
-const TIMEOUT_MS = 300_000 + SECONDS * 2000 + SWAPS * 10_000;
+const SECONDS = Number(process.env['STANDBY_SECONDS'] ?? 0);
+const SWITCHOVERS = Number(process.env['STANDBY_SWITCHOVERS'] ?? 2);
+const TIMEOUT_MS = 300_000 + SECONDS * 2000 + SWITCHOVERS * 10_000;
 
 /** Proxies in front of a cluster's client ports. */
 class Way {
@@ -172,24 +172,24 @@ class Application {
 }
 
 test('switchovers lose and repeat nothing', { timeout: TIMEOUT_MS }, async () => {
-  let [primary, follower] = await Promise.all([
+  let [primary, standby] = await Promise.all([
     startCluster({ directives: DEBUG }),
     startCluster({ directives: DEBUG }),
   ]);
-  await holdfast('standby', addressOf(primary.node(0)), '--to', addressOf(follower.node(0)));
-  const application = new Application([primary, follower]);
+  await holdfast('standby', addressOf(primary.node(0)), '--to', addressOf(standby.node(0)));
+  const application = new Application([primary, standby]);
   application.start();
   onTestFinished(() => application.stop().catch(() => undefined));
   const flows = async (): Promise<void> => {
-    const wanted = application.counts.length + 30 * SWAPS;
+    const wanted = application.counts.length + 30 * SWITCHOVERS;
     await until('more writes', () => application.counts.length >= wanted);
   };
   const [saidMs, seenMs]: [number[], number[]] = [[], []];
-  for (let swap = 0; swap < SWAPS; swap++) {
+  for (let switchover = 0; switchover < SWITCHOVERS; switchover++) {
     await flows();
-    const words = ['promote', '--to', addressOf(follower.node(swap % 3))];
+    const words = ['promote', '--to', addressOf(standby.node(switchover % 3))];
     application.gapMsMax = 0;
-    if (swap % 2 === 1) {
+    if (switchover % 2 === 1) {
       const interrupted = new HoldfastProcess(words);
       await until(
         'the old primary to yield',
@@ -199,14 +199,14 @@ test('switchovers lose and repeat nothing', { timeout: TIMEOUT_MS }, async () =>
     const output = await holdfast(...words); // at most 3
     saidMs.push(Number(/Nothing was lost\. Nobody could write for at most (\d+) ms/.exec(output)?.[1]));
     expect(saidMs.at(-1), output).toBeGreaterThanOrEqual(0);
-    [primary, follower] = [follower, primary];
-    await caughtUp(follower, primary);
+    [primary, standby] = [standby, primary];
+    await caughtUp(standby, primary);
     await flows();
     seenMs.push(application.gapMsMax);
   }
   await application.stop();
-  await caughtUp(follower, primary);
-  await sameDigests(primary, follower);
+  await caughtUp(standby, primary);
+  await sameDigests(primary, standby);
   const { counts, pushed, unknown } = application;
   const node = primary.node(0);
   expect(new Set(counts).size, 'no count was given twice').toBe(counts.length);
@@ -218,9 +218,9 @@ test('switchovers lose and repeat nothing', { timeout: TIMEOUT_MS }, async () =>
   expect(jobs.filter((job) => known.has(job))).toEqual(pushed);
   expect(unacknowledged).toBeGreaterThanOrEqual(0);
   expect(unacknowledged + jobs.length - pushed.length).toBeLessThanOrEqual(unknown);
-  expect(await fieldOf(follower.node(0), 'follow_copies')).toBe('0');
+  expect(await fieldOf(standby.node(0), 'follow_copies')).toBe('0');
   console.log(
-    `${SWAPS} changes of places: ${counts.length} increments and ${pushed.length} jobs, ${unknown} uncertain. Without ` +
+    `${SWITCHOVERS} changes of places: ${counts.length} increments and ${pushed.length} jobs, ${unknown} uncertain. Without ` +
       `writes, by holdfast promote: ${spreadText(saidMs)}; longest gap that clients saw: ${spreadText(seenMs)}`,
   );
 });
@@ -247,8 +247,8 @@ test('a forced failover fences the old primary when it returns; the link has TLS
   };
   const [east, west] = await Promise.all([start('east'), start('west')]);
   const at = ({ node }: typeof east): string[] => ['--to', addressOf(node), '--password', node.password!];
-  const follow = ['standby', east.tls, '--primary-tls', ...at(west)];
-  const refused = await runHoldfast(follow);
+  const standbyArgs = ['standby', east.tls, '--primary-tls', ...at(west)];
+  const refused = await runHoldfast(standbyArgs);
   expect([refused.exit.code, refused.output]).toEqual([1, expect.stringMatching(/WRONGPASS.*follow-password/)]);
   await east.node.ask(
     'ACL',
@@ -260,7 +260,7 @@ test('a forced failover fences the old primary when it returns; the link has TLS
     '+holdfast|pull',
     '+holdfast|link',
   );
-  const outputs = [refused.output, await holdfast(...follow)]; // at most 7
+  const outputs = [refused.output, await holdfast(...standbyArgs)]; // at most 7
   await caughtUp(west.cluster, east.cluster);
   await expect(west.node.ask('SET', 'k', 1)).rejects.toThrow(`follows the primary at ${east.tls}`);
 

@@ -24,7 +24,7 @@ function send(node: ManualNode, client: ManualSocket, ...commands: string[]): st
 
 const answerOf = (text: string): Answer => plain(parsed(text)[0]!) as Answer;
 
-class Followed {
+class Consumed {
   readonly node: ManualNode;
   readonly consumer: ManualSocket;
   readonly writer: ManualSocket;
@@ -59,7 +59,7 @@ class Followed {
 
 describe('a change', () => {
   test('has its position, time, database, user, event, key and command; VALUES adds the state after it', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     feed.write('SELECT 3', 'SET a 41', 'INCR a', 'RPUSH l x y', 'DEL l');
     const { timeMs, appliedIndex } = feed.node.server.engine.machine;
     const head = (record: number): unknown[] => [
@@ -77,7 +77,7 @@ describe('a change', () => {
   });
 
   test('names one key, so commands on several are taken apart', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     feed.write('MSET a 1 b 2', 'RENAME a c', 'RPUSH l x y', 'LMOVE l m LEFT RIGHT', 'SADD s 1', 'SMOVE s t 1');
     expect(feed.lines().toSorted()).toEqual(
       [
@@ -90,14 +90,14 @@ describe('a change', () => {
   });
 
   test('by HOLDFAST ONCE is there once, as the command itself', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     const once = `HOLDFAST ONCE ${feed.node.clock.wallMs()}-a INCR n`;
     feed.write(once, once);
     expect(feed.lines()).toEqual(['0 incr: INCR n']);
   });
 
   test('is left by nothing that fails or changes no key', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     feed.write('SET a x');
     const before = feed.read()[0]![0];
     feed.write('INCR a', 'DEL nosuch', 'SETNX a 2', 'ACL SETUSER u on', 'CONFIG SET maxmemory 1gb');
@@ -106,7 +106,7 @@ describe('a change', () => {
   });
 
   test('to whole databases has no key and passes every pattern; an expiry and a served waiter have no user', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     feed.write('SET a 1', 'SWAPDB 0 1', 'SELECT 1', 'FLUSHDB', 'SET b 1', 'FLUSHALL');
     expect(feed.lines('MATCH nosuch')).toEqual([
       'null swapdb: SWAPDB 0 1',
@@ -126,7 +126,7 @@ describe('a change', () => {
   });
 
   test('has no command if that is too large, and an overflow stands for what exceeds a record', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     const write = (...words: string[]): void => {
       feed.writer.sendBytes(resp(words));
       feed.write();
@@ -142,7 +142,7 @@ describe('a change', () => {
 
 describe('a reply', () => {
   test('never splits a record, and says whether there is more', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     feed.write('MULTI', 'SET a 1', 'SET b 2', 'SET c 3', 'EXEC', 'SET d 4');
     const [next, changes, more] = answerOf(feed.ask(`${feed.position} COUNT 2`));
     expect([changes.map(([position]) => position), more]).toEqual([[next, next, next], 1]);
@@ -150,7 +150,7 @@ describe('a reply', () => {
   });
 
   test('can begin at a time', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     for (const key of ['a', 'b', 'c']) {
       feed.node.clock.pass(10);
       feed.write(`SET ${key} 1`);
@@ -161,7 +161,7 @@ describe('a reply', () => {
   });
 
   test('with BLOCK waits for a wanted change, and at its timeout has the position behind the others', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     expect(feed.ask(`${feed.position} BLOCK 500 MATCH b*`)).toBe('');
     feed.write('SET a 1');
     expect(feed.consumer.take()).toBe('');
@@ -174,7 +174,7 @@ describe('a reply', () => {
   });
 
   test('for a position that the node has not reached repeats nothing from before it', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     const ahead = feed.position.replace(/^\d+-0/, `${Number.parseInt(feed.position) + 1}-1`);
     expect(answerOf(feed.ask(ahead))).toEqual([ahead, [], 0]);
     expect(feed.ask(`${ahead} BLOCK 0`)).toBe('');
@@ -184,7 +184,7 @@ describe('a reply', () => {
   });
 
   test('has the keys and databases that the user may read', () => {
-    const feed = new Followed();
+    const feed = new Consumed();
     feed.write(
       'ACL SETUSER c on nopass +holdfast|changes %R~a* %W~b* db=0 (+get ~c*)',
       'ACL SETUSER d on nopass ~* +get',
@@ -209,13 +209,13 @@ describe('a reply', () => {
     ['$ MATCH', 'ERR syntax error'],
     ['$ LIMIT 1', 'ERR syntax error'],
   ])('to FROM %s is an error', (rest, error) => {
-    expect(new Followed().ask(rest)).toContain(`-${error}`);
+    expect(new Consumed().ask(rest)).toContain(`-${error}`);
   });
 });
 
 describe('the buffer', () => {
   test('is bounded, and a position before it gets the oldest, from which nothing is missing', () => {
-    const feed = new Followed('--changes-buffer-bytes', '1mb');
+    const feed = new Consumed('--changes-buffer-bytes', '1mb');
     for (let i = 0; i < 200; i++) feed.write(`SET ${i} ${'x'.repeat(10_000)}`);
     expect(feedOf(feed.node.server).bufferBytes).toBeLessThanOrEqual(MiB);
     feed.position = /^-GONE .* the oldest position is (\S+)/.exec(feed.ask(feed.position))![1]!;
@@ -226,7 +226,7 @@ describe('the buffer', () => {
 
   test('is there only while somebody reads', () => {
     expect(feedOf(ManualNode.leader().server).recorder).toBeUndefined();
-    const feed = new Followed('--changes-idle-seconds', '2');
+    const feed = new Consumed('--changes-idle-seconds', '2');
     feed.ask('$ BLOCK 3000');
     feed.node.clock.pass(4000);
     expect(feedOf(feed.node.server).recorder).toBeDefined();

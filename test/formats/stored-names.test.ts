@@ -11,7 +11,7 @@ import { Machine } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import type { OwnershipRecord } from '../../src/features/shards/machine/record.ts';
 import type { ShardReport } from '../../src/features/shards/server/report.ts';
-import type { Follower, FollowReport, PageHead } from '../../src/features/standby/machine/state.ts';
+import type { Standby, StandbyReport, PageHead } from '../../src/features/standby/machine/state.ts';
 import { decodeIncarnationChange, encodeIncarnationChange } from '../../src/log/consensus/incarnations.ts';
 import { decodePeerMessage, encodeHeld, encodeSnapshotHead } from '../../src/log/consensus/peer-message.ts';
 import { encodeRefusal } from '../../src/log/consensus/refusals.ts';
@@ -97,8 +97,8 @@ test('the options of kept seeds are options of the simulation', () => {
 test('types that are written as JSON keep their fields', () => {
   expectTypeOf<'copy' | 'replacing' | 'doubt' | 'fault'>().toExtend<keyof OwnershipRecord>();
   expectTypeOf<'moves' | 'closed' | 'waiting' | 'standing' | 'outsiders'>().toExtend<keyof ShardReport>();
-  expectTypeOf<'lastWhole' | 'heardMs'>().toExtend<keyof Follower>();
-  expectTypeOf<'cluster' | 'addresses' | 'isShard' | 'nowMs' | 'state'>().toExtend<keyof FollowReport>();
+  expectTypeOf<'lastWhole' | 'heardMs'>().toExtend<keyof Standby>();
+  expectTypeOf<'cluster' | 'addresses' | 'isShard' | 'nowMs' | 'state'>().toExtend<keyof StandbyReport>();
   expectTypeOf<'position' | 'epoch' | 'asOfMs' | 'behindEntries'>().toExtend<keyof PageHead>();
   expectTypeOf<'index' | 'record' | 'atMs' | 'by'>().toExtend<keyof Refusal>();
   expectTypeOf<'refusal'>().toExtend<keyof MemberView>();

@@ -8,7 +8,7 @@ import type { Shards } from '../../src/features/shards/server/shards.ts';
 import type { ShardOptions } from '../../src/features/shards/server/slots/shard-options.ts';
 import type { SlotKeeper } from '../../src/features/shards/server/slots/slot-keeper.ts';
 import { STANDBY_API } from '../../src/features/standby/machine/api.ts';
-import type { Follow } from '../../src/features/standby/server/follow.ts';
+import type { StandbyServer } from '../../src/features/standby/server/follow.ts';
 import type { Feature, ServerHost } from '../../src/server/host.ts';
 
 /** Returns all features. With `shard`, the node is a shard's without the directives for that. */
@@ -18,5 +18,5 @@ export const featuresWith = (shard: ShardOptions | undefined): readonly Feature[
   );
 
 export const feedOf = ({ apis }: ServerHost): ChangeFeed => apis.get(CHANGES_API) as ChangeFeed;
-export const followOf = ({ apis }: ServerHost): Follow => apis.get(STANDBY_API) as Follow;
+export const standbyOf = ({ apis }: ServerHost): StandbyServer => apis.get(STANDBY_API) as StandbyServer;
 export const keeperOf = ({ apis }: ServerHost): SlotKeeper => (apis.get(SHARDS_API) as Shards).keeper!;

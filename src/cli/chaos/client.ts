@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { FollowReport } from '../../features/standby/machine/state.ts';
+import type { StandbyReport } from '../../features/standby/machine/state.ts';
 import { errorOf, RespClient, textOf } from '../../node/resp-client.ts';
 import type { RespValue } from '../../resp/reply-parser.ts';
 import { commandClassOf } from './command-class.ts';
@@ -189,7 +189,7 @@ export class ChaosClient implements Caller {
 
 /** Returns the epoch of the node's cluster; undefined if that is no primary. */
 async function primaryEpoch(client: RespClient): Promise<number | undefined> {
-  const { state } = JSON.parse(await client.askText('HOLDFAST', 'FOLLOWING')) as FollowReport;
+  const { state } = JSON.parse(await client.askText('HOLDFAST', 'FOLLOWING')) as StandbyReport;
   return state.role.kind === 'primary' ? state.epoch : undefined;
 }
 

@@ -71,7 +71,7 @@ export async function copyAndCutOver(plan: CopyPlan): Promise<void> {
         total === 0 ? `receiving ${sizeText(bytes)}` : bar(bytes, total, `receiving ${sizeText(bytes)}`),
       ),
     writes: (keys, total) => line.show(() => bar(keys, total, `wrote ${keys} of ${total} keys`)),
-    follows: (keys) => {
+    replicates: (keys) => {
       watch.beginAnew();
       says(`${plan.copied(keys)}${cutsOver ? '' : `. ${order.invite()}`}`);
     },

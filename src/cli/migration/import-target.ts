@@ -23,7 +23,7 @@ import type { AppliedPlace, ImportPosition } from './import-position.ts';
 import { KeyCommands } from './key-commands.ts';
 import { type Layout, ownersOf, type Part } from './layout.ts';
 import { isGoneAlready } from './libraries.ts';
-import { allOrFirstError, Unfollowable } from './live-copy.ts';
+import { allOrFirstError, Unreplicable } from './live-copy.ts';
 import { divide, type RoutedCommand } from './routing.ts';
 
 /** Size from which a transaction of the full sync gets no more commands. */
@@ -244,7 +244,7 @@ export class ImportTarget implements Destination {
     for (const command of commands) {
       const shares = divide(command, this.#owners);
       if (shares === undefined)
-        throw new Unfollowable(
+        throw new Unreplicable(
           'CONFIG',
           `a client of ${this.#options.source.name} has sent ${printed(command.bytes)}, whose keys lie on different ` +
             'shards. Shards would refuse it after the cut-over too: give such keys one hash tag, then run this ' +

@@ -34,7 +34,7 @@ export interface LiveCopyOptions {
   readonly receives: (bytes: number, total: number) => void;
   readonly writes: (keys: number, total: number) => void;
   /** Called after a full sync with its number of keys, or when an earlier run is resumed. */
-  readonly follows: (keys: number | undefined) => void;
+  readonly replicates: (keys: number | undefined) => void;
   readonly waits: (reason: string) => void;
   /** Takes names in lower case. */
   readonly leavesOut: (name: string) => boolean;
@@ -62,7 +62,7 @@ function feedOf(address: RespAddress, link: SourceLink, { offset, db }: AppliedP
 }
 
 /** Error for a command at which every later try would stop too. */
-export class Unfollowable extends OperationalError {}
+export class Unreplicable extends OperationalError {}
 
 export class LiveCopy {
   readonly #options: LiveCopyOptions;
@@ -88,7 +88,7 @@ export class LiveCopy {
 
   async run(): Promise<void> {
     try {
-      if (await this.#resumeAll()) this.#options.follows(undefined);
+      if (await this.#resumeAll()) this.#options.replicates(undefined);
       else await this.#fullSync(true);
       while (!this.feeds.every(({ offset, endAt }) => offset >= endAt)) {
         await this.#step();
@@ -96,7 +96,7 @@ export class LiveCopy {
       }
       this.isOver = true;
     } catch (thrown) {
-      if (this.feeds.length > 0 && (thrown instanceof SlotsMoved || thrown instanceof Unfollowable))
+      if (this.feeds.length > 0 && (thrown instanceof SlotsMoved || thrown instanceof Unreplicable))
         await this.#destination.giveUp();
       throw thrown;
     } finally {
@@ -193,7 +193,7 @@ export class LiveCopy {
 
   /** `isFirst`: a source that refuses the first connection ends the copy. */
   async #fullSync(isFirst: boolean): Promise<void> {
-    const { source, follows, waits, writes } = this.#options;
+    const { source, replicates, waits, writes } = this.#options;
     this.feeds = [];
     const openAll = async (): Promise<{ address: RespAddress; link: SourceLink }[]> => {
       this.#closeLinks();
@@ -217,7 +217,7 @@ export class LiveCopy {
         writes(++keys, total);
       });
       this.feeds = opened.map(({ address, link }, part) => feedOf(address, link, copies[part]!.place));
-      return follows(total);
+      return replicates(total);
     }
   }
 
@@ -316,7 +316,7 @@ export class LiveCopy {
 }
 
 export const otherDatabase = (server: string, db: number, databases: number): OperationalError =>
-  new Unfollowable(
+  new Unreplicable(
     'CONFIG',
     `${server} uses database ${db}, and ` +
       (databases === 1 ? 'the target has only database 0' : `the cluster has ${databases} (directive databases)`),

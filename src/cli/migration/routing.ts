@@ -20,7 +20,7 @@ export interface RoutedUnit {
 }
 
 /** Commands that are not replicated: libraries are compared at the cut-over, and no client subscribes before it. */
-const UNFOLLOWED = new Set(['function', 'publish', 'spublish']);
+const UNREPLICABLE = new Set(['function', 'publish', 'spublish']);
 /** Commands by which Redis 8 and Valkey 9 tell their replicas of an atomic move of slots. */
 const OF_SLOTS = new Set(['cluster', 'trimslots', 'sflush']);
 
@@ -53,7 +53,7 @@ export function routed(unit: readonly StreamCommand[], databases: number): Route
     } else if (command.name === 'flushdb') {
       if (command.db < databases) flushed.add(command.db);
       commands = commands.filter(({ db }) => db !== command.db);
-    } else if (!UNFOLLOWED.has(command.name))
+    } else if (!UNREPLICABLE.has(command.name))
       commands.push({ ...command, slots: keyPositions(command.bytes).map(slotAt) });
   }
   return { flushed: [...flushed], commands };

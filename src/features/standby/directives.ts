@@ -4,7 +4,7 @@ import { memory, text } from '../../server/config/config-kinds.ts';
 
 const options = { group: 'network', runtime: true } as const;
 
-export const followDirectives = {
+export const standbyDirectives = {
   'standby-user': text('', {
     ...options,
     formerName: 'follow-user',

@@ -3,51 +3,51 @@ import { guarded } from '../../server/apply-listener.ts';
 import type { Feature, ServerHost } from '../../server/host.ts';
 import type { Service } from '../../server/service.ts';
 import { STANDBY_API } from './machine/api.ts';
-import { FOLLOWING_HELP, followingSubcommands } from './machine/commands.ts';
-import { followingOf, installRole } from './machine/part.ts';
+import { STANDBY_HELP, standbySubcommands } from './machine/commands.ts';
+import { clusterRoleOf, installRole } from './machine/part.ts';
 import { nameOf } from './machine/state.ts';
-import { Follow } from './server/follow.ts';
-import { followFields, type FollowInfo, writeFollowMetrics } from './server/info.ts';
+import { StandbyServer } from './server/follow.ts';
+import { standbyFields, type StandbyInfo, writeStandbyMetrics } from './server/info.ts';
 
 function start(server: ServerHost): Service {
   const { engine, observers, replicas } = server;
-  const following = followingOf(engine.machine);
-  const follow = new Follow(server);
-  const { source } = follow;
-  server.apis.add(STANDBY_API, follow);
+  const clusterRole = clusterRoleOf(engine.machine);
+  const standbyServer = new StandbyServer(server);
+  const { source } = standbyServer;
+  server.apis.add(STANDBY_API, standbyServer);
   // A cluster that never had to do with another needs no observer.
-  following.onChange = () => following.record && observers.add(source);
-  following.onChange();
+  clusterRole.onChange = () => clusterRole.record && observers.add(source);
+  clusterRole.onChange();
   const watch = (): void => source.watch();
-  const info = (): FollowInfo => ({
-    state: following.state,
+  const info = (): StandbyInfo => ({
+    state: clusterRole.state,
     nowMs: engine.logClock.nowMs(),
     backlogBytes: source.backlogBytes,
   });
   return {
     betweenRecords: () => guarded(watch, replicas.failed),
-    applied: () => follow.look(),
-    tick: (nowMs) => follow.cron(nowMs),
-    stop: () => follow.stop(),
-    whyNotReady: () => (following.isCopying ? 'this cluster is loading a copy of its primary' : undefined),
+    applied: () => standbyServer.look(),
+    tick: (nowMs) => standbyServer.cron(nowMs),
+    stop: () => standbyServer.stop(),
+    whyNotReady: () => (clusterRole.isCopying ? 'this cluster is loading a copy of its primary' : undefined),
     info: [
       {
         section: 'following',
         own: { title: 'Following', after: 'raft', byDefault: true },
-        fields: () => followFields(info()),
+        fields: () => standbyFields(info()),
       },
     ],
-    writeMetrics: (text) => writeFollowMetrics(text, info()),
+    writeMetrics: (text) => writeStandbyMetrics(text, info()),
     describe: () => {
-      const { role } = following.state;
+      const { role } = clusterRole.state;
       return role.kind === 'primary' ? { role: role.kind } : { role: role.kind, primary: nameOf(role.primary) };
     },
   };
 }
 
 export const standby: Feature = {
-  subcommands: followingSubcommands,
-  help: FOLLOWING_HELP,
+  subcommands: standbySubcommands,
+  help: STANDBY_HELP,
   install: installRole,
   start,
 };

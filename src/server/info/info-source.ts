@@ -192,7 +192,7 @@ export interface InfoSource {
   readonly stats: InfoStats;
   readonly cpu: InfoCpu;
   readonly raft: InfoRaft;
-  readonly followers: readonly StockReplica[];
+  readonly replicas: readonly StockReplica[];
   /** Error replies by their first word. */
   readonly errors: ReadonlyMap<string, number>;
   readonly commands: readonly InfoCommandStat[];
@@ -259,7 +259,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     stats: statsOf(server),
     cpu: { systemSeconds: facts.systemCpuSeconds, userSeconds: facts.userCpuSeconds },
     raft: raftOf(server),
-    followers: server.replicas.followers,
+    replicas: server.replicas.connected,
     errors: stats.errorCodes,
     commands: commandsOf(server),
     writes: server.engine.timings.figures(),

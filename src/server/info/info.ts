@@ -238,7 +238,7 @@ function statsSection({ stats }: InfoSource): InfoField[] {
  * Shows Raft in Redis's terms: the leader is the master. Offsets are log indexes, or bytes while stock replicas are
  * connected (src/server/replicas/replicas.ts).
  */
-function replicationSection({ followers, raft, server }: InfoSource): InfoField[] {
+function replicationSection({ replicas: connected, raft, server }: InfoSource): InfoField[] {
   const fields: InfoField[] = [['role', server.isMaster ? 'master' : 'slave']];
   if (!server.isMaster) {
     fields.push(
@@ -261,8 +261,8 @@ function replicationSection({ followers, raft, server }: InfoSource): InfoField[
       `ip=${replica.host},port=${replica.port},state=${state},offset=${offsetOf(raft, replica.matchIndex)},lag=${lagSeconds}`,
     ]);
   }
-  fields.push(['stock_replicas', followers.length]);
-  for (const [i, { address, behindBytes, isOnline, port }] of followers.entries()) {
+  fields.push(['stock_replicas', connected.length]);
+  for (const [i, { address, behindBytes, isOnline, port }] of connected.entries()) {
     fields.push([
       `stock_replica${i}`,
       `addr=${address},port=${port},state=${isOnline ? 'online' : 'sync'},behind=${behindBytes}`,

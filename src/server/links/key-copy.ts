@@ -9,7 +9,7 @@ import { commandFrame } from '../../resp/frame.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { KeyWalk } from '../replicas/key-walk.ts';
-import type { Follower, ReplicaStream, Told } from '../replicas/stream.ts';
+import type { StreamReader, ReplicaStream, Told } from '../replicas/stream.ts';
 import { keyAt, wholeKeyCommands } from '../replicas/whole-keys.ts';
 import { PAGE_BYTES, PAGE_WORK_MS } from './steps.ts';
 import { unitBytes } from './units.ts';
@@ -31,7 +31,7 @@ interface Page {
   readonly changeBytes: number;
 }
 
-export class KeyCopy implements Follower {
+export class KeyCopy implements StreamReader {
   readonly #keyspace: Keyspace;
   readonly #host: Host;
   readonly #walk: KeyWalk;

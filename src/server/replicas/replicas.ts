@@ -19,7 +19,7 @@ import { push } from '../pubsub/client-feeds.ts';
 import { SessionMode } from '../sessions/session-modes.ts';
 import type { SessionView } from '../sessions/session-view.ts';
 import { Dump } from './dump.ts';
-import { type Follower, ReplicaStream } from './stream.ts';
+import { type StreamReader, ReplicaStream } from './stream.ts';
 
 type Host = Pick<
   ServerHost,
@@ -49,7 +49,7 @@ const PING = commandFrame(['PING']);
 const FILLER_BYTES_MIN = 64;
 const FILLER_BYTES_MAX = 1 * MiB;
 
-interface Replica extends Follower {
+interface Replica extends StreamReader {
   readonly session: SessionView;
   readonly traits: ReplicaTraits;
   dump: Dump | undefined;
@@ -194,7 +194,7 @@ export class Replicas implements ReplicaApi<SessionView> {
       );
   }
 
-  get followers(): readonly StockReplica[] {
+  get connected(): readonly StockReplica[] {
     return Array.from(this.#all.values(), ({ acknowledgedOffset, heardMs, session, toldOffset, traits }) => ({
       address: session.socket.remoteAddr,
       port: traits.port ?? 0,

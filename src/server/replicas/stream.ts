@@ -21,7 +21,7 @@ export interface Told {
   readonly frame: Uint8Array;
 }
 
-export interface Follower {
+export interface StreamReader {
   /** Dump that is under way. Changes of keys that it does not contain yet are not sent. */
   dump: KeyWalk | undefined;
   /** Sends commands that belong together, in the form of a replication stream. */
@@ -33,7 +33,7 @@ export interface Follower {
 }
 
 interface Hearer {
-  readonly follower: Follower;
+  readonly reader: StreamReader;
   readonly audience: number;
   readonly dump: KeyChanges | undefined;
   /** Database of the last command; -1 before the first. */
@@ -57,7 +57,7 @@ export class ReplicaStream implements EffectHearer {
   /** Reports a change that could not be sent; the readers must then begin anew. */
   readonly failed: (thrown: unknown) => void;
   readonly #effects: EffectStream;
-  readonly #hearers = new Map<Follower, Hearer>();
+  readonly #hearers = new Map<StreamReader, Hearer>();
   #keyspace: Keyspace | undefined;
   #isInRecord = false;
 
@@ -70,8 +70,8 @@ export class ReplicaStream implements EffectHearer {
     return this.#hearers.size;
   }
 
-  has(follower: Follower): boolean {
-    return this.#hearers.has(follower);
+  has(reader: StreamReader): boolean {
+    return this.#hearers.has(reader);
   }
 
   /** Returns false once a snapshot has replaced the keyspace that the readers know. */
@@ -80,13 +80,13 @@ export class ReplicaStream implements EffectHearer {
   }
 
   /** Must be called between two records. */
-  add(follower: Follower, keyspace: Keyspace): void {
+  add(reader: StreamReader, keyspace: Keyspace): void {
     this.#keyspace = keyspace;
     this.#isInRecord = false;
-    const dump = follower.dump && new GuardedChanges(follower.dump, this.failed);
+    const dump = reader.dump && new GuardedChanges(reader.dump, this.failed);
     if (dump !== undefined) keyspace.hear(dump, true);
-    const audience = follower.hearUnit === undefined ? Audience.redis : Audience.holdfast;
-    this.#hearers.set(follower, { follower, audience, dump, db: -1, unit: [], bytes: 0 });
+    const audience = reader.hearUnit === undefined ? Audience.redis : Audience.holdfast;
+    this.#hearers.set(reader, { reader, audience, dump, db: -1, unit: [], bytes: 0 });
     this.#listen();
   }
 
@@ -98,10 +98,10 @@ export class ReplicaStream implements EffectHearer {
   }
 
   /** Ends the reader's dump, which has all keys. */
-  dumped(follower: Follower): void {
-    const dump = this.#hearers.get(follower)?.dump;
-    if (follower.dump !== undefined && dump !== undefined) this.#keyspace?.hear(dump, false);
-    follower.dump = undefined;
+  dumped(reader: StreamReader): void {
+    const dump = this.#hearers.get(reader)?.dump;
+    if (reader.dump !== undefined && dump !== undefined) this.#keyspace?.hear(dump, false);
+    reader.dump = undefined;
   }
 
   /** Puts a SELECT before each reader's next command, so that all get the same bytes from there on. */
@@ -109,14 +109,14 @@ export class ReplicaStream implements EffectHearer {
     for (const hearer of this.#hearers.values()) hearer.db = -1;
   }
 
-  remove(follower: Follower): void {
-    this.dumped(follower);
-    if (this.#hearers.delete(follower)) this.#listen();
+  remove(reader: StreamReader): void {
+    this.dumped(reader);
+    if (this.#hearers.delete(reader)) this.#listen();
   }
 
   /** Removes all readers, which have missed changes. */
   clear(): void {
-    for (const follower of [...this.#hearers.keys()]) this.remove(follower);
+    for (const reader of [...this.#hearers.keys()]) this.remove(reader);
   }
 
   /** Removes the reader if it has no room for its unit. */
@@ -125,7 +125,7 @@ export class ReplicaStream implements EffectHearer {
     hearer.unit.push(told);
     hearer.bytes += told.frame.length;
     const isAsked = Math.floor(before / ASKED_BYTES) !== Math.floor(hearer.bytes / ASKED_BYTES);
-    if (isAsked && this.has(hearer.follower) && !hearer.follower.takes(hearer.bytes)) this.remove(hearer.follower);
+    if (isAsked && this.has(hearer.reader) && !hearer.reader.takes(hearer.bytes)) this.remove(hearer.reader);
   }
 
   // --- Called by apply
@@ -146,13 +146,13 @@ export class ReplicaStream implements EffectHearer {
 
   #tell(hearer: Hearer, effects: Effects, { machineVersion }: CommandContext): void {
     const { keyspace } = effects;
-    const { audience, follower } = hearer;
-    const { dump } = follower;
+    const { audience, reader } = hearer;
+    const { dump } = reader;
     const endKey = (): void => {
       if (audience === Audience.redis && effects.cause !== undefined) this.#endUnit(hearer);
     };
     const whole = (key: ChangedKey): void => {
-      if (!this.has(follower)) return;
+      if (!this.has(reader)) return;
       if (audience === Audience.redis && key.handle !== 0 && keyspace.memoryUsage(key.handle) > WHOLE_BYTES_MAX)
         throw new Error('a changed value is too large to be sent to a replica');
       const to: KeyReceiver =
@@ -162,7 +162,7 @@ export class ReplicaStream implements EffectHearer {
       endKey();
     };
     const command: EffectSink['command'] = (db, { bytes }, start, end) => {
-      if (!this.has(follower)) return;
+      if (!this.has(reader)) return;
       this.#gather(hearer, { db, frame: Buffer.from(bytes.subarray(start, end)) });
       endKey();
     };
@@ -187,11 +187,11 @@ export class ReplicaStream implements EffectHearer {
 
   /** Sends what was gathered since the last call. */
   #endUnit(hearer: Hearer): void {
-    const { follower, unit } = hearer;
-    if (unit.length === 0 || !this.has(follower)) return;
+    const { reader, unit } = hearer;
+    if (unit.length === 0 || !this.has(reader)) return;
     hearer.unit = [];
     hearer.bytes = 0;
-    if (follower.hearUnit !== undefined) return follower.hearUnit(unit, this.#effects.recordMs);
+    if (reader.hearUnit !== undefined) return reader.hearUnit(unit, this.#effects.recordMs);
     const frames: Uint8Array[] = [];
     unit.forEach(({ db = Math.max(0, hearer.db), frame }, i) => {
       if (db !== hearer.db) frames.push(commandFrame(['SELECT', db]));
@@ -200,6 +200,6 @@ export class ReplicaStream implements EffectHearer {
       frames.push(frame);
     });
     if (unit.length > 1) frames.push(EXEC);
-    follower.hear?.(frames.length === 1 ? frames[0]! : Buffer.concat(frames));
+    reader.hear?.(frames.length === 1 ? frames[0]! : Buffer.concat(frames));
   }
 }

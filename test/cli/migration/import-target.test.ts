@@ -87,7 +87,7 @@ async function loaded(): Promise<Shard[]> {
 }
 
 /** Reads the streams to their ends, as LiveCopy does. A unit's offset is its number from 1. */
-async function follow(target: ImportTarget, streams: readonly string[][], random: Prng): Promise<void> {
+async function replicate(target: ImportTarget, streams: readonly string[][], random: Prng): Promise<void> {
   const offsets = streams.map((_, part) => target.places(part)[0]!.offset);
   while (streams.some((stream, part) => offsets[part]! < stream.length)) {
     const part = random.below(streams.length);
@@ -124,7 +124,7 @@ test('every command counts once, however often the import is killed between its 
     for (const shard of shards) shard.isKilled = () => random.chance(0.1);
     for (let isOver = false; !isOver;)
       try {
-        await follow(open(shards), streams, random);
+        await replicate(open(shards), streams, random);
         isOver = true;
       } catch (thrown) {
         if (!(thrown instanceof Killed)) throw thrown;
@@ -136,7 +136,7 @@ test('every command counts once, however often the import is killed between its 
 test('a source must know the place of every shard, the earliest first', async () => {
   const shards = await loaded();
   shards[1]!.isKilled = () => true;
-  await expect(follow(open(shards), [['DEL k0'], []], new Prng(1))).rejects.toThrow(Killed);
+  await expect(replicate(open(shards), [['DEL k0'], []], new Prng(1))).rejects.toThrow(Killed);
   expect(open(shards).places(0)).toEqual([placeAt(0, 0), placeAt(0, 1)]);
 });
 

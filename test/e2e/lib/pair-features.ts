@@ -5,7 +5,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../../src/cli/embedded/free-ports.ts';
-import type { FollowReport } from '../../../src/features/standby/machine/state.ts';
+import type { StandbyReport } from '../../../src/features/standby/machine/state.ts';
 import { Oracle } from '../../commands/oracle.ts';
 import type { Cluster } from './cluster.ts';
 import { HoldfastProcess, type TestNode } from './node-process.ts';
@@ -389,7 +389,7 @@ function restore(world: World): Feature {
   const idsOf = (): Promise<unknown[]> =>
     Promise.all(
       world.clusters.map(
-        async (each) => (JSON.parse(String(await each.node(0).ask('HOLDFAST', 'FOLLOWING'))) as FollowReport).cluster,
+        async (each) => (JSON.parse(String(await each.node(0).ask('HOLDFAST', 'FOLLOWING'))) as StandbyReport).cluster,
       ),
     );
   let before: unknown[] = [];

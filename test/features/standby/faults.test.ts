@@ -1,17 +1,17 @@
 // Switchovers and forced failovers, at each crash point of docs/protocols.md and under random faults.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { Follow } from '../../../src/features/standby/server/follow.ts';
+import { StandbyServer } from '../../../src/features/standby/server/follow.ts';
 import type { Server } from '../../../src/server/server.ts';
 import { pair, type Region, type Regions } from './regions.ts';
 
 /** Gives the node a Follow that has not asked its standbys yet, as after a start. */
-function restartFollow(server: Server): void {
-  const follow = new Follow(server);
-  server.services = [...server.services, { applied: () => follow.look(), tick: () => follow.look() }];
+function restartStandby(server: Server): void {
+  const standby = new StandbyServer(server);
+  server.services = [...server.services, { applied: () => standby.look(), tick: () => standby.look() }];
 }
 
-const SEEDS = Array.from({ length: Number(process.env['FOLLOW_SEEDS'] ?? 4) }, (_, i) => i + 1);
+const SEEDS = Array.from({ length: Number(process.env['STANDBY_SEEDS'] ?? 4) }, (_, i) => i + 1);
 
 function expectOnePrimaryAtMost({ all }: Regions): void {
   expect(all.filter(({ role }) => role === 'primary').length).toBeLessThanOrEqual(1);
@@ -34,7 +34,7 @@ describe('a switchover', () => {
   test('makes the old primary and its other standby replicate from the new one, without a copy', async () => {
     const { regions, a, b } = await pair();
     const c = regions.add('c');
-    await regions.follow(c, a);
+    await regions.becomeStandby(c, a);
     regions.check = () => expectOnePrimaryAtMost(regions);
     const once = `HOLDFAST ONCE ${a.node.machine.timeMs}-x INCR k`;
     expect([a.ask(once), b.ask('HOLDFAST PROMOTE')]).toEqual([2, 'OK']);
@@ -153,7 +153,7 @@ describe('a forced failover', () => {
     expect(a.ask('INCR k')).toMatch(/^READONLY .* was replaced by the primary at b:6379$/);
     expect([a.ask('GET unsent'), b.info('follow_problem')]).toEqual(['1', undefined]);
     expect(await regions.ask(a, 'HOLDFAST FOLLOW b:6379')).toMatch(/has keys/);
-    await regions.follow(a, b, ' FLUSH');
+    await regions.becomeStandby(a, b, ' FLUSH');
     a.ask('HOLDFAST PROMOTE');
     await regions.caughtUp(b, a);
     expect(a.ask('HOLDFAST LINK FENCE b PLAIN b:6379 1'), 'a late message').toMatch(/was promoted too/);
@@ -165,7 +165,7 @@ describe('a forced failover', () => {
     regions.breaksAt = (words, before) => words.includes('FENCE') && before === 'reply';
     b.ask('HOLDFAST PROMOTE FORCE');
     await regions.until('the fence', () => a.role === 'fenced');
-    await regions.follow(a, b, ' FLUSH');
+    await regions.becomeStandby(a, b, ' FLUSH');
     a.ask('HOLDFAST PROMOTE');
     await regions.until('the takeover', () => a.role === 'primary');
     regions.breaksAt = () => false;
@@ -178,14 +178,14 @@ describe('a forced failover', () => {
     const { regions, a, b } = await pair();
     regions.cut(a);
     b.ask('HOLDFAST PROMOTE FORCE');
-    restartFollow(a.node.server);
+    restartStandby(a.node.server);
     expect(await regions.ask(a, 'INCR k')).toMatch(/^READONLY .* was replaced/);
   });
 
   test('is not waited for long by a node whose standbys do not answer', async () => {
     const { regions, a, b } = await pair();
     b.node.server.data = () => undefined;
-    restartFollow(a.node.server);
+    restartStandby(a.node.server);
     expect(a.ask('INCR k')).toBeUndefined();
     await regions.pass(2100);
     expect(a.reply()).toBe(2);

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
-import { followingOf } from '../../../src/features/standby/machine/part.ts';
+import { clusterRoleOf } from '../../../src/features/standby/machine/part.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { logStep } from '../../../src/server/links/steps.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore.ts';
@@ -14,7 +14,7 @@ import { pair, type Region, Regions } from './regions.ts';
 const READONLY = /^READONLY .* follows the primary at a:6379$/;
 const LIBRARY =
   "#!lua name=lib\nredis.register_function{function_name='one', callback=function() return 1 end, flags={'no-writes'}}";
-const SEEDS = Array.from({ length: Number(process.env['FOLLOW_SEEDS'] ?? 1) }, (_, i) => i + 1);
+const SEEDS = Array.from({ length: Number(process.env['STANDBY_SEEDS'] ?? 1) }, (_, i) => i + 1);
 const LARGE = 'x'.repeat(300_000);
 
 function fill(region: Region, prefix: string): void {
@@ -46,7 +46,7 @@ describe('a standby', () => {
       write(500);
       fill(a, 'large');
       regions.check = () => write(20);
-      await regions.follow(b, a);
+      await regions.becomeStandby(b, a);
       await regions.pass(500);
       regions.check = () => undefined;
       a.node.server.expiry.active = false;
@@ -83,7 +83,7 @@ describe('a standby', () => {
     b.ask('ACL SETUSER stranger on nopass');
     const shared = (region: Region): unknown[] =>
       ['ACL LIST', 'FUNCTION LIST', 'CONFIG GET maxmemory*'].map((command) => region.ask(command));
-    await regions.follow(b, a);
+    await regions.becomeStandby(b, a);
     expect(shared(b)).toEqual(shared(a));
     expect([b.ask('ACL USERS'), b.ask('FCALL one 0')]).toEqual([['ann', 'bob', 'default'], 1]);
     for (const command of ['ACL SETUSER ann -get', 'ACL DELUSER bob', 'ACL DELUSER default', 'ACL SETUSER ann <wrong'])
@@ -119,7 +119,7 @@ describe('a standby', () => {
         (spec) =>
           spec.class === 'write' &&
           spec.group !== 'holdfast' &&
-          followingOf(b.node.machine).refusalOf(spec) === undefined,
+          clusterRoleOf(b.node.machine).refusalOf(spec) === undefined,
       );
     expect(
       taken
@@ -214,7 +214,7 @@ describe('a new copy', () => {
     expect(b.ask(['EVAL', "return redis.call('GET', 'k')", 0])).toMatch(/^LOADING /);
     expect(b.ask('HOLDFAST PROMOTE FORCE')).toMatch(/only a part/);
     const half = restored(snapshotOf(b.node.machine));
-    expect([followingOf(half).isCopying, half.digest()]).toEqual([true, b.node.machine.digest()]);
+    expect([clusterRoleOf(half).isCopying, half.digest()]).toEqual([true, b.node.machine.digest()]);
     expect(() => beginNewCluster(half)).toThrow(/only a part/);
     regions.unreachable.clear();
     await regions.caughtUp(b, a);
@@ -252,7 +252,7 @@ test('HOLDFAST FOLLOW changes nothing unless the cluster can be a standby of the
     expect(await regions.ask(c, `HOLDFAST FOLLOW ${words}`), words).toMatch(error);
   expect([c.role, c.ask('GET own')]).toEqual(['primary', '1']);
   expect(await regions.ask(b, 'HOLDFAST FOLLOW c:6379'), 'its copy may be the last').toMatch(/has keys/);
-  await regions.follow(c, a, ' FLUSH');
+  await regions.becomeStandby(c, a, ' FLUSH');
   expect(c.digest).toBe(a.digest);
 });
 
@@ -261,11 +261,11 @@ test('each role is in snapshots and in the digest, and a cluster restored from a
   const roles: string[] = [];
   const look = ({ node, state, role }: Region): void => {
     const machine = restored(snapshotOf(node.machine));
-    expect(followingOf(machine).state).toEqual(state);
-    followingOf(machine).restore({ ...state, epoch: 99 });
+    expect(clusterRoleOf(machine).state).toEqual(state);
+    clusterRoleOf(machine).restore({ ...state, epoch: 99 });
     expect(machine.digest()).not.toEqual(node.machine.digest());
     beginNewCluster(machine);
-    expect([followingOf(machine).record, followingOf(machine).writeRefusal]).toEqual([undefined, undefined]);
+    expect([clusterRoleOf(machine).record, clusterRoleOf(machine).writeRefusal]).toEqual([undefined, undefined]);
     roles.push(state.fencing === undefined ? role : 'fencing');
   };
   look(a);

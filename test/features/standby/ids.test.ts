@@ -68,7 +68,7 @@ describe('after a promotion a retry gets its first reply', () => {
     ];
     const sent = commandsOf('copy');
     const replies = sent.map((command) => a.ask(command));
-    await regions.follow(b, a);
+    await regions.becomeStandby(b, a);
     for (const command of commandsOf('stream')) replies[sent.push(command) - 1] = a.ask(command);
     a.ask('RPUSH list job');
     const unsent = withId(a, 0, 'INCR n', 'unsent');
@@ -84,7 +84,7 @@ describe('after a promotion a retry gets its first reply', () => {
   test('after two switchovers, and on a second standby', async () => {
     const { regions, a, b } = await pair();
     const c = regions.add('c');
-    await regions.follow(c, a);
+    await regions.becomeStandby(c, a);
     const sent: string[] = [];
     for (const [primary, next, other] of [
       [a, b, c],
@@ -141,7 +141,7 @@ test('a write that a forced failover has lost runs again, and the old primary dr
   force(regions, b, a);
   expect([b.ask('INCR n'), b.ask(retried)]).toEqual([1, 2]);
   regions.unreachable.clear();
-  await regions.follow(a, b, ' FLUSH');
+  await regions.becomeStandby(a, b, ' FLUSH');
   await switchTo(regions, a);
   expect([a.ask(retried), a.ask(lost), a.ask('MGET n m')]).toEqual([2, 1, ['2', '1']]);
 });
@@ -152,7 +152,7 @@ test('a standby refuses what its primary has forgotten, although the retention w
   const command = withId(a, -60_000, 'INCR n');
   for (const words of [command, 'CONFIG SET once-retention 10', 'SET k 2', 'CONFIG SET once-retention 600'])
     a.ask(words);
-  await regions.follow(c, a);
+  await regions.becomeStandby(c, a);
   await regions.caughtUp(b, a);
   expect(a.ask(command)).toMatch(EXPIRED);
   force(regions, c, a);
@@ -173,7 +173,7 @@ describe('a copy', () => {
       added.push(withId(a, 0, 'INCR n', `${added.length}`));
       a.ask(added.at(-1)!);
     };
-    await regions.follow(b, a);
+    await regions.becomeStandby(b, a);
     regions.check = () => undefined;
     await switchTo(regions, b);
     const { count, bytes } = onceOf(a.node.machine).ids;
@@ -201,7 +201,7 @@ describe('a primary of machine version 6 sends no ids', () => {
   async function oldPair(isStandbyOld = false): Promise<{ regions: Regions; a: Region; b: Region; command: string }> {
     const regions = new Regions();
     const [a, b] = [addAtVersion6(regions, 'a'), isStandbyOld ? addAtVersion6(regions, 'b') : regions.add('b')];
-    await regions.follow(b, a);
+    await regions.becomeStandby(b, a);
     const command = withId(a, RETENTION_MS - 100, 'INCR n');
     expect(a.ask(command)).toBe(1);
     await regions.caughtUp(b, a);
@@ -268,7 +268,7 @@ describe('a primary of machine version 6 sends no ids', () => {
     const [a, b] = [addAtVersion6(regions, 'a'), regions.add('b')];
     const command = withId(a, -5000, 'INCR n');
     a.ask(command);
-    await regions.follow(b, a);
+    await regions.becomeStandby(b, a);
     upgrade(a);
     await regions.caughtUp(b, a);
     expect(b.info('follow_copies')).toBe('2');

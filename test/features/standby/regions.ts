@@ -2,12 +2,12 @@
 import { expect } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { DatasetDigest } from '../../../src/commands/server/debug-digest.ts';
-import { followingOf } from '../../../src/features/standby/machine/part.ts';
-import type { FollowState } from '../../../src/features/standby/machine/state.ts';
+import { clusterRoleOf } from '../../../src/features/standby/machine/part.ts';
+import type { StandbyState } from '../../../src/features/standby/machine/state.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { parseReplies, plain, type RespValue } from '../../../src/resp/reply-parser.ts';
 import type { Connection } from '../../../src/server/links/connection.ts';
-import { followOf } from '../../lib/features.ts';
+import { standbyOf } from '../../lib/features.ts';
 import { ManualNode, type ManualSocket } from '../../server/manual-node.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 
@@ -35,8 +35,8 @@ export class Region {
     this.#client = this.node.connect();
   }
 
-  get state(): FollowState {
-    return followingOf(this.node.machine).state;
+  get state(): StandbyState {
+    return clusterRoleOf(this.node.machine).state;
   }
 
   get role(): string {
@@ -70,7 +70,7 @@ export class Region {
   /** Ends the work of the leader, and has it begin anew. Its proposals may still be committed. */
   changeLeader(): void {
     this.node.engine.role = 'follower';
-    followOf(this.node.server).look();
+    standbyOf(this.node.server).look();
     this.node.engine.role = 'leader';
   }
 }
@@ -173,16 +173,16 @@ export class Regions {
     return reply;
   }
 
-  async follow(follower: Region, primary: Region, options = ''): Promise<void> {
-    expect(await this.ask(follower, `HOLDFAST FOLLOW ${primary.address}${options}`)).toBe('OK');
-    await this.caughtUp(follower, primary);
+  async becomeStandby(standby: Region, primary: Region, options = ''): Promise<void> {
+    expect(await this.ask(standby, `HOLDFAST FOLLOW ${primary.address}${options}`)).toBe('OK');
+    await this.caughtUp(standby, primary);
   }
 
   /** Waits until the standby has all that the primary has now. */
-  async caughtUp(follower: Region, primary: Region): Promise<void> {
+  async caughtUp(standby: Region, primary: Region): Promise<void> {
     const nowMs = primary.node.engine.logClock.nowMs();
-    await this.until(`${follower.address} to catch up`, () => {
-      const { role } = follower.state;
+    await this.until(`${standby.address} to catch up`, () => {
+      const { role } = standby.state;
       return (
         role.kind === 'follower' &&
         role.position?.cluster === primary.node.server.options.clusterId &&
@@ -197,6 +197,6 @@ export async function pair(...directives: string[]): Promise<{ regions: Regions;
   const regions = new Regions();
   const [a, b] = [regions.add('a', ...directives), regions.add('b', ...directives)]; // at most 4: two directives
   a.ask('SET k 1');
-  await regions.follow(b, a);
+  await regions.becomeStandby(b, a);
   return { regions, a, b };
 }

@@ -23,7 +23,7 @@ test('libraries that the primary has loaded one by one need no common budget in 
     const source = `#!lua name=l${i}\nredis.register_function{function_name='f${i}', callback=function() return ${i} end, flags={'no-writes'}}`;
     expect(a.ask(['FUNCTION', 'LOAD', source])).toBe(`l${i}`);
   }
-  await regions.follow(b, a);
+  await regions.becomeStandby(b, a);
   await regions.caughtUp(b, a);
   expect([b.ask('FCALL_RO f99 0'), b.info('follow_copies')]).toEqual([99, '1']);
 });
@@ -48,7 +48,7 @@ test('SET with KEEPTTL keeps the deadline of a collection that the copy has not 
     if (words.endsWith('MORE') && before === 'request' && !hasWritten) hasWritten = a.ask('SET k v KEEPTTL') === 'OK';
     return false;
   };
-  await regions.follow(b, a);
+  await regions.becomeStandby(b, a);
   expect([hasWritten, b.ask('GET k'), b.ask('PEXPIRETIME k')]).toEqual([true, 'v', a.ask('PEXPIRETIME k')]);
 });
 

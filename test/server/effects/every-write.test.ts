@@ -90,7 +90,7 @@ async function toStandbys(seed: number): Promise<void> {
     expect(difference, `seed ${seed}, after\n${writer.last}`).toBeUndefined();
     expect(standby!.state.role, `seed ${seed}`).toMatchObject({ copies });
   };
-  await regions.follow(first!, primary!);
+  await regions.becomeStandby(first!, primary!);
   for (let round = 0; round < 20; round++) {
     writer.write(40, 3);
     expect(server.effects.effects!.unstated, `seed ${seed}: a key was sent whole by default\n${writer.last}`).toBe(0);
@@ -102,7 +102,7 @@ async function toStandbys(seed: number): Promise<void> {
     if (words.endsWith('MORE') && before === 'request') writer.write(15, 3);
     return false;
   };
-  await regions.follow(late!, primary!);
+  await regions.becomeStandby(late!, primary!);
   await compare(late, 1);
   await compare(first, 1);
   expect(regions.all.flatMap(({ node }) => node.threw)).toEqual([]);

@@ -4,7 +4,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { logStep } from '../../../src/server/links/steps.ts';
 import { ManualShards } from '../../features/slots/manual-shards.ts';
 import { pair, type Region } from '../../features/standby/regions.ts';
-import { followOf } from '../../lib/features.ts';
+import { standbyOf } from '../../lib/features.ts';
 import type { Word } from '../../snapshots/any-command.ts';
 import { differenceOf, observed } from './observed.ts';
 
@@ -28,12 +28,12 @@ test('a session store with expiring fields keeps its standby', async () => {
   a.ask(['HSET', 'sessions', ...fieldsOf(20_000)]);
   await regions.caughtUp(b, a);
   const feed = feedOf((command) => a.ask(command));
-  const before = followOf(a.node.server).source.backlogBytes;
+  const before = standbyOf(a.node.server).source.backlogBytes;
   a.ask('MULTI');
   for (let i = 0; i < 100; i++) a.ask(`HSETEX sessions EX 3600 FIELDS 1 f${i} new`);
   a.ask('EXEC');
   for (let i = 0; i < 100; i++) a.ask(`HINCRBY sessions counter 1`);
-  expect(followOf(a.node.server).source.backlogBytes - before).toBeLessThan(100_000);
+  expect(standbyOf(a.node.server).source.backlogBytes - before).toBeLessThan(100_000);
   expect(feed()).toHaveLength(200);
   await regions.caughtUp(b, a);
   expect(b.state.role).toMatchObject({ copies: 1 });
@@ -185,9 +185,9 @@ test('FOLLOW with FLUSH gives a standby of that primary one new copy', async () 
   const { regions, a, b } = await pair();
   const stray = Buffer.from('stray');
   b.node.machine.keyspace.database(0).setString(stray, 0, stray.length, stray, 0, stray.length, -1);
-  await regions.follow(b, a);
+  await regions.becomeStandby(b, a);
   expect(b.state.role).toMatchObject({ copies: 1 });
-  await regions.follow(b, a, ' FLUSH');
+  await regions.becomeStandby(b, a, ' FLUSH');
   await regions.pass(2000);
   expect(b.state.role).toMatchObject({ copies: 2, needsCopy: undefined });
   expect(difference(a, b)).toBeUndefined();

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
 import { shardsFields } from '../../../src/features/shards/server/info.ts';
 import { ALONE } from '../../../src/features/standby/machine/state.ts';
-import { followFields } from '../../../src/features/standby/server/info.ts';
+import { standbyFields } from '../../../src/features/standby/server/info.ts';
 import type { InfoSource } from '../../../src/server/info/info-source.ts';
 import { buildInfo, humanBytes } from '../../../src/server/info/info.ts';
 import { Oracle, oracleMissing } from '../../commands/oracle.ts';
@@ -129,7 +129,7 @@ const source: InfoSource = {
     {
       section: 'following',
       own: { title: 'Following', after: 'raft', byDefault: true },
-      fields: () => followFields({ state: ALONE, nowMs: 0, backlogBytes: 0 }),
+      fields: () => standbyFields({ state: ALONE, nowMs: 0, backlogBytes: 0 }),
     },
     {
       section: 'shards',
@@ -137,7 +137,7 @@ const source: InfoSource = {
       fields: () => shardsFields({ own: undefined, crossSlot: [] }),
     },
   ],
-  followers: [{ address: '10.0.0.9:50000', port: 6400, isOnline: true, behindBytes: 14 }],
+  replicas: [{ address: '10.0.0.9:50000', port: 6400, isOnline: true, behindBytes: 14 }],
   errors: new Map([
     ['WRONGTYPE', 2],
     ['ERR', 5],

@@ -15,7 +15,7 @@ function write(node: ManualNode, ...commands: string[]): void {
 }
 
 /** A client that does not say what it can take. */
-function follow(node: ManualNode): ManualSocket {
+function connectReplica(node: ManualNode): ManualSocket {
   const replica = node.connect();
   replica.send('SYNC');
   node.clock.pass(100);
@@ -27,7 +27,7 @@ function follow(node: ManualNode): ManualSocket {
 test('without REPLCONF the length of the file is said first; then comes what is written', () => {
   const node = ManualNode.leader();
   write(node, 'SET a 1');
-  const replica = follow(node);
+  const replica = connectReplica(node);
   write(node, 'SET b 2', 'SET a 3 EX 100', 'GET a', 'DEL nosuch', 'SPOP nosuch');
   expect(replica.take()).toMatch(
     /^\*2\r\n\$6\r\nSELECT\r\n\$1\r\n0\r\n\*3\r\n\$3\r\nSET\r\n\$1\r\nb\r\n\$1\r\n2\r\n\*5\r\n\$3\r\nSET\r\n\$1\r\na\r\n\$1\r\n3\r\n\$4\r\nPXAT\r\n\$13\r\n\d{13}\r\n$/,
@@ -54,7 +54,7 @@ test('a replica that takes a mark has nothing behind it before it has acknowledg
 
 test('a replica is shown as one in CLIENT LIST, may not read, and is told that the node is there', () => {
   const node = ManualNode.leader('--repl-ping-replica-period', '5', '--repl-timeout', '20');
-  const replica = follow(node);
+  const replica = connectReplica(node);
   const other = node.connect();
   other.send('CLIENT LIST TYPE replica');
   expect(other.take()).toContain(' flags=S ');
@@ -84,7 +84,7 @@ test('a replica that leaves before it has loaded the values of a module is logge
   write(node, 'BF.ADD a x', 'BF.ADD b x', 'SET c 1');
   const warn = vi.spyOn(node.server.log, 'warn');
   onTestFinished(() => warn.mockRestore());
-  follow(node);
+  connectReplica(node);
   node.server.replicas.left(node.server.sessions.get(2)!);
   expect(warn.mock.calls).toEqual([
     [
@@ -109,7 +109,7 @@ test('a replica is sent what SPOP has taken, however much that is', () => {
   const members = Array.from({ length: 130_001 }, (_, i) => String(i));
   node.connect().sendBytes(resp(['SADD', 's', ...members]));
   node.commitAll();
-  const replica = follow(node);
+  const replica = connectReplica(node);
   write(node, 'SPOP s 130000');
   const told = replica.take();
   expect(told.match(/\$4\r\nSREM\r\n/g)).toHaveLength(130);
@@ -119,7 +119,7 @@ test('a replica is sent what SPOP has taken, however much that is', () => {
 
 test('the effects of a record are not gathered for a replica beyond its limit', () => {
   const node = ManualNode.leader('--client-output-buffer-limit', 'replica', '3mb', '0', '0');
-  const replica = follow(node);
+  const replica = connectReplica(node);
   const { stream } = node.server.replicas;
   const writer = node.connect();
   writer.sendBytes(
@@ -144,7 +144,7 @@ test('the effects of a record are not gathered for a replica beyond its limit', 
 /**
  * Replicates as a redis-server does; `count` is its offset then: what FULLRESYNC said, and the bytes behind the dump.
  */
-function followStock(node: ManualNode): { readonly socket: ManualSocket; readonly count: () => number } {
+function connectStockReplica(node: ManualNode): { readonly socket: ManualSocket; readonly count: () => number } {
   const socket = node.connect();
   socket.send('REPLCONF capa eof', 'PSYNC ? -1');
   node.clock.pass(100);
@@ -161,7 +161,7 @@ function masterOffset(node: ManualNode): number {
 test('master_repl_offset is what replicas count, whenever each began, and never goes back', () => {
   const node = ManualNode.leader('--repl-ping-replica-period', '5');
   write(node, 'SET a 1', 'SELECT 1', 'SET b 2');
-  const first = followStock(node);
+  const first = connectStockReplica(node);
   const before = masterOffset(node);
   first.socket.send('REPLCONF ACK 0');
   write(node, 'SET a 2', 'SPOP nosuch', 'RPUSH l 1 2');
@@ -169,7 +169,7 @@ test('master_repl_offset is what replicas count, whenever each began, and never 
   expect(first.count()).toBe(masterOffset(node));
   // All sizes of what one was told and the others were not.
   for (let bytes = 1; bytes < 130; bytes += 3) {
-    const next = followStock(node);
+    const next = connectStockReplica(node);
     write(node, `SET a ${'x'.repeat(bytes)}`, 'SELECT 2', 'SET c 1');
     next.socket.send('REPLCONF ACK 0');
     write(node, 'SET a 3');
@@ -194,7 +194,7 @@ test('a replica counts from the offset that it was told, though entries are comm
     load();
     node.cell.commit++;
   };
-  const replica = followStock(node);
+  const replica = connectStockReplica(node);
   node.cell.load = load;
   replica.socket.send('REPLCONF ACK 0');
   write(node, 'SET a 2');

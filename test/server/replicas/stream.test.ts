@@ -8,7 +8,7 @@ import { Args } from '../../../src/resp/args.ts';
 import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { EffectStream } from '../../../src/server/effects/effect-stream.ts';
 import { Dump } from '../../../src/server/replicas/dump.ts';
-import { type Follower, ReplicaStream } from '../../../src/server/replicas/stream.ts';
+import { type StreamReader, ReplicaStream } from '../../../src/server/replicas/stream.ts';
 import { RdbReader } from '../../../src/store/rdb/reader.ts';
 import { Harness } from '../../commands/harness.ts';
 import { REDIS_STREAMS, STREAM_KEYS } from '../../commands/newer/stream-families.ts';
@@ -54,7 +54,7 @@ class Source extends Harness {
 }
 
 /** Receives the stream, and keeps all that it was sent. */
-class Replica extends Harness implements Follower {
+class Replica extends Harness implements StreamReader {
   dump: Dump | undefined;
   readonly #reader = new RdbReader(this.keyspace, { settings: this.settings });
   #waiting: Uint8Array[] = [];
@@ -132,12 +132,12 @@ test.each([...REGRESSIONS, ...Array.from({ length: 4 }, () => freshSeed())])(
 test('a hash whose fields have deadlines goes to replicas in words that Redis and Valkey both know, and to Valkey in its own form', () => {
   const source = new Source();
   const told: string[] = [];
-  const follower: Follower = {
+  const reader: StreamReader = {
     dump: undefined,
     hear: (frame) => void told.push(Buffer.from(frame).toString('latin1')),
     takes: () => true,
   };
-  source.stream.add(follower, source.keyspace);
+  source.stream.add(reader, source.keyspace);
   for (const words of [
     ['HSET', 'h', 'a', 1, 'b', 2],
     ['HPEXPIREAT', 'h', 5_000_000, 'FIELDS', 1, 'a'],

@@ -37,7 +37,7 @@ export class Operator extends StandbyClient {
   }
 
   /** Names one member of the other region, whose others are then learned, or all. */
-  *#follow(region: RegionLog, mayDelete: boolean): Steps {
+  *#becomeStandby(region: RegionLog, mayDelete: boolean): Steps {
     const { logOnly, members } = this.world.clusters.get(this.#otherThan(region).name)!;
     const addresses = members.configuration.members
       .filter(({ id }) => logOnly.hasData(id))
@@ -50,7 +50,7 @@ export class Operator extends StandbyClient {
   *#connect(): Steps {
     const standby = this.world.logs[1]!;
     while (standby.role === 'primary' && standby.state.epoch === 0) {
-      yield* this.#follow(standby, false);
+      yield* this.#becomeStandby(standby, false);
       yield* this.sleep(LOOK_MS);
     }
   }
@@ -70,19 +70,19 @@ export class Operator extends StandbyClient {
     const { role } = region.state;
     // A standby without any copy would be promoted without a fence, and the regions would part for good.
     const hasCopy = role.kind !== 'follower' || role.position !== undefined || role.isPartial;
-    if (role.kind === 'fenced' && this.prng.chance(0.9)) yield* this.#follow(region, true);
+    if (role.kind === 'fenced' && this.prng.chance(0.9)) yield* this.#becomeStandby(region, true);
     else if (hasCopy && this.prng.chance(habits.forceShare)) {
       if (role.kind === 'follower') habits.beforeForce(this.#otherThan(region));
       yield* this.sleep(this.prng.unit() * 100);
       yield* this.#order(region, ['PROMOTE', 'FORCE']);
-    } else if (role.kind !== 'fenced' && this.prng.chance(0.1)) yield* this.#follow(region, false);
+    } else if (role.kind !== 'fenced' && this.prng.chance(0.1)) yield* this.#becomeStandby(region, false);
     else yield* this.#order(region, ['PROMOTE', 'TIMEOUT', this.prng.pick([30, 300, 30_000, 30_000])]);
   }
 
   /** Makes a fenced region a standby, and then has it take over. */
   *switchOver(standby: RegionLog): Steps {
     while (standby.role !== 'primary') {
-      if (standby.role === 'fenced') yield* this.#follow(standby, true);
+      if (standby.role === 'fenced') yield* this.#becomeStandby(standby, true);
       else yield* this.#order(standby, ['PROMOTE']);
       yield* this.sleep(5 * LOOK_MS);
     }

@@ -3,8 +3,8 @@ import { entryIndex, entryTerm, entryTimeMs } from '../../../src/base/entry.ts';
 import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
 import { NO_CLIENTS } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
-import { followingOf } from '../../../src/features/standby/machine/part.ts';
-import type { FollowState } from '../../../src/features/standby/machine/state.ts';
+import { clusterRoleOf } from '../../../src/features/standby/machine/part.ts';
+import type { StandbyState } from '../../../src/features/standby/machine/state.ts';
 import { logMachine } from '../clusters/clusters.ts';
 import { Contents, textOf } from './contents.ts';
 
@@ -47,11 +47,11 @@ export class RegionLog {
     this.name = name;
   }
 
-  get state(): FollowState {
-    return followingOf(this.machine).state;
+  get state(): StandbyState {
+    return clusterRoleOf(this.machine).state;
   }
 
-  get role(): FollowState['role']['kind'] {
+  get role(): StandbyState['role']['kind'] {
     return this.state.role.kind;
   }
 
@@ -64,7 +64,7 @@ export class RegionLog {
     entry: Uint8Array,
     nowMs: number,
     tags: readonly string[],
-    applied: (state: FollowState, data: DataState | undefined) => void,
+    applied: (state: StandbyState, data: DataState | undefined) => void,
   ): void {
     const { machine } = this;
     const index = entryIndex(entry);

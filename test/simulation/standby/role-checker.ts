@@ -7,7 +7,7 @@
 //   needless copy  a standby that has a position loads no new copy while the primary must have its changes
 //   once           no write with an id is twice in the data of a region
 import { isSamePlace } from '../../../src/base/log-place.ts';
-import type { Follower, FollowState, Handover, Primary } from '../../../src/features/standby/machine/state.ts';
+import type { Standby, StandbyState, Handover, Primary } from '../../../src/features/standby/machine/state.ts';
 import { Violation } from '../trace.ts';
 import type { DataState, RegionLog } from './region-log.ts';
 
@@ -35,13 +35,13 @@ export class RoleChecker {
   }
 
   /** Checks the record that `own` has just applied. `before` and `had` are its role and data before that. */
-  applied(own: RegionLog, other: RegionLog, before: FollowState, had: DataState | undefined): void {
+  applied(own: RegionLog, other: RegionLog, before: StandbyState, had: DataState | undefined): void {
     const { role, handover, problem } = own.state;
     const was = before.role;
     if ((was.kind === 'yielded' || was.kind === 'fenced') && own.data?.digest !== had?.digest)
       throw new Violation('frozen', `the data of ${own.name} change while it is ${was.kind}`);
     if (problem?.includes('failed here') === true) throw new Violation('standby state', `${own.name}: ${problem}`);
-    if (role.kind === 'follower') this.#follows(own, other, role, was.kind === 'follower' ? was : undefined);
+    if (role.kind === 'follower') this.#replicatesFrom(own, other, role, was.kind === 'follower' ? was : undefined);
     if (role.kind === was.kind) return;
     checkOnce(own);
     if (role.kind === 'primary') this.#promotes(own, other, role, before);
@@ -49,7 +49,7 @@ export class RoleChecker {
     else if (role.kind === 'fenced') this.#isFenced(own, other, before);
   }
 
-  #follows(own: RegionLog, other: RegionLog, { copies, position }: Follower, was: Follower | undefined): void {
+  #replicatesFrom(own: RegionLog, other: RegionLog, { copies, position }: Standby, was: Standby | undefined): void {
     if (was !== undefined && copies > was.copies) {
       this.counts.copies++;
       const couldGoOn = was.position?.cluster === other.name;
@@ -65,7 +65,7 @@ export class RoleChecker {
       );
   }
 
-  #promotes(own: RegionLog, other: RegionLog, { takeover }: Primary, before: FollowState): void {
+  #promotes(own: RegionLog, other: RegionLog, { takeover }: Primary, before: StandbyState): void {
     const isForced = takeover?.kind !== 'planned';
     const takesBack = before.role.kind === 'yielded';
     this.#promotions.set(own, { number: ++this.#promoted, isForced, takesBack });
@@ -85,7 +85,7 @@ export class RoleChecker {
       throw new Violation('one primary', `${own.name} takes over without the last writes of ${other.name}`);
   }
 
-  #isFenced(own: RegionLog, other: RegionLog, before: FollowState): void {
+  #isFenced(own: RegionLog, other: RegionLog, before: StandbyState): void {
     this.counts.fences++;
     const rival = this.#promotions.get(other);
     const isReplaced = rival?.isForced === true && rival.number > (this.#promotions.get(own)?.number ?? 0);

@@ -1,7 +1,7 @@
 // Seeded bugs in a standby's replication, switchovers and fencing.
 import type { SeededBug } from '../seeded-bugs.ts';
 
-const FOLLOWING = 'src/features/standby/machine/following.ts';
+const CLUSTER_ROLE = 'src/features/standby/machine/following.ts';
 const LINK = 'src/features/standby/server/link.ts';
 
 /** Rules that a write to a region which is no primary violates. */
@@ -31,7 +31,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
   bug(
     'a primary that has yielded goes on taking writes',
     WRONG_WRITE,
-    FOLLOWING,
+    CLUSTER_ROLE,
     "if (role.kind === 'primary') return undefined;\n  const why",
     "if (role.kind === 'primary' || role.kind === 'yielded') return undefined;\n  const why",
   ),
@@ -43,7 +43,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     'return undefined;',
   ),
   {
-    ...bug('a step counts in any state', ['standby state'], FOLLOWING, 'steps !== this.state.steps || ', ''),
+    ...bug('a step counts in any state', ['standby state'], CLUSTER_ROLE, 'steps !== this.state.steps || ', ''),
     options: { standby: true, nodes: 3, faults: ['transfer', 'isolate-leader'], faultGapMs: 200, forces: false },
   },
   bug(
@@ -53,7 +53,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     'const first = countUpTo(blocks.length, (n) => blocks[n]!.from, from) - 1;',
     'const first = Math.max(0, countUpTo(blocks.length, (n) => blocks[n]!.from, from) - 1);',
   ),
-  bug('a part of a copy is served', ['standby read'], FOLLOWING, 'this.isCopying && readsKeys(command)', 'false'),
+  bug('a part of a copy is served', ['standby read'], CLUSTER_ROLE, 'this.isCopying && readsKeys(command)', 'false'),
   bug(
     'an old primary forgets where it has yielded',
     ['needless copy', 'liveness'],
@@ -64,7 +64,9 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
   planned(
     bug("a standby's time is not raised", ['expiry'], LINK, 'this.#server.engine.logClock.observe(head.asOfMs);', ''),
   ),
-  forced(bug('a part of a copy is promoted', ['survivor'], FOLLOWING, 'role.isPartial && !mayBeIncomplete', 'false')),
+  forced(
+    bug('a part of a copy is promoted', ['survivor'], CLUSTER_ROLE, 'role.isPartial && !mayBeIncomplete', 'false'),
+  ),
   forced(
     bug(
       'a replaced primary is told only once',
@@ -75,13 +77,13 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     ),
   ),
   forced(
-    bug('a late fence stops a later primary', ['fence'], FOLLOWING, 'if (epoch <= own) return', 'if (false) return'),
+    bug('a late fence stops a later primary', ['fence'], CLUSTER_ROLE, 'if (epoch <= own) return', 'if (false) return'),
   ),
   forced(
     bug(
       'a switchover is taken back with the epoch of the successor',
       ['fence'],
-      FOLLOWING,
+      CLUSTER_ROLE,
       "(role.kind === 'yielded' ? 2 : 1)",
       '1',
     ),

@@ -8,7 +8,7 @@
 import { KiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
-import type { FollowState } from '../../../src/features/standby/machine/state.ts';
+import type { StandbyState } from '../../../src/features/standby/machine/state.ts';
 import { Clusters } from '../clusters/clusters.ts';
 import { Ledger } from '../clusters/ledger.ts';
 import { FAULT_KINDS } from '../faults.ts';
@@ -88,7 +88,7 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
     });
   }
 
-  #roleChanged(log: RegionLog, before: FollowState): void {
+  #roleChanged(log: RegionLog, before: StandbyState): void {
     const { role, epoch } = log.state;
     const how = role.kind === 'primary' ? ` (${role.takeover?.kind})` : '';
     this.trace(`--- ${log.name} was ${before.role.kind}, and is ${role.kind}${how} in epoch ${epoch}`);

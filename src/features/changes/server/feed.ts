@@ -30,7 +30,7 @@ type Host = Pick<
 >;
 
 /** Topic by which a node tells the others that it has a consumer. */
-const FOLLOWED = 'changes-followed';
+const READ_MARK = 'changes-followed';
 const TELL_MS = 1000;
 /** Longest wait for older changes without BLOCK. */
 const OLDER_WAIT_MS = 5000;
@@ -58,7 +58,7 @@ export class ChangeFeed implements ChangesApi {
   #wokenAt: LogPlace = { index: 0, record: 0 };
   /** Time of the last call on this node, and on any. */
   #askedMs = -Infinity;
-  #followedMs = -Infinity;
+  #readMs = -Infinity;
   #toldMs = -Infinity;
   /** Undefined while nobody reads. */
   recorder: ChangeRecorder | undefined;
@@ -77,8 +77,8 @@ export class ChangeFeed implements ChangesApi {
         server.flush();
       },
     );
-    server.questions.answerWith(FOLLOWED, (agoMs) => {
-      this.#followedMs = Math.max(this.#followedMs, server.monotonicMs() - (Number(agoMs) || 0));
+    server.questions.answerWith(READ_MARK, (agoMs) => {
+      this.#readMs = Math.max(this.#readMs, server.monotonicMs() - (Number(agoMs) || 0));
       this.#record();
       return '';
     });
@@ -146,7 +146,7 @@ export class ChangeFeed implements ChangesApi {
     if (this.#waiting.size > 0) this.#asked(nowMs);
     this.#older.cron(nowMs);
     this.#tell(nowMs);
-    if (this.#isFollowed(this.#followedMs)) return;
+    if (this.#isRead(this.#readMs)) return;
     this.#stop();
     this.#older.clear();
   }
@@ -159,17 +159,17 @@ export class ChangeFeed implements ChangesApi {
 
   #asked(nowMs: number): void {
     this.#askedMs = nowMs;
-    this.#followedMs = nowMs;
+    this.#readMs = nowMs;
     this.#tell(nowMs);
   }
 
   #tell(nowMs: number): void {
-    if (nowMs - this.#toldMs < TELL_MS || !this.#isFollowed(this.#askedMs)) return;
+    if (nowMs - this.#toldMs < TELL_MS || !this.#isRead(this.#askedMs)) return;
     this.#toldMs = nowMs;
-    void this.#server.questions.ask(FOLLOWED, String(Math.round(nowMs - this.#askedMs)));
+    void this.#server.questions.ask(READ_MARK, String(Math.round(nowMs - this.#askedMs)));
   }
 
-  #isFollowed(lastMs: number): boolean {
+  #isRead(lastMs: number): boolean {
     return this.#server.monotonicMs() - lastMs < this.#server.options.config.values['changes-idle-seconds'] * 1000;
   }
 

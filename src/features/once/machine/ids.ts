@@ -354,7 +354,7 @@ export class OnceIds {
   }
 
   /** State that only a standby, or a former one, has. */
-  get #followed(): Pick<OnceRecord, 'hashKey' | 'lackedBeforeMs'> {
+  get #standbyFields(): Pick<OnceRecord, 'hashKey' | 'lackedBeforeMs'> {
     const hasOwnKey = Buffer.compare(this.hashKey, this.#ownKey) === 0;
     return {
       ...(hasOwnKey ? {} : { hashKey: Buffer.from(this.hashKey).toString('hex') }),
@@ -363,7 +363,7 @@ export class OnceIds {
   }
 
   get #wasUsed(): boolean {
-    return this.count > 0 || this.forgottenBeforeMs > 0 || Object.keys(this.#followed).length > 0;
+    return this.count > 0 || this.forgottenBeforeMs > 0 || Object.keys(this.#standbyFields).length > 0;
   }
 
   /** Views of the entries, not copies. Undefined if there never was an id. */
@@ -374,7 +374,7 @@ export class OnceIds {
       number,
       entries: bytes.subarray(0, length),
     }));
-    return { forgottenBeforeMs: this.forgottenBeforeMs, ...this.#followed, spans, ...(staged && { staged }) };
+    return { forgottenBeforeMs: this.forgottenBeforeMs, ...this.#standbyFields, spans, ...(staged && { staged }) };
   }
 
   /** For the digest. */
@@ -383,6 +383,6 @@ export class OnceIds {
     if (!this.#wasUsed) return staged;
     let sum = 0;
     for (const [number, span] of this.#spans) sum = (sum + Math.imul(span.sum, 2 * number + 1)) | 0;
-    return `once=${[this.forgottenBeforeMs, this.count, this.bytes, sum, ...Object.values(this.#followed)].join()};${staged}`;
+    return `once=${[this.forgottenBeforeMs, this.count, this.bytes, sum, ...Object.values(this.#standbyFields)].join()};${staged}`;
   }
 }

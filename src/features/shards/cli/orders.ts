@@ -150,7 +150,7 @@ class Giver {
 
 async function watch(ask: Ask, orders: readonly Order[], progress: Progress, areTaken: boolean): Promise<void> {
   const faults: unknown[] = [];
-  const follow = async (name: string): Promise<void> => {
+  const track = async (name: string): Promise<void> => {
     const own = orders.filter(({ from }) => from === name);
     const giver = new Giver(ask, name, own, areTaken);
     try {
@@ -159,7 +159,7 @@ async function watch(ask: Ask, orders: readonly Order[], progress: Progress, are
       faults.push(thrown);
     }
   };
-  await Promise.all(Array.from(new Set(orders.map(({ from }) => from)), follow));
+  await Promise.all(Array.from(new Set(orders.map(({ from }) => from)), track));
   if (faults.length > 0) throw faults[0];
 }
 

@@ -9,7 +9,7 @@ import { NotDone, until } from '../../../cli/chaos/member-faults.ts';
 import { ChaosNodes, type Cluster } from '../../../cli/chaos/nodes.ts';
 import { type ClusterPlan, SECRET_FILE } from '../../../cli/embedded/nodes.ts';
 import { RespClient } from '../../../node/resp-client.ts';
-import type { FollowReport } from '../machine/state.ts';
+import type { StandbyReport } from '../machine/state.ts';
 
 const NAMES = ['east', 'west'] as const;
 const BETWEEN_SWITCHOVERS_MS = { min: 1000, max: 10_000 };
@@ -91,8 +91,8 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
     await Promise.all(this.groups.map((group) => group.end()));
   }
 
-  async #reportOf(cluster: number): Promise<FollowReport> {
-    return JSON.parse(await must(this.groups[cluster]).askLeader('HOLDFAST', 'FOLLOWING')) as FollowReport;
+  async #reportOf(cluster: number): Promise<StandbyReport> {
+    return JSON.parse(await must(this.groups[cluster]).askLeader('HOLDFAST', 'FOLLOWING')) as StandbyReport;
   }
 
   /** Throws while a cluster does not answer, or a switchover is under way. */

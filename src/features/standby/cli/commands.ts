@@ -12,8 +12,8 @@ import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { PROMOTE_MS_DEFAULT, PROMOTE_MS_MAX } from '../machine/commands.ts';
 import {
   addressesFrom,
-  type FollowReport,
-  isFollowReport,
+  type StandbyReport,
+  isStandbyReport,
   nameOf,
   type OtherCluster,
   type Primary,
@@ -95,12 +95,12 @@ class AnyMember {
     return reply;
   }
 
-  async report(): Promise<FollowReport> {
-    return jsonIn(this.#client.address, await this.ask(['FOLLOWING']), isFollowReport);
+  async report(): Promise<StandbyReport> {
+    return jsonIn(this.#client.address, await this.ask(['FOLLOWING']), isStandbyReport);
   }
 
   /** Asks until `isOver` accepts a report. Reports each new problem meanwhile. */
-  async watch(everyMs: number, isOver: (report: FollowReport) => boolean): Promise<FollowReport> {
+  async watch(everyMs: number, isOver: (report: StandbyReport) => boolean): Promise<StandbyReport> {
     for (let told: string | undefined; ; await pause(everyMs)) {
       const report = await this.report();
       if (isOver(report)) return report;
@@ -111,7 +111,7 @@ class AnyMember {
   }
 }
 
-export async function follow(args: readonly string[]): Promise<void> {
+export async function standbyCommand(args: readonly string[]): Promise<void> {
   const [primary = '', ...words] = args;
   // The text is not repeated, since it may be a URL with a password.
   if (!addressesFrom(primary)?.length)
@@ -215,7 +215,7 @@ function takeoverText({ kind, of, atMs, sinceMs }: Takeover): string {
 }
 
 async function otherSideText(cluster: AnyMember, { kind, of }: Takeover): Promise<string> {
-  const isSettled = ({ state: { role, fencing } }: FollowReport): boolean =>
+  const isSettled = ({ state: { role, fencing } }: StandbyReport): boolean =>
     fencing?.cluster.id !== of.id &&
     !(role.kind === 'primary' && role.followers.some(({ id, hasReported }) => id === of.id && !hasReported));
   const older = olderText(of, (await cluster.report()).machineVersion);

@@ -17,7 +17,7 @@ primary's other members; with several they use only those.
   --primary-tls         PRIMARY's port is a tls-port; the nodes use their own certificate and tls-ca-cert-file
 ${TARGET}`,
     },
-    run: async (args) => (await import('./commands.ts')).follow(args),
+    run: async (args) => (await import('./commands.ts')).standbyCommand(args),
   },
   {
     name: 'promote',

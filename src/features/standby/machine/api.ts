@@ -1,9 +1,9 @@
 // Part of the server that the standby commands use.
 import type { LogPlace } from '../../../base/log-place.ts';
 import { Key } from '../../../base/registry.ts';
-import type { FollowReport, PageHead } from './state.ts';
+import type { StandbyReport, PageHead } from './state.ts';
 
-export interface FollowWish {
+export interface StandbyRequest {
   readonly addresses: readonly string[];
   readonly isTls: boolean;
   readonly mayDelete: boolean;
@@ -23,15 +23,15 @@ export interface OfferedPage {
   readonly commands: readonly Uint8Array[];
 }
 
-export interface FollowApi {
+export interface StandbyApi {
   /**
    * Checks that this cluster can be the primary's standby, and has that logged. Calls back with an error text, if any.
    */
-  begin(wish: FollowWish, done: (error: string | undefined) => void): void;
+  begin(wish: StandbyRequest, done: (error: string | undefined) => void): void;
   /** `nowMs` is the time of the read. */
-  report(session: number, nowMs: number): FollowReport;
+  report(session: number, nowMs: number): StandbyReport;
   /** Returns one page or more, in order, or an error text. */
   pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string;
 }
 
-export const STANDBY_API = new Key<FollowApi>('the service of the standby');
+export const STANDBY_API = new Key<StandbyApi>('the service of the standby');

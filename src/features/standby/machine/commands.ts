@@ -16,9 +16,9 @@ import { onceOf } from '../../once/machine/records.ts';
 import { type PullRequest, STANDBY_API } from './api.ts';
 import type { Step } from './following.ts';
 import { beginIdsOfStep, idsHorizonMs, receiveIds } from './ids.ts';
-import { followingOf } from './part.ts';
+import { clusterRoleOf } from './part.ts';
 import { applyStaged, installStaged } from './staged-copy.ts';
-import { ADDRESSES_MAX, addressesFrom, FOLLOWING_SINCE, isClusterId, type OtherCluster } from './state.ts';
+import { ADDRESSES_MAX, addressesFrom, STANDBY_SINCE, isClusterId, type OtherCluster } from './state.ts';
 
 export const PROMOTE_MS_DEFAULT = 30_000;
 export const PROMOTE_MS_MAX = 86_400_000;
@@ -28,7 +28,7 @@ const EPOCH_MAX = 2 ** 48;
 const WORD_BYTES_MAX = 8192;
 const BAD_ADDRESSES = `ERR the addresses are up to ${ADDRESSES_MAX} of the form host:port, with commas between them`;
 
-export const FOLLOWING_HELP = [
+export const STANDBY_HELP = [
   'FOLLOW <host:port>[,<host:port> ...] [TLS] [FLUSH]',
   '    Make this cluster a follower of that one (for holdfast follow).',
   'FOLLOWING',
@@ -46,7 +46,7 @@ function hasFlush(args: Args): boolean {
   return false;
 }
 
-function follow({ args, reply, server, session }: CommandContext): void {
+function handleFollow({ args, reply, server, session }: CommandContext): void {
   const addresses = addressesFrom(wordAt(args, 2));
   if (addresses === undefined || addresses.length === 0) return reply.error(BAD_ADDRESSES);
   let [isTls, mayDelete] = [false, false];
@@ -60,16 +60,16 @@ function follow({ args, reply, server, session }: CommandContext): void {
 
 function promote(context: CommandContext): string | undefined {
   const { args } = context;
-  const following = followingOf(context);
-  if (args.count === 2) return following.wishPromotion(PROMOTE_MS_DEFAULT);
+  const clusterRole = clusterRoleOf(context);
+  if (args.count === 2) return clusterRole.wishPromotion(PROMOTE_MS_DEFAULT);
   if (args.count === 4 && args.is(2, 'TIMEOUT')) {
     const timeoutMs = args.integer(3);
-    return timeoutMs >= 0 && timeoutMs <= PROMOTE_MS_MAX ? following.wishPromotion(timeoutMs) : Errors.notInteger;
+    return timeoutMs >= 0 && timeoutMs <= PROMOTE_MS_MAX ? clusterRole.wishPromotion(timeoutMs) : Errors.notInteger;
   }
   const mayBeIncomplete = args.count === 4 && args.is(3, 'INCOMPLETE');
   if (args.count !== 3 && !mayBeIncomplete) return Errors.syntax;
-  if (args.is(2, 'FORCE')) return following.promote('forced', mayBeIncomplete);
-  return args.is(2, 'DETACH') ? following.promote('detached', mayBeIncomplete) : Errors.syntax;
+  if (args.is(2, 'FORCE')) return clusterRole.promote('forced', mayBeIncomplete);
+  return args.is(2, 'DETACH') ? clusterRole.promote('detached', mayBeIncomplete) : Errors.syntax;
 }
 
 function pullRequestOf(args: Args): PullRequest | undefined {
@@ -108,19 +108,19 @@ export const clusterWords = ({ id, isTls, addresses }: OtherCluster): string[] =
 /** Syntax: FORGET id | JOIN cluster | FENCE cluster epoch | YIELD cluster epoch time. */
 function link(context: CommandContext): string | undefined {
   const { args } = context;
-  const following = followingOf(context);
+  const clusterRole = clusterRoleOf(context);
   const id = wordAt(args, 3);
-  if (args.count === 4 && args.is(2, 'FORGET')) return following.forget(id);
+  if (args.count === 4 && args.is(2, 'FORGET')) return clusterRole.forget(id);
   if (args.count < 6 || !isClusterId(id) || !(args.is(4, 'TLS') || args.is(4, 'PLAIN'))) return Errors.syntax;
   const addresses = addressesFrom(wordAt(args, 5));
   if (addresses === undefined) return BAD_ADDRESSES;
   const cluster = { id, addresses, isTls: args.is(4, 'TLS'), learns: true };
-  if (args.count === 6) return args.is(2, 'JOIN') ? following.join(cluster) : Errors.syntax;
+  if (args.count === 6) return args.is(2, 'JOIN') ? clusterRole.join(cluster) : Errors.syntax;
   const epoch = args.integer(6);
   if (!(epoch >= 0 && epoch <= EPOCH_MAX)) return Errors.notInteger;
-  if (args.count === 7) return args.is(2, 'FENCE') ? following.fence(cluster, epoch) : Errors.syntax;
+  if (args.count === 7) return args.is(2, 'FENCE') ? clusterRole.fence(cluster, epoch) : Errors.syntax;
   if (args.count !== 8 || !args.is(2, 'YIELD')) return Errors.syntax;
-  return args.integer(7) >= 0 ? following.yieldTo(cluster, epoch, args.integer(7)) : Errors.notInteger;
+  return args.integer(7) >= 0 ? clusterRole.yieldTo(cluster, epoch, args.integer(7)) : Errors.notInteger;
 }
 
 function pairsFrom(args: Args, from: number): Array<[string, string]> {
@@ -140,13 +140,13 @@ function hasKeys({ keyspace }: CommandContext): boolean {
 function step(context: CommandContext): string | undefined {
   const { args, logTimeMs, machineVersion, settings, users } = context;
   if (!context.isOwnRecord) return 'ERR HOLDFAST STEP is for the nodes themselves';
-  const following = followingOf(context);
+  const clusterRole = clusterRoleOf(context);
   const ids = machineVersion >= IDS_TRAVEL_SINCE ? onceOf(context).receiving : undefined;
   if (ids !== undefined && args.is(2, 'IDS')) return receiveIds(ids, args);
-  const horizonMs = (): number => idsHorizonMs({ role: following.state.role, logTimeMs, settings });
+  const horizonMs = (): number => idsHorizonMs({ role: clusterRole.state.role, logTimeMs, settings });
   if (args.is(2, 'FOLLOW'))
-    return following.follow(JSON.parse(args.latin1(3)) as OtherCluster, hasKeys(context), args.count > 4);
-  if (args.is(2, 'PROBLEM')) following.noteProblem(args.latin1(3));
+    return clusterRole.becomeStandby(JSON.parse(args.latin1(3)) as OtherCluster, hasKeys(context), args.count > 4);
+  if (args.is(2, 'PROBLEM')) clusterRole.noteProblem(args.latin1(3));
   else if (args.is(2, 'STAGED')) return applyStaged(context, args.view(3));
   else if (args.is(2, 'INSTALL')) installStaged(context);
   else if (args.is(2, 'USERS')) must(users, 'the machine has users').adopt(pairsFrom(args, 4), args.is(3, 'ALL'));
@@ -158,14 +158,14 @@ function step(context: CommandContext): string | undefined {
     if (ids?.lacksSome === true) ids.mayLackBefore(horizonMs());
   } else {
     const change = JSON.parse(args.latin1(3)) as Step;
-    const refusal = following.step(args.integer(2), change);
+    const refusal = clusterRole.step(args.integer(2), change);
     if (refusal !== undefined) return refusal;
     if (ids !== undefined) beginIdsOfStep(ids, change, horizonMs());
     context.isImported = true;
     context.onStepError = (text) => {
       // A write may have been applied without the id behind it.
       if (change.kind !== 'staged') ids?.mayLackBefore(horizonMs());
-      following.stepFailed(text);
+      clusterRole.stepFailed(text);
     };
   }
   return undefined;
@@ -175,19 +175,19 @@ function step(context: CommandContext): string | undefined {
 const command = family({
   group: 'holdfast',
   since: '0.1.0',
-  machineVersion: FOLLOWING_SINCE,
+  machineVersion: STANDBY_SINCE,
   insideExec: 'refuse',
   flags: ['admin', 'noscript', 'no_multi'],
 });
 
-export const followingSubcommands: readonly CommandSpec[] = [
+export const standbySubcommands: readonly CommandSpec[] = [
   command('follow', {
     usage: 'addresses [TLS] [FLUSH]',
     arity: -3,
     // A standby takes the users of its primary.
     actsAs: { replicaof: always, 'acl|setuser': always, flushall: hasFlush },
     summary: 'Makes this cluster a follower of another',
-    handler: follow,
+    handler: handleFollow,
   }),
   command('following', {
     arity: 2,

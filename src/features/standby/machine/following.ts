@@ -1,4 +1,4 @@
-// Owns the FollowState of a machine, makes its changes, and says which commands a cluster refuses in it. Methods that
+// Owns the StandbyState of a machine, makes its changes, and says which commands a cluster refuses in it. Methods that
 // change the state return an error text if they do not.
 import { isRecord } from '../../../base/checks.ts';
 import { isSamePlace, type LogPlace } from '../../../base/log-place.ts';
@@ -7,9 +7,9 @@ import { EFFECTS_SINCE } from '../../../commands/effects/effects.ts';
 import type { JudgedCommand } from '../../../commands/rules.ts';
 import {
   ALONE,
-  type Follower,
-  FOLLOWERS_MAX,
-  type FollowState,
+  type Standby,
+  STANDBYS_MAX,
+  type StandbyState,
   type Handover,
   type LastWhole,
   nameOf,
@@ -72,7 +72,7 @@ const sendsMore = (before: OtherCluster, now: OtherCluster): boolean =>
   (before.machineVersion ?? EFFECTS_SINCE) < EFFECTS_SINCE &&
   (now.machineVersion ?? 0) >= EFFECTS_SINCE;
 
-const newFollower = (primary: OtherCluster): Follower => ({
+const newStandby = (primary: OtherCluster): Standby => ({
   kind: 'follower',
   primary,
   isPartial: false,
@@ -83,10 +83,10 @@ const newFollower = (primary: OtherCluster): Follower => ({
   promoteUntilMs: 0,
 });
 
-export class Following {
+export class ClusterRole {
   readonly #log: Log;
   /** Replaced as a whole by each change. */
-  state: FollowState = ALONE;
+  state: StandbyState = ALONE;
   /** Error for writes; undefined exactly in a primary. */
   writeRefusal: string | undefined;
   /** Role before the guard of the step that is being applied. */
@@ -98,14 +98,14 @@ export class Following {
     this.#log = log;
   }
 
-  restore(state: FollowState | undefined): void {
+  restore(state: StandbyState | undefined): void {
     this.state = state ?? ALONE;
     this.writeRefusal = writeRefusalOf(this.state.role);
     this.onChange?.();
   }
 
   /** Undefined if the cluster never had to do with another. */
-  get record(): FollowState | undefined {
+  get record(): StandbyState | undefined {
     return this.state === ALONE ? undefined : this.state;
   }
 
@@ -129,18 +129,18 @@ export class Following {
     return this.isCopying && readsKeys(command) ? COPYING : undefined;
   }
 
-  #change(change: Partial<FollowState>): undefined {
+  #change(change: Partial<StandbyState>): undefined {
     this.restore({ ...this.state, ...change });
   }
 
   /** Makes a change after which no earlier step counts. */
-  #advance(change: Partial<FollowState>): undefined {
+  #advance(change: Partial<StandbyState>): undefined {
     this.#change({ problem: undefined, ...change, steps: this.state.steps + 1 });
   }
 
   // --- Operators
 
-  follow(primary: OtherCluster, hasKeys: boolean, mayDelete: boolean): string | undefined {
+  becomeStandby(primary: OtherCluster, hasKeys: boolean, mayDelete: boolean): string | undefined {
     const { role, fencing } = this.state;
     if (role.kind === 'follower' && mayDelete && role.primary.id === primary.id)
       return this.#advance({ role: { ...this.#needingCopy(role), primary, promoteUntilMs: 0 } });
@@ -152,7 +152,7 @@ export class Following {
     if (hasKeys && !mayDelete)
       return 'ERR this cluster has keys, which following would delete: add FLUSH (--flush) to allow that';
     return this.#advance({
-      role: newFollower(primary),
+      role: newStandby(primary),
       handover: undefined,
       fencing: fencing?.cluster.id === primary.id ? undefined : fencing,
     });
@@ -195,21 +195,21 @@ export class Following {
 
   forget(id: string): string | undefined {
     const { role, fencing } = this.state;
-    const isFollower = role.kind === 'primary' && role.followers.some((each) => each.id === id);
-    if (!isFollower && fencing?.cluster.id !== id) return 'ERR no follower and no replaced primary has this id';
-    if (isFollower) this.#change({ role: { ...role, followers: role.followers.filter((each) => each.id !== id) } });
+    const isStandby = role.kind === 'primary' && role.followers.some((each) => each.id === id);
+    if (!isStandby && fencing?.cluster.id !== id) return 'ERR no follower and no replaced primary has this id';
+    if (isStandby) this.#change({ role: { ...role, followers: role.followers.filter((each) => each.id !== id) } });
     return fencing?.cluster.id === id ? this.#change({ fencing: undefined, problem: undefined }) : undefined;
   }
 
   // --- Other clusters
 
-  join(follower: OtherCluster): string | undefined {
+  join(standby: OtherCluster): string | undefined {
     const { role } = this.state;
     if (role.kind !== 'primary') return undefined;
-    const others = role.followers.filter(({ id }) => id !== follower.id);
-    if (others.length >= FOLLOWERS_MAX)
-      return `ERR a primary may have ${FOLLOWERS_MAX} followers: HOLDFAST LINK FORGET removes one that is gone`;
-    const followers = [...others, { ...follower, heardMs: this.#log.timeMs, hasReported: true }];
+    const others = role.followers.filter(({ id }) => id !== standby.id);
+    if (others.length >= STANDBYS_MAX)
+      return `ERR a primary may have ${STANDBYS_MAX} followers: HOLDFAST LINK FORGET removes one that is gone`;
+    const followers = [...others, { ...standby, heardMs: this.#log.timeMs, hasReported: true }];
     return this.#change({ role: { ...role, followers } });
   }
 
@@ -252,9 +252,9 @@ export class Following {
       return this.#advance({ role: { ...next, primary: step.primary } });
     }
     if (step.kind === 'continue') {
-      const follower = role.kind === 'follower' ? role : newFollower(role.primary);
+      const standby = role.kind === 'follower' ? role : newStandby(role.primary);
       return this.#advance({
-        role: { ...follower, isStaging: undefined, position: step.position, asOfMs: step.asOfMs, heardMs },
+        role: { ...standby, isStaging: undefined, position: step.position, asOfMs: step.asOfMs, heardMs },
         epoch: step.epoch,
       });
     }
@@ -287,7 +287,7 @@ export class Following {
   }
 
   /** Returns the role of a standby whose data the present step leaves in a state that the primary never had. */
-  #partial(role: Follower): Follower {
+  #partial(role: Standby): Standby {
     const before = this.#beforeStep.kind === 'follower' ? this.#beforeStep : role;
     const wasWhole = before.position !== undefined && this.#log.version >= STAGING_SINCE;
     const lastWhole = wasWhole ? { index: this.#log.place.index - 1, asOfMs: before.asOfMs } : before.lastWhole;
@@ -303,11 +303,11 @@ export class Following {
   }
 
   /** Returns the role with a new copy due. Without a position it gets one anyway. */
-  #needingCopy(role: Follower): Follower {
+  #needingCopy(role: Standby): Standby {
     return role.position === undefined || this.#log.version < STAGING_SINCE ? role : { ...role, needsCopy: true };
   }
 
-  #takeOver({ position, primary }: Follower, { askedMs, place }: Handover): string | undefined {
+  #takeOver({ position, primary }: Standby, { askedMs, place }: Handover): string | undefined {
     if (position?.cluster !== primary.id || !isSamePlace(position, place)) return STALE;
     const takeover = { ...this.#takeover('planned', primary, askedMs), from: position };
     const followers = [{ ...primary, heardMs: takeover.atMs, hasReported: false }];

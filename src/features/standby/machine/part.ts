@@ -8,31 +8,31 @@ import type { ApplyRules, MachineHost, RecordRole } from '../../../engine/machin
 import type { WaitingSink } from '../../../engine/machine/waiters.ts';
 import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
-import { Following } from './following.ts';
+import { ClusterRole } from './following.ts';
 import { idsHorizonMs } from './ids.ts';
-import { isFollowState } from './state.ts';
+import { isStandbyState } from './state.ts';
 
 class RolePart implements MachinePart, RecordRole {
   readonly #machine: MachineHost;
-  readonly following: Following;
+  readonly clusterRole: ClusterRole;
 
   constructor(machine: MachineHost) {
     this.#machine = machine;
-    this.following = new Following(machine);
+    this.clusterRole = new ClusterRole(machine);
   }
 
   // --- RecordRole
 
   get writeRefusal(): string | undefined {
-    return this.following.writeRefusal;
+    return this.clusterRole.writeRefusal;
   }
 
   refusalOf(command: JudgedCommand): string | undefined {
-    return this.following.refusalOf(command);
+    return this.clusterRole.refusalOf(command);
   }
 
   get transfer(): string {
-    const { role } = this.following.state;
+    const { role } = this.clusterRole.state;
     if (role.kind !== 'follower') return '';
     return role.position === undefined || role.isStaging === true
       ? `copy ${role.copies}`
@@ -51,17 +51,17 @@ class RolePart implements MachinePart, RecordRole {
   // --- MachinePart
 
   get digestText(): string {
-    return this.following.text;
+    return this.clusterRole.text;
   }
 
   save(): SavedParts {
-    return { fields: { following: this.following.record } };
+    return { fields: { following: this.clusterRole.record } };
   }
 
   load({ fields }: PartSource): void {
     const saved = fields['following'];
-    if (saved !== undefined && !isFollowState(saved)) throw sidecarFault('its role towards other clusters is damaged');
-    this.following.restore(saved);
+    if (saved !== undefined && !isStandbyState(saved)) throw sidecarFault('its role towards other clusters is damaged');
+    this.clusterRole.restore(saved);
   }
 
   beforeEntry(entryVersion: number): void {
@@ -70,7 +70,7 @@ class RolePart implements MachinePart, RecordRole {
 
   /** Makes the new cluster a primary without standbys. */
   beginCluster(): void {
-    const { role } = this.following.state;
+    const { role } = this.clusterRole.state;
     if (role.kind === 'follower' && role.isPartial)
       throw new OperationalError(
         'CONFIG',
@@ -82,18 +82,18 @@ class RolePart implements MachinePart, RecordRole {
       );
     if (role.kind === 'follower') this.#noteUnsentIds();
     onceOf(this.#machine).ids.refuseLacked();
-    this.following.restore(undefined);
+    this.clusterRole.restore(undefined);
   }
 
   get dependentKind(): string | undefined {
-    const { kind } = this.following.state.role;
+    const { kind } = this.clusterRole.state.role;
     return kind === 'primary' ? undefined : kind === 'follower' ? 'a standby' : 'a primary that was replaced';
   }
 
   /** Notes that a standby got no ids of HOLDFAST ONCE under its machine version. Runs when it leaves that version. */
   #noteUnsentIds(): void {
     const { settings, timeMs, version } = this.#machine;
-    const { role } = this.following.state;
+    const { role } = this.clusterRole.state;
     // The successor of a cluster that has yielded may have taken writes since.
     if (version < IDS_TRAVEL_SINCE && (role.kind === 'follower' || role.kind === 'yielded'))
       onceOf(this.#machine).ids.mayLackBefore(idsHorizonMs({ role, logTimeMs: timeMs, settings }));
@@ -102,7 +102,7 @@ class RolePart implements MachinePart, RecordRole {
 
 const ROLE = new Key<RolePart>('the role towards other clusters');
 
-export const followingOf = ({ parts }: Pick<MachineHost, 'parts'>): Following => parts.get(ROLE).following;
+export const clusterRoleOf = ({ parts }: Pick<MachineHost, 'parts'>): ClusterRole => parts.get(ROLE).clusterRole;
 
 export function installRole(machine: MachineHost): Partial<ApplyRules> {
   return { role: machine.parts.add(ROLE, new RolePart(machine)) };

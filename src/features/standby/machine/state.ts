@@ -8,10 +8,10 @@ import { isCount, isRecord } from '../../../base/checks.ts';
 import type { LogPlace } from '../../../base/log-place.ts';
 import { isHashKey } from '../../once/machine/ids.ts';
 
-export const FOLLOWING_SINCE = 6;
+export const STANDBY_SINCE = 6;
 /** First machine version in which a standby keeps its data during a copy, or notes when it last had a whole state. */
 export const STAGING_SINCE = 7;
-export const FOLLOWERS_MAX = 16;
+export const STANDBYS_MAX = 16;
 export const ADDRESSES_MAX = 16;
 
 export interface OtherCluster {
@@ -30,7 +30,7 @@ export interface Position extends LogPlace {
   readonly cluster: string;
 }
 
-export interface KnownFollower extends OtherCluster {
+export interface KnownStandby extends OtherCluster {
   /** Log time of its last report. */
   readonly heardMs: number;
   /** False for a former primary that has not reported yet. */
@@ -53,13 +53,13 @@ export interface Takeover {
   readonly from?: Position | undefined;
   readonly place: LogPlace;
   readonly atMs: number;
-  /** Planned: time from which nobody may have taken writes. Otherwise as `Follower.asOfMs`. */
+  /** Planned: time from which nobody may have taken writes. Otherwise as `Standby.asOfMs`. */
   readonly sinceMs: number;
 }
 
 export interface Primary {
   readonly kind: 'primary';
-  readonly followers: readonly KnownFollower[];
+  readonly followers: readonly KnownStandby[];
   readonly takeover?: Takeover | undefined;
 }
 
@@ -67,11 +67,11 @@ export interface Primary {
 export interface LastWhole {
   /** Entry of the standby's own log, for `holdfast restore --to-index`. */
   readonly index: number;
-  /** `Follower.asOfMs` of that state. */
+  /** `Standby.asOfMs` of that state. */
   readonly asOfMs: number;
 }
 
-export interface Follower {
+export interface Standby {
   readonly kind: 'follower';
   readonly primary: OtherCluster;
   readonly position?: Position | undefined;
@@ -100,9 +100,9 @@ export interface Former {
   readonly primary: OtherCluster;
 }
 
-export type Role = Primary | Follower | Former;
+export type Role = Primary | Standby | Former;
 
-export interface FollowState {
+export interface StandbyState {
   readonly role: Role;
   /** Rises with each promotion. A standby has its primary's. */
   readonly epoch: number;
@@ -115,7 +115,7 @@ export interface FollowState {
   readonly problem?: string | undefined;
 }
 
-export const ALONE: FollowState = { role: { kind: 'primary', followers: [] }, epoch: 0, steps: 0 };
+export const ALONE: StandbyState = { role: { kind: 'primary', followers: [] }, epoch: 0, steps: 0 };
 
 export const isClusterId = (text: string): boolean => /^[\x21-\x7e]{1,128}$/.test(text);
 
@@ -203,10 +203,10 @@ const isState = shape({
   problem: optional(textThat(() => true)),
 });
 
-export const isFollowState = (value: unknown): value is FollowState => isState(value);
+export const isStandbyState = (value: unknown): value is StandbyState => isState(value);
 
 /** Reply of HOLDFAST FOLLOWING, in JSON. */
-export interface FollowReport {
+export interface StandbyReport {
   readonly cluster: string;
   /** Members, as the asking connection can reach them. */
   readonly addresses: readonly string[];
@@ -215,7 +215,7 @@ export interface FollowReport {
   readonly isShard?: boolean | undefined;
   /** Log time of the reply. */
   readonly nowMs: number;
-  readonly state: FollowState;
+  readonly state: StandbyState;
 }
 
 const isReport = shape({
@@ -228,7 +228,7 @@ const isReport = shape({
   state: isState,
 });
 
-export const isFollowReport = (value: unknown): value is FollowReport => isReport(value);
+export const isStandbyReport = (value: unknown): value is StandbyReport => isReport(value);
 
 /** State of a primary's ids of HOLDFAST ONCE. */
 export interface IdsHead {

@@ -13,15 +13,15 @@ import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../../../server
 import { submitStep } from '../../../server/links/steps.ts';
 import type { CommandCheck } from '../../../server/service.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
-import type { FollowApi, FollowWish, OfferedPage, PullRequest } from '../machine/api.ts';
+import type { StandbyApi, StandbyRequest, OfferedPage, PullRequest } from '../machine/api.ts';
 import { clusterWords } from '../machine/commands.ts';
 import { problemText } from '../machine/following.ts';
-import { followingOf } from '../machine/part.ts';
-import { ALONE, type FollowReport, type FollowState, nameOf, type OtherCluster } from '../machine/state.ts';
-import { followPrimary } from './link.ts';
+import { clusterRoleOf } from '../machine/part.ts';
+import { ALONE, type StandbyReport, type StandbyState, nameOf, type OtherCluster } from '../machine/state.ts';
+import { replicateFromPrimary } from './link.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
 import { reportOf, tell, withAnyNode, withNode } from './remote.ts';
-import { FollowSource } from './source.ts';
+import { StandbySource } from './source.ts';
 
 type Host = Pick<
   ServerHost,
@@ -46,9 +46,9 @@ const FENCE_RETRY_MS = 100;
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 1000;
 
-export class Follow implements CommandCheck, FollowApi {
+export class StandbyServer implements CommandCheck, StandbyApi {
   readonly #server: Host;
-  readonly source: FollowSource;
+  readonly source: StandbySource;
   readonly #jobs: readonly LeaderJobs[];
   /** Machine version in the first report to each session: the one that a standby has checked. */
   readonly #checkedVersions = new WeakMap<object, number>();
@@ -62,13 +62,13 @@ export class Follow implements CommandCheck, FollowApi {
   constructor(server: Host) {
     this.#server = server;
     server.checks.add(this);
-    this.source = new FollowSource(server);
+    this.source = new StandbySource(server);
     const repeated = (subject: () => unknown, attempt: () => Job): LeaderJobs =>
       new LeaderJobs(server, { subject, next: () => (subject() === undefined ? undefined : this.#repeat(attempt)) });
     this.#jobs = [
       repeated(
-        () => this.#followed?.id,
-        () => this.#followPrimary(),
+        () => this.#primary?.id,
+        () => this.#replicateFromPrimary(),
       ),
       repeated(
         () => this.#state.fencing?.epoch,
@@ -77,11 +77,11 @@ export class Follow implements CommandCheck, FollowApi {
     ];
   }
 
-  get #state(): FollowState {
-    return followingOf(this.#server.engine.machine).state;
+  get #state(): StandbyState {
+    return clusterRoleOf(this.#server.engine.machine).state;
   }
 
-  get #followed(): OtherCluster | undefined {
+  get #primary(): OtherCluster | undefined {
     const { role } = this.#state;
     return role.kind === 'follower' || role.kind === 'yielded' ? role.primary : undefined;
   }
@@ -109,16 +109,16 @@ export class Follow implements CommandCheck, FollowApi {
     for (const jobs of this.#jobs) jobs.stop();
   }
 
-  // --- FollowApi
+  // --- StandbyApi
 
-  begin(wish: FollowWish, done: (error: string | undefined) => void): void {
+  begin(wish: StandbyRequest, done: (error: string | undefined) => void): void {
     const server = this.#server;
     if (server.options.config.values.shard !== '') return done('ERR a shard cannot follow another cluster');
     function* answer(job: Job): Job {
       const failure = yield* failureOf(server, job);
       done(failure && problemText(failure.message).replace(/^(?![A-Z]{3,} )/, 'ERR '));
     }
-    this.#start(answer(this.#follow(wish)));
+    this.#start(answer(this.#becomeStandby(wish)));
   }
 
   /** Runs a job that needs no leader. */
@@ -126,7 +126,7 @@ export class Follow implements CommandCheck, FollowApi {
     new Task(this.#server, job, () => !this.#isStopped);
   }
 
-  *#follow({ addresses, isTls, mayDelete }: FollowWish): Job {
+  *#becomeStandby({ addresses, isTls, mayDelete }: StandbyRequest): Job {
     const { options } = this.#server;
     const id = yield* withAnyNode(options, addresses, isTls, (remote) => this.#checkPrimary(remote, mayDelete));
     const primary: OtherCluster = { id, addresses, isTls, learns: addresses.length === 1 };
@@ -140,14 +140,14 @@ export class Follow implements CommandCheck, FollowApi {
     const { address } = remote;
     let fault = mismatchWith(this.#server, address, report);
     // In a planned change neither cluster is a primary, and the addresses may need correcting just then.
-    if (role.kind !== 'primary' && (mayDelete || report.cluster !== this.#followed?.id))
+    if (role.kind !== 'primary' && (mayDelete || report.cluster !== this.#primary?.id))
       fault = `${address} is no primary: its primary is at ${nameOf(role.primary)}`;
     if (report.cluster === this.#server.options.clusterId) fault = `${address} is a node of this very cluster`;
     if (fault !== undefined) throw new OperationalError('CONFIG', fault);
     return report.cluster;
   }
 
-  report(session: number, nowMs: number): FollowReport {
+  report(session: number, nowMs: number): StandbyReport {
     const { engine, options, sessions } = this.#server;
     const { keyspace, version } = engine.machine;
     const asker = sessions.get(session);
@@ -191,10 +191,10 @@ export class Follow implements CommandCheck, FollowApi {
     }
   }
 
-  *#followPrimary(): Job {
-    const primary = this.#followed;
+  *#replicateFromPrimary(): Job {
+    const primary = this.#primary;
     // Each attempt begins at another address, since a silent node costs a timeout.
-    if (primary !== undefined) yield* followPrimary(this.#server, primary, this.#attempts++);
+    if (primary !== undefined) yield* replicateFromPrimary(this.#server, primary, this.#attempts++);
   }
 
   *#fence(): Job {
@@ -245,27 +245,27 @@ export class Follow implements CommandCheck, FollowApi {
     this.#server.checks.remove(this);
   }
 
-  *#ask(followers: readonly OtherCluster[]): Job {
+  *#ask(standbys: readonly OtherCluster[]): Job {
     const server = this.#server;
-    yield* failureOf(server, this.#giveWay(followers));
+    yield* failureOf(server, this.#giveWay(standbys));
     this.#endAsking();
     for (const session of server.sessions.values()) server.resumeSoon(session);
   }
 
   /** Fences this cluster if one of its standbys has replaced it. */
-  *#giveWay(followers: readonly OtherCluster[]): Job {
+  *#giveWay(standbys: readonly OtherCluster[]): Job {
     const server = this.#server;
     const { options } = server;
-    const asked = followers.map(({ id, addresses, isTls }) => {
+    const asked = standbys.map(({ id, addresses, isTls }) => {
       const questions = addresses.map((address) => withNode(options, address, isTls, (remote) => reportOf(remote, id)));
       return firstResult(server, questions, ASK_MS_MAX);
     });
-    for (const [i, follower] of followers.entries()) {
+    for (const [i, standby] of standbys.entries()) {
       // A standby that cannot be asked fences this cluster itself, once it reaches it.
       const fencing = (yield* asked[i]!)?.state.fencing;
       if (fencing?.cluster.id !== options.clusterId) continue;
       while (this.#state.role.kind === 'primary' && this.#state.epoch < fencing.epoch) {
-        const fence = this.#log(['LINK', 'FENCE', ...clusterWords(follower), fencing.epoch]);
+        const fence = this.#log(['LINK', 'FENCE', ...clusterWords(standby), fencing.epoch]);
         if ((yield* failureOf(server, fence)) !== undefined) yield* sleep(server, FENCE_RETRY_MS);
       }
     }

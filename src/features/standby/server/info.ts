@@ -1,12 +1,12 @@
 // Tells how this cluster stands towards others, for INFO and metrics. All but the backlog is the same on every node.
 import type { MetricsText } from '../../../server/info/metrics-text.ts';
-import { type FollowState, type LastWhole, nameOf } from '../machine/state.ts';
+import { type StandbyState, type LastWhole, nameOf } from '../machine/state.ts';
 
 /** Time without a step after which the link counts as down. */
 const SILENT_MS = 5000;
 
-export interface FollowInfo {
-  readonly state: FollowState;
+export interface StandbyInfo {
+  readonly state: StandbyState;
   /** Log time. */
   readonly nowMs: number;
   readonly backlogBytes: number;
@@ -15,26 +15,26 @@ export interface FollowInfo {
 type Field = readonly [string, string | number];
 
 /** Undefined for a cluster that has no primary. */
-function linkOf({ state: { role, problem }, nowMs }: FollowInfo): 'up' | 'down' | 'copying' | undefined {
+function linkOf({ state: { role, problem }, nowMs }: StandbyInfo): 'up' | 'down' | 'copying' | undefined {
   if (role.kind !== 'follower') return role.kind === 'yielded' ? 'down' : undefined;
   if (problem !== undefined || nowMs - role.heardMs > SILENT_MS) return 'down';
   return role.position === undefined || role.isStaging === true ? 'copying' : 'up';
 }
 
 /** Undefined without a whole copy. */
-function lagOf({ state: { role }, nowMs }: FollowInfo): { seconds: number; entries: number } | undefined {
+function lagOf({ state: { role }, nowMs }: StandbyInfo): { seconds: number; entries: number } | undefined {
   if (role.kind !== 'follower' || role.position === undefined) return undefined;
   return { seconds: Math.max(0, nowMs - role.asOfMs) / 1000, entries: role.behindEntries };
 }
 
-const lastWholeOf = ({ state: { role } }: FollowInfo): LastWhole | undefined =>
+const lastWholeOf = ({ state: { role } }: StandbyInfo): LastWhole | undefined =>
   role.kind === 'follower' ? role.lastWhole : undefined;
 
-export function followFields(info: FollowInfo): Field[] {
+export function standbyFields(info: StandbyInfo): Field[] {
   const { role, epoch, fencing, problem } = info.state;
   const lag = lagOf(info);
   const lastWhole = lastWholeOf(info);
-  const followers = role.kind === 'primary' ? role.followers : [];
+  const standbys = role.kind === 'primary' ? role.followers : [];
   const fields: ReadonlyArray<readonly [string, string | number | undefined]> = [
     ['follow_role', role.kind],
     ['follow_epoch', epoch],
@@ -53,16 +53,16 @@ export function followFields(info: FollowInfo): Field[] {
     ['follow_fencing_id', fencing?.cluster.id],
     ['follow_problem', problem],
     ['follow_backlog_bytes', info.backlogBytes],
-    ['follow_followers', followers.length],
-    ...followers.map((follower, i): Field => {
-      const seconds = Math.floor(Math.max(0, info.nowMs - follower.heardMs) / 1000);
-      return [`follower${i}`, `id=${follower.id},addr=${nameOf(follower)},reported=${seconds}`];
+    ['follow_followers', standbys.length],
+    ...standbys.map((standby, i): Field => {
+      const seconds = Math.floor(Math.max(0, info.nowMs - standby.heardMs) / 1000);
+      return [`follower${i}`, `id=${standby.id},addr=${nameOf(standby)},reported=${seconds}`];
     }),
   ];
   return fields.filter((field): field is Field => field[1] !== undefined);
 }
 
-export function writeFollowMetrics(text: MetricsText, info: FollowInfo): void {
+export function writeStandbyMetrics(text: MetricsText, info: StandbyInfo): void {
   const { role, fencing } = info.state;
   const link = linkOf(info);
   const lag = lagOf(info);

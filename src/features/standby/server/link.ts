@@ -17,11 +17,11 @@ import { submitStep } from '../../../server/links/steps.ts';
 import type { PulledPage } from '../machine/api.ts';
 import { clusterWords } from '../machine/commands.ts';
 import type { Step } from '../machine/following.ts';
-import { followingOf } from '../machine/part.ts';
+import { clusterRoleOf } from '../machine/part.ts';
 import {
   ADDRESSES_MAX,
-  type FollowReport,
-  type FollowState,
+  type StandbyReport,
+  type StandbyState,
   type Handover,
   type OtherCluster,
   type Position,
@@ -47,7 +47,7 @@ const TAKEOVER_WAIT_MS = 5000;
 type Outcome = 'ended' | 'lacks-changes';
 
 /** Replicates from the primary until something changes. `first` picks the address to begin with. */
-export function* followPrimary(server: Host, primary: OtherCluster, first: number): Job {
+export function* replicateFromPrimary(server: Host, primary: OtherCluster, first: number): Job {
   const { addresses, isTls } = primary;
   const { options } = server;
   const inTurn = addresses.map((_, i) => addresses[(first + i) % addresses.length]!);
@@ -79,7 +79,7 @@ class Visit implements CopyLink {
   readonly #server: Host;
   readonly remote: Connection;
   /** State that the next step is made for. */
-  #state: FollowState;
+  #state: StandbyState;
   #steppedMs = -Infinity;
   #reportedMs = -Infinity;
   #isStreaming = false;
@@ -87,7 +87,7 @@ class Visit implements CopyLink {
   constructor(server: Host, remote: Connection) {
     this.#server = server;
     this.remote = remote;
-    this.#state = followingOf(server.engine.machine).state;
+    this.#state = clusterRoleOf(server.engine.machine).state;
   }
 
   get primary(): OtherCluster {
@@ -128,7 +128,7 @@ class Visit implements CopyLink {
   }
 
   /** Checks the node, and moves this cluster's position into the log of a primary that has taken over at it. */
-  *#greet(): Job<FollowReport> {
+  *#greet(): Job<StandbyReport> {
     const remote = this.remote;
     const untilMs = this.#server.monotonicMs() + TAKEOVER_WAIT_MS;
     for (;;) {
@@ -161,7 +161,7 @@ class Visit implements CopyLink {
   }
 
   /** Notifies the primary of this standby, so that it keeps a backlog, and learns its members and version. */
-  *#report({ addresses: members, machineVersion }: FollowReport): Job {
+  *#report({ addresses: members, machineVersion }: StandbyReport): Job {
     const primary = this.primary;
     yield* tell(this.remote, ['LINK', 'JOIN', ...this.#ownWords]);
     this.#reportedMs = this.#server.monotonicMs();
@@ -229,7 +229,7 @@ class Visit implements CopyLink {
 
   get #wantsPromotion(): boolean {
     const { logClock, machine } = this.#server.engine;
-    const { role } = followingOf(machine).state;
+    const { role } = clusterRoleOf(machine).state;
     return role.kind === 'follower' && logClock.nowMs() < role.promoteUntilMs;
   }
 
@@ -262,7 +262,7 @@ class Visit implements CopyLink {
     if (fault !== undefined) throw new OperationalError('CONFIG', fault);
     const { steps } = this.#state;
     yield* submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
-    this.#state = followingOf(engine.machine).state;
+    this.#state = clusterRoleOf(engine.machine).state;
     if (this.#state.steps !== steps + 1) throw new OperationalError('PEER', 'the role of this cluster has changed');
   }
 }

@@ -2,7 +2,7 @@
 import { hostSeenAt } from '../../../base/endpoint.ts';
 import { tlsPortOf } from '../../../server/config/directives.ts';
 import type { ServerHost } from '../../../server/host.ts';
-import { ADDRESSES_MAX, type FollowReport, isAddress, type OtherCluster } from '../machine/state.ts';
+import { ADDRESSES_MAX, type StandbyReport, isAddress, type OtherCluster } from '../machine/state.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'options'>;
 
@@ -20,7 +20,11 @@ export function ownCluster({ group, options }: Host, localHost: string, isTls: b
 }
 
 /** Returns why this cluster cannot apply the commands of that one. */
-export function mismatchWith({ engine: { machine } }: Host, address: string, report: FollowReport): string | undefined {
+export function mismatchWith(
+  { engine: { machine } }: Host,
+  address: string,
+  report: StandbyReport,
+): string | undefined {
   const { databases } = machine.keyspace;
   if (report.isShard === true) return `${address} is a shard, and cannot be followed`;
   if (report.databases !== databases)

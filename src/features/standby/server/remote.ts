@@ -5,7 +5,7 @@ import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { ServerOptions } from '../../../server/host.ts';
 import type { Connection } from '../../../server/links/connection.ts';
 import type { PulledPage } from '../machine/api.ts';
-import { type FollowReport, isFollowReport, isPageHead } from '../machine/state.ts';
+import { type StandbyReport, isStandbyReport, isPageHead } from '../machine/state.ts';
 
 const CONNECT_MS_MAX = 3000;
 /** Longest time without a byte. A link asks many times a second, and a node answers within a few elections. */
@@ -92,8 +92,8 @@ export function jsonIn<T>(address: string, reply: RespValue | undefined, isValid
 }
 
 /** Throws if the node is of another cluster than `id`. */
-export function* reportOf(remote: Connection, id?: string): Job<FollowReport> {
-  const report = jsonIn(remote.address, yield* tell(remote, ['FOLLOWING']), isFollowReport);
+export function* reportOf(remote: Connection, id?: string): Job<StandbyReport> {
+  const report = jsonIn(remote.address, yield* tell(remote, ['FOLLOWING']), isStandbyReport);
   if (id === undefined || report.cluster === id) return report;
   throw new OperationalError('PEER', `${remote.address} is a node of cluster ${report.cluster}, not of ${id}`);
 }

@@ -18,8 +18,8 @@ import type { ServerHost } from '../../../server/host.ts';
 import { KeyCopy } from '../../../server/links/key-copy.ts';
 import type { ApplyObserver } from '../../../server/service.ts';
 import type { OfferedPage, PullRequest } from '../machine/api.ts';
-import { followingOf } from '../machine/part.ts';
-import { ALONE, type FollowState, nameOf, type PageHead } from '../machine/state.ts';
+import { clusterRoleOf } from '../machine/part.ts';
+import { ALONE, type StandbyState, nameOf, type PageHead } from '../machine/state.ts';
 import { Backlog } from './backlog.ts';
 import { addedIdFrame, IdCopy, idsHead } from './id-pages.ts';
 
@@ -57,11 +57,11 @@ function usersFrame({ users }: Machine, names?: readonly string[]): Uint8Array {
   return commandFrame(['HOLDFAST', 'STEP', 'USERS', names === undefined ? 'ALL' : 'SOME', ...pairs]);
 }
 
-export class FollowSource implements ApplyObserver {
+export class StandbySource implements ApplyObserver {
   readonly #server: Host;
   #backlog: Backlog | undefined;
   /** State at the last `watch`. */
-  #seen: FollowState = ALONE;
+  #seen: StandbyState = ALONE;
   /** Time at which this cluster was last seen as a primary, or as one that has yielded. */
   #primaryMs = 0;
   /** Copies by session. */
@@ -79,17 +79,17 @@ export class FollowSource implements ApplyObserver {
   watch(): void {
     const { effects, engine, options } = this.#server;
     const { machine } = engine;
-    const { state } = followingOf(machine);
+    const { state } = clusterRoleOf(machine);
     if (state === ALONE && this.#backlog === undefined) return;
     this.#seen = state;
     const { role, handover } = state;
     if (role.kind !== 'primary') this.#backlog?.end();
     // A standby's ids may be replaced, which no copy would notice.
     if (role.kind === 'follower') for (const session of this.#copies.keys()) this.#endCopy(session);
-    const isFollowed =
+    const hasStandbys =
       role.kind === 'primary' && role.followers.some(({ heardMs }) => machine.timeMs - heardMs < BACKLOG_MS);
-    if (this.#backlog?.isLost === true || (!isFollowed && handover === undefined)) this.#dropBacklog();
-    if (isFollowed && this.#backlog?.isRecording !== true)
+    if (this.#backlog?.isLost === true || (!hasStandbys && handover === undefined)) this.#dropBacklog();
+    if (hasStandbys && this.#backlog?.isRecording !== true)
       this.#backlog = new Backlog(machine, effects, () => options.config.values['standby-backlog-bytes'], this.#failed);
   }
 
@@ -138,7 +138,7 @@ export class FollowSource implements ApplyObserver {
       this.#backlog.seal();
     }
     // The backlog of a new primary must begin right behind its takeover.
-    if (followingOf(machine).state !== this.#seen) this.watch();
+    if (clusterRoleOf(machine).state !== this.#seen) this.watch();
   }
 
   cron(nowMs: number): void {
@@ -150,7 +150,7 @@ export class FollowSource implements ApplyObserver {
 
   pull(session: number, request: PullRequest, nowMs: number): readonly OfferedPage[] | string {
     const { engine, keyspace, options, replicas } = this.#server;
-    const { role, handover } = followingOf(engine.machine).state;
+    const { role, handover } = clusterRoleOf(engine.machine).state;
     replicas.watch(keyspace);
     this.watch();
     if (options.config.values.shard !== '') return 'ERR a shard cannot be followed';
@@ -165,13 +165,13 @@ export class FollowSource implements ApplyObserver {
   /** Place behind the last change that standbys get. */
   get #end(): LogPlace {
     const { place } = this.#server.engine.machine;
-    const following = followingOf(this.#server.engine.machine);
-    return following.state.handover?.place ?? place;
+    const clusterRole = clusterRoleOf(this.#server.engine.machine);
+    return clusterRole.state.handover?.place ?? place;
   }
 
   /** Returns the head of a page that ends at `to`. */
   #headAt(to: LogPlace | undefined, asOfMs: number): PageHead {
-    const { epoch, handover } = followingOf(this.#server.engine.machine).state;
+    const { epoch, handover } = clusterRoleOf(this.#server.engine.machine).state;
     if (to === undefined) return { epoch, asOfMs, behindEntries: 0 };
     const position = { cluster: this.#server.options.clusterId, index: to.index, record: to.record };
     const end = this.#end;
