@@ -1,12 +1,12 @@
 // Measures a witness: its memory while the data grow, and SETs a second beside three full members.
 import { expectCount, stringOf } from './lib/datasets.mjs';
 import { load } from './lib/load.mjs';
-import { LOG_ONLY_PEER, titleOf } from './lib/peers.mjs';
+import { WITNESS_PEER, titleOf } from './lib/peers.mjs';
 import { peakResidentBytes, residentBytes } from './lib/processes.mjs';
 import { redisBenchmark } from './lib/redis-benchmark.mjs';
 import { alternate, fixed, median, printTable, record } from './lib/results.mjs';
 
-const NAMES = ['holdfast-3', LOG_ONLY_PEER];
+const NAMES = ['holdfast-3', WITNESS_PEER];
 const COMMON = ['-t', 'set', '-c', '50', '-d', '64', '-r', '100000'];
 const LOADS = [
   { name: 'SET P1', pipeline: 1, requests: 60_000 },
@@ -17,7 +17,7 @@ const megabytes = (bytes) => bytes / 1e6;
 
 /** Loads a fifth of the keys and then all, and reads the memory of the leader and of the last member after each. */
 async function measureMemory(options, peers) {
-  const peer = await peers.start(LOG_ONLY_PEER);
+  const peer = await peers.start(WITNESS_PEER);
   try {
     const pid = peer.nodePids.at(-1);
     const rows = [];
@@ -60,7 +60,7 @@ async function measureSets(options, peers) {
   }
 }
 
-export async function benchLogOnly(options, peers) {
+export async function benchWitness(options, peers) {
   const memory = await measureMemory(options, peers);
   console.log('Resident memory in MB, right after keys of 20 bytes with values of 100 were written at full speed\n');
   printTable(

@@ -16,7 +16,7 @@ import { benchJoin } from './join.mjs';
 import { benchKey } from './key.mjs';
 import { benchLatency } from './latency.mjs';
 import { benchLeaderboard } from './leaderboard.mjs';
-import { benchLogOnly } from './log-only.mjs';
+import { benchWitness } from './log-only.mjs';
 import { benchLong } from './long.mjs';
 import { benchMemcached } from './memcached.mjs';
 import { benchMemory } from './memory.mjs';
@@ -44,7 +44,7 @@ const RUN = {
   tls: benchTls,
   once: benchOnce,
   memcached: benchMemcached,
-  witness: benchLogOnly,
+  witness: benchWitness,
   watching: benchWatching,
   changes: benchChanges,
   memory: benchMemory,

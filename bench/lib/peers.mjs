@@ -173,7 +173,7 @@ export const ENCRYPTED_PEER = 'holdfast-1-encrypted';
 /** For the bench of what the HTTP port costs. */
 export const UNWATCHED_PEER = 'holdfast-1-unwatched';
 /** For the bench of a witness. */
-export const LOG_ONLY_PEER = 'holdfast-2-log';
+export const WITNESS_PEER = 'holdfast-2-log';
 /** For the bench that moves slots. */
 export const SHARDS_PEER = 'holdfast-3x2';
 /** For the bench of TLS. */

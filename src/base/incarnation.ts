@@ -5,13 +5,13 @@
 // A member can change its kind only by rejoining with a new directory, which the others must agree to.
 
 /** The letters "logonly" in hex. */
-const LOG_ONLY_MARK = '6c6f676f6e6c79';
+const WITNESS_MARK = '6c6f676f6e6c79';
 
 /** Makes an incarnation from 32 random hex digits. */
 export function incarnationFrom(randomHex: string, hasData: boolean): string {
-  return hasData ? randomHex : LOG_ONLY_MARK + randomHex.slice(LOG_ONLY_MARK.length);
+  return hasData ? randomHex : WITNESS_MARK + randomHex.slice(WITNESS_MARK.length);
 }
 
-export function isLogOnly(incarnation: string | undefined): boolean {
-  return incarnation?.startsWith(LOG_ONLY_MARK) === true;
+export function isWitness(incarnation: string | undefined): boolean {
+  return incarnation?.startsWith(WITNESS_MARK) === true;
 }

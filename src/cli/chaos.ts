@@ -29,7 +29,7 @@ import {
 } from './chaos/run.ts';
 import { Target, type TargetCommands } from './chaos/target.ts';
 import { freePorts } from './embedded/free-ports.ts';
-import { type ClusterPlan, logOnlyMax, SECRET_FILE } from './embedded/nodes.ts';
+import { type ClusterPlan, witnessesMax, SECRET_FILE } from './embedded/nodes.ts';
 
 const UNITS = { '': 1000, s: 1000, m: 60_000, h: 3_600_000 } as const;
 const SEED_MAX = 2 ** 32 - 1;
@@ -153,7 +153,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const dir = takeOption(args, 'dir') ?? './chaos';
   const target = targetOf(args, faults, givenNodes);
   const witnessOption = optionName(args, 'witnesses', 'log-only');
-  const logOnly = numberOf(witnessOption, takeOption(args, witnessOption) ?? '0', 0, logOnlyMax(nodeCount));
+  const witnesses = numberOf(witnessOption, takeOption(args, witnessOption) ?? '0', 0, witnessesMax(nodeCount));
   const givenShards = takeOption(args, 'shards');
   const shards = givenShards === undefined ? 0 : numberOf('shards', givenShards, 2, LOCAL_SHARDS_MAX);
   const hasStandby = takeFlag(args, 'standby');
@@ -170,7 +170,7 @@ export async function chaos(words: readonly string[]): Promise<boolean> {
   const nodes =
     target === undefined
       ? await startNodes(
-          { dir: folder, nodes: nodeCount, logOnly, snapshots: false, directives: args },
+          { dir: folder, nodes: nodeCount, witnesses, snapshots: false, directives: args },
           shards,
           linkHost,
         )

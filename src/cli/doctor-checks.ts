@@ -555,14 +555,14 @@ function shards({ running, members: others }: Facts): Finding[] {
 /** Counts the copies of the data, if a member is a witness. A member that does not answer counts as a copy. */
 function copies({ values, members: others }: Facts): Finding[] {
   const check = 'copies';
-  const logOnly = [
+  const witnesses = [
     ...(values['member-data'] ? [] : [values['node-id']]),
     ...others.filter(({ answer }) => typeof answer !== 'string' && !answer.hasData).map(({ name }) => name),
   ];
   // A node that has yet to join knows no members.
-  if (logOnly.length === 0 || others.length === 0) return [];
-  const count = others.length + 1 - logOnly.length;
-  const text = `members with data: ${count}; witnesses: ${logOnly.join(', ')}`;
+  if (witnesses.length === 0 || others.length === 0) return [];
+  const count = others.length + 1 - witnesses.length;
+  const text = `members with data: ${count}; witnesses: ${witnesses.join(', ')}`;
   return [
     count < DATA_VOTERS_MIN
       ? problem(check, `${text}; add a member with data, so that clients are still served when one fails`)

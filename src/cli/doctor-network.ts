@@ -98,7 +98,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
   const hasData = info.get('member_data') !== 'no';
   const number = (name: string): number => Number(info.get(name) ?? 0);
   return {
-    ...(hasData ? await placeOf(client) : logOnlyPlaceOf(info)),
+    ...(hasData ? await placeOf(client) : witnessPlaceOf(info)),
     hasData,
     release: info.get('holdfast_version') ?? '',
     nodeVersion: info.get('node_version') ?? '',
@@ -125,7 +125,7 @@ async function placeOf(client: RespClient): Promise<Place> {
 }
 
 /** Reads the same from INFO, which is all that a witness answers. */
-function logOnlyPlaceOf(info: ReadonlyMap<string, string>): Place {
+function witnessPlaceOf(info: ReadonlyMap<string, string>): Place {
   const members = [...info]
     .filter(([field]) => /^raft_member\d+$/.test(field))
     .map(([, text]): MemberAddress => {

@@ -13,7 +13,7 @@ import {
 import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
-import { logOnlyMax, planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
+import { witnessesMax, planNodes, startNode, STOPPED, type NodePlan, type RunningNode } from './embedded/nodes.ts';
 
 const READY_MS_MAX = 60_000;
 /** Pause before a restart, to see how the others go on. */
@@ -35,7 +35,7 @@ export async function local(words: readonly string[]): Promise<void> {
   const args = [...words];
   const nodes = wholeNumber(takeOption(args, 'nodes'), 3, 'nodes', 1, 7);
   const witnessOption = optionName(args, 'witnesses', 'log-only');
-  const logOnly = wholeNumber(takeOption(args, witnessOption), 0, witnessOption, 0, logOnlyMax(nodes));
+  const witnesses = wholeNumber(takeOption(args, witnessOption), 0, witnessOption, 0, witnessesMax(nodes));
   const shards = wholeNumber(takeOption(args, 'shards'), 0, 'shards', 1, LOCAL_SHARDS_MAX);
   const all = nodes * Math.max(shards, 1);
   const wanted = wholeNumber(takeOption(args, 'port'), 6379, 'port', 0, 65_535 - PEER_PORT_OFFSET - all);
@@ -54,7 +54,7 @@ export async function local(words: readonly string[]): Promise<void> {
     ...(tls === undefined || tlsPort !== port ? [] : ['--port', '0', '--tls-port', String(port)]),
     ...args,
   ];
-  const cluster = { dir, nodes, logOnly, port, snapshots: true, directives };
+  const cluster = { dir, nodes, witnesses, port, snapshots: true, directives };
   demandShards(dir, shards);
   const plans = shards === 0 ? planNodes(cluster) : planShards(cluster, shards, tlsPort);
   const httpPorts = plans.map(({ httpPort }) => httpPort).filter((one) => one !== 0);

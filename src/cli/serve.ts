@@ -24,7 +24,7 @@ const V8_FLAGS_AMONG_PEERS = ['--heap-growing-percent=500'];
  * Flags for a witness. A small heap frees the buffers of passing entries early. Doing without the optimizing compiler
  * saves 12 MiB, for a third more of the little CPU time that such a member takes.
  */
-const V8_FLAGS_LOG_ONLY = [
+const V8_FLAGS_WITNESS = [
   '--semi-space-growth-factor=1',
   '--heap-growing-percent=30',
   '--optimize-for-size',
@@ -38,7 +38,7 @@ function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {
 }
 
 /** Returns the configuration if it is sound and says `member-data no`. Such a member has no users, so none are read. */
-function logOnlyConfig(file: string | undefined, words: readonly string[]): LoadedConfig | undefined {
+function witnessConfig(file: string | undefined, words: readonly string[]): LoadedConfig | undefined {
   try {
     const loaded = readConfig(nodeConfigFiles, file, words, () => []);
     return loaded.values['member-data'] ? undefined : loaded;
@@ -56,7 +56,7 @@ async function tlsOf(values: ConfigValues): Promise<NodeTls | undefined> {
 /** Serves once the directory has a node, which may take any time. */
 export async function start(file: string | undefined, directives: readonly string[]): Promise<void> {
   const loaded =
-    logOnlyConfig(file, directives) ??
+    witnessConfig(file, directives) ??
     (await import('../node/load-config.ts')).loadConfig(nodeConfigFiles, file, directives);
   await (await import('../node/start/prepare.ts')).prepareDirectory(loaded, await tlsOf(loaded.values));
   await serve(file, directives);
@@ -66,11 +66,11 @@ export async function start(file: string | undefined, directives: readonly strin
 export async function serve(file: string | undefined, directives: readonly string[]): Promise<void> {
   const parent = watchParent();
   const words = [...directives];
-  const logOnly = logOnlyConfig(file, words);
-  if (logOnly !== undefined) {
-    for (const flag of [...V8_FLAGS, ...V8_FLAGS_LOG_ONLY]) setFlagsFromString(flag);
-    const { serveLogOnly } = await import('../node/log-only/node.ts');
-    return serveLogOnly(logOnly, await tlsOf(logOnly.values), parent?.create);
+  const witness = witnessConfig(file, words);
+  if (witness !== undefined) {
+    for (const flag of [...V8_FLAGS, ...V8_FLAGS_WITNESS]) setFlagsFromString(flag);
+    const { serveWitness } = await import('../node/log-only/node.ts');
+    return serveWitness(witness, await tlsOf(witness.values), parent?.create);
   }
   const [{ loadConfig }, { Access }] = await Promise.all([
     import('../node/load-config.ts'),

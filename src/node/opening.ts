@@ -50,16 +50,16 @@ function look({ engine, nodeId, clock, patienceMs }: OpeningOptions, open: () =>
   let neededSinceMs: number | undefined;
   // The answer follows all entries that consensus has handed over, so it may take long while these are applied.
   const ask = (): void =>
-    requests.status(({ members, held }) => {
+    requests.status(({ members, poison }) => {
       const nowMs = clock.monotonicMs();
       const hasLeader = engine.leader !== 0;
       const othersServe = hasLeader && members.some(({ id, ready }) => id !== nodeId && ready);
       // Only the leader takes HOLDFAST REFUSE, so no other member can stand in for one that has stopped before a poison
       // record.
-      const isNeeded = !othersServe || (engine.isLeader && held.isHolding);
+      const isNeeded = !othersServe || (engine.isLeader && poison.isStopped);
       neededSinceMs = isNeeded ? (neededSinceMs ?? nowMs) : undefined;
       // The pause before the next try of the record runs already, and may be shorter than the patience.
-      const isStuck = held.isHolding && hasLeader && !othersServe;
+      const isStuck = poison.isStopped && hasLeader && !othersServe;
       const mark = (ticket ??= reads.take({ kind: 'linearizable' }, () => {
         // If no leader could tell the index, ask again.
         if (mark.index < 0) ticket = undefined;

@@ -10,7 +10,7 @@ import type { Endpoint } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
-import type { HeldState, LogState } from '../base/interfaces/link.ts';
+import type { PoisonState, LogState } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import type { TokenVerifier } from '../base/interfaces/tokens.ts';
@@ -175,7 +175,7 @@ export interface ServerHost extends ServerApi {
     ): string | undefined;
   };
   readonly group: GroupApi & {
-    readonly held: HeldState;
+    readonly poison: PoisonState;
     readonly log: LogState & { readonly firstIndex: number };
     readonly others: readonly MemberAddress[];
     readonly hasReplicasToWrite: boolean;

@@ -72,7 +72,7 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
         log: { bytes: 0, bytesMax: 0, isFull: false, heldBy: 0, heldAt: 0, heldEntries: 0, heldBytes: 0 },
         members: [self],
         changing: false,
-        held: { at: undefined, isHolding: false, reason: '', refused: 0 },
+        poison: { at: undefined, isStopped: false, reason: '', refused: 0 },
       };
       setImmediate(() => this.#tell({ type: 'status', id: message.id, ...status }));
     }

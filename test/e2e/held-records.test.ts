@@ -7,12 +7,14 @@ import { startCluster, type Cluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
-/** With HELD_KEYS=1000000 the nodes have as much to apply at their start as in use, and a record has its usual time. */
-const KEYS = Number(process.env['HELD_KEYS'] ?? 1000);
+/**
+ * With POISON_KEYS=1000000 the nodes have as much to apply at their start as in use, and a record has its usual time.
+ */
+const KEYS = Number(process.env['POISON_KEYS'] ?? 1000);
 const DIRECTIVES = [
   '--enable-debug-command',
   'yes',
-  ...(process.env['HELD_KEYS'] === undefined ? ['--record-seconds-max', '2'] : []),
+  ...(process.env['POISON_KEYS'] === undefined ? ['--record-seconds-max', '2'] : []),
 ];
 const WITNESS = ['--member-data', 'no'];
 const SLOW_SCRIPT = "for i = 1, 300000 do redis.call('INCR', KEYS[1]) end";
@@ -59,7 +61,7 @@ async function expectAll(cluster: Cluster): Promise<void> {
     },
     { timeoutMs: RECOVERY_MS },
   );
-  if (process.env['HELD_KEYS'] !== undefined)
+  if (process.env['POISON_KEYS'] !== undefined)
     console.log(`writes were taken again after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`);
   await writer.withClient(async (client) => {
     expect(await client.ask('DBSIZE')).toBe(KEYS + 1);

@@ -13,7 +13,7 @@ import type { OwnershipRecord } from '../../src/features/shards/machine/record.t
 import type { ShardReport } from '../../src/features/shards/server/report.ts';
 import type { Standby, StandbyReport, PageHead } from '../../src/features/standby/machine/state.ts';
 import { decodeIncarnationChange, encodeIncarnationChange } from '../../src/log/consensus/incarnations.ts';
-import { decodePeerMessage, encodeHeld, encodeSnapshotHead } from '../../src/log/consensus/peer-message.ts';
+import { decodePeerMessage, encodePoisonMessage, encodeSnapshotHead } from '../../src/log/consensus/peer-message.ts';
 import { encodeRefusal } from '../../src/log/consensus/refusals.ts';
 import { encodePieceAnswer, encodePieceRequest } from '../../src/log/peers/piece-messages.ts';
 import type { RunOptions } from '../simulation/simulator.ts';
@@ -62,9 +62,9 @@ test('membership entries keep their fields', () => {
 
 test.each(['960c0103050104', '960c02030501c3', '960c03030501c2'])('poison record message %s stays as it is', (head) => {
   const decoded = decodePeerMessage(1, 2, Buffer.from(head, 'hex'), []);
-  const { message } = decoded as { message: Parameters<typeof encodeHeld>[0] };
+  const { message } = decoded as { message: Parameters<typeof encodePoisonMessage>[0] };
   expect(message).toMatchObject({ round: 3, index: 5, record: 1 });
-  expect(hex(encodeHeld(message))).toBe(head);
+  expect(hex(encodePoisonMessage(message))).toBe(head);
 });
 
 test('messages about snapshots stay as they are', () => {

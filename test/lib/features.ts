@@ -1,7 +1,7 @@
 // Reaches into the features of a server in this process.
 import { FEATURES } from '../../src/features/all.ts';
 import { CHANGES_API } from '../../src/features/changes/machine/command.ts';
-import type { ChangeFeed } from '../../src/features/changes/server/feed.ts';
+import type { ChangeStream } from '../../src/features/changes/server/feed.ts';
 import { shards, startShards } from '../../src/features/shards/feature.ts';
 import { SHARDS_API } from '../../src/features/shards/machine/api.ts';
 import type { Shards } from '../../src/features/shards/server/shards.ts';
@@ -17,6 +17,6 @@ export const featuresWith = (shard: ShardOptions | undefined): readonly Feature[
     feature === shards ? { ...shards, start: (server) => startShards(server, shard) } : feature,
   );
 
-export const feedOf = ({ apis }: ServerHost): ChangeFeed => apis.get(CHANGES_API) as ChangeFeed;
+export const feedOf = ({ apis }: ServerHost): ChangeStream => apis.get(CHANGES_API) as ChangeStream;
 export const standbyOf = ({ apis }: ServerHost): StandbyServer => apis.get(STANDBY_API) as StandbyServer;
 export const keeperOf = ({ apis }: ServerHost): SlotKeeper => (apis.get(SHARDS_API) as Shards).keeper!;

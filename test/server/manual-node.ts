@@ -475,7 +475,11 @@ export class ManualNode {
   }
 
   /** Answers all questions for the status: the other members are connected, or were not heard from for a minute. */
-  tellStatus(connected: boolean, heldAt?: { index: number; record: number }, isHolding = heldAt !== undefined): void {
+  tellStatus(
+    connected: boolean,
+    poisonAt?: { index: number; record: number },
+    isStopped = poisonAt !== undefined,
+  ): void {
     const members = [1, 2, 3].map((id) => ({
       id,
       name: `n${id}`,
@@ -492,7 +496,7 @@ export class ManualNode {
       hasData: true,
     }));
     const log = { bytes: 0, bytesMax: 0, isFull: false, heldBy: 0, heldAt: 0, heldEntries: 0, heldBytes: 0 };
-    const held = { at: heldAt, isHolding, reason: '', refused: 0 };
+    const poison = { at: poisonAt, isStopped, reason: '', refused: 0 };
     for (const id of this.#statusIds.splice(0))
       this.tell({
         type: 'status',
@@ -504,7 +508,7 @@ export class ManualNode {
         log,
         members,
         changing: false,
-        held,
+        poison,
       });
   }
 

@@ -87,13 +87,13 @@ describe.each([true, false])('with a witness: %s', (hasWitness) => {
     let sinceMs: number | undefined;
     const operate = (sim: Simulator): void => {
       const leader = leaderOf(sim);
-      const state = leader?.consensus.held?.state;
+      const state = leader?.consensus.poison?.state;
       const at = state?.at;
-      const isHeld = leader !== undefined && at !== undefined && state?.reason === 'n2 cannot be asked';
-      const waits = isHeld && sim.fatal.isOpen(leader);
+      const isPoison = leader !== undefined && at !== undefined && state?.reason === 'n2 cannot be asked';
+      const waits = isPoison && sim.fatal.isOpen(leader);
       sinceMs = waits ? (sinceMs ?? sim.scheduler.nowMs) : undefined;
       if (!waits || sim.scheduler.nowMs - sinceMs! < OPERATOR_MS) return;
-      leader.consensusThread.post(0, () => void leader.consensus.held?.refuseByOperator(at));
+      leader.consensusThread.post(0, () => void leader.consensus.poison?.refuseByOperator(at));
     };
     play({ seed, hasWitness, deaths: Infinity, operate });
   });

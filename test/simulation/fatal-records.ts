@@ -144,7 +144,7 @@ export class FatalRecords {
   operate(): void {
     const { nodes, scheduler, history } = this.#sim;
     const leader = nodes.find(({ life }) => life?.cell.current.selfIsLeader === true)?.life;
-    const state = leader?.consensus.held?.state;
+    const state = leader?.consensus.poison?.state;
     const at: LogPlace | undefined = state?.at;
     const undecided = leader === undefined || at === undefined ? '' : `${at.index} ${at.record} ${state?.reason}`;
     if (undecided !== this.#undecided) this.#undecidedMs = scheduler.nowMs;
@@ -164,6 +164,6 @@ export class FatalRecords {
     if (history.mayBeKnown(at))
       throw new Violation('refusal', `an operator has to refuse entry ${at.index}, which a client may know`);
     this.counts['refused by an operator']++;
-    leader.consensusThread.post(0, () => void leader.consensus.held?.refuseByOperator(at));
+    leader.consensusThread.post(0, () => void leader.consensus.poison?.refuseByOperator(at));
   }
 }

@@ -8,7 +8,7 @@ import type { SimNode } from './node.ts';
 import type { Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
 
-export interface LogOnlyProfile {
+export interface WitnessProfile {
   /** Ids of the witnesses, also of those that may be added later. */
   readonly ids: readonly number[];
   /** Whether members report that they found their snapshots in a shared object store. */
@@ -16,22 +16,22 @@ export interface LogOnlyProfile {
 }
 
 const RUN_SHARE = 0.3;
-const NONE: LogOnlyProfile = { ids: [], sharesStore: true };
+const NONE: WitnessProfile = { ids: [], sharesStore: true };
 
-function drawProfile(seed: number, first: readonly number[]): LogOnlyProfile {
+function drawProfile(seed: number, first: readonly number[]): WitnessProfile {
   const prng = new Prng(seed, 37);
   if (!prng.chance(RUN_SHARE)) return NONE;
   const ids = prng.shuffle([...first]).slice(0, 1 + prng.below(first.length >> 1));
   return { ids: [...ids, first.length + 1 + prng.below(4)], sharesStore: prng.chance(0.5) };
 }
 
-export class LogOnlyMembers {
+export class Witnesses {
   readonly #sim: Simulator;
-  readonly profile: LogOnlyProfile;
+  readonly profile: WitnessProfile;
   readonly counts = { 'log-only leaders': 0, 'log-only cuts': 0 };
 
   /** `given`: undefined lets the seed choose. */
-  constructor(sim: Simulator, first: readonly number[], given: LogOnlyProfile | false | undefined) {
+  constructor(sim: Simulator, first: readonly number[], given: WitnessProfile | false | undefined) {
     this.#sim = sim;
     this.profile = given === false ? NONE : (given ?? drawProfile(sim.seed, first));
   }

@@ -14,7 +14,7 @@ import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../
 import { DEFINITION, FEATURES } from '../../src/features/all.ts';
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/held-records.ts';
-import { LogOnlyEngine } from '../../src/log/consensus/log-only-engine.ts';
+import { WitnessEngine } from '../../src/log/consensus/log-only-engine.ts';
 import { ApplyMarks, EngineMarks, nameCurrent, type MarksStore } from '../../src/log/disk/apply-marks.ts';
 import { seedConfiguration } from '../../src/log/raft/membership.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
@@ -90,7 +90,7 @@ export class SimNode {
     this.disk = disk;
     this.bugs = bugs;
     this.prng = new Prng(sim.seed, 1000 + id);
-    this.hasData = sim.logOnly.hasData(id);
+    this.hasData = sim.witnesses.hasData(id);
     this.incarnation = this.newIncarnation();
     disk.onCut = (baseIndex) => sim.snapshots.cut(id, baseIndex);
     disk.onPoint = (what) => sim.faults.point(this, what);
@@ -193,7 +193,7 @@ export class Life {
     },
   };
   /** Present on a witness, whose engine and server then never start. */
-  readonly #standIn: LogOnlyEngine | undefined;
+  readonly #standIn: WitnessEngine | undefined;
   readonly marks: ApplyMarks;
   readonly #marksStore: MarksStore;
   /** Called once the current record has been applied. */
@@ -225,7 +225,7 @@ export class Life {
       const was = before;
       before = now;
       checker.published(this, now, was);
-      sim.logOnly.published(node, now, was);
+      sim.witnesses.published(node, now, was);
       if (now.selfIsLeader !== was.selfIsLeader || now.term !== was.term) {
         sim.trace(
           `n${node.id} ${now.selfIsLeader ? 'LEADS' : 'follows'} term ${now.term} (leader ${now.leaderId}, commit ${now.commit})`,
@@ -257,7 +257,7 @@ export class Life {
     this.engineThread.endsBy = (thrown) => sim.fatal.caught(this, thrown);
     this.#standIn = node.hasData
       ? undefined
-      : new LogOnlyEngine({ clock: this.consensusThread.clock, logger, onStopped: (reason) => this.#stopped(reason) });
+      : new WitnessEngine({ clock: this.consensusThread.clock, logger, onStopped: (reason) => this.#stopped(reason) });
     this.consensus = new Consensus({
       id: node.id,
       incarnation,

@@ -17,7 +17,7 @@ import { Consumer } from './consumer.ts';
 import { SimDisk, type DiskBugs } from './disk.ts';
 import { FatalRecords } from './fatal-records.ts';
 import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
-import { LogOnlyMembers, type LogOnlyProfile } from './log-only.ts';
+import { Witnesses, type WitnessProfile } from './log-only.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { type Life, SimNode, type NodeBugs } from './node.ts';
@@ -102,7 +102,7 @@ export interface RunOptions {
   /** Whether a client reads the change stream. If absent, the seed chooses; off in runs with seeded bugs. */
   readonly consumer?: boolean;
   /** Witnesses; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
-  readonly logOnly?: LogOnlyProfile | false;
+  readonly logOnly?: WitnessProfile | false;
   /** Called before the run, to schedule faults and checks of a test's own. */
   readonly script?: (sim: Simulator) => void;
   /** Numbers of the faults to skip. The other faults are unchanged. */
@@ -166,7 +166,7 @@ export class Simulator {
   readonly workload: Workload;
   readonly snapshots: Snapshots;
   readonly members: MemberWork;
-  readonly logOnly: LogOnlyMembers;
+  readonly witnesses: Witnesses;
   readonly fatal: FatalRecords;
   readonly consumer: Consumer;
   readonly events = new Trace();
@@ -229,7 +229,7 @@ export class Simulator {
       { ...networkProfile(prng), ...options.network },
       (by, node, reason) => this.trace(`n${by} refuses n${node}: ${reason}`),
     );
-    this.logOnly = new LogOnlyMembers(this, ids, options.logOnly ?? (bugs === undefined ? undefined : false));
+    this.witnesses = new Witnesses(this, ids, options.logOnly ?? (bugs === undefined ? undefined : false));
     this.#makeNode = (id, joined) => {
       // Two clocks may drift apart by leaseDriftMs in the longest promise, 13 ticks of 20 ms: 10 of 260.
       const draws = joined === undefined ? prng : new Prng(seed, 3000 + id);
@@ -349,7 +349,7 @@ export class Simulator {
         ...this.judged,
         ...this.snapshots.counts,
         ...(this.members.enabled ? this.members.counts : {}),
-        ...(this.logOnly.enabled ? this.logOnly.counts : {}),
+        ...(this.witnesses.enabled ? this.witnesses.counts : {}),
         ...(this.consumer.enabled ? this.consumer.counts : {}),
         ...(this.fatal.enabled ? this.fatal.counts : {}),
       },
@@ -368,7 +368,7 @@ export class Simulator {
     const { faults } = this;
     this.note(
       `seed ${this.seed}: ${this.nodes.length} nodes, ${JSON.stringify(this.options)}, faults ${faults.enabled.join(' ')}, settings ${JSON.stringify(this.settings)}, ` +
-        `log only ${JSON.stringify(this.logOnly.profile)}, members ${this.members.enabled ? 'come and go' : 'stay'}, snapshots ${this.snapshots.enabled ? JSON.stringify(this.snapshots.profile) : 'off'}, network ${JSON.stringify(this.network.profile)}, workload ${JSON.stringify(this.workload.profile)}`,
+        `log only ${JSON.stringify(this.witnesses.profile)}, members ${this.members.enabled ? 'come and go' : 'stay'}, snapshots ${this.snapshots.enabled ? JSON.stringify(this.snapshots.profile) : 'off'}, network ${JSON.stringify(this.network.profile)}, workload ${JSON.stringify(this.workload.profile)}`,
     );
     this.network.start(this.nodes.map((node) => node.id));
     for (const node of this.nodes) node.start();

@@ -151,7 +151,7 @@ export class Snapshots {
   /** Checks that the entries compacted from a log are covered by a stored and published snapshot. */
   cut(node: number, baseIndex: number): void {
     this.counts.cuts++;
-    this.#sim.logOnly.cut(node, baseIndex);
+    this.#sim.witnesses.cut(node, baseIndex);
     if (baseIndex <= this.#coveredIndex || this.#bugs.withoutCutChecks === true) return;
     throw new Violation(
       'cut',
@@ -180,7 +180,7 @@ export class Snapshots {
               this.#bugs.blindTrust === true ||
               (!this.#prng.chance(0.2) && !this.#isOut && this.#named(snapshot) !== undefined)
             )
-              done(snapshot, this.#sim.logOnly.sharesStore);
+              done(snapshot, this.#sim.witnesses.sharesStore);
             else look();
           });
         };

@@ -171,11 +171,11 @@ export interface LogState {
 }
 
 /** State of records that end every process that applies them (src/log/consensus/held-records.ts). */
-export interface HeldState {
+export interface PoisonState {
   /** Record that ended a process, here or on another member, and is not decided on. */
   readonly at: LogPlace | undefined;
   /** True if this node applies nothing from that record's entry on. */
-  readonly isHolding: boolean;
+  readonly isStopped: boolean;
   readonly command?: RecordDescription | undefined;
   /** Reason why the members have not decided yet; '' if they have, or if there is nothing to decide. */
   readonly reason: string;
@@ -234,7 +234,7 @@ export type ConsensusMessage =
       readonly members: readonly MemberState[];
       /** True while a change of members is under way, as far as this node knows. */
       readonly changing: boolean;
-      readonly held: HeldState;
+      readonly poison: PoisonState;
     }
   /** Lists the members. Sent before any other message, and after every change. */
   | { readonly type: 'members'; readonly members: readonly MemberAddress[] }

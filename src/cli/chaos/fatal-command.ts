@@ -11,7 +11,7 @@ const LOOK_MS = 250;
 const ANSWER_MS_MAX = 1000;
 
 /** Reads before which poison record a node has stopped; undefined: it does not answer. */
-async function heldAt(
+async function poisonAt(
   member: Member,
 ): Promise<{ readonly at: string; readonly reason: string; readonly refused: number } | undefined> {
   try {
@@ -42,9 +42,9 @@ export async function writeFatalCommand(nodes: ChaosNodes, kind: string): Promis
     let before = 0;
     await until('a leader that takes the command', async () => {
       const leader = nodes.members[(await nodes.leader()) ?? -1];
-      const held = leader && (await heldAt(leader));
-      if (leader === undefined || held === undefined) return false;
-      before = held.refused;
+      const poison = leader && (await poisonAt(leader));
+      if (leader === undefined || poison === undefined) return false;
+      before = poison.refused;
       // `before` makes each command different, since a refused one is not accepted again.
       return mayBeLogged(leader, ['DEBUG', 'RECORD', kind, '', String(before)]);
     });
@@ -69,10 +69,10 @@ function mayBeLogged(member: Member, words: readonly string[]): Promise<boolean>
 
 async function untilPast(nodes: ChaosNodes, before: number): Promise<void> {
   for (const untilMs = performance.now() + DECISION_MS_MAX; performance.now() < untilMs; await pause(LOOK_MS)) {
-    const all = await Promise.all(nodes.serving.map(heldAt));
-    if (all.every((held) => held !== undefined && held.at === '' && held.refused > before)) return;
+    const all = await Promise.all(nodes.serving.map(poisonAt));
+    if (all.every((poison) => poison !== undefined && poison.at === '' && poison.refused > before)) return;
     // After some refusals within an hour, the members leave the next to an operator.
-    const stuck = all.find((held) => held?.reason.includes('within an hour'));
+    const stuck = all.find((poison) => poison?.reason.includes('within an hour'));
     const [entry = '', record = ''] = stuck?.at.split(' ') ?? [];
     if (entry !== '') await nodes.askLeader('HOLDFAST', 'REFUSE', entry, record).catch(() => undefined);
   }

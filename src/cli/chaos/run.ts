@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
-import { Changes, type Feeds } from '../../features/changes/cli/chaos-workload.ts';
+import { Changes, type ChangeStreams } from '../../features/changes/cli/chaos-workload.ts';
 import { Once } from '../../features/once/cli/chaos-workload.ts';
 import { ChaosShards } from '../../features/shards/cli/chaos.ts';
 import { ChaosPair } from '../../features/standby/cli/chaos.ts';
@@ -34,8 +34,8 @@ export const WORKLOADS = {
   transactions,
   inventory: (notes) => new Inventory(notes),
   expiry: (notes) => new Expiry(notes),
-  changes: (notes, feeds?) => new Changes(notes, feeds),
-} as const satisfies Readonly<Record<string, (notes: Notes, feeds?: Feeds) => Workload>>;
+  changes: (notes, streams?) => new Changes(notes, streams),
+} as const satisfies Readonly<Record<string, (notes: Notes, streams?: ChangeStreams) => Workload>>;
 
 export type WorkloadName = keyof typeof WORKLOADS;
 export const WORKLOAD_NAMES = Object.keys(WORKLOADS) as readonly WorkloadName[];
@@ -104,8 +104,8 @@ export class ChaosRun implements Notes {
       const id = CLIENTS + 3 + cluster;
       return new ChaosClient(id, pair!.servingIn(cluster), new Prng(seed, id), () => gaveUp);
     });
-    const feeds = pair && { callers: consumers, caughtUp: () => this.#demand(pair.caughtUp()) };
-    const workloads: readonly Workload[] = names.map((name) => WORKLOADS[name](this, feeds));
+    const streams = pair && { callers: consumers, caughtUp: () => this.#demand(pair.caughtUp()) };
+    const workloads: readonly Workload[] = names.map((name) => WORKLOADS[name](this, streams));
     const witness = new ChaosClient(0, this.#nodes.serving, new Prng(seed, 0), () => gaveUp);
     for (const workload of workloads) await workload.prepare?.(witness);
     const clients = Array.from({ length: CLIENTS }, (_, i) => this.#client(i + 1, workloads));

@@ -35,7 +35,7 @@ export interface ClusterPlan {
   readonly dir: string;
   readonly nodes: number;
   /** Number of nodes, the last ones, that are witnesses. */
-  readonly logOnly?: number;
+  readonly witnesses?: number;
   /** Port of the first node; the others have the next ones. */
   readonly port: number;
   /** Snapshots are stored beside the nodes' directories. */
@@ -65,11 +65,11 @@ export interface NodePlan {
 }
 
 /** Returns how many nodes may be witnesses, so that each majority has a node with data. */
-export const logOnlyMax = (nodes: number): number => (nodes - 1) >> 1;
+export const witnessesMax = (nodes: number): number => (nodes - 1) >> 1;
 
 /** Checks the configuration of all nodes before any is started. */
 export function planNodes(plan: ClusterPlan): NodePlan[] {
-  const { dir, nodes, logOnly = 0, port, snapshots, peers: given, file, directives, among } = plan;
+  const { dir, nodes, witnesses = 0, port, snapshots, peers: given, file, directives, among } = plan;
   const names = nodeNames(dir, nodes);
   const peers =
     given ?? names.map((name, i) => `${name}=127.0.0.1:${port + PEER_PORT_OFFSET + i}/${port + i}`).join(',');
@@ -92,7 +92,7 @@ export function planNodes(plan: ClusterPlan): NodePlan[] {
       ...(snapshots
         ? ['--object-store', path.join(dir, 'objects'), '--snapshotter', i === 0 ? 'yes' : 'no']
         : ['--snapshotter', 'no']),
-      ...(i < nodes - logOnly ? [] : ['--member-data', 'no']),
+      ...(i < nodes - witnesses ? [] : ['--member-data', 'no']),
       ...directives,
     ];
     const { values } = loadConfig(filesWithoutEnvironment, file, among ? [...SECRET_TO_COME, ...words] : words);

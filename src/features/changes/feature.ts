@@ -2,13 +2,13 @@
 import { guarded } from '../../server/apply-listener.ts';
 import type { Feature } from '../../server/host.ts';
 import { CHANGES_API, CHANGES_HELP, changesSubcommand } from './machine/command.ts';
-import { ChangeFeed } from './server/feed.ts';
+import { ChangeStream } from './server/feed.ts';
 
 export const changes: Feature = {
   subcommands: [changesSubcommand],
   help: CHANGES_HELP,
   start: (server) => {
-    const feed = new ChangeFeed(server);
+    const feed = new ChangeStream(server);
     server.apis.add(CHANGES_API, feed);
     const watch = (): void => feed.watch();
     return {

@@ -31,7 +31,7 @@ export interface ConsensusOptions {
    * poison record, and none is refused.
    */
   readonly marks?: ApplyHistory | undefined;
-  /** HeldRecordsOptions.retryPauseMs; only the simulation shortens it. */
+  /** PoisonRecordsOptions.retryPauseMs; only the simulation shortens it. */
   readonly retryPauseMs?: number;
   /** Recycles at once the memory of an entry that nothing refers to any more. */
   readonly discard: (bytes: Uint8Array) => void;

@@ -10,10 +10,10 @@ import { must } from '../../base/assert.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
 import { EntryKind, entryRecordCount, entryTimeMs } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
-import { isLogOnly } from '../../base/incarnation.ts';
+import { isWitness } from '../../base/incarnation.ts';
 import type { Inquiry, MemberView } from '../../base/inquiry.ts';
 import type { ApplyHistory } from '../../base/interfaces/apply-marks.ts';
-import type { CommittedEntry, EngineMessage, HeldState, ConsensusLink } from '../../base/interfaces/link.ts';
+import type { CommittedEntry, EngineMessage, PoisonState, ConsensusLink } from '../../base/interfaces/link.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
@@ -25,7 +25,7 @@ import { CachedLog } from './cached-log.ts';
 import { CommitNotifier } from './commit-notifier.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
 import { Departures } from './departures.ts';
-import { HeldRecords } from './held-records.ts';
+import { PoisonRecords } from './held-records.ts';
 import { LeaderNotifier } from './leader-notifier.ts';
 import { LeadershipTransfer } from './leadership-transfer.ts';
 import { LogFeedServer } from './log-feed.ts';
@@ -38,7 +38,7 @@ import {
   decodePeerMessage,
   encodeEngineMessage,
   encodeForward,
-  encodeHeld,
+  encodePoisonMessage,
   encodeRaftHead,
   raftBody,
 } from './peer-message.ts';
@@ -49,7 +49,7 @@ import { ReadRequests } from './read-requests.ts';
 
 const NO_BYTES = new Uint8Array(0);
 /** First machine version whose members exchange messages about records that ended a process. */
-const HELD_MACHINE_VERSION = 4;
+const POISON_MACHINE_VERSION = 4;
 
 export class Consensus {
   readonly #options: ConsensusOptions;
@@ -66,7 +66,7 @@ export class Consensus {
   readonly #queue: ProposalQueue;
   readonly #reads: ReadRequests;
   readonly #maintenance: LogMaintenance;
-  readonly #held: HeldRecords | undefined;
+  readonly #poison: PoisonRecords | undefined;
   /** Poison record with its description, which is cached. */
   #described: { readonly at: LogPlace; readonly command: RecordDescription | undefined } | undefined;
   readonly #departures: Departures;
@@ -90,7 +90,7 @@ export class Consensus {
 
   constructor(options: ConsensusOptions) {
     this.#options = options;
-    const hasData = !isLogOnly(options.incarnation);
+    const hasData = !isWitness(options.incarnation);
     this.#unappliedBytesMax = hasData ? APPLY_WINDOW_BYTES : COMMITTED_MESSAGE_BYTES_MAX;
     this.#log = new CachedLog(options.store, () => this.#raft, options.discard, !hasData);
     this.#delivered = options.store.base.index;
@@ -148,7 +148,7 @@ export class Consensus {
             isHalted: () => this.#halted,
             hasData,
           });
-    this.#held = options.marks === undefined ? undefined : this.#makeHeld(options.marks);
+    this.#poison = options.marks === undefined ? undefined : this.#makePoisonRecords(options.marks);
     this.#handover = new LeadershipTransfer({
       id,
       raft: this.#raft,
@@ -159,13 +159,13 @@ export class Consensus {
     });
   }
 
-  get #heldState(): HeldState {
-    const { at, reason } = this.#held?.state ?? { at: undefined, reason: '' };
+  get #poisonState(): PoisonState {
+    const { at, reason } = this.#poison?.state ?? { at: undefined, reason: '' };
     if (at === undefined) this.#described = undefined;
     return {
       at,
       reason,
-      isHolding: this.#held?.isHolding === true,
+      isStopped: this.#poison?.isStopped === true,
       command: at && this.#describe(at),
       refused: this.#log.refusals.all.length,
     };
@@ -178,9 +178,9 @@ export class Consensus {
     return this.#described.command;
   }
 
-  #makeHeld(marks: ApplyHistory): HeldRecords {
+  #makePoisonRecords(marks: ApplyHistory): PoisonRecords {
     const { id, clock, logger, transport, retryPauseMs } = this.#options;
-    return new HeldRecords({
+    return new PoisonRecords({
       id,
       raft: this.#raft,
       marks,
@@ -188,11 +188,11 @@ export class Consensus {
       clock,
       logger,
       memberName: (node) => this.#peers.name(node),
-      canAsk: (node) => this.#peers.isPinned(node) && this.#peers.versionOf(node) >= HELD_MACHINE_VERSION,
+      canAsk: (node) => this.#peers.isPinned(node) && this.#peers.versionOf(node) >= POISON_MACHINE_VERSION,
       isRejoining: (node) => this.#peers.isRejoining(node),
       hasLostMember: (since) => this.#departures.since(since),
       send: (to, message) => {
-        if (this.#peers.versionOf(to) >= HELD_MACHINE_VERSION) transport.send(to, encodeHeld(message), []);
+        if (this.#peers.versionOf(to) >= POISON_MACHINE_VERSION) transport.send(to, encodePoisonMessage(message), []);
       },
       isHandover: (place) => this.#describe(place)?.isHandover === true,
       delivered: () => this.#delivered,
@@ -250,8 +250,8 @@ export class Consensus {
   }
 
   /** Decisions on records that end nodes, read only by the simulation. */
-  get held(): HeldRecords | undefined {
-    return this.#held;
+  get poison(): PoisonRecords | undefined {
+    return this.#poison;
   }
 
   #scheduleTick(): void {
@@ -265,7 +265,7 @@ export class Consensus {
           this.#memberNews.tick();
           this.#changes.tick();
           this.#maintenance.tick();
-          this.#held?.tick();
+          this.#poison?.tick();
           this.#feed?.committed();
         });
       this.#scheduleTick();
@@ -348,10 +348,10 @@ export class Consensus {
         this.#changes.request(message.id, message.change);
         return;
       case 'refuse-record':
-        link.send({ type: 'members-changed', id: message.id, error: this.#held?.refuseByOperator(message.at) });
+        link.send({ type: 'members-changed', id: message.id, error: this.#poison?.refuseByOperator(message.at) });
         return;
       case 'status':
-        link.send(this.#peers.status(message.id, this.#commit, this.#maintenance.state(), this.#heldState));
+        link.send(this.#peers.status(message.id, this.#commit, this.#maintenance.state(), this.#poisonState));
         return;
       case 'shutdown':
         this.#shutdown();
@@ -398,8 +398,8 @@ export class Consensus {
       case 'self':
         this.#peers.told(from, decoded);
         return;
-      case 'held':
-        this.#held?.receive(from, decoded.message);
+      case 'poison':
+        this.#poison?.receive(from, decoded.message);
         return;
       case 'snapshot':
         this.#maintenance.told(from, decoded.snapshot);
@@ -551,7 +551,7 @@ export class Consensus {
     if (accepted) {
       this.#delivered = base.index;
       this.#proposals.forget(base.index);
-      this.#held?.restored(base.index);
+      this.#poison?.restored(base.index);
     }
     this.#options.link.send({ type: 'installed', index: base.index, accepted });
     // A single node gets no other event that would deliver the next entries.
@@ -625,7 +625,7 @@ export class Consensus {
 
   /** Hands committed entries to the engine, as far as its window allows and not beyond a poison record. */
   #deliver(): void {
-    const to = Math.min(this.#commit, this.#held?.deliverTo ?? Infinity);
+    const to = Math.min(this.#commit, this.#poison?.deliverTo ?? Infinity);
     while (!this.#raft.loading && this.#delivered < to && this.#unappliedBytes < this.#unappliedBytesMax) {
       const from = this.#delivered + 1;
       const entries = this.#log.look(from, to, COMMITTED_MESSAGE_BYTES_MAX);

@@ -23,7 +23,7 @@ import type { LogBase } from '../../base/log-base.ts';
 import { firstOf, isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { ApplyHistory, EndedRecord } from '../../base/interfaces/apply-marks.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
-import type { HeldState } from '../../base/interfaces/link.ts';
+import type { PoisonState } from '../../base/interfaces/link.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { RaftNode } from '../raft/raft.ts';
@@ -56,7 +56,7 @@ interface Question extends LogPlace {
 }
 
 /** Message between members about a record that ended a process. */
-export type HeldMessage =
+export type PoisonMessage =
   /** Standing of a member. Round 0: unasked, as this member has stopped before the entry. */
   | {
       readonly what: 'stands';
@@ -84,7 +84,7 @@ interface Report extends LogPlace {
   readonly atMs: number;
 }
 
-export interface HeldRecordsOptions {
+export interface PoisonRecordsOptions {
   readonly id: number;
   readonly raft: Pick<
     RaftNode,
@@ -104,7 +104,7 @@ export interface HeldRecordsOptions {
   readonly isRejoining: (id: number) => boolean;
   /** Returns true when a member has left, or come back without its data, since this entry. */
   readonly hasLostMember: (since: number) => boolean;
-  readonly send: (to: number, message: HeldMessage) => void;
+  readonly send: (to: number, message: PoisonMessage) => void;
   /** Returns true when the record hands slots over to another shard or from one. */
   readonly isHandover: (place: LogPlace) => boolean;
   /** Returns the last entry given to this node's engine. */
@@ -130,7 +130,7 @@ const ROUNDS_A_TERM = 2 ** 27;
 const STAYING_MAX = 16;
 const NO_QUESTION: Question = { index: 0, record: 0, promises: false, round: 0 };
 
-const NOTHING_HELD: Pick<HeldState, 'at' | 'reason'> = { at: undefined, reason: '' };
+const NO_POISON: Pick<PoisonState, 'at' | 'reason'> = { at: undefined, reason: '' };
 
 /**
  * Returns the index after which the log can be replayed: its base, or an entry that this node has
@@ -148,17 +148,17 @@ export function replayBase(marks: ApplyHistory | undefined, store: Pick<LogStore
  */
 export function engineBase(marks: ApplyHistory, store: Pick<LogStore, 'base' | 'lastIndex' | 'term'>): LogBase {
   const { ended } = marks;
-  const stuckAt = ended !== undefined && HeldRecords.needsSnapshot(marks) ? ended.index : 0;
+  const stuckAt = ended !== undefined && PoisonRecords.needsSnapshot(marks) ? ended.index : 0;
   const index = Math.max(replayBase(marks, store), stuckAt);
   return index === store.base.index ? store.base : { index, term: store.term(index) ?? 0, timeMs: 0 };
 }
 
-export class HeldRecords {
-  readonly #options: HeldRecordsOptions;
+export class PoisonRecords {
+  readonly #options: PoisonRecordsOptions;
   /** Last answer of each other member, while this node leads. */
   readonly #reports = new Map<number, Report>();
   /** Places before which other members have stopped, as they said unasked, while this node leads. */
-  readonly #holding = new Map<number, Report>();
+  readonly #stoppedAt = new Map<number, Report>();
   #question = NO_QUESTION;
   /** Questions of this term that ended with the record staying, newest first. */
   #staying: readonly Question[] = [];
@@ -174,9 +174,9 @@ export class HeldRecords {
   #isTrying = false;
   #lookAtMs = 0;
   #told = '';
-  state = NOTHING_HELD;
+  state = NO_POISON;
 
-  constructor(options: HeldRecordsOptions) {
+  constructor(options: PoisonRecordsOptions) {
     this.#options = options;
     this.#update();
   }
@@ -188,7 +188,7 @@ export class HeldRecords {
     return ended !== undefined && ended.index === retriedIndex && ended.deaths > 0;
   }
 
-  get isHolding(): boolean {
+  get isStopped(): boolean {
     return this.#at !== undefined;
   }
 
@@ -200,7 +200,7 @@ export class HeldRecords {
   /** Notes that the engine goes on from a snapshot that ends at this entry. */
   restored(index: number): void {
     const { marks } = this.#options;
-    if (HeldRecords.needsSnapshot(marks) && index >= marks.retriedIndex) marks.skip();
+    if (PoisonRecords.needsSnapshot(marks) && index >= marks.retriedIndex) marks.skip();
   }
 
   #isRefused(place: LogPlace): boolean {
@@ -244,16 +244,16 @@ export class HeldRecords {
     const ended = this.#ended;
     if (this.#isRefused(question)) return { record, standing: Standing.refused };
     // A record that keeps ending this node has left no state here in which it was applied.
-    const isStuck = ended !== undefined && isSamePlace(ended, question) && HeldRecords.needsSnapshot(marks);
+    const isStuck = ended !== undefined && isSamePlace(ended, question) && PoisonRecords.needsSnapshot(marks);
     if (!isStuck && marks.isApplied(question)) return { record, standing: Standing.applied };
     if (ended?.index !== index && delivered() >= index) return { record, standing: Standing.applying };
-    const holds = ended?.index === index || marks.promises.some((promise) => promise.index === index);
+    const isStopped = ended?.index === index || marks.promises.some((promise) => promise.index === index);
     const mayBeKnown =
       ended !== undefined && isSamePlace(ended, question)
         ? ended.mayBeKnown
         : marks.mayBeKnown(question) && !marks.promises.some((promise) => isSamePlace(promise, question));
     // This node learns whether the record can be applied when it gets there.
-    if (!holds && (!promises || mayBeKnown)) return { record, standing: Standing.coming };
+    if (!isStopped && (!promises || mayBeKnown)) return { record, standing: Standing.coming };
     if (promises && !marks.promise(question)) return { record, standing: Standing.coming };
     this.#update();
     if (mayBeKnown) return { record, standing: Standing.endedLater };
@@ -270,11 +270,11 @@ export class HeldRecords {
     if (
       marks.ended === undefined &&
       marks.promises.length === 0 &&
-      this.#reports.size + this.#holding.size === 0 &&
+      this.#reports.size + this.#stoppedAt.size === 0 &&
       this.#deliveredTo === Infinity &&
       refusals.unsettled === undefined
     ) {
-      this.state = NOTHING_HELD;
+      this.state = NO_POISON;
       return;
     }
     this.#update();
@@ -319,7 +319,7 @@ export class HeldRecords {
       marks.isPast({ index: index - 1, record: Infinity }) &&
       marks.promises.every((promise) => promise.index > index) &&
       refusals.unsettled === undefined &&
-      !HeldRecords.needsSnapshot(marks)
+      !PoisonRecords.needsSnapshot(marks)
     );
   }
 
@@ -328,11 +328,11 @@ export class HeldRecords {
     this.#options.send(to, { what: 'stands', index, ...this.#standing(question), round });
   }
 
-  receive(from: number, message: HeldMessage): void {
+  receive(from: number, message: PoisonMessage): void {
     const { raft, clock } = this.#options;
     if (message.what === 'stands') {
       const { index, record, standing, round } = message;
-      const reports = round === 0 ? this.#holding : this.#reports;
+      const reports = round === 0 ? this.#stoppedAt : this.#reports;
       const isLate = round < (reports.get(from)?.round ?? 0);
       if (!isLate) reports.set(from, { index, record, standing, round, atMs: clock.monotonicMs() });
       return;
@@ -343,13 +343,13 @@ export class HeldRecords {
   }
 
   /** Handles the leader's decision that this entry is to be applied. */
-  #goOn({ index, record, retries, round }: Omit<Extract<HeldMessage, { what: 'goOn' }>, 'what'>): void {
+  #goOn({ index, record, retries, round }: Omit<Extract<PoisonMessage, { what: 'goOn' }>, 'what'>): void {
     const { marks, logger, canAsk } = this.#options;
     marks.release((promise) => promise.index === index && promise.round <= round);
     const ended = this.#ended;
     const isOwn = ended !== undefined && isSamePlace(ended, { index, record });
     // One more death after `retry` leaves this node waiting for a snapshot, which only another member could make.
-    if (retries && isOwn && this.#others.some(canAsk) && !HeldRecords.needsSnapshot(marks)) {
+    if (retries && isOwn && this.#others.some(canAsk) && !PoisonRecords.needsSnapshot(marks)) {
       logger.warn(
         { entry: index, record },
         'another member applied the record that crashed this node: applying it again, without a time limit',
@@ -363,7 +363,7 @@ export class HeldRecords {
   #lead(nowMs: number): void {
     const { raft, refusals } = this.#options;
     const others = this.#others;
-    for (const reports of [this.#reports, this.#holding]) {
+    for (const reports of [this.#reports, this.#stoppedAt]) {
       for (const [from, { atMs }] of reports)
         if (nowMs - atMs > FRESH_MS || !others.includes(from)) reports.delete(from);
     }
@@ -371,7 +371,7 @@ export class HeldRecords {
     const place = unsettled ?? this.#nextToDecide();
     if (place === undefined) {
       this.#forgetReports();
-      this.state = NOTHING_HELD;
+      this.state = NO_POISON;
       return;
     }
     const isOpen = unsettled !== undefined || !raft.committedInTerm;
@@ -384,14 +384,14 @@ export class HeldRecords {
 
   #forgetReports(): void {
     this.#reports.clear();
-    this.#holding.clear();
+    this.#stoppedAt.clear();
   }
 
   /** Returns the first place before which any member has stopped, except for those in `passedOver`. */
-  #firstHeld(passedOver: readonly LogPlace[]): LogPlace | undefined {
+  #firstPoison(passedOver: readonly LogPlace[]): LogPlace | undefined {
     const counts = (place: LogPlace | undefined): place is LogPlace =>
       place !== undefined && !this.#isRefused(place) && !passedOver.some((other) => isSamePlace(other, place));
-    const reports = [...this.#reports.values(), ...this.#holding.values()];
+    const reports = [...this.#reports.values(), ...this.#stoppedAt.values()];
     const ended = reports.filter(({ standing }) => standing === Standing.ended || standing === Standing.endedLater);
     const waiting = reports.filter(({ standing }) => standing === Standing.waits);
     // A member that has stopped says `applied` if the record ended it while it replayed its log.
@@ -409,11 +409,11 @@ export class HeldRecords {
   #nextToDecide(): LogPlace | undefined {
     const { raft, send } = this.#options;
     this.#staying = this.#staying.filter(({ round }) => Math.floor(round / ROUNDS_A_TERM) === raft.term);
-    const undecided = this.#firstHeld(this.#staying);
-    if (undecided === undefined) return this.#firstHeld([]);
+    const undecided = this.#firstPoison(this.#staying);
+    if (undecided === undefined) return this.#firstPoison([]);
     for (const { index, record, round } of this.#staying) {
       const decision = { index, record, retries: true, round };
-      for (const [member, at] of this.#holding)
+      for (const [member, at] of this.#stoppedAt)
         if (isSamePlace(at, decision)) send(member, { what: 'goOn', ...decision });
       if (this.#at !== undefined && isSamePlace(this.#at, decision)) this.#goOn(decision);
     }
@@ -538,8 +538,8 @@ export class HeldRecords {
    */
   refuseByOperator(place: LogPlace): string | undefined {
     if (this.#options.raft.role !== 'leader') return 'this node is not the leader';
-    const isHeld = this.state.at !== undefined && isSamePlace(this.state.at, place);
-    if (!isHeld) return `no member is held at entry ${place.index}, record ${place.record}`;
+    const isPoison = this.state.at !== undefined && isSamePlace(this.state.at, place);
+    if (!isPoison) return `no member is held at entry ${place.index}, record ${place.record}`;
     this.#overruled = place;
     // A try before the promises are made would end this process, and lose the operator's decision.
     this.#tryAtMs = undefined;
@@ -555,7 +555,7 @@ export class HeldRecords {
     if (at !== undefined) {
       this.#options.logger.error(
         { entry: at.index, record: at.record, ...(reason === '' ? {} : { undecided: reason }) },
-        `${this.isHolding ? 'this node' : 'another member'} has stopped before a poison record, which crashed a process: ` +
+        `${this.isStopped ? 'this node' : 'another member'} has stopped before a poison record, which crashed a process: ` +
           'the members decide whether to refuse it, or an operator does with HOLDFAST REFUSE',
       );
     }

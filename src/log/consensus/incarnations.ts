@@ -17,7 +17,7 @@
 // never sees the entry. So peers tell it what their committed membership entries say: when they connect, before they
 // send it a snapshot, and when it asks for a pre-vote (`known`, `attested`).
 import { EntryKind, ENTRY_HEADER_BYTES, entryIndex, makeEntry } from '../../base/entry.ts';
-import { isLogOnly } from '../../base/incarnation.ts';
+import { isWitness } from '../../base/incarnation.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
@@ -31,7 +31,7 @@ export interface IncarnationChange {
 }
 
 /** First machine version whose builds know witnesses. */
-const LOG_ONLY_SINCE = 6;
+const WITNESS_SINCE = 6;
 
 export type Admission =
   { readonly admit: true; readonly muted: boolean } | { readonly admit: false; readonly reason: string };
@@ -110,9 +110,9 @@ export class Incarnations {
   }
 
   /** Returns true if the member is known to be a witness, and no entry in our log may give it data. */
-  isLogOnly(node: number): boolean {
+  isWitness(node: number): boolean {
     const pin = this.pin(node);
-    return isLogOnly(pin) && isLogOnly(this.logged(node) ?? pin);
+    return isWitness(pin) && isWitness(this.logged(node) ?? pin);
   }
 
   admit(peer: PeerIdentity, logVersion: number): Admission {
@@ -126,10 +126,10 @@ export class Incarnations {
         reason: `the log of this cluster needs machine version ${logVersion}, and node ${name} runs ${peer.machineVersion}: upgrade ${name} to the release of the other members`,
       };
     }
-    if (isLogOnly(this.#self.incarnation) && peer.machineVersion < LOG_ONLY_SINCE) {
+    if (isWitness(this.#self.incarnation) && peer.machineVersion < WITNESS_SINCE) {
       return {
         admit: false,
-        reason: `a member with the log only needs machine version ${LOG_ONLY_SINCE} on all members, and node ${name} runs ${peer.machineVersion}: upgrade ${name}`,
+        reason: `a member with the log only needs machine version ${WITNESS_SINCE} on all members, and node ${name} runs ${peer.machineVersion}: upgrade ${name}`,
       };
     }
     if (peer.rejoining) return { admit: true, muted: true };

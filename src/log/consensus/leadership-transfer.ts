@@ -47,8 +47,8 @@ export class LeadershipTransfer {
     if (raft.role !== 'leader') {
       done('this node is not the leader');
     } else if (target() === 0) {
-      const hasLogOnly = raft.configuration.voters.some((voter) => !raft.hasData(voter));
-      done(`no other member ${hasLogOnly ? 'with data ' : ''}is connected`);
+      const isWitness = raft.configuration.voters.some((voter) => !raft.hasData(voter));
+      done(`no other member ${isWitness ? 'with data ' : ''}is connected`);
     } else if (!raft.hasData(target())) {
       done('that member has the log only, and cannot serve as the leader');
     } else {

@@ -1,6 +1,6 @@
 // Upkeep of the log: cuts it (log-compactor.ts) and watches its size (log-limit.ts). Members with data report their
 // snapshots to witnesses, which cut their logs by these reports (snapshot-holders.ts).
-import { isLogOnly } from '../../base/incarnation.ts';
+import { isWitness } from '../../base/incarnation.ts';
 import type { LogState } from '../../base/interfaces/link.ts';
 import { quorumOf } from '../raft/membership.ts';
 import type { RaftNode } from '../raft/raft.ts';
@@ -44,7 +44,7 @@ export class LogMaintenance {
     this.#host = host;
     const holders = (): number[] =>
       [...new Set(quorumOf(raft.configuration).flat())].filter((voter) => raft.hasData(voter));
-    this.#holders = isLogOnly(options.incarnation) ? new SnapshotHolders({ store, holders, persist }) : undefined;
+    this.#holders = isWitness(options.incarnation) ? new SnapshotHolders({ store, holders, persist }) : undefined;
     this.#compactor = new LogCompactor({
       ...host,
       logger,

@@ -23,15 +23,15 @@ type RaftState = Omit<Extract<ConsensusMessage, { type: 'state' }>, 'type'>;
 /** Unanswered questions that are kept: a leader may never answer. */
 const QUESTIONS_MAX = 32;
 
-export interface LogOnlyEngineOptions {
+export interface WitnessEngineOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called when consensus has stopped; the reason is empty after a clean stop. */
   readonly onStopped: (reason: string) => void;
 }
 
-export class LogOnlyEngine implements ConsensusLink {
-  readonly #options: LogOnlyEngineOptions;
+export class WitnessEngine implements ConsensusLink {
+  readonly #options: WitnessEngineOptions;
   #toConsensus: (message: EngineMessage) => void = () => undefined;
   readonly #outbox: EngineMessage[] = [];
   readonly #statusWaiters: ((status: ConsensusStatus) => void)[] = [];
@@ -43,7 +43,7 @@ export class LogOnlyEngine implements ConsensusLink {
   /** Highest machine version among the entries that this process has seen committed. */
   logVersion = 1;
 
-  constructor(options: LogOnlyEngineOptions) {
+  constructor(options: WitnessEngineOptions) {
     this.#options = options;
   }
 

@@ -117,11 +117,11 @@ export class MembershipChanges {
   #resizing(size: number): ConfigurationChange | string {
     const { raft } = this.#options;
     const { members, voters, learners } = raft.configuration;
-    const logOnly = members.filter(({ id }) => !raft.hasData(id)).length;
-    const sizeMin = logOnly === 0 ? 1 : Math.min(logOnly + DATA_VOTERS_MIN, members.length);
+    const witnesses = members.filter(({ id }) => !raft.hasData(id)).length;
+    const sizeMin = witnesses === 0 ? 1 : Math.min(witnesses + DATA_VOTERS_MIN, members.length);
     if (size >= sizeMin && size <= MEMBERS_MAX) return withSize({ voters, learners }, size);
     const why =
-      logOnly === 0 ? '' : `: members with the log only count, and need ${DATA_VOTERS_MIN} with data beside them`;
+      witnesses === 0 ? '' : `: members with the log only count, and need ${DATA_VOTERS_MIN} with data beside them`;
     return `the size must be from ${sizeMin} to ${MEMBERS_MAX}${why}`;
   }
 
@@ -174,9 +174,9 @@ export class MembershipChanges {
     }
     if (voters.includes(member.id) && raft.hasData(member.id)) {
       if (!live.some((one) => raft.hasData(one))) return `without ${name} no member with data could be reached`;
-      const hasLogOnly = [...voters, ...learners].some((one) => !raft.hasData(one));
+      const isWitness = [...voters, ...learners].some((one) => !raft.hasData(one));
       const left = change.voters.filter((one) => raft.hasData(one));
-      if (hasLogOnly && left.length < DATA_VOTERS_MIN && isForced !== true) {
+      if (isWitness && left.length < DATA_VOTERS_MIN && isForced !== true) {
         return (
           `without ${name} only ${left.map((one) => this.#name(one)).join(', ')} would have the data: add another ` +
           'member with data first, or force the removal'

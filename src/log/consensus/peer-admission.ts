@@ -4,7 +4,7 @@
 //
 // What must hold: nothing that a peer says is used before its data directory is pinned on disk (`isPinning`).
 import { least } from '../../base/extremes.ts';
-import { isLogOnly } from '../../base/incarnation.ts';
+import { isWitness } from '../../base/incarnation.ts';
 import { NO_DIRECTORY } from '../../base/inquiry.ts';
 import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
@@ -13,7 +13,7 @@ import {
   type ConsensusLink,
   type ConsensusMessage,
   type EngineMessage,
-  type HeldState,
+  type PoisonState,
   type LogState,
   type MemberState,
   type MemberVersion,
@@ -99,7 +99,7 @@ export class PeerAdmission {
     this.#incarnations = new Incarnations(options, host.memberNews.addresses, options.store);
     host.raft.setReady(options.id, false);
     // A witness must not leave elections to members that it has not heard from.
-    if (isLogOnly(options.incarnation))
+    if (isWitness(options.incarnation))
       for (const { id } of host.raft.configuration.members) host.raft.setReady(id, false);
   }
 
@@ -111,7 +111,7 @@ export class PeerAdmission {
   hasData(node: number): boolean {
     const present =
       node === this.#options.id ? this.#incarnations.ownIncarnation : this.#connected.get(node)?.incarnation;
-    return !(present === undefined ? this.#incarnations.isLogOnly(node) : isLogOnly(present));
+    return !(present === undefined ? this.#incarnations.isWitness(node) : isWitness(present));
   }
 
   /** Returns the newest machine version that this member's build runs; 0 while it is not connected. */
@@ -147,7 +147,7 @@ export class PeerAdmission {
     return this.#host.memberNews.name(id);
   }
 
-  status(id: number, commitIndex: number, log: LogState, held: HeldState): ConsensusMessage {
+  status(id: number, commitIndex: number, log: LogState, poison: PoisonState): ConsensusMessage {
     const { store, id: self } = this.#options;
     const incarnation = this.#incarnations.ownIncarnation;
     const { raft, memberNews } = this.#host;
@@ -199,7 +199,7 @@ export class PeerAdmission {
       log,
       members,
       changing: !raft.configurationSettled,
-      held,
+      poison,
     };
   }
 
@@ -326,7 +326,7 @@ export class PeerAdmission {
   /** Returns why a member that had data may not rejoin as a witness, or undefined. */
   #dataLoss({ nodeId, incarnation, rejoining }: PeerIdentity): string | undefined {
     const before = this.#incarnations.pin(nodeId);
-    if (!rejoining || !isLogOnly(incarnation) || before === undefined || isLogOnly(before)) return undefined;
+    if (!rejoining || !isWitness(incarnation) || before === undefined || isWitness(before)) return undefined;
     const left = this.#host.raft.configuration.voters.filter((id) => id !== nodeId && this.hasData(id));
     if (left.length >= DATA_VOTERS_MIN) return undefined;
     return (
@@ -452,7 +452,7 @@ export class PeerAdmission {
       if (!this.#changesProposed.has(peer.nodeId) || logged !== peer.incarnation) {
         this.#host.raft.mute(peer.nodeId);
         this.#host.raft.resetProgress(peer.nodeId);
-        const before: Partial<IncarnationChange> = this.#incarnations.isLogOnly(peer.nodeId)
+        const before: Partial<IncarnationChange> = this.#incarnations.isWitness(peer.nodeId)
           ? { wasLogOnly: true }
           : {};
         this.#proposeMembership({ op: 'replace', node: peer.nodeId, incarnation: peer.incarnation, ...before });

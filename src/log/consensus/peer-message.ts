@@ -13,7 +13,7 @@
 //  [10, wallMs, isReady]         wall clock of the sender, and whether it could serve clients if it led (builds of
 //                                machine version 3 neither send nor read that); only to machine version 2 or later
 //  [11]                          from engine to engine; body: one part, opaque here; only to machine version 3 or later
-//  [12, 1, round, index, record, standing]   standing of the sender to a record that ended a process (held-records.ts);
+//  [12, 1, round, index, record, standing]   standing of the sender to a poison record (held-records.ts);
 //                                            like the
 //                                next two, only to machine version 4 or later
 //  [12, 2, round, index, record, promises]   the leader asks for the standing
@@ -31,7 +31,7 @@ import type { ConsensusMessage, EngineMessage } from '../../base/interfaces/link
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';
-import { isStanding, type HeldMessage } from './held-records.ts';
+import { isStanding, type PoisonMessage } from './held-records.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
 
 export type PeerMessage =
@@ -46,7 +46,7 @@ export type PeerMessage =
   /** Message for this node's engine, passed on unchanged. */
   | { readonly kind: 'engine'; readonly message: ConsensusMessage }
   | { readonly kind: 'configuration'; readonly at: ConfigurationAt }
-  | { readonly kind: 'held'; readonly message: HeldMessage }
+  | { readonly kind: 'poison'; readonly message: PoisonMessage }
   | { readonly kind: 'snapshot'; readonly snapshot: HeldSnapshot }
   | SelfReport
   | MemberWord;
@@ -116,7 +116,7 @@ export function encodeSnapshotHead({ index, term, isInStore }: HeldSnapshot): Ui
   return packr.pack([13, index, term, isInStore]);
 }
 
-export function encodeHeld(message: HeldMessage): Uint8Array {
+export function encodePoisonMessage(message: PoisonMessage): Uint8Array {
   const { round, index } = message;
   if (message.what === 'stands') return packr.pack([12, 1, round, index, message.record, message.standing]);
   return packr.pack(
@@ -126,7 +126,7 @@ export function encodeHeld(message: HeldMessage): Uint8Array {
   );
 }
 
-function decodeHeld([, what, round, index, detail, last]: readonly unknown[]): HeldMessage | undefined {
+function decodePoisonMessage([, what, round, index, detail, last]: readonly unknown[]): PoisonMessage | undefined {
   if (!isCount(round) || !isCount(index)) return undefined;
   if (what === 1 && isPlaceOfRecord(detail) && isStanding(last))
     return { what: 'stands', round, index, record: detail, standing: last };
@@ -186,8 +186,8 @@ export function decodePeerMessage(
         ? { kind: 'self', wallMs: list[1], isReady: list[2] !== false }
         : 'clock message is malformed';
     case 12: {
-      const message = decodeHeld(list);
-      return message === undefined ? 'poison-record message is malformed' : { kind: 'held', message };
+      const message = decodePoisonMessage(list);
+      return message === undefined ? 'poison-record message is malformed' : { kind: 'poison', message };
     }
     case 13: {
       const [, index, term, isInStore] = list;

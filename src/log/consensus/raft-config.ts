@@ -1,7 +1,7 @@
 // Configuration of the Raft core: the driver's options, the limits, and the configurations in the log store.
 import { configurationsOf, type Configuration, type ConfigurationAt } from '../../base/configuration.ts';
 import { OperationalError } from '../../base/errors.ts';
-import { isLogOnly } from '../../base/incarnation.ts';
+import { isWitness } from '../../base/incarnation.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import {
   APPEND_MESSAGE_BYTES_MAX,
@@ -34,7 +34,7 @@ export function raftConfig(options: ConsensusOptions, log: CachedLog, hasData: (
     holdsCommit: true,
     restarted: store.hardState.term > 0 || store.lastIndex > 0,
     rejoining,
-    loading: !isLogOnly(options.incarnation) && replayBase(options.marks, store) > 0,
+    loading: !isWitness(options.incarnation) && replayBase(options.marks, store) > 0,
     hasData,
     random,
   };

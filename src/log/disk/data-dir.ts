@@ -18,7 +18,7 @@ import * as crypto from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { OperationalError, errorText } from '../../base/errors.ts';
-import { incarnationFrom, isLogOnly } from '../../base/incarnation.ts';
+import { incarnationFrom, isWitness } from '../../base/incarnation.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import { syncPath } from '../../platform/fsync.ts';
 import { lockDirectory } from './directory-lock.ts';
@@ -60,7 +60,7 @@ export type DataDirStep = 'identity' | 'move' | 'create' | 'done';
 export const makeIncarnation = (hasData: boolean): string =>
   incarnationFrom(crypto.randomBytes(16).toString('hex'), hasData);
 
-const nextIncarnation = ({ incarnation }: DataDirIdentity): string => makeIncarnation(!isLogOnly(incarnation));
+const nextIncarnation = ({ incarnation }: DataDirIdentity): string => makeIncarnation(!isWitness(incarnation));
 
 /** Creates `path` and its parents, and makes their directory entries durable. */
 export function makeDirectory(path: string): void {
@@ -164,7 +164,7 @@ export function otherOwner(
     return `${dir} belongs to node ${identity.nodeName}, not ${nodeName}; check the path in the configuration`;
   if (clusterId !== undefined && clusterId !== identity.clusterId)
     return `${dir} belongs to cluster ${identity.clusterId}, not ${clusterId}; check the path in the configuration`;
-  if (hasData === isLogOnly(identity.incarnation)) {
+  if (hasData === isWitness(identity.incarnation)) {
     const made = hasData ? 'no' : 'yes';
     return (
       `${dir} was made with member-data ${made}, which cannot change in place; set member-data ${made}, or let the ` +

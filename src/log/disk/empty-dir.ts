@@ -10,7 +10,7 @@
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
-import { isLogOnly } from '../../base/incarnation.ts';
+import { isWitness } from '../../base/incarnation.ts';
 import { isIncarnation } from '../../base/inquiry.ts';
 import { replaceSynced, syncPath } from '../../platform/fsync.ts';
 import { type DataDirInit, initDataDir, LOG, makeDirectory, makeIncarnation } from './data-dir.ts';
@@ -79,7 +79,7 @@ export class EmptyDir {
   #storedIncarnation(hasData: boolean): string {
     const file = join(this.#dir, INCARNATION);
     const stored = fs.existsSync(file) ? fs.readFileSync(file, 'latin1').trim() : undefined;
-    if (isIncarnation(stored) && isLogOnly(stored) !== hasData) return stored;
+    if (isIncarnation(stored) && isWitness(stored) !== hasData) return stored;
     const incarnation = makeIncarnation(hasData);
     replaceSynced(file, `${file}.new`, `${incarnation}\n`);
     return incarnation;

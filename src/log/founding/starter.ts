@@ -14,7 +14,7 @@
 import type { StoredCluster } from '../../base/cluster-record.ts';
 import { isMemberOf } from '../../base/configuration.ts';
 import { OperationalError } from '../../base/errors.ts';
-import { isLogOnly } from '../../base/incarnation.ts';
+import { isWitness } from '../../base/incarnation.ts';
 import {
   type BackupPoint,
   byName,
@@ -193,7 +193,7 @@ export class Starter {
   *#finish(founding: Founding): Job<NewMember> {
     const { backups, incarnation, restored } = this.#options;
     const { clusterId, founders, backup } = founding;
-    if (backup !== undefined && !isLogOnly(incarnation) && restored?.clusterId !== clusterId) {
+    if (backup !== undefined && !isWitness(incarnation) && restored?.clusterId !== clusterId) {
       this.#mayGoOn();
       if (backups === undefined)
         throw waiting(
@@ -238,7 +238,7 @@ export class Starter {
   *#found(answers: Answers): Job<NewMember> {
     const { self, backups, label } = this.#options;
     const standings = this.#agreed(answers);
-    const first = standings.find(({ incarnation }) => !isLogOnly(incarnation));
+    const first = standings.find(({ incarnation }) => !isWitness(incarnation));
     if (first === undefined) throw waiting('all founders have member-data no: a cluster needs members with data');
     if (first.name !== self.name) throw waiting(first.obstacle || `${first.name} is founding the cluster`);
     const incarnations = standings.map(({ incarnation }) => incarnation);
@@ -287,7 +287,7 @@ export class Starter {
     if (standing.label.name !== label.name || standing.label.shard !== label.shard)
       return 'it has another cluster-name or shard; set the same on all nodes';
     // Only one founder reads the store, and it must be the one that has the backups.
-    if (standing.store !== (backups?.location ?? '') && !isLogOnly(standing.incarnation) && !isLogOnly(incarnation))
+    if (standing.store !== (backups?.location ?? '') && !isWitness(standing.incarnation) && !isWitness(incarnation))
       return 'it has another object-store; set the same on all nodes';
     return standing.objection;
   }
@@ -297,7 +297,7 @@ export class Starter {
     const { restored, backups } = this.#options;
     const wanted = standings.find(({ restoredAs }) => restoredAs !== '')!.restoredAs;
     const lacking = standings.find(
-      ({ restoredAs, incarnation }) => restoredAs !== wanted && !(restoredAs === '' && isLogOnly(incarnation)),
+      ({ restoredAs, incarnation }) => restoredAs !== wanted && !(restoredAs === '' && isWitness(incarnation)),
     );
     if (lacking !== undefined || restored === undefined)
       throw waiting(

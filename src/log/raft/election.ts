@@ -8,10 +8,10 @@ import { MessageType } from './types.ts';
 /** Election timeouts that a node which is not ready lets pass for ready ones. */
 const TIMEOUTS_LEFT_MAX = 2;
 /** Election timeouts that a witness lets pass: members with data come first, ready or not. */
-const LOG_ONLY_TIMEOUTS_LEFT_MAX = 6;
+const WITNESS_TIMEOUTS_LEFT_MAX = 6;
 
 function timeoutsLeftMax(core: RaftCore): number {
-  if (!core.hasData(core.id)) return LOG_ONLY_TIMEOUTS_LEFT_MAX;
+  if (!core.hasData(core.id)) return WITNESS_TIMEOUTS_LEFT_MAX;
   return core.unready.has(core.id) ? TIMEOUTS_LEFT_MAX : 0;
 }
 
@@ -103,7 +103,7 @@ function stopWaitingFor(core: RaftCore, candidate: NodeId): void {
   }
   core.unlikely.add(candidate);
   if (core.others.some((id) => core.isVoter(id) && !core.unready.has(id) && !core.unlikely.has(id))) return;
-  core.timeoutsLeft = LOG_ONLY_TIMEOUTS_LEFT_MAX;
+  core.timeoutsLeft = WITNESS_TIMEOUTS_LEFT_MAX;
   core.electionElapsed = core.electionTimeout;
 }
 

@@ -7,7 +7,7 @@ import type { Progress } from './progress.ts';
 import { quorumHas, quorumValue } from './quorum.ts';
 import { releaseHeldReads, roundAnswered, startRound } from './reads.ts';
 import { needsSnapshot, sendSnapshot } from './snapshot.ts';
-import { abortTransfer, handOverWhenReady, tickLogOnly, tickReadiness, tickTransfer } from './transfer.ts';
+import { abortTransfer, handOverWhenReady, tickWitness, tickReadiness, tickTransfer } from './transfer.ts';
 import type { Entry, Message, NodeId } from './types.ts';
 import { MessageType } from './types.ts';
 
@@ -223,7 +223,7 @@ export function tickLeader(core: RaftCore, leadership: Leadership): void {
   core.heartbeatElapsed++;
   for (const progress of leadership.progress.values()) progress.tick(core.log.lastIndex);
   // Runs before a failed transfer ends, which leaves one tick for proposals between two attempts.
-  if (!tickLogOnly(core, leadership)) return core.becomeFollower(core.term, 0);
+  if (!tickWitness(core, leadership)) return core.becomeFollower(core.term, 0);
   tickTransfer(core, leadership);
   tickReadiness(core, leadership);
   if (core.electionElapsed >= core.config.electionTicks) {

@@ -77,7 +77,7 @@ export function tickReadiness(core: RaftCore, leadership: Leadership): void {
  * Hands over as a witness that leads. Successors take turns, since one that still loads its data ignores the request.
  * Returns false when this leader should step down: another one may have older entries that a voter needs.
  */
-export function tickLogOnly(core: RaftCore, leadership: Leadership): boolean {
+export function tickWitness(core: RaftCore, leadership: Leadership): boolean {
   if (core.hasData(core.id) || leadership.transferee !== 0) return true;
   const successors = successorsOf(core, leadership, core.log.lastIndex);
   const successor = successors[leadership.handovers % successors.length];

@@ -1,7 +1,7 @@
 // Runs a witness (`member-data no`): consensus on the main thread, without engine, data or snapshotter.
 import { randomBytes } from 'node:crypto';
 import type { DataDirInit } from '../../log/disk/data-dir.ts';
-import { LogOnlyEngine } from '../../log/consensus/log-only-engine.ts';
+import { WitnessEngine } from '../../log/consensus/log-only-engine.ts';
 import { PinoLogger } from '../../platform/logger.ts';
 import { NodeClock } from '../../platform/node-clock.ts';
 import { tellServiceManager } from '../../platform/service-manager.ts';
@@ -20,13 +20,13 @@ import { tellReady } from '../parent.ts';
 import { probePages, STOPPING, type Probes } from '../probes.ts';
 import { logWaiting } from '../waiting-log.ts';
 import { InfoPort } from './info-port.ts';
-import { infoText, metricsText, refusalText, waitingReasonOf, whyNoVoter, type LogOnlyState } from './report.ts';
+import { infoText, metricsText, refusalText, waitingReasonOf, whyNoVoter, type WitnessState } from './report.ts';
 
 /** Age at which the state for INFO and metrics is renewed. */
 const STATUS_MS = 100;
 
 /** Ends the process when the member stops. `create`: contents of a data directory to make first. */
-export async function serveLogOnly(
+export async function serveWitness(
   loaded: LoadedConfig,
   tls: NodeTls | undefined,
   create: DataDirInit | undefined,
@@ -36,7 +36,7 @@ export async function serveLogOnly(
   logIgnored(loaded, logger);
   const clock = new NodeClock();
   const settings = consensusSettingsOf(values, 'none', create);
-  const engine = new LogOnlyEngine({ clock, logger, onStopped: () => process.exit(0) });
+  const engine = new WitnessEngine({ clock, logger, onStopped: () => process.exit(0) });
   const { consensus, facts } = await setUpConsensus(settings, openMember(settings, logger), {
     logger,
     tls: tls?.forPeers(),
@@ -58,7 +58,7 @@ export async function serveLogOnly(
   consensus.start();
   tls?.watch(logger);
 
-  let status = await new Promise<LogOnlyState['status']>((resolve) => engine.status(resolve));
+  let status = await new Promise<WitnessState['status']>((resolve) => engine.status(resolve));
   const renew = (): void =>
     engine.status((now) => {
       status = now;
@@ -66,7 +66,7 @@ export async function serveLogOnly(
     });
   renew();
   const run = { id: randomBytes(20).toString('hex'), startedMs: clock.monotonicMs() };
-  const state = (): LogOnlyState => ({
+  const state = (): WitnessState => ({
     name: values['node-id'],
     clusterId: facts.clusterId,
     runId: run.id,
@@ -100,9 +100,9 @@ export async function serveLogOnly(
 }
 
 function probesOf(
-  engine: LogOnlyEngine,
+  engine: WitnessEngine,
   clock: NodeClock,
-  state: () => LogOnlyState,
+  state: () => WitnessState,
   isStopping: () => boolean,
   electionMs: number,
 ): Probes {
@@ -119,7 +119,7 @@ function probesOf(
   };
 }
 
-async function openHttpPort(values: Readonly<ConfigValues>, state: () => LogOnlyState, probes: Probes): Promise<void> {
+async function openHttpPort(values: Readonly<ConfigValues>, state: () => WitnessState, probes: Probes): Promise<void> {
   const pages = new Map<string, () => HttpPage>([
     ['/metrics', () => ({ status: 200, type: METRICS_TYPE, body: metricsText(state()) })],
     ...probePages(probes),

@@ -2,20 +2,20 @@
 // or clients are absent.
 import type { MemberState } from '../../base/interfaces/link.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
-import type { ConsensusStatus, LogOnlyEngine } from '../../log/consensus/log-only-engine.ts';
+import type { ConsensusStatus, WitnessEngine } from '../../log/consensus/log-only-engine.ts';
 import { writeBuildInfo, writeConsensusMetrics } from '../../server/info/consensus-metrics.ts';
 import { MetricsText } from '../../server/info/metrics-text.ts';
 import type { TlsFacts } from '../../server/info/process-facts.ts';
 import { NO_LEADER, whyNoMajority, whyNoVote } from '../../server/info/waiting.ts';
 import { VERSION } from '../version.ts';
 
-export interface LogOnlyState {
+export interface WitnessState {
   readonly name: string;
   readonly clusterId: string;
   readonly runId: string;
   readonly uptimeMs: number;
   readonly tls: TlsFacts | undefined;
-  readonly engine: Pick<LogOnlyEngine, 'logFailure' | 'state'>;
+  readonly engine: Pick<WitnessEngine, 'logFailure' | 'state'>;
   readonly status: ConsensusStatus;
 }
 
@@ -23,7 +23,7 @@ type Field = readonly [name: string, value: string | number];
 
 const EVERY_SECTION = ['default', 'all', 'everything'];
 
-const leaderOf = ({ engine, status }: LogOnlyState): MemberState | undefined =>
+const leaderOf = ({ engine, status }: WitnessState): MemberState | undefined =>
   status.members.find(({ id }) => id === engine.state.leader);
 
 const namesOf = (members: readonly MemberState[]): string => members.map(({ name }) => name).join(',');
@@ -33,11 +33,11 @@ const countOf = ({ members }: ConsensusStatus, role: MemberState['role']): numbe
 
 const connectedOf = ({ members }: ConsensusStatus): number => members.filter(({ connected }) => connected).length;
 
-export const waitingReasonOf = ({ engine, status }: LogOnlyState): string | undefined =>
+export const waitingReasonOf = ({ engine, status }: WitnessState): string | undefined =>
   engine.state.leader === 0 ? whyNoMajority(status.members) : undefined;
 
 /** Returns why this member does not follow a leader as a voter. */
-export function whyNoVoter(state: LogOnlyState): string | undefined {
+export function whyNoVoter(state: WitnessState): string | undefined {
   const { name, engine, status } = state;
   if (engine.logFailure !== undefined) return `the log of this node cannot be written: ${engine.logFailure.reason}`;
   return (
@@ -47,7 +47,7 @@ export function whyNoVoter(state: LogOnlyState): string | undefined {
   );
 }
 
-function serverSection({ runId, uptimeMs }: LogOnlyState): Field[] {
+function serverSection({ runId, uptimeMs }: WitnessState): Field[] {
   return [
     ['process_id', process.pid],
     ['run_id', runId],
@@ -59,7 +59,7 @@ function serverSection({ runId, uptimeMs }: LogOnlyState): Field[] {
   ];
 }
 
-function persistenceSection({ engine, status: { log, members } }: LogOnlyState): Field[] {
+function persistenceSection({ engine, status: { log, members } }: WitnessState): Field[] {
   const laggard = members.find(({ id }) => id === log.heldBy);
   return [
     ['aof_last_write_status', engine.logFailure === undefined ? 'ok' : 'err'],
@@ -70,7 +70,7 @@ function persistenceSection({ engine, status: { log, members } }: LogOnlyState):
   ];
 }
 
-function raftSection(state: LogOnlyState): Field[] {
+function raftSection(state: WitnessState): Field[] {
   const { name, clusterId, engine, status } = state;
   const leader = leaderOf(state);
   return [
@@ -99,7 +99,7 @@ function raftSection(state: LogOnlyState): Field[] {
   ];
 }
 
-const SECTIONS: Readonly<Record<string, (state: LogOnlyState) => Field[]>> = {
+const SECTIONS: Readonly<Record<string, (state: WitnessState) => Field[]>> = {
   Server: serverSection,
   Memory: () => [['used_memory_rss', process.memoryUsage.rss()]],
   Persistence: persistenceSection,
@@ -107,7 +107,7 @@ const SECTIONS: Readonly<Record<string, (state: LogOnlyState) => Field[]>> = {
 };
 
 /** `wanted`: names of sections in lower case; none means all. */
-export function infoText(state: LogOnlyState, wanted: readonly string[]): string {
+export function infoText(state: WitnessState, wanted: readonly string[]): string {
   const wantsAll = wanted.length === 0 || wanted.some((name) => EVERY_SECTION.includes(name));
   return Object.entries(SECTIONS)
     .filter(([title]) => wantsAll || wanted.includes(title.toLowerCase()))
@@ -116,13 +116,13 @@ export function infoText(state: LogOnlyState, wanted: readonly string[]): string
 }
 
 /** Returns the error for commands that need data, with a member that has them. */
-export function refusalText(state: LogOnlyState): string {
+export function refusalText(state: WitnessState): string {
   const other = leaderOf(state) ?? state.status.members.find(({ hasData, connected }) => hasData && connected);
   const advice = other === undefined ? 'a member with data' : `${other.name} at ${other.host}:${other.clientPort}`;
   return `LOGONLY this member has the log only, and answers only INFO: use ${advice}`;
 }
 
-export function metricsText({ name, tls, engine, status }: LogOnlyState): string {
+export function metricsText({ name, tls, engine, status }: WitnessState): string {
   const text = new MetricsText();
   writeBuildInfo(text, { version: VERSION, node_version: process.version, node: name }, tls);
   writeConsensusMetrics(text, {

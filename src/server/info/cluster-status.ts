@@ -1,7 +1,7 @@
 // Shows the Raft group to the server: members, their progress, and requests that only consensus can carry out (WAIT,
 // leadership transfers, changes of members). Owns the last status from consensus, and the clients in WAIT.
 import type { MemberAddress } from '../../base/configuration.ts';
-import type { HeldState, LogState, MemberChange, MemberState } from '../../base/interfaces/link.ts';
+import type { PoisonState, LogState, MemberChange, MemberState } from '../../base/interfaces/link.ts';
 import type { LogPlace } from '../../base/log-place.ts';
 import type { GroupMember, RaftStatus, SessionApi } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -50,7 +50,7 @@ export class ClusterStatus {
     heldBytes: 0,
   };
   /** Records that end every node that applies them, as of the last status. */
-  held: HeldState = { at: undefined, isHolding: false, reason: '', refused: 0 };
+  poison: PoisonState = { at: undefined, isStopped: false, reason: '', refused: 0 };
   #statusAskedMs = -Infinity;
   #statusPending = false;
   #waiters: Waiter[] = [];
@@ -236,7 +236,7 @@ export class ClusterStatus {
       this.#states = status.members;
       this.#whyNoMajority = whyNoMajority(status.members);
       this.#changing = status.changing;
-      this.held = status.held;
+      this.poison = status.poison;
       this.#lastIndex = status.lastIndex;
       this.#syncedIndex = status.syncedIndex;
       this.#log = { firstIndex: status.firstIndex, ...status.log };

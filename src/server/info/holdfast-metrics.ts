@@ -90,13 +90,13 @@ function writeRaft(text: MetricsText, { raft }: InfoSource): void {
     'holdfast_record_held',
     'gauge',
     '1 while this node is held before a record that crashed a process',
-    raft.held.isHolding ? 1 : 0,
+    raft.poison.isStopped ? 1 : 0,
   );
   text.one(
     'holdfast_refused_records',
     'gauge',
     'Log records that the members refused because no node could apply them',
-    raft.held.refused,
+    raft.poison.refused,
   );
   text.one('holdfast_machine_version', 'gauge', 'Machine version of the log', raft.machineVersion);
 }

@@ -1,5 +1,5 @@
 // Gathers the values of INFO. info.ts puts them into Redis's words.
-import type { HeldState } from '../../base/interfaces/link.ts';
+import type { PoisonState } from '../../base/interfaces/link.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
 import type { ServerMode } from '../../commands/cluster/topology.ts';
@@ -151,9 +151,9 @@ export interface InfoRaft {
   /** The log's version. It rises to this build's once the members in `waitsFor` run such a build too. */
   readonly machineVersion: number;
   readonly waitsFor: readonly string[];
-  readonly held: HeldState;
+  readonly poison: PoisonState;
   /** Command of the poison record before which this node has stopped, with user and size; '' if none. */
-  readonly heldCommand: string;
+  readonly poisonCommand: string;
   /** Reason why this node has no majority. */
   readonly waitingReason?: string | undefined;
   /** Lead of this node's clock over those of a majority; negative: behind. */
@@ -165,7 +165,7 @@ export interface InfoRaft {
   /** Number of members that this node reaches, itself included. */
   readonly connected: number;
   /** Names of the witnesses. */
-  readonly logOnly: readonly string[];
+  readonly witnesses: readonly string[];
 }
 
 export interface InfoCommandStat {
@@ -357,8 +357,8 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
     voters: raft.members.filter((member) => member.role === 'voter').length,
     learners: raft.members.filter((member) => member.role === 'learner').length,
     changing: raft.changing,
-    held: group.held,
-    heldCommand: heldCommand(group.held, engine.machine.users),
+    poison: group.poison,
+    poisonCommand: poisonCommand(group.poison, engine.machine.users),
     waitingReason: group.waitingReason,
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,
@@ -373,12 +373,12 @@ function raftOf({ engine, group }: ServerHost): InfoRaft {
         lagMs: m.lagMs,
       })),
     connected: raft.members.filter((m) => m.connected || m.name === raft.nodeName).length,
-    logOnly: raft.members.filter((m) => !m.hasData).map((m) => m.name),
+    witnesses: raft.members.filter((m) => !m.hasData).map((m) => m.name),
     rejoining: raft.members.filter((m) => m.rejoining).map((m) => m.name),
   };
 }
 
-function heldCommand({ command }: HeldState, users: Users): string {
+function poisonCommand({ command }: PoisonState, users: Users): string {
   return command === undefined ? '' : `${command.command} of ${users.nameOf(command.user)}, ${command.bytes} bytes`;
 }
 

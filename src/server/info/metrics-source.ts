@@ -1,5 +1,5 @@
 // Gathers the metrics that INFO lacks.
-import type { HeldState } from '../../base/interfaces/link.ts';
+import type { PoisonState } from '../../base/interfaces/link.ts';
 import type { ServerHost } from '../host.ts';
 import type { Service } from '../service.ts';
 import { infoSource, type InfoSource } from './info-source.ts';
@@ -50,8 +50,8 @@ export function metricsSource(server: ServerHost): MetricsSource {
 }
 
 /** Returns why this node has stopped applying its log, if a record ended a process there. */
-export const holdsBefore = ({ at, isHolding }: HeldState): string | undefined =>
-  at === undefined || !isHolding
+export const stopsBefore = ({ at, isStopped }: PoisonState): string | undefined =>
+  at === undefined || !isStopped
     ? undefined
     : `this node is held before record ${at.record} of entry ${at.index}, which crashed a process; INFO raft ` +
       'says what it waits for';
@@ -64,8 +64,8 @@ export function whyNotReady(server: ServerHost): string | undefined {
 /** Returns why this node does not follow a leader and apply its log. */
 export function whyNotInStep({ engine, group }: ServerHost): string | undefined {
   if (engine.logFailure !== undefined) return `the log of this node cannot be written: ${engine.logFailure.reason}`;
-  const held = holdsBefore(group.held);
-  if (held !== undefined) return held;
+  const poison = stopsBefore(group.poison);
+  if (poison !== undefined) return poison;
   if (group.waitingReason !== undefined) return group.waitingReason;
   if (engine.loading || !engine.machine.bootstrapped) return 'the data are being loaded';
   return engine.leader === 0 ? NO_LEADER : undefined;

@@ -6,7 +6,7 @@ import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import { clientAddressOf, endpointOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
-import { holdsBefore } from '../info/metrics-source.ts';
+import { stopsBefore } from '../info/metrics-source.ts';
 import { subscribedFault } from '../pubsub/client-feeds.ts';
 import type { Admission } from './admission.ts';
 import { SessionMode } from './session-modes.ts';
@@ -119,7 +119,7 @@ export class CommandGate {
     const { engine, group, table, topology } = this.#server;
     const elsewhere = topology.clusterEnabled ? otherDatabaseFault(spec, args) : undefined;
     if (elsewhere !== undefined) return elsewhere;
-    if ((engine.loading || group.held.isHolding) && !this.#runsWhileLoading(spec)) return this.#loadingError;
+    if ((engine.loading || group.poison.isStopped) && !this.#runsWhileLoading(spec)) return this.#loadingError;
     if ((spec.machineVersion ?? 0) > engine.machine.version)
       return engine.logVersion.refusal(spec.machineVersion!, table.fullName(spec));
     const later = spec.laterOptions;
@@ -149,8 +149,8 @@ export class CommandGate {
   }
 
   get #loadingError(): string {
-    const held = holdsBefore(this.#server.group.held);
-    return held === undefined ? this.#server.group.explain(Errors.loading) : `LOADING ${held}`;
+    const poison = stopsBefore(this.#server.group.poison);
+    return poison === undefined ? this.#server.group.explain(Errors.loading) : `LOADING ${poison}`;
   }
 
   #writeRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {

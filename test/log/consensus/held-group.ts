@@ -1,10 +1,10 @@
-// Members of a group that decide on a record: real HeldRecords, marks and refusals each; the log, the engine and the
+// Members of a group that decide on a record: real PoisonRecords, marks and refusals each; the log, the engine and the
 // messages between them are the test's.
 import type { Configuration } from '../../../src/base/configuration.ts';
 import { sealEntry } from '../../../src/base/entry.ts';
 import type { LogPlace } from '../../../src/base/log-place.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
-import { HeldRecords, type HeldMessage } from '../../../src/log/consensus/held-records.ts';
+import { PoisonRecords, type PoisonMessage } from '../../../src/log/consensus/held-records.ts';
 import { Refusals } from '../../../src/log/consensus/refusals.ts';
 import { ApplyMarks, EngineMarks, nameCurrent } from '../../../src/log/disk/apply-marks.ts';
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
@@ -17,7 +17,7 @@ const LOOKS_MS = 1000;
 export interface Sent {
   readonly from: number;
   readonly to: number;
-  readonly message: HeldMessage;
+  readonly message: PoisonMessage;
 }
 
 export class Member {
@@ -29,7 +29,7 @@ export class Member {
   isAway = false;
   isRejoining = false;
   marks!: ApplyMarks;
-  held!: HeldRecords;
+  poison!: PoisonRecords;
   refusals!: Refusals;
   #engine!: EngineMarks;
   readonly #store = {
@@ -57,7 +57,7 @@ export class Member {
     for (const entry of this.#group.log) void this.refusals.appended([entry], 0);
     this.delivered = 0;
     const silent = (): void => undefined;
-    this.held = new HeldRecords({
+    this.poison = new PoisonRecords({
       id: this.id,
       raft: raftOf(this.id),
       marks: this.marks,
@@ -74,7 +74,7 @@ export class Member {
       released: () => {
         // Consensus delivers at once; the tests need that only of an engine that waits right before a record.
         const { ended } = this.marks;
-        if (ended !== undefined && this.delivered === ended.index - 1 && this.held.deliverTo >= ended.index)
+        if (ended !== undefined && this.delivered === ended.index - 1 && this.poison.deliverTo >= ended.index)
           this.delivered = ended.index;
       },
     });
@@ -124,7 +124,7 @@ class GroupRaft {
   }
 
   hasData(id: number): boolean {
-    return !this.#group.logOnly.includes(id);
+    return !this.#group.witnesses.includes(id);
   }
 
   propose(bytes: Uint8Array): ReturnType<Group['propose']> {
@@ -148,10 +148,10 @@ export class Group {
   readonly members: readonly Member[];
   readonly #configuration: Configuration;
 
-  readonly logOnly: readonly number[];
+  readonly witnesses: readonly number[];
 
-  constructor(count: number, logOnly: readonly number[] = []) {
-    this.logOnly = logOnly;
+  constructor(count: number, witnesses: readonly number[] = []) {
+    this.witnesses = witnesses;
     const ids = Array.from({ length: count }, (_, i) => i + 1);
     this.#configuration = initialConfiguration(
       ids.map((id) => ({ id, name: `n${id}`, host: 'h', peerPort: id, clientPort: id })),
@@ -179,9 +179,9 @@ export class Group {
   talk(ms = LOOKS_MS): void {
     for (let passed = 0; passed < ms; passed += 50) {
       this.clock.pass(50);
-      for (const member of this.members) if (!member.isAway) member.held.tick();
+      for (const member of this.members) if (!member.isAway) member.poison.tick();
       for (const { from, to, message } of this.sent.splice(0)) {
-        if (!this.member(from).isAway && !this.member(to).isAway) this.member(to).held.receive(from, message);
+        if (!this.member(from).isAway && !this.member(to).isAway) this.member(to).poison.receive(from, message);
       }
     }
   }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { engineBase, HeldRecords } from '../../../src/log/consensus/held-records.ts';
+import { engineBase, PoisonRecords } from '../../../src/log/consensus/held-records.ts';
 import { Group, type Member } from './held-group.ts';
 
 const FATAL = { index: 50, record: 1 };
@@ -19,11 +19,11 @@ describe('a record that ended processes', () => {
     group.talk();
     expect(group.refused).toEqual(['50 1']);
     // Until that is committed, nobody applies anything from the entry on.
-    expect(group.members.map(({ held }) => held.deliverTo)).toEqual([49, 49, 49]);
+    expect(group.members.map(({ poison }) => poison.deliverTo)).toEqual([49, 49, 49]);
     expect(group.member(3).marks.promises).toMatchObject([FATAL]);
     group.commit = 101;
     group.talk();
-    expect(group.members.map(({ held }) => held.deliverTo)).toEqual([Infinity, Infinity, Infinity]);
+    expect(group.members.map(({ poison }) => poison.deliverTo)).toEqual([Infinity, Infinity, Infinity]);
     expect(group.members.flatMap(({ marks }) => [...marks.promises, marks.ended])).toEqual([
       undefined,
       undefined,
@@ -36,7 +36,7 @@ describe('a record that ended processes', () => {
     const [member] = group.members;
     member!.endsAt(FATAL);
     group.talk();
-    expect([group.refused, member!.held.deliverTo]).toEqual([[], Infinity]);
+    expect([group.refused, member!.poison.deliverTo]).toEqual([[], Infinity]);
     member!.endsAt(FATAL);
     group.talk();
     expect(group.refused).toEqual(['50 1']);
@@ -47,14 +47,14 @@ describe('a record that ended processes', () => {
     group.member(3).applies(50, 2);
     group.talk();
     expect(group.refused).toEqual([]);
-    expect(group.members.map(({ held }) => held.deliverTo)).toEqual([Infinity, Infinity, Infinity]);
+    expect(group.members.map(({ poison }) => poison.deliverTo)).toEqual([Infinity, Infinity, Infinity]);
     group.member(2).endsAt(FATAL);
     group.talk();
-    expect([group.refused, group.member(2).held.deliverTo, HeldRecords.needsSnapshot(group.member(2).marks)]).toEqual([
-      [],
-      49,
-      true,
-    ]);
+    expect([
+      group.refused,
+      group.member(2).poison.deliverTo,
+      PoisonRecords.needsSnapshot(group.member(2).marks),
+    ]).toEqual([[], 49, true]);
   });
 
   test('a member that it ends while replaying its log tries again', () => {
@@ -62,9 +62,9 @@ describe('a record that ended processes', () => {
     for (const member of group.members) member.applies(60);
     group.member(2).start();
     group.member(2).endsAt(FATAL);
-    expect(group.member(2).held.deliverTo).toBe(49);
+    expect(group.member(2).poison.deliverTo).toBe(49);
     group.talk();
-    expect([group.refused, group.member(2).held.deliverTo]).toEqual([[], Infinity]);
+    expect([group.refused, group.member(2).poison.deliverTo]).toEqual([[], Infinity]);
   });
 
   test('a member that passed it by a snapshot starts from one again, also after another record has ended it', () => {
@@ -73,7 +73,7 @@ describe('a record that ended processes', () => {
     group.member(3).applies(60);
     group.talk();
     member.endsAt(FATAL);
-    member.held.restored(55);
+    member.poison.restored(55);
     member.applies(56);
     member.endsAt({ index: 58, record: 0 });
     const startsAfter = (base: number, lastIndex: number): number =>
@@ -87,7 +87,7 @@ describe('a record that ended processes', () => {
     group.talk();
     group.member(2).endsAt({ index: 50, record: 4 });
     group.talk();
-    expect(group.member(2).held.deliverTo).toBe(Infinity);
+    expect(group.member(2).poison.deliverTo).toBe(Infinity);
   });
 
   test.each([1, 2])('a later one is refused while member %i waits for a snapshot', (id) => {
@@ -100,14 +100,14 @@ describe('a record that ended processes', () => {
     stuck.endsAt(FATAL);
     for (const member of others) member.endsAt({ index: 60, record: 0 });
     group.talk(3000);
-    expect([group.refused, stuck.held.deliverTo]).toEqual([['60 0'], 49]);
+    expect([group.refused, stuck.poison.deliverTo]).toEqual([['60 0'], 49]);
   });
 
   test('a record that ended one member only is left to the others, who have not come there', () => {
     const group = new Group(3);
     group.member(2).endsAt(FATAL);
     group.talk();
-    expect([group.refused, group.member(1).held.deliverTo, group.member(3).held.deliverTo]).toEqual([
+    expect([group.refused, group.member(1).poison.deliverTo, group.member(3).poison.deliverTo]).toEqual([
       [],
       Infinity,
       Infinity,
@@ -129,7 +129,7 @@ describe('a record that ended processes', () => {
     group.member(3).endsAt({ index: 45, record: 0 });
     group.member(1).applies(46);
     group.talk();
-    expect(group.member(3).held.deliverTo).toBeGreaterThan(45);
+    expect(group.member(3).poison.deliverTo).toBeGreaterThan(45);
   });
 
   test('an earlier record of its entry that a client knows of is not refused in its place', () => {
@@ -139,7 +139,7 @@ describe('a record that ended processes', () => {
     group.member(2).endsAt(FATAL);
     group.talk();
     expect(group.refused).toEqual([]);
-    expect([group.member(1).held.deliverTo, group.member(2).held.deliverTo]).toEqual([49, Infinity]);
+    expect([group.member(1).poison.deliverTo, group.member(2).poison.deliverTo]).toEqual([49, Infinity]);
   });
 });
 
@@ -147,10 +147,10 @@ test('a step of a move of slots is refused neither by the members nor by an oper
   const group = ended();
   group.isHandover = true;
   group.talk();
-  const { held } = group.member(1);
-  expect(held.refuseByOperator(FATAL)).toBeUndefined();
+  const { poison } = group.member(1);
+  expect(poison.refuseByOperator(FATAL)).toBeUndefined();
   group.talk();
-  expect([group.refused, held.state.reason]).toEqual([[], 'a step of a move of slots is never refused']);
+  expect([group.refused, poison.state.reason]).toEqual([[], 'a step of a move of slots is never refused']);
 });
 
 describe('an operator decides', () => {
@@ -178,11 +178,11 @@ describe('an operator decides', () => {
     const group = ended();
     prepare(group);
     group.talk();
-    const { held } = group.member(1);
-    expect([group.refused, held.state.at]).toEqual([[], FATAL]);
-    expect(held.state.reason).toMatch(reason);
-    expect(held.refuseByOperator({ index: 50, record: 2 })).toMatch(/no member is held/);
-    expect(held.refuseByOperator(FATAL)).toBeUndefined();
+    const { poison } = group.member(1);
+    expect([group.refused, poison.state.at]).toEqual([[], FATAL]);
+    expect(poison.state.reason).toMatch(reason);
+    expect(poison.refuseByOperator({ index: 50, record: 2 })).toMatch(/no member is held/);
+    expect(poison.refuseByOperator(FATAL)).toBeUndefined();
     group.talk();
     expect(group.refused).toEqual(['50 1']);
   });
@@ -194,7 +194,7 @@ describe('an operator decides', () => {
       group.talk();
     }
     expect(group.refused).toEqual(['50 1', '50 2', '50 3']);
-    expect(group.member(1).held.state.reason).toMatch(/within an hour/);
+    expect(group.member(1).poison.state.reason).toMatch(/within an hour/);
   });
 });
 
@@ -207,7 +207,7 @@ describe('a promise', () => {
     expect(group.member(2).marks.promises).toMatchObject([FATAL]);
     group.member(2).marks.forgetEnded();
     for (const member of group.members) member.start();
-    expect(group.members.slice(1).map(({ held }) => held.deliverTo)).toEqual([49, 49]);
+    expect(group.members.slice(1).map(({ poison }) => poison.deliverTo)).toEqual([49, 49]);
   });
 
   test('ends neither by an earlier leader’s word, nor by an earlier question’s', () => {
@@ -217,11 +217,11 @@ describe('a promise', () => {
     const [{ round } = { round: 0 }] = group.member(3).marks.promises;
     const goesOn = (): boolean => group.member(3).marks.promises.length === 0;
     const word = { what: 'goOn', ...FATAL, retries: false } as const;
-    group.member(3).held.receive(1, { ...word, round: round - 1 });
+    group.member(3).poison.receive(1, { ...word, round: round - 1 });
     expect(goesOn()).toBe(false);
     group.term = 2;
     group.leader = 2;
-    for (const from of [1, 2]) group.member(3).held.receive(from, { ...word, round });
+    for (const from of [1, 2]) group.member(3).poison.receive(from, { ...word, round });
     expect(goesOn()).toBe(false);
   });
 
@@ -230,9 +230,9 @@ describe('a promise', () => {
     group.member(3).isAway = true;
     group.talk();
     group.member(3).isAway = false;
-    group.member(1).held.receive(3, { what: 'stands', ...FATAL, standing: 4, round: 1 });
+    group.member(1).poison.receive(3, { what: 'stands', ...FATAL, standing: 4, round: 1 });
     group.clock.pass(300);
-    group.member(1).held.tick();
+    group.member(1).poison.tick();
     expect(group.refused).toEqual([]);
   });
 });
@@ -241,13 +241,13 @@ test('a refusal that the log loses again refuses nothing', () => {
   const group = ended();
   group.commits = false;
   group.talk();
-  const { refusals, held } = group.member(3);
+  const { refusals, poison } = group.member(3);
   const [entry] = group.log;
   void refusals.appended([{ ...entry!, kind: 1 }], 0);
   group.commit = 200;
   expect([refusals.all, refusals.has(50)]).toEqual([[], false]);
   // Its promise still holds, until the next leader decides.
-  expect(held.deliverTo).toBe(49);
+  expect(poison.deliverTo).toBe(49);
 });
 
 describe('beside a witness', () => {
@@ -264,7 +264,7 @@ describe('beside a witness', () => {
     group.member(2).isAway = true;
     group.member(1).endsAt(FATAL);
     group.talk();
-    expect([group.refused, group.member(1).held.state.reason]).toEqual([[], 'n2 cannot be asked']);
+    expect([group.refused, group.member(1).poison.state.reason]).toEqual([[], 'n2 cannot be asked']);
   });
 
   test('the only member with data tries a record twice', () => {
@@ -296,13 +296,13 @@ describe('a node that nobody can help', () => {
     member.applies(FATAL.index);
   }
 
-  const tries = ({ held }: Member): boolean => held.deliverTo >= FATAL.index;
+  const tries = ({ poison }: Member): boolean => poison.deliverTo >= FATAL.index;
 
   test('tries again, with pauses that double up to five minutes, and keeps its time limit', () => {
     const { group, member } = alone();
     for (const seconds of [5, 10, 20, 40, 80, 160, 300, 300]) {
       group.talk(seconds * 1000 - LOOK_MS);
-      expect([tries(member), member.held.state.reason]).toEqual([false, 'n2 cannot be asked']);
+      expect([tries(member), member.poison.state.reason]).toEqual([false, 'n2 cannot be asked']);
       group.talk(2 * LOOK_MS);
       expect([tries(member), member.marks.retriedIndex]).toEqual([true, 0]);
       kill(member);
@@ -315,7 +315,11 @@ describe('a node that nobody can help', () => {
     group.talk(6000);
     member.applies(FATAL.index + 1);
     group.talk();
-    expect([member.marks.ended, member.held.state.at, member.held.deliverTo]).toEqual([undefined, undefined, Infinity]);
+    expect([member.marks.ended, member.poison.state.at, member.poison.deliverTo]).toEqual([
+      undefined,
+      undefined,
+      Infinity,
+    ]);
   });
 
   test('begins its pause only when it has a leader, and has replayed its log', () => {
@@ -337,7 +341,7 @@ describe('a node that nobody can help', () => {
     group.talk(6000);
     kill(member);
     group.talk();
-    expect(member.held.refuseByOperator(FATAL)).toBeUndefined();
+    expect(member.poison.refuseByOperator(FATAL)).toBeUndefined();
     group.talk();
     expect(group.refused).toEqual(['50 1']);
   });
@@ -365,7 +369,7 @@ describe('a node that nobody can help', () => {
     // The leader is cut off from it, and may have refused the record.
     for (let ms = 0; ms < 600_000; ms += 250) {
       group.clock.pass(250);
-      member.held.tick();
+      member.poison.tick();
     }
     expect(tries(member)).toBe(false);
   });
@@ -401,7 +405,7 @@ describe('a node that nobody can help', () => {
       member.start();
       kill(member);
       group.talk(41_000);
-      expect([tries(member), HeldRecords.needsSnapshot(member.marks)]).toEqual([true, false]);
+      expect([tries(member), PoisonRecords.needsSnapshot(member.marks)]).toEqual([true, false]);
     }
   });
 });

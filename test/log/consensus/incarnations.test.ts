@@ -132,10 +132,10 @@ test('a peer that connects is told what committed entries say of the members', (
 });
 
 describe('a witness', () => {
-  const LOG_ONLY = incarnationFrom(OLD, false);
+  const WITNESS = incarnationFrom(OLD, false);
 
   test('refuses builds that would take it for a member with data', () => {
-    const own = new Incarnations({ id: 1, incarnation: LOG_ONLY }, BOOK, new Disk().store());
+    const own = new Incarnations({ id: 1, incarnation: WITNESS }, BOOK, new Disk().store());
     expect(own.admit({ ...identity(2, NEW), machineVersion: 5 }, 1)).toEqual({
       admit: false,
       reason: expect.stringMatching(/needs machine version 6 on all members, and node n2 runs 5/) as string,
@@ -145,17 +145,17 @@ describe('a witness', () => {
 
   test('counts as having data from the moment that an entry may give it some', () => {
     const known = new Disk().membership();
-    expect(known.isLogOnly(2)).toBe(false);
-    known.pinned(2, LOG_ONLY);
-    expect(known.isLogOnly(2)).toBe(true);
+    expect(known.isWitness(2)).toBe(false);
+    known.pinned(2, WITNESS);
+    expect(known.isWitness(2)).toBe(true);
     known.appended(entry(2, NEW, 5));
-    expect(known.isLogOnly(2)).toBe(false);
+    expect(known.isWitness(2)).toBe(false);
   });
 
   test('loses no knowledge of applied records with its disk', () => {
     const departures = new Departures({ meta: () => undefined, lastIndex: 0 }, BOOK.newest.configuration);
     const replace = (index: number, wasLogOnly: boolean): boolean => {
-      const bytes = encodeIncarnationChange({ op: 'replace', node: 2, incarnation: LOG_ONLY, wasLogOnly });
+      const bytes = encodeIncarnationChange({ op: 'replace', node: 2, incarnation: WITNESS, wasLogOnly });
       departures.appended({ index, term: 1, kind: EntryKind.membership, bytes });
       return departures.since(1);
     };

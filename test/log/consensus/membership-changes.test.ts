@@ -28,7 +28,7 @@ class Leader {
   committedConfiguration: ConfigurationAt = { index: 0, configuration: this.configuration };
   readonly matches = new Map<number, number>();
   readonly away = new Set<number>();
-  readonly logOnly = new Set<number>();
+  readonly witness = new Set<number>();
   readonly proposed: ConfigurationChange[] = [];
   readonly answers: (readonly [number, string | undefined])[] = [];
   nowMs = 0;
@@ -56,7 +56,7 @@ class Leader {
   }
 
   hasData(id: number): boolean {
-    return !this.logOnly.has(id);
+    return !this.witness.has(id);
   }
 
   isReady(): boolean {
@@ -258,10 +258,10 @@ describe('a member goes', () => {
 });
 
 describe('beside a witness', () => {
-  function leaderOf(count: number, logOnly: readonly number[]): Leader {
+  function leaderOf(count: number, witnesses: readonly number[]): Leader {
     const leader = new Leader();
     leader.configuration = initialConfiguration(Array.from({ length: count }, (_, i) => address(i + 1)));
-    for (const id of logOnly) leader.logOnly.add(id);
+    for (const id of witnesses) leader.witness.add(id);
     return leader;
   }
 

@@ -22,7 +22,7 @@ const SAMPLES = Number(process.env['EFFECTS_SAMPLES'] ?? 5);
 const SLACK_BYTES = 64;
 const SLACK_SHARE = 1.25;
 /** Writes of which the change stream shows the whole new key, up to its limit: its commands never name a second key. */
-const NEW_KEY_IN_FEED = ['copy', 'move', 'rename', 'renamenx'];
+const NEW_KEY_IN_CHANGES = ['copy', 'move', 'rename', 'renamenx'];
 /** Redis has no command that prepends to a string. */
 const isPrepend = (words: readonly Word[]): boolean => words[0] === 'MEMCACHED' && words.includes('MP');
 
@@ -111,10 +111,10 @@ test('a write that changes as much of a value 100 times as large costs no more',
       const isAlike = a.changes === b.changes && (!/^(x|spop)/.test(name) || b.replyBytes < 1.2 * a.replyBytes + 16);
       if (!isAlike || a.changes === 0) continue;
       compared.add(name);
-      if (!NEW_KEY_IN_FEED.includes(name) && !isPrepend(words)) pairs.push([a, b]);
+      if (!NEW_KEY_IN_CHANGES.includes(name) && !isPrepend(words)) pairs.push([a, b]);
       for (const audience of ['redis', 'holdfast', 'feed'] as const) {
         const isBloomCopy = name === 'copy' && String(words[1]).startsWith('bf');
-        if (audience === 'feed' ? NEW_KEY_IN_FEED.includes(name) : audience === 'redis' && isBloomCopy) continue;
+        if (audience === 'feed' ? NEW_KEY_IN_CHANGES.includes(name) : audience === 'redis' && isBloomCopy) continue;
         if (audience !== 'holdfast' && isPrepend(words)) continue;
         if (b.bytes[audience] > SLACK_SHARE * a.bytes[audience] + SLACK_BYTES)
           faults.push(

@@ -15,7 +15,7 @@ const difference = (a: Region, b: Region): string | undefined =>
   differenceOf(observed(a.node.machine), observed(b.node.machine));
 
 /** Begins the change stream. Returns a function that gives the changes since then, as "event key: command". */
-function feedOf(ask: (command: string) => unknown): () => string[] {
+function changeStreamOf(ask: (command: string) => unknown): () => string[] {
   const [position] = ask('HOLDFAST CHANGES FROM $') as [string];
   return () => {
     const [, changes] = ask(`HOLDFAST CHANGES FROM ${position}`) as [string, string[][][]];
@@ -27,14 +27,14 @@ test('a session store with expiring fields keeps its standby', async () => {
   const { regions, a, b } = await pair('--follow-backlog-bytes', '4mb');
   a.ask(['HSET', 'sessions', ...fieldsOf(20_000)]);
   await regions.caughtUp(b, a);
-  const feed = feedOf((command) => a.ask(command));
+  const changes = changeStreamOf((command) => a.ask(command));
   const before = standbyOf(a.node.server).source.backlogBytes;
   a.ask('MULTI');
   for (let i = 0; i < 100; i++) a.ask(`HSETEX sessions EX 3600 FIELDS 1 f${i} new`);
   a.ask('EXEC');
   for (let i = 0; i < 100; i++) a.ask(`HINCRBY sessions counter 1`);
   expect(standbyOf(a.node.server).source.backlogBytes - before).toBeLessThan(100_000);
-  expect(feed()).toHaveLength(200);
+  expect(changes()).toHaveLength(200);
   await regions.caughtUp(b, a);
   expect(b.state.role).toMatchObject({ copies: 1 });
   expect(difference(a, b)).toBeUndefined();
@@ -44,7 +44,7 @@ test('the change stream has the fields that a command has changed, and calls the
   const { regions, a, b } = await pair();
   a.node.server.expiry.active = true;
   a.ask('HSET h a 1 b 2 c 3 d 4');
-  const feed = feedOf((command) => a.ask(command));
+  const changes = changeStreamOf((command) => a.ask(command));
   const soonMs = a.node.machine.timeMs + 500;
   for (const command of [
     `HSETEX h PXAT ${soonMs} FIELDS 1 a 5`,
@@ -54,8 +54,8 @@ test('the change stream has the fields that a command has changed, and calls the
     'HGETDEL h FIELDS 2 c missing',
   ])
     a.ask(command);
-  await regions.until('the field to be deleted', () => feed().length > 5);
-  expect(feed()).toEqual([
+  await regions.until('the field to be deleted', () => changes().length > 5);
+  expect(changes()).toEqual([
     `hsetex h: HSETEX h PXAT ${soonMs} FIELDS 1 a 5`,
     `hincrby h: HSETEX h PXAT ${soonMs} FIELDS 1 a 6`,
     `hpexpireat h: HPEXPIREAT h ${soonMs} FIELDS 1 b`,
@@ -143,7 +143,7 @@ test('a large result reaches a standby in parts, and shows only with the rest of
 
 test('the change stream of a shard does not show a library that it takes from another', () => {
   const shards = new ManualShards({ one: '0-16383' });
-  const feed = feedOf((command) => shards.ask('one', command));
+  const changes = changeStreamOf((command) => shards.ask('one', command));
   const source = "#!lua name=taken\nredis.register_function('taken', function() return 1 end)";
   const node = shards.node('one');
   const errors: unknown[] = [];
@@ -153,7 +153,7 @@ test('the change stream of a shard does not show a library that it takes from an
   shards.runUntil(() => errors.length > 0);
   expect([errors, node.machine.scripting.libraries.size]).toEqual([[undefined], 1]);
   shards.ask('one', 'SET k v');
-  expect(feed()).toEqual(['set k: SET k v']);
+  expect(changes()).toEqual(['set k: SET k v']);
 });
 
 test('a sorted set keeps its form on a standby, since only a tree keeps a score of -0', async () => {

@@ -102,8 +102,8 @@ const source: InfoSource = {
     voters: 3,
     learners: 0,
     changing: false,
-    held: { at: { index: 41, record: 3 }, isHolding: true, reason: 'n2 cannot be asked', refused: 1 },
-    heldCommand: 'bitfield of ann, 4000 bytes',
+    poison: { at: { index: 41, record: 3 }, isStopped: true, reason: 'n2 cannot be asked', refused: 1 },
+    poisonCommand: 'bitfield of ann, 4000 bytes',
     clockAheadMs: -12,
     machineVersion: 1,
     waitsFor: ['n2', 'n3'],
@@ -116,7 +116,7 @@ const source: InfoSource = {
     ],
     rejoining: [],
     connected: 2,
-    logOnly: [],
+    witnesses: [],
   },
   features: [
     {

@@ -38,9 +38,9 @@ export class Operator extends StandbyClient {
 
   /** Names one member of the other region, whose others are then learned, or all. */
   *#becomeStandby(region: RegionLog, mayDelete: boolean): Steps {
-    const { logOnly, members } = this.world.clusters.get(this.#otherThan(region).name)!;
+    const { witnesses, members } = this.world.clusters.get(this.#otherThan(region).name)!;
     const addresses = members.configuration.members
-      .filter(({ id }) => logOnly.hasData(id))
+      .filter(({ id }) => witnesses.hasData(id))
       .map(({ host, clientPort }) => `${host}:${clientPort}`);
     const named = this.prng.chance(0.5) ? addresses.join() : this.prng.pick(addresses);
     yield* this.#order(region, ['FOLLOW', named, ...(mayDelete ? ['FLUSH'] : [])]);

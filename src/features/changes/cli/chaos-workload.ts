@@ -16,7 +16,7 @@ const At = { command: 6, size: 8 } as const;
 type Page = readonly [next: string, changes: readonly (readonly Answer[])[], more: number];
 
 /** Clusters that each have a change stream of the same writes. */
-export interface Feeds {
+export interface ChangeStreams {
   /** Clients that each stay with one cluster. */
   readonly callers: readonly Caller[];
   /** Resolves once every cluster has all writes so far. */
@@ -93,19 +93,19 @@ class Consumer {
 export class Changes implements Workload {
   readonly name = NAME;
   readonly #notes: Notes;
-  readonly #feeds: Feeds | undefined;
+  readonly #streams: ChangeStreams | undefined;
   /** None if the server is not Holdfast. */
   readonly #consumers: Consumer[] = [];
   #numbers = 0;
 
-  constructor(notes: Notes, feeds?: Feeds) {
+  constructor(notes: Notes, streams?: ChangeStreams) {
     this.#notes = notes;
-    this.#feeds = feeds;
+    this.#streams = streams;
   }
 
   async prepare(client: Caller): Promise<void> {
     await insist(this.#notes, NAME, client, 'DEL', LIST);
-    for (const own of this.#feeds?.callers ?? [undefined]) {
+    for (const own of this.#streams?.callers ?? [undefined]) {
       const consumer = new Consumer(this.#notes, own);
       if (await consumer.begin(client)) this.#consumers.push(consumer);
     }
@@ -127,7 +127,7 @@ export class Changes implements Workload {
   async finish(client: Caller): Promise<void> {
     if (this.#consumers.length === 0) return;
     const { reply } = await insist(this.#notes, NAME, client, 'LRANGE', LIST, '0', '-1');
-    await this.#feeds?.caughtUp();
+    await this.#streams?.caughtUp();
     for (const consumer of this.#consumers) {
       while (await consumer.read(client));
       consumer.compare((reply as readonly Answer[]).map(String));

@@ -46,7 +46,7 @@ interface Call {
   timer: Timer | undefined;
 }
 
-export class ChangeFeed implements ChangesApi {
+export class ChangeStream implements ChangesApi {
   readonly #server: Host;
   /** Tag of this cluster in positions. */
   readonly #cluster: string;

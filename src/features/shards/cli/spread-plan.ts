@@ -47,7 +47,7 @@ function placeOn(host: string, { shard, place }: Member, used: readonly Member[]
 function bestMove(
   members: readonly Placed[],
   hosts: readonly string[],
-  logOnly: readonly Member[],
+  witnesses: readonly Member[],
 ): readonly [Placed, string] | undefined {
   const count = (host: string, shard?: string): number =>
     members.filter((member) => member.place.host === host && member.shard === (shard ?? member.shard)).length;
@@ -56,7 +56,7 @@ function bestMove(
   for (const member of members) {
     const { shard, place, isCostly } = member;
     for (const host of hosts) {
-      if (logOnly.some((other) => other.shard === shard && other.place.host === host)) continue;
+      if (witnesses.some((other) => other.shard === shard && other.place.host === host)) continue;
       const parting = count(place.host, shard) - count(host, shard) - 1;
       const evening = count(place.host) - count(host) - 1;
       if (parting < 0 || (parting === 0 && evening <= 0)) continue;
@@ -67,20 +67,20 @@ function bestMove(
   return best;
 }
 
-/** `logOnly`: members without data. They stay where they are, and no other member of their shard joins them. */
+/** `witnesses`: members without data. They stay where they are, and no other member of their shard joins them. */
 export function planSpread(
   reports: readonly ShardReport[],
   newHosts: readonly string[],
-  logOnly: readonly Member[] = [],
+  witnesses: readonly Member[] = [],
 ): Step[] {
   let members: readonly Placed[] = reports.flatMap(({ name: shard, members: all, leader }) =>
     all.map((place) => ({ shard, place, isCostly: place.id === leader })),
   );
   const hosts = [...new Set([...members.map(({ place }) => place.host), ...newHosts])];
   // Names and ports are not used twice: a removed member's directory and process may still be there.
-  const used = [...members, ...logOnly];
+  const used = [...members, ...witnesses];
   const steps: Step[] = [];
-  for (let move = bestMove(members, hosts, logOnly); move !== undefined; move = bestMove(members, hosts, logOnly)) {
+  for (let move = bestMove(members, hosts, witnesses); move !== undefined; move = bestMove(members, hosts, witnesses)) {
     const [member, host] = move;
     const moved = { shard: member.shard, place: placeOn(host, member, used), isCostly: true };
     steps.push({ shard: member.shard, from: member.place, to: moved.place });

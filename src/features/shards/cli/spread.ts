@@ -133,7 +133,7 @@ function demandHealth(reports: readonly ShardReport[]): void {
 }
 
 /** Asks the leaders, since reports name only members that serve clients. */
-async function logOnlyMembers(target: RespAddress, reports: readonly ShardReport[]): Promise<Member[]> {
+async function witnesses(target: RespAddress, reports: readonly ShardReport[]): Promise<Member[]> {
   const found: Member[] = [];
   for (const report of reports) {
     const leader = await connectShard(target, report);
@@ -155,7 +155,7 @@ export async function spreadShards(args: readonly string[]): Promise<void> {
   const watch = new Watch(await takeOnlyTarget(words, 'spread'));
   const reports = await watch.reports();
   demandHealth(reports);
-  const steps = planSpread(reports, hosts, await logOnlyMembers(watch.target, reports));
+  const steps = planSpread(reports, hosts, await witnesses(watch.target, reports));
   if (steps.length === 0) return print('the members are spread evenly; nothing to do');
   const rows = steps.map(({ shard, from, to }) => [shard, from.name, addressText(from), to.name, addressText(to)]);
   print(tableText([['shard', 'member', 'at', 'becomes', 'at'], ...rows]));
