@@ -18,7 +18,7 @@ const LOOK_EVERY_MS = 50;
 const AFTER_MS = 3000;
 /** A load that takes longer than this is taken to hang. */
 const LOAD_MS_MAX = 60_000;
-const PIECE_BYTES = 256 * 1024;
+const CHUNK_BYTES = 256 * 1024;
 const VALUE = 'x'.repeat(100);
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -26,11 +26,11 @@ const inMiB = (bytes) => (bytes === undefined ? undefined : fixed(bytes / MiB, 0
 const keyOf = (i) => `key:${twelveDigits(i)}`;
 
 /** Yields commands 0 to count − 1 as RESP, in chunks of a few hundred KiB. */
-function* piecesOf(count, command) {
+function* chunksOf(count, command) {
   let text = '';
   for (let i = 0; i < count; i++) {
     text += command(i);
-    if (text.length < PIECE_BYTES) continue;
+    if (text.length < CHUNK_BYTES) continue;
     yield text;
     text = '';
   }
@@ -38,7 +38,7 @@ function* piecesOf(count, command) {
 }
 
 /** Sends all chunks at once, and reads replies meanwhile. */
-async function pipeline(port, pieces, replies) {
+async function pipeline(port, chunks, replies) {
   const connection = await Connection.open(port);
   try {
     await new Promise((resolve, reject) => {
@@ -47,7 +47,7 @@ async function pipeline(port, pieces, replies) {
       connection.onReply = () => {
         if (--left === 0) resolve();
       };
-      for (const piece of pieces) connection.send(piece);
+      for (const chunk of chunks) connection.send(chunk);
     });
   } finally {
     connection.close();
@@ -55,7 +55,7 @@ async function pipeline(port, pieces, replies) {
 }
 
 /** Reads no reply until the kernel has taken all chunks, like a client that builds its whole pipeline first. */
-async function sendThenRead(port, pieces, replyBytes) {
+async function sendThenRead(port, chunks, replyBytes) {
   const socket = net.connect({ port, host: '127.0.0.1' });
   try {
     await new Promise((resolve, reject) => {
@@ -67,7 +67,7 @@ async function sendThenRead(port, pieces, replyBytes) {
         if (left <= 0) resolve();
       });
       socket.pause();
-      for (const piece of pieces) socket.write(piece);
+      for (const chunk of chunks) socket.write(chunk);
       socket.write('', () => socket.resume());
     });
   } finally {
@@ -84,7 +84,7 @@ async function shortLivedKeys({ port, control }, perSecond) {
   for (let turn = 0; turn < 120; turn++) {
     await pipeline(
       port,
-      piecesOf(each, (i) => encode(['SET', keyOf(turn * each + i), VALUE, 'PX', '2000'])),
+      chunksOf(each, (i) => encode(['SET', keyOf(turn * each + i), VALUE, 'PX', '2000'])),
       each,
     );
     await pause(startMs + (turn + 1) * turnMs - nowMs());
@@ -97,11 +97,11 @@ async function copyReplace({ control }) {
 }
 
 async function largeString({ port, control }, bytes) {
-  const piece = Buffer.alloc(MiB, 'x');
-  const whole = Array.from({ length: Math.floor(bytes / MiB) }, () => piece);
+  const chunk = Buffer.alloc(MiB, 'x');
+  const whole = Array.from({ length: Math.floor(bytes / MiB) }, () => chunk);
   await pipeline(
     port,
-    [`*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$${bytes}\r\n`, ...whole, piece.subarray(0, bytes % MiB), '\r\n'],
+    [`*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$${bytes}\r\n`, ...whole, chunk.subarray(0, bytes % MiB), '\r\n'],
     1,
   );
   await control.call('DEL', 'large');
@@ -117,7 +117,7 @@ const CASES = [
     run: ({ port }, count) =>
       pipeline(
         port,
-        piecesOf(count, (i) => encode(['SET', keyOf(i), VALUE])),
+        chunksOf(count, (i) => encode(['SET', keyOf(i), VALUE])),
         count,
       ),
   },
@@ -128,7 +128,7 @@ const CASES = [
     run: ({ port }, count) =>
       sendThenRead(
         port,
-        piecesOf(count, () => encode(['GET', 'kilobyte'])),
+        chunksOf(count, () => encode(['GET', 'kilobyte'])),
         count * '$1000\r\n\r\n'.length + count * 1000,
       ),
   },

@@ -7,7 +7,7 @@ import { RecordView, type Origin, type RecordBuilder } from './machine/record-co
 import type { KeptForward } from './outbound-forwards.ts';
 
 /** Records that fit into one entry. */
-export interface Piece {
+export interface Chunk {
   readonly records: Uint8Array;
   readonly count: number;
 }
@@ -15,23 +15,23 @@ export interface Piece {
 const view = new RecordView();
 
 /** Returns all records of the batch, cut where an entry would become too large or have too many. */
-export function piecesOf(batch: RecordBuilder): Piece[] {
+export function chunksOf(batch: RecordBuilder): Chunk[] {
   const all = batch.bytes.slice(ENTRY_HEADER_BYTES, batch.length);
-  const pieces: Piece[] = [];
+  const chunks: Chunk[] = [];
   let start = 0;
   let from = 0;
   let at = 0;
   for (let number = 0; number < batch.count; number++) {
     view.read(all, at, all.length);
     if (number - from === BATCH_RECORDS_MAX || (number > from && view.end - start > BATCH_TARGET_BYTES)) {
-      pieces.push({ records: all.slice(start, at), count: number - from });
+      chunks.push({ records: all.slice(start, at), count: number - from });
       start = at;
       from = number;
     }
     at = view.end;
   }
-  if (batch.count > from) pieces.push({ records: start === 0 ? all : all.slice(start), count: batch.count - from });
-  return pieces;
+  if (batch.count > from) chunks.push({ records: start === 0 ? all : all.slice(start), count: batch.count - from });
+  return chunks;
 }
 
 /** Returns whether the bytes from `start` on are exactly `count` whole records. */
@@ -80,7 +80,7 @@ function behind(records: Uint8Array, count: number): Uint8Array {
 /** Puts the unapplied records of forwarded batches before those that gathered since. */
 export function putInFront(batch: RecordBuilder, forwards: readonly KeptForward[], capacityMax: number): void {
   // The cut pieces make the batch notice that it is too large for one entry.
-  const newer = piecesOf(batch);
+  const newer = chunksOf(batch);
   batch.clear(capacityMax);
   for (const { records, waiters, applied } of forwards)
     batch.append(behind(records, applied), waiters.length / 2 - applied);

@@ -49,7 +49,7 @@ export class ClientBacklog {
    * Returns true if a client with `own` writes under way must wait for answers before it sends more, like `waiting`
    * others.
    */
-  holds(own: number, waiting: number): boolean {
+  stalls(own: number, waiting: number): boolean {
     if (own < ALWAYS) return false;
     const recordsMax = (AHEAD_MS + Math.min(this.#syncMs, SYNC_MS_MAX)) / this.#recordMs;
     return this.#underWay() >= recordsMax && own >= recordsMax / (waiting + 1);

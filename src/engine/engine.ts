@@ -17,7 +17,7 @@ import { describeRecord } from '../base/record-envelope.ts';
 import { readUint32 } from '../base/uint.ts';
 import { Errors } from '../commands/errors.ts';
 import { ApplyLoop, type ApplyHost, type OtherMessage } from './apply-loop.ts';
-import { areWhole, keepOwn, piecesOf, putInFront, waitersOf, waitersOfEntry, type Piece } from './batches.ts';
+import { areWhole, keepOwn, chunksOf, putInFront, waitersOf, waitersOfEntry, type Chunk } from './batches.ts';
 import { ClientBacklog } from './client-backlog.ts';
 import { ConsensusRequests } from './consensus-requests.ts';
 import { patienceMs, type EngineOptions } from './engine-options.ts';
@@ -327,15 +327,15 @@ export class Engine implements ApplyHost {
       this.#send(entry, this.#batchOpenedMs);
       return;
     }
-    for (const { records, count } of this.#takePieces())
+    for (const { records, count } of this.#takeChunks())
       this.#send(makeEntry(EntryKind.commands, this.machine.version, count, nowMs, records), this.#batchOpenedMs);
   }
 
   /** Empties the batch into pieces that fit into an entry; without a leader it may have grown beyond that. */
-  #takePieces(): Piece[] {
-    const pieces = piecesOf(this.#batch);
+  #takeChunks(): Chunk[] {
+    const chunks = chunksOf(this.#batch);
     this.#batch.clear(BATCH_KEEP_BYTES);
-    return pieces;
+    return chunks;
   }
 
   /** Proposes an entry; clients have waited for it since `openedMs`. */
@@ -349,7 +349,7 @@ export class Engine implements ApplyHost {
   #forward(): void {
     const openedMs = this.#batchOpenedMs;
     const deadlineMs = openedMs + patienceMs(this.#options);
-    for (const { records, count } of this.#takePieces()) {
+    for (const { records, count } of this.#takeChunks()) {
       const id = this.#nextProposal++;
       this.#forwards.add(id, this.term, records, waitersOf(records, count, this.#options.origin), openedMs, deadlineMs);
       this.#options.link.send({ type: 'forward', id, leader: this.leader, term: this.term, count, records });
@@ -445,7 +445,7 @@ export class Engine implements ApplyHost {
         this.logClock.follow(message.majority);
         return;
       case 'restore':
-      case 'piece-asked':
+      case 'chunk-asked':
         this.#snapshotInstall.asked(message);
         return;
       case 'installed':

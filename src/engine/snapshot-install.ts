@@ -10,7 +10,7 @@
 import type { LogBase } from '../base/log-base.ts';
 import type { ConsensusMessage, EngineLink, SnapshotReference } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
-import type { PieceAnswer, PieceRequest } from '../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from '../base/interfaces/snapshot-pieces.ts';
 import type { Machine } from './machine/machine.ts';
 import { encodeReference } from './snapshot-reference.ts';
 
@@ -25,7 +25,7 @@ export interface SnapshotInstaller {
   /**
    * Reads a chunk of a snapshot that was loaded or confirmed; calls `done` later, with the chunk or why there is none.
    */
-  piece(request: PieceRequest, done: (answer: PieceAnswer) => void): void;
+  chunk(request: ChunkRequest, done: (answer: ChunkAnswer) => void): void;
   /**
    * Looks repeatedly for the snapshot that `wanted` returns; calls `done` with the first that this node could start
    * from, and with whether it is in a configured object store.
@@ -56,15 +56,15 @@ export class SnapshotInstall {
   }
 
   /** Handles a request of consensus for a machine, or of a peer for a chunk of a snapshot. */
-  asked(message: Extract<ConsensusMessage, { type: 'restore' | 'piece-asked' }>): void {
+  asked(message: Extract<ConsensusMessage, { type: 'restore' | 'chunk-asked' }>): void {
     if (message.type === 'restore') this.#restore(message.snapshot);
-    else this.#piece(message.id, message.request);
+    else this.#chunk(message.id, message.request);
   }
 
-  #piece(id: number, request: PieceRequest): void {
-    const answer = (answered: PieceAnswer): void => this.#link.send({ type: 'piece', id, answer: answered });
+  #chunk(id: number, request: ChunkRequest): void {
+    const answer = (answered: ChunkAnswer): void => this.#link.send({ type: 'chunk', id, answer: answered });
     if (this.#installer === undefined) answer({ absent: 'it has no snapshots' });
-    else this.#installer.piece(request, answer);
+    else this.#installer.chunk(request, answer);
   }
 
   #restore(snapshot: SnapshotReference): void {

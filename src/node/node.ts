@@ -16,7 +16,7 @@ import { DEFINITION, FEATURES } from '../features/all.ts';
 import { EngineMarks, nameCurrent } from '../log/disk/apply-marks.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
-import { PeerPieces } from '../log/peers/peer-pieces.ts';
+import { PeerChunks } from '../log/peers/peer-pieces.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
 import { PinoLogger } from '../platform/logger.ts';
@@ -352,7 +352,7 @@ export class Node {
       files: new DataFiles(LogKeys.of(values['object-store-key-file'], values['disk-encryption'])),
       openStore: store === undefined ? undefined : () => openNodeStore(store),
       isOwnStore: store?.isOwn === true,
-      pieces: new PeerPieces({
+      chunks: new PeerChunks({
         members: () => server.group.others.map(({ name, host, peerPort }) => ({ name, host, port: peerPort })),
         clusterSecret: values['cluster-secret'],
         clusterId,

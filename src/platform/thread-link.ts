@@ -47,7 +47,7 @@ export class PortEngineLink implements EngineLink {
         this.#port.postMessage({ ...message, payload }, [payload.buffer]);
         return;
       }
-      case 'piece': {
+      case 'chunk': {
         const { answer } = message;
         if ('absent' in answer) return this.#port.postMessage(message);
         const bytes = whole(answer.bytes);

@@ -62,7 +62,7 @@ const MARK_OFFSET = 2 ** 30;
 const MARK_INDEX = 2 ** 20;
 const MARK_TAKES = 2 ** 3;
 /** Size of the chunks in which `raw` copies. */
-const RAW_PIECE_BYTES = 64 * MiB;
+const RAW_CHUNK_BYTES = 64 * MiB;
 
 /** Part of a connection that `sendTo` needs; see src/base/interfaces/client-listener.ts. */
 export interface ReplySocket {
@@ -365,8 +365,8 @@ export class ReplyWriter implements Reply {
 
   /** Copies bytes that are RESP already, such as a message encoded once for many subscribers. */
   raw(bytes: Uint8Array, start: number, end: number): void {
-    for (let from = start; from < end; from += RAW_PIECE_BYTES) {
-      const to = Math.min(end, from + RAW_PIECE_BYTES);
+    for (let from = start; from < end; from += RAW_CHUNK_BYTES) {
+      const to = Math.min(end, from + RAW_CHUNK_BYTES);
       const chunk = this.#room(to - from);
       chunk.set(bytes.subarray(from, to), this.#at);
       this.#at += to - from;

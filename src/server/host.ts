@@ -41,7 +41,7 @@ import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
-import type { HeldBack } from './sessions/held-back.ts';
+import type { StalledWriters } from './sessions/held-back.ts';
 import type { SessionView } from './sessions/session-view.ts';
 import type { QueuedCommands } from './sessions/transaction.ts';
 import type { Snapshots } from './snapshots.ts';
@@ -147,7 +147,7 @@ export interface ServerHost extends ServerApi {
   readonly expiry: Expiry;
   readonly accounts: AccountApi<SessionApi> & {
     /** Returns whether a login must wait until this node knows the current users. */
-    holds(session: SessionView, args: Args): boolean;
+    stalls(session: SessionView, args: Args): boolean;
     /** Returns whether the session's command waits for the current users, which may lift its refusal. */
     looksAgain(session: SessionView): boolean;
     writes(session: SessionView, sequence: number): void;
@@ -159,7 +159,7 @@ export interface ServerHost extends ServerApi {
     /** Reads requirepass again. */
     configured(): void;
   };
-  readonly sessions: ReadonlyMap<number, SessionView> & { readonly heldBack: HeldBack };
+  readonly sessions: ReadonlyMap<number, SessionView> & { readonly stalledWriters: StalledWriters };
   readonly local: LocalRunner;
   readonly gate: {
     /** Returns the error of a command that must not run. */
@@ -193,7 +193,7 @@ export interface ServerHost extends ServerApi {
   readonly pause: PauseApi & {
     readonly size: number;
     has(session: number): boolean;
-    holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
+    stalls(session: SessionView, spec: CommandSpec, args: Args): boolean;
   };
   readonly blocked: BlockedApi & {
     readonly size: number;
@@ -217,7 +217,7 @@ export interface ServerHost extends ServerApi {
   };
   readonly memory: {
     refusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined;
-    holds(session: SessionView, spec: CommandSpec, args: Args): boolean;
+    stalls(session: SessionView, spec: CommandSpec, args: Args): boolean;
   };
   readonly ceiling: {
     /** 0: none. */

@@ -65,7 +65,7 @@ export class MemoryGate<W extends WritingSession> {
   }
 
   /** Returns whether the command must wait for `resume`. */
-  holds(writer: W, spec: CommandSpec, args: Args): boolean {
+  stalls(writer: W, spec: CommandSpec, args: Args): boolean {
     if (writer.transaction.active && spec.name !== 'exec') return false;
     // A script is never refused for lack of memory, since it may need none. But it waits for evictions.
     const bytes =

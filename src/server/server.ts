@@ -55,7 +55,7 @@ import { ClientList } from './sessions/client-list.ts';
 import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
 import { ClientPause } from './sessions/client-pause.ts';
 import { CommandGate } from './sessions/command-gate.ts';
-import { HeldBack } from './sessions/held-back.ts';
+import { StalledWriters } from './sessions/held-back.ts';
 import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
 import { SessionMode } from './sessions/session-modes.ts';
@@ -569,7 +569,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 /** Sessions by number. Remembers the last one found, since a pipeline's replies come together. */
 class Sessions extends Map<number, Session> {
   #last: Session | undefined;
-  readonly heldBack = new HeldBack();
+  readonly stalledWriters = new StalledWriters();
 
   override get(id: number): Session | undefined {
     if (this.#last?.id !== id) this.#last = super.get(id);
@@ -582,7 +582,7 @@ class Sessions extends Map<number, Session> {
   }
 
   override delete(id: number): boolean {
-    this.heldBack.closed(id);
+    this.stalledWriters.closed(id);
     this.#last = undefined;
     return super.delete(id);
   }

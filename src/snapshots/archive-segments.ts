@@ -30,7 +30,7 @@ import { assertNotSealed } from './sealed.ts';
 
 export const ARCHIVE_HEADER_BYTES = 128;
 const FOOTER_BYTES = 12;
-const PIECE_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 const MAGIC = Uint8Array.of(0x48, 0x4f, 0x4c, 0x44, 0x53, 0x45, 0x47, 2);
 const CLUSTER_ID_AT = 56;
 export const CLUSTER_ID_BYTES_MAX = 67;
@@ -66,32 +66,32 @@ export function* encodeSegment(clusterId: string, entries: readonly Uint8Array[]
     firstTimeMs: entryTimeMs(first),
     lastTimeMs: entryTimeMs(last),
   });
-  let piece = new Uint8Array(PIECE_BYTES);
+  let chunk = new Uint8Array(CHUNK_BYTES);
   let used = 0;
   let crc = 0;
   const finish = (): Uint8Array => {
-    const finished = piece.subarray(0, used);
+    const finished = chunk.subarray(0, used);
     crc = crc32(finished, 0, used, crc);
-    piece = new Uint8Array(PIECE_BYTES);
+    chunk = new Uint8Array(CHUNK_BYTES);
     used = 0;
     return finished;
   };
-  piece.set(header);
+  chunk.set(header);
   used += header.length;
   for (const [at, entry] of entries.entries()) {
     assert(
       entryIndex(entry) === entryIndex(first) + at,
       () => `entry ${entryIndex(entry)} where ${entryIndex(first) + at} was expected`,
     );
-    if (used + 4 + entry.length > PIECE_BYTES) yield finish();
-    writeUint32(piece, used, entry.length);
+    if (used + 4 + entry.length > CHUNK_BYTES) yield finish();
+    writeUint32(chunk, used, entry.length);
     used += 4;
-    if (used + entry.length > PIECE_BYTES) {
+    if (used + entry.length > CHUNK_BYTES) {
       yield finish();
       crc = crc32(entry, 0, entry.length, crc);
       yield entry;
     } else {
-      piece.set(entry, used);
+      chunk.set(entry, used);
       used += entry.length;
     }
   }
@@ -250,10 +250,10 @@ class Bytes {
       missing -= part.length;
       this.#rest = this.#rest.subarray(part.length);
     }
-    const piece = Buffer.concat(parts);
+    const chunk = Buffer.concat(parts);
     this.offset += length;
-    this.crc = crc32(piece, 0, length, this.crc);
-    return piece;
+    this.crc = crc32(chunk, 0, length, this.crc);
+    return chunk;
   }
 
   async isAtEnd(): Promise<boolean> {

@@ -251,12 +251,12 @@ export function planRetention(
   );
   // A snapshot with an unreadable manifest (its key may be missing from the key file) may be needed again, with the log
   // behind it.
-  const inDoubt = catalog.snapshots.find(
+  const unconfirmed = catalog.snapshots.find(
     (snapshot) => !goneSnapshots.includes(snapshot) && hasManifest(snapshot) && snapshot.manifest === undefined,
   );
   // If no snapshot is as old as the window, the whole log from its first entry replaces one.
   const logBegins = startAt < 0 && segmentChain(catalog.segments, 0).lastIndex >= oldest.index;
-  const neededBehind = logBegins ? 0 : Math.min(oldest.index, inDoubt?.index ?? Infinity);
+  const neededBehind = logBegins ? 0 : Math.min(oldest.index, unconfirmed?.index ?? Infinity);
   const goneSegments = catalog.segments.filter(({ lastIndex }) => lastIndex <= neededBehind);
   const deletions = [
     ...goneSnapshots.flatMap(({ folder, objects }) => {

@@ -5,14 +5,14 @@ import { progressLines } from '../../src/features/shards/cli/move-progress.ts';
 import { cancelAt } from '../../src/features/shards/cli/move.ts';
 import { type Ask, carryOut, waitFor } from '../../src/features/shards/cli/orders.ts';
 import type { Order } from '../../src/features/shards/cli/rebalance-plan.ts';
-import type { Doubt, Move } from '../../src/features/shards/machine/record.ts';
+import type { UnconfirmedSlots, Move } from '../../src/features/shards/machine/record.ts';
 
 class Shard {
   owned: SlotSet;
   orders: Move<string>[] = [];
   given: Move<string>[] = [];
   fault: string | undefined;
-  doubt: Doubt<string> | undefined;
+  doubt: UnconfirmedSlots<string> | undefined;
   claimed: string | undefined;
   /** False below machine version 8. */
   queues = true;

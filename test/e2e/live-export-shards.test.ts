@@ -79,12 +79,12 @@ describe.skipIf(oracleMissing !== undefined)('a live export', () => {
   });
 
   test('stops when a slot of the target migrates, and lets the source go on', async () => {
-    const [giver, taker] = [target.masters[0]!, target.masters[1]!];
+    const [source, taker] = [target.masters[0]!, target.masters[1]!];
     const key = keyOfShard(0, 3);
-    const run = startExport(nodes()[0]!, giver);
+    const run = startExport(nodes()[0]!, source);
     await run.says(/all data are copied/);
-    await giver.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'MIGRATING', taker.id);
-    onTestFinished(async () => void (await giver.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'STABLE')));
+    await source.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'MIGRATING', taker.id);
+    onTestFinished(async () => void (await source.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'STABLE')));
     await nodes()[0]!.ask('SET', key, 1);
     run.kill('SIGUSR2');
     expect(await ended(run, 1)).toMatch(/slot \d+ is migrating from or to .* nothing was cut over/);

@@ -121,25 +121,25 @@ describe.skipIf(oracleMissing !== undefined)('a live import', () => {
   });
 
   test('stops when a key migrates between masters, and begins again with --flush', async () => {
-    const [giver, taker] = source.masters as [RedisNode, RedisNode];
+    const [sourceShard, taker] = source.masters as [RedisNode, RedisNode];
     const key = keyOfShard(0, 3);
     await source.ask('SET', key, 1);
-    const run = startImport(giver, entry());
+    const run = startImport(sourceShard, entry());
     await run.says(/1 keys were copied/);
-    await taker.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'IMPORTING', giver.id);
-    await giver.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'MIGRATING', taker.id);
-    await giver.client.ask('MIGRATE', '127.0.0.1', taker.port, key, 0, 60_000);
+    await taker.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'IMPORTING', sourceShard.id);
+    await sourceShard.client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'MIGRATING', taker.id);
+    await sourceShard.client.ask('MIGRATE', '127.0.0.1', taker.port, key, 0, 60_000);
     expect(await ended(run, 1)).toMatch(/Keys can't be replicated while their slots move, so nothing was cut over/);
-    expect(await ended(startImport(giver, entry(), '--flush'), 1)).toMatch(/slot \d+ is migrating from or to/);
+    expect(await ended(startImport(sourceShard, entry(), '--flush'), 1)).toMatch(/slot \d+ is migrating from or to/);
 
     // The move is called off, so the slots are as before, and only the streams show what has happened.
     await taker.client.pipeline([['ASKING'], ['DEL', key]]);
-    for (const { client } of [giver, taker]) await client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'STABLE');
+    for (const { client } of [sourceShard, taker]) await client.ask('CLUSTER', 'SETSLOT', slotOfKey(key), 'STABLE');
     await source.ask('SET', key, 2);
-    expect(await ended(startImport(giver, entry(), '--cut-over'), 1)).toMatch(
+    expect(await ended(startImport(sourceShard, entry(), '--cut-over'), 1)).toMatch(
       /has got a key of slot \d+, which was not its own/,
     );
-    expect(await ended(startImport(giver, entry(), '--cut-over', '--flush'), 0)).toMatch(/^1 keys were copied/);
+    expect(await ended(startImport(sourceShard, entry(), '--cut-over', '--flush'), 0)).toMatch(/^1 keys were copied/);
     await expectSameData(source.masters, targets());
   });
 

@@ -37,8 +37,8 @@ test('shards are drained and evened out by memory and by slots, also after a kil
   // The receiver is down, so the first source cannot finish before the command is killed.
   await s3.kill9();
   const move = start('move --slots 0,8000 --into s3');
-  for (const giver of [s1, s2])
-    await until('the order', async () => parseOwnership(String(await giver.ask('HOLDFAST', 'SLOTS')))?.move);
+  for (const source of [s1, s2])
+    await until('the order', async () => parseOwnership(String(await source.ask('HOLDFAST', 'SLOTS')))?.move);
   move.kill('SIGKILL');
   expect(await run('rebalance')).toMatch(/under way:[^]*s1 +s3 +1 [^]*s2 +s3 +1 [^]*no plan is made until they end/);
   const rebalance = start('rebalance --apply');

@@ -12,11 +12,11 @@ const isOrdered = async (node: TestNode): Promise<boolean> =>
 
 test('a key of 100 MiB moves', async () => {
   const shards = await startShards({ nodes: [1, 1], directives: ['--snapshotter', 'no'] });
-  const [giver, receiver] = [shards.shard(0).node(0), shards.shard(1).node(0)];
+  const [source, receiver] = [shards.shard(0).node(0), shards.shard(1).node(0)];
   const key = keyOfShard(0, 2);
   const part = randomBytes(0.75 * MiB).toString('base64');
-  for (let i = 0; i < 100; i++) await giver.ask('APPEND', key, part);
-  await holdfast('shards', 'move', '--slots', String(slotOfKey(key)), '--into', 's2', '--to', addressOf(giver));
+  for (let i = 0; i < 100; i++) await source.ask('APPEND', key, part);
+  await holdfast('shards', 'move', '--slots', String(slotOfKey(key)), '--into', 's2', '--to', addressOf(source));
   expect(await receiver.ask('STRLEN', key)).toBe(100 * MiB);
   expect(await receiver.ask('GETRANGE', key, -MiB, -1)).toBe(part);
 });
@@ -53,16 +53,16 @@ test("a claim of a dead shard's slots can be cancelled, and blocks no later move
 
 test('neither a move back nor --cancel reports success while the slots are still to leave', async () => {
   const shards = await startShards({ nodes: [1, 1, 1] });
-  const [giver, other, receiver] = [shards.shard(0).node(0), shards.shard(1).node(0), shards.shard(2).node(0)];
+  const [source, other, receiver] = [shards.shard(0).node(0), shards.shard(1).node(0), shards.shard(2).node(0)];
   const move = async (...words: string[]): Promise<string> => {
     const { exit, output } = await runHoldfast(['shards', 'move', ...words, '--to', addressOf(other)]);
     return `${exit.code} ${output}`;
   };
   await receiver.kill9();
-  await giver.ask('HOLDFAST', 'MOVESLOTS', 's3', '0-9');
+  await source.ask('HOLDFAST', 'MOVESLOTS', 's3', '0-9');
   await until('the report', async () => String(await other.ask('HOLDFAST', 'SHARDS')).includes('"to":"s3"'));
   expect(await move('--slots', '5-20', '--into', 's1')).toMatch(/^[1-9].*is moving the slots 5-9 to shard s3/);
-  await giver.kill9();
+  await source.kill9();
   await until('the silence', async () => (await other.info('shards')).get('shards_silent')?.includes('s1'));
   expect(await move('--cancel')).toMatch(/^[1-9][^]*shard s1 goes on with its moves/);
 });

@@ -17,16 +17,16 @@ test.skipIf(process.platform !== 'linux')('a key moves although its step takes t
   const plan = { dir, nodes: 1, port: await freePorts(2), snapshots: false, directives: [] };
   const shards = await ChaosShards.start(plan, 2, SECOND_HOST);
   onTestFinished(() => shards.end());
-  const [giver, receiver] = shards.groups as [ChaosNodes, ChaosNodes];
+  const [source, receiver] = shards.groups as [ChaosNodes, ChaosNodes];
   await shards.settle();
   const [key, value] = [keyOfShard(0, 2), randomBytes(270 * KiB).toString('base64')];
-  await giver.askLeader('SET', key, value);
+  await source.askLeader('SET', key, value);
   await until('the giver to know the receiver', async () =>
-    (await giver.askLeader('HOLDFAST', 'SHARDS')).includes('"s2"'),
+    (await source.askLeader('HOLDFAST', 'SHARDS')).includes('"s2"'),
   );
   receiver.network.trouble(OUTSIDE, 0, { bytesPerSecond: 30 * KiB });
   const orderedMs = performance.now();
-  await giver.askLeader('HOLDFAST', 'MOVESLOTS', 's2', String(slotOfKey(key)));
+  await source.askLeader('HOLDFAST', 'MOVESLOTS', 's2', String(slotOfKey(key)));
   expect(await until('the key to arrive', () => receiver.askLeader('GET', key))).toBe(value);
   // Otherwise the step has gone around the proxy.
   expect(performance.now() - orderedMs).toBeGreaterThan(10_000);

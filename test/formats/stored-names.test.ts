@@ -15,7 +15,7 @@ import type { Standby, StandbyReport, PageHead } from '../../src/features/standb
 import { decodeIncarnationChange, encodeIncarnationChange } from '../../src/log/consensus/incarnations.ts';
 import { decodePeerMessage, encodePoisonMessage, encodeSnapshotHead } from '../../src/log/consensus/peer-message.ts';
 import { encodeRefusal } from '../../src/log/consensus/refusals.ts';
-import { encodePieceAnswer, encodePieceRequest } from '../../src/log/peers/piece-messages.ts';
+import { encodeChunkAnswer, encodeChunkRequest } from '../../src/log/peers/piece-messages.ts';
 import type { RunOptions } from '../simulation/simulator.ts';
 import { silentReport } from '../snapshots/log-model.ts';
 import { restored, sinkInto, snapshotOf } from '../snapshots/twins.ts';
@@ -71,8 +71,8 @@ test('messages about snapshots stay as they are', () => {
   const reference = new Uint8Array(0);
   expect(hex(encodeSnapshotHead({ index: 5, term: 2, isInStore: true, reference }))).toBe('940d0502c3');
   const request = { manifestKey: 'k', manifestSha256: 's', part: 'manifest', from: 3, bytesMax: 4 } as const;
-  expect(hex(encodePieceRequest(request))).toBe('9608a16ba173000304');
-  expect(hex(encodePieceAnswer({ absent: 'no' }).head)).toBe('94090000a26e6f');
+  expect(hex(encodeChunkRequest(request))).toBe('9608a16ba173000304');
+  expect(hex(encodeChunkAnswer({ absent: 'no' }).head)).toBe('94090000a26e6f');
 });
 
 test('the options of kept seeds are options of the simulation', () => {

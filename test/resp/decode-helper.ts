@@ -28,7 +28,7 @@ export const encode = (...parts: string[]): string =>
   `*${parts.length}\r\n` + parts.map((part) => `$${part.length}\r\n${part}\r\n`).join('');
 
 /** Feeds the chunks, each in a buffer that is overwritten as soon as the decoder has let go of it. */
-export function decodePieces(pieces: readonly Uint8Array[], options: DecodeOptions = {}): Decoded {
+export function decodeChunks(chunks: readonly Uint8Array[], options: DecodeOptions = {}): Decoded {
   const decoder = new RequestDecoder({ ...LIMITS, ...options.limits });
   decoder.authenticated = options.authenticated ?? true;
   const args = new Args();
@@ -51,8 +51,8 @@ export function decodePieces(pieces: readonly Uint8Array[], options: DecodeOptio
       if (once) return false;
     }
   };
-  for (const piece of pieces) {
-    const chunk = new Uint8Array(piece);
+  for (const part of chunks) {
+    const chunk = new Uint8Array(part);
     decoder.feed(chunk);
     if (options.detach === true) {
       drain(true);
@@ -70,32 +70,32 @@ export function decodePieces(pieces: readonly Uint8Array[], options: DecodeOptio
 }
 
 export function cutAt(bytes: Uint8Array, step: number): Uint8Array[] {
-  const pieces: Uint8Array[] = [];
-  for (let at = 0; at < bytes.length; at += step) pieces.push(bytes.subarray(at, at + step));
-  return pieces;
+  const chunks: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += step) chunks.push(bytes.subarray(at, at + step));
+  return chunks;
 }
 
 export function cutRandomly(bytes: Uint8Array, prng: Prng, lengthMax: number): Uint8Array[] {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   for (let at = 0; at < bytes.length;) {
     const length = prng.between(1, lengthMax);
-    pieces.push(bytes.subarray(at, at + length));
+    chunks.push(bytes.subarray(at, at + length));
     at += length;
   }
-  return pieces;
+  return chunks;
 }
 
 /** Whole; byte by byte; in two at every place (short streams); letting go after each command. All must agree. */
 export function decodeEveryWay(text: string | Uint8Array, options: DecodeOptions = {}): Decoded {
   const bytes = typeof text === 'string' ? bytesOf(text) : text;
-  const whole = decodePieces([bytes], options);
-  expect(decodePieces(cutAt(bytes, 1), options), 'byte by byte').toEqual(whole);
-  expect(decodePieces(cutAt(bytes, 1), { ...options, detach: true }), 'byte by byte, detached').toEqual(whole);
-  expect(decodePieces(cutAt(bytes, 7), { ...options, detach: true }), 'by sevens, detached').toEqual(whole);
+  const whole = decodeChunks([bytes], options);
+  expect(decodeChunks(cutAt(bytes, 1), options), 'byte by byte').toEqual(whole);
+  expect(decodeChunks(cutAt(bytes, 1), { ...options, detach: true }), 'byte by byte, detached').toEqual(whole);
+  expect(decodeChunks(cutAt(bytes, 7), { ...options, detach: true }), 'by sevens, detached').toEqual(whole);
   if (bytes.length <= 400) {
     for (let cut = 1; cut < bytes.length; cut++) {
-      const pieces = [bytes.subarray(0, cut), bytes.subarray(cut)];
-      expect(decodePieces(pieces, options), `cut at ${cut}`).toEqual(whole);
+      const chunks = [bytes.subarray(0, cut), bytes.subarray(cut)];
+      expect(decodeChunks(chunks, options), `cut at ${cut}`).toEqual(whole);
     }
   }
   return whole;

@@ -4,7 +4,7 @@ import { Args } from '../../src/resp/args.ts';
 import { RequestDecoder } from '../../src/resp/decoder.ts';
 import { parseRequestInto } from '../../src/resp/multibulk.ts';
 import { freshSeed } from '../lib/seeds.ts';
-import { bytesOf, cutAt, cutRandomly, decodeEveryWay, decodePieces, encode, LIMITS } from './decode-helper.ts';
+import { bytesOf, cutAt, cutRandomly, decodeEveryWay, decodeChunks, encode, LIMITS } from './decode-helper.ts';
 
 describe('multibulk', () => {
   test('commands, one and many, whole and cut', () => {
@@ -37,8 +37,8 @@ describe('multibulk', () => {
   test('more arguments than an Args begins with', () => {
     const words = Array.from({ length: 1000 }, (_, i) => `word${i}`);
     const stream = bytesOf(encode(...words) + encode('PING'));
-    for (const pieces of [[stream], cutAt(stream, 1), cutAt(stream, 1000)]) {
-      expect(decodePieces(pieces).commands).toEqual([words, ['PING']]);
+    for (const chunks of [[stream], cutAt(stream, 1), cutAt(stream, 1000)]) {
+      expect(decodeChunks(chunks).commands).toEqual([words, ['PING']]);
     }
   });
 
@@ -111,7 +111,7 @@ describe('protocol errors, in Redis’s words', () => {
     expect(decoded.commands).toEqual([['PING']]);
     expect(decoded.end).toBe('error');
     expect(decoded.error).toBe(`Protocol error: ${error}`);
-    const more = decodePieces([bytesOf(input), bytesOf(`\r\n${encode('PING')}`)]);
+    const more = decodeChunks([bytesOf(input), bytesOf(`\r\n${encode('PING')}`)]);
     expect(more.commands).toEqual([]);
     expect(more.end).toBe('error');
   });
@@ -122,15 +122,15 @@ describe('protocol errors, in Redis’s words', () => {
     const ten = Array.from({ length: 10 }, () => 'x');
     expect(decodeEveryWay(encode(...ten), anonymous).commands).toEqual([ten]);
     const long = 'y'.repeat(16384);
-    const pieces = (text: string): Uint8Array[][] => [
+    const chunks = (text: string): Uint8Array[][] => [
       [bytesOf(text)],
       cutAt(bytesOf(text), 1),
       cutAt(bytesOf(text), 999),
     ];
-    for (const way of pieces(encode('AUTH', long)))
-      expect(decodePieces(way, anonymous).commands).toEqual([['AUTH', long]]);
-    for (const way of pieces(encode('AUTH', `${long}y`))) {
-      expect(decodePieces(way, anonymous).error).toBe('Protocol error: unauthenticated bulk length');
+    for (const way of chunks(encode('AUTH', long)))
+      expect(decodeChunks(way, anonymous).commands).toEqual([['AUTH', long]]);
+    for (const way of chunks(encode('AUTH', `${long}y`))) {
+      expect(decodeChunks(way, anonymous).error).toBe('Protocol error: unauthenticated bulk length');
     }
     // Beyond both limits the general error comes first, as in Redis.
     expect(decodeEveryWay('*3000000000\r\n', anonymous).error).toBe('Protocol error: invalid multibulk length');
@@ -202,8 +202,8 @@ describe('inline', () => {
     const limits = { inlineMax: 65536 };
     const words = Array.from({ length: 30_000 }, (_, i) => String(i % 10));
     const line = bytesOf(`${words.join(' ')}\r\n`);
-    expect(decodePieces([line], { limits }).commands).toEqual([words]);
-    expect(decodePieces(cutAt(line, 1000), { limits }).commands).toEqual([words]);
+    expect(decodeChunks([line], { limits }).commands).toEqual([words]);
+    expect(decodeChunks(cutAt(line, 1000), { limits }).commands).toEqual([words]);
   });
 });
 
@@ -215,12 +215,12 @@ describe('memory', () => {
     decoder.feed(head);
     expect(decoder.next(args)).toBe('incomplete');
     expect(decoder.memoryBytes).toBeLessThan(4096);
-    const piece = new Uint8Array(65536).fill(0x61);
+    const chunk = new Uint8Array(65536).fill(0x61);
     let fed = head.length;
     for (let i = 0; i < 512; i++) {
-      decoder.feed(piece);
+      decoder.feed(chunk);
       expect(decoder.next(args)).toBe('incomplete');
-      fed += piece.length;
+      fed += chunk.length;
       expect(decoder.bufferedBytes).toBe(fed);
       expect(decoder.memoryBytes).toBeLessThan(4 * fed + 4096);
     }
@@ -242,8 +242,8 @@ describe('memory', () => {
     const decoder = new RequestDecoder(LIMITS);
     const args = new Args();
     let result: string = 'incomplete';
-    for (const piece of cutAt(stream, 100)) {
-      decoder.feed(piece);
+    for (const chunk of cutAt(stream, 100)) {
+      decoder.feed(chunk);
       result = decoder.next(args);
     }
     expect(result).toBe('command');
@@ -264,8 +264,8 @@ describe('memory', () => {
     const args = new Args();
     const bulk = bytesOf(`$${bytes}\r\n${'x'.repeat(bytes)}\r\n`);
     let result = '';
-    for (const piece of [bytesOf(`*${count}\r\n`), ...Array.from({ length: count }, () => cutAt(bulk, 4000)).flat()]) {
-      decoder.feed(piece);
+    for (const chunk of [bytesOf(`*${count}\r\n`), ...Array.from({ length: count }, () => cutAt(bulk, 4000)).flat()]) {
+      decoder.feed(chunk);
       result = decoder.next(args);
     }
     expect([result, args.count, args.length(count - 1)]).toEqual(['command', count, bytes]);
@@ -276,7 +276,7 @@ describe('memory', () => {
     const count = 1_300_000;
     const decoder = new RequestDecoder({ ...LIMITS, multibulkMax: 0x7fff_ffff });
     const args = new Args();
-    const piece = bytesOf('$4\r\nabcd\r\n'.repeat(5000));
+    const chunk = bytesOf('$4\r\nabcd\r\n'.repeat(5000));
     let fed = 0;
     const feed = (bytes: Uint8Array): string => {
       decoder.feed(bytes);
@@ -286,7 +286,7 @@ describe('memory', () => {
     let result = feed(bytesOf(`*${count}\r\n`));
     for (let given = 0; given < count; given += 5000) {
       expect(result).toBe('incomplete');
-      result = feed(piece);
+      result = feed(chunk);
       expect(decoder.memoryBytes).toBeLessThan(5 * fed + 4096);
     }
     expect(result).toBe('command');
@@ -339,7 +339,7 @@ describe('memory', () => {
     const limits = { queryBufferBytesMax: 50_000 };
     const stream = bytesOf(encode('SET', 'k', 'x'.repeat(60_000)));
     for (const step of [1, 4096]) {
-      const decoded = decodePieces(cutAt(stream, step), { limits });
+      const decoded = decodeChunks(cutAt(stream, step), { limits });
       expect(decoded.end).toBe('error');
       expect(decoded.error).toBe('query buffer limit exceeded');
     }
@@ -368,9 +368,9 @@ describe('random streams', () => {
       const limits = { inlineMax: 1024 };
       const bytes = bytesOf(stream);
       const ways = [[bytes], cutAt(bytes, 1), cutRandomly(bytes, prng, 10), cutRandomly(bytes, prng, 1000)];
-      for (const pieces of ways) {
+      for (const chunks of ways) {
         for (const detach of [false, true]) {
-          const decoded = decodePieces(pieces, { limits, detach });
+          const decoded = decodeChunks(chunks, { limits, detach });
           expect(decoded.commands, `seed ${seed} round ${round}`).toEqual(commands);
           expect(decoded.end).toBe('incomplete');
           expect(decoded.bufferedBytes).toBe(0);
@@ -415,10 +415,10 @@ describe('random streams', () => {
       const bytes = bytesOf(stream);
       const limits = { inlineMax: 20, bulkBytesMax: 50, multibulkMax: 30 };
       const authenticated = prng.chance(0.5);
-      const whole = decodePieces([bytes], { limits, authenticated });
-      for (const pieces of [cutAt(bytes, 1), cutRandomly(bytes, prng, 9)]) {
+      const whole = decodeChunks([bytes], { limits, authenticated });
+      for (const chunks of [cutAt(bytes, 1), cutRandomly(bytes, prng, 9)]) {
         for (const detach of [false, true]) {
-          const decoded = decodePieces(pieces, { limits, authenticated, detach });
+          const decoded = decodeChunks(chunks, { limits, authenticated, detach });
           expect(decoded, `seed ${seed} round ${round}: ${JSON.stringify(stream)}`).toEqual(whole);
         }
       }

@@ -8,8 +8,8 @@ import { bytesOf, cutAt } from './decode-helper.ts';
 function parseCut(text: string, step: number): { values: RespValue[]; error: string | undefined; idle: boolean } {
   const parser = new ReplyParser();
   const values: RespValue[] = [];
-  for (const piece of cutAt(bytesOf(text), step)) {
-    parser.feed(piece);
+  for (const chunk of cutAt(bytesOf(text), step)) {
+    parser.feed(chunk);
     for (let value = parser.next(); value !== undefined; value = parser.next()) values.push(value);
   }
   return { values, error: parser.error, idle: parser.idle };

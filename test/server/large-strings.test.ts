@@ -31,7 +31,7 @@ function leader(): Place {
   return { node, client: node.connect(), discarded };
 }
 
-function sendInPieces(client: ManualSocket, bytes: Uint8Array): void {
+function sendInChunks(client: ManualSocket, bytes: Uint8Array): void {
   for (let at = 0; at < bytes.length; at += MiB) client.sendBytes(bytes.subarray(at, at + MiB));
 }
 
@@ -51,7 +51,7 @@ test('in chunks: it stays where it came, and a copy goes to the log', () => {
   const place = leader();
   const { node, client, discarded } = place;
   client.send('SET other 1');
-  sendInPieces(client, Buffer.concat([resp(['SET', 'key', VALUE]), resp(['INCR', 'other'])]));
+  sendInChunks(client, Buffer.concat([resp(['SET', 'key', VALUE]), resp(['INCR', 'other'])]));
   const { entry } = node.proposals[1]!;
   expect(entry.buffer.byteLength).toBe(entry.length);
   node.commitAll();
@@ -71,7 +71,7 @@ test('the copy for the log is made a little in each turn, and what is written me
   const { node, client } = leader();
   const other = node.connect();
   node.clock.holdsTurns = true;
-  sendInPieces(client, resp(['SET', 'key', VALUE]));
+  sendInChunks(client, resp(['SET', 'key', VALUE]));
   other.send('SET small 1');
   other.send('GET none');
   let turns = 0;
@@ -96,11 +96,11 @@ test.each(['k', 'ke', 'key'])('at once, wherever its words begin (%s)', (key) =>
 test('with more behind it that is still to be read: options, and other commands of a transaction', () => {
   const place = leader();
   const { node, client } = place;
-  sendInPieces(client, Buffer.concat([resp(['SET', 'key', VALUE, 'EX', '100']), resp(['TTL', 'key'])]));
+  sendInChunks(client, Buffer.concat([resp(['SET', 'key', VALUE, 'EX', '100']), resp(['TTL', 'key'])]));
   node.commitAll();
   expect(client.take()).toBe('+OK\r\n:100\r\n');
   expectWhole(place, 'key');
-  sendInPieces(
+  sendInChunks(
     client,
     Buffer.concat([
       resp(['MULTI']),

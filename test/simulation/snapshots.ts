@@ -171,7 +171,7 @@ export class Snapshots {
       start: (base, done) => this.#start(life, base, done, later),
       restore: (snapshot, done) => later(() => done(this.#restore(life, snapshot))),
       loaded: () => this.#loaded.get(life),
-      piece: (_request, done) => later(() => done({ absent: 'there is one object store for all' })),
+      chunk: (_request, done) => later(() => done({ absent: 'there is one object store for all' })),
       confirm: (wanted, done) => {
         const look = (): void => {
           const snapshot = wanted();

@@ -100,14 +100,14 @@ describe('a segment of the archived log', () => {
     const bytes = encode();
     const at = (n: number): number =>
       ARCHIVE_HEADER_BYTES + entries.slice(0, n).reduce((sum, one) => sum + 4 + one.length, 0);
-    const piece = (n: number): Buffer => bytes.subarray(at(n), at(n + 1));
+    const chunk = (n: number): Buffer => bytes.subarray(at(n), at(n + 1));
     const head = bytes.subarray(0, ARCHIVE_HEADER_BYTES);
     const end = bytes.subarray(at(4));
-    expect(await refusal(Buffer.concat([head, piece(0), piece(2), piece(3), end]))).toContain(
+    expect(await refusal(Buffer.concat([head, chunk(0), chunk(2), chunk(3), end]))).toContain(
       'entry 7 where 6 was expected',
     );
-    expect(await refusal(Buffer.concat([head, piece(1)]))).toContain('entry 6 where 5 was expected');
-    expect(await refusal(Buffer.concat([head, piece(0), piece(1), end]))).toContain(
+    expect(await refusal(Buffer.concat([head, chunk(1)]))).toContain('entry 6 where 5 was expected');
+    expect(await refusal(Buffer.concat([head, chunk(0), chunk(1), end]))).toContain(
       '2 entries (it says 4) where the header says 4',
     );
     const other = encode([

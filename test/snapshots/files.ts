@@ -17,22 +17,22 @@ export function write(keyspace: Keyspace, aux: ReadonlyArray<readonly [string, s
   return Buffer.concat([...new RdbWriter(keyspace, { aux }).chunks()]);
 }
 
-/** Feeds the file in chunks of at most `pieceMax` bytes, random lengths where a generator is given. */
+/** Feeds the file in chunks of at most `chunkMax` bytes, random lengths where a generator is given. */
 export function load(
   file: Uint8Array,
   options: RdbReadOptions,
-  pieceMax = Infinity,
+  chunkMax = Infinity,
   random?: Prng,
 ): { keyspace: Keyspace; report: RdbReport } {
   const keyspace = newKeyspace();
   const reader = new RdbReader(keyspace, options);
   for (let at = 0; at < file.length;) {
     const size =
-      random === undefined ? Math.min(pieceMax, file.length) : random.between(1, Math.min(pieceMax, file.length));
+      random === undefined ? Math.min(chunkMax, file.length) : random.between(1, Math.min(chunkMax, file.length));
     // A copy, spoilt afterwards: a reader that keeps a view of it shows.
-    const piece = Uint8Array.from(file.subarray(at, at + size));
-    reader.feed(piece);
-    piece.fill(0xaa);
+    const chunk = Uint8Array.from(file.subarray(at, at + size));
+    reader.feed(chunk);
+    chunk.fill(0xaa);
     at += size;
   }
   return { keyspace, report: reader.end() };

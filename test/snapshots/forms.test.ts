@@ -154,7 +154,7 @@ describe('forms of older releases', () => {
     const harness = new Harness();
     harness.run('ZADD', 'z', '3.3', 'c', '1', 'a');
     const canonical = write(harness.keyspace);
-    const pieces = (...texts: string[]): Buffer => {
+    const chunks = (...texts: string[]): Buffer => {
       const entries = Buffer.concat(
         texts.map((text) =>
           Buffer.concat([Buffer.of(0x80 | text.length), Buffer.from(text), Buffer.of(text.length + 1)]),
@@ -168,13 +168,13 @@ describe('forms of older releases', () => {
     const foreign = new FileBuilder(11)
       .raw(254, 0, 17)
       .string('z')
-      .string(pieces('c', '3.3', 'a', '1'))
+      .string(chunks('c', '3.3', 'a', '1'))
       .end();
     expect(load(foreign, { settings }).keyspace.digest()).toEqual(load(canonical, { settings }).keyspace.digest());
     const hash = new FileBuilder(11)
       .raw(254, 0, 16)
       .string('h')
-      .string(pieces('a', '1', '2', 'b'))
+      .string(chunks('a', '1', '2', 'b'))
       .end();
     expect(keysOf(hash)).toEqual([[0, 'h', 'listpack', -1, ['a=1', '2=b']]]);
     expect(
@@ -182,7 +182,7 @@ describe('forms of older releases', () => {
         new FileBuilder()
           .raw(16)
           .string('h')
-          .string(pieces('a', '1', 'b'))
+          .string(chunks('a', '1', 'b'))
           .end(),
       ).message,
     ).toMatch('key "h" of database 0 has a hash in an odd number of entries, at byte 9');
@@ -191,14 +191,14 @@ describe('forms of older releases', () => {
         new FileBuilder()
           .raw(16)
           .string('h')
-          .string(pieces('a', '1', 'a', '2'))
+          .string(chunks('a', '1', 'a', '2'))
           .end(),
       ).message,
     ).toMatch('a hash that has a field twice');
-    expect(faultOf(new FileBuilder().raw(17).string('z').string(pieces('a', 'x')).end()).message).toMatch(
+    expect(faultOf(new FileBuilder().raw(17).string('z').string(chunks('a', 'x')).end()).message).toMatch(
       'a score that is no number ("x")',
     );
-    expect(faultOf(new FileBuilder().raw(17).string('z').string(pieces('a', 'nan')).end()).message).toMatch(
+    expect(faultOf(new FileBuilder().raw(17).string('z').string(chunks('a', 'nan')).end()).message).toMatch(
       'a score that is no number',
     );
   });

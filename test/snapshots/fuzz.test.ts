@@ -142,8 +142,8 @@ test('AUX fields, however many and long, cost no memory; the first ones are kept
   reader.feed(new FileBuilder().raw(250).string('redis-ver').string('7.0.15').end('none').subarray(0, -9));
   const before = process.memoryUsage();
   for (let i = 0; i < 1000; i++) {
-    const piece = new FileBuilder().raw(250).string(`name${i}`).string(value).end('none');
-    reader.feed(piece.subarray(9, -9));
+    const chunk = new FileBuilder().raw(250).string(`name${i}`).string(value).end('none');
+    reader.feed(chunk.subarray(9, -9));
   }
   const after = process.memoryUsage();
   reader.feed(Buffer.from([255, 0, 0, 0, 0, 0, 0, 0, 0]));

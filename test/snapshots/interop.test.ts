@@ -143,8 +143,8 @@ describe.skipIf(oracleMissing !== undefined)(`with redis-server (${oracleMissing
     ]);
     await oracle.one('SAVE');
     const file = fs.readFileSync(path.join(dir, 'rest.rdb'));
-    for (const pieceMax of [Infinity, 7]) {
-      const { keyspace, report } = load(file, {}, pieceMax);
+    for (const chunkMax of [Infinity, 7]) {
+      const { keyspace, report } = load(file, {}, chunkMax);
       expect(
         allKeys(keyspace)
           .map(({ db, key }) => `${db} ${key}`)

@@ -11,8 +11,8 @@ const options: RdbReadOptions = { nowMs: NOW_MS, leavesOut: true };
 
 /** Keys with their elements, and what was left out; the same whole and byte by byte. */
 function read(file: Uint8Array): { keys: Record<string, unknown>; leftOut: string[]; expiredKeys: number } {
-  const [whole, bytewise] = [Infinity, 1].map((pieceMax) => {
-    const { keyspace, report } = load(file, options, pieceMax);
+  const [whole, bytewise] = [Infinity, 1].map((chunkMax) => {
+    const { keyspace, report } = load(file, options, chunkMax);
     const keys = Object.fromEntries(
       contents(keyspace).map((line) => {
         const [, key, , , elements] = JSON.parse(line) as [number, string, string, number, unknown];

@@ -37,16 +37,16 @@ describe('strings added up beside a load', () => {
     const seed = freshSeed();
     const random = new Prng(seed);
     const file = fileOf(random, 600_000);
-    for (const pieceMax of [file.length, 100, 100_000]) {
+    for (const chunkMax of [file.length, 100, 100_000]) {
       const keyspace = newKeyspace();
       const reader = new RdbReader(keyspace, { isSummedElsewhere: true });
       const strings = new RdbStrings();
       for (let at = 0; at < file.length;) {
-        const piece = new Uint8Array(file.subarray(at, at + random.between(1, pieceMax)));
-        reader.feed(piece);
-        strings.feed(piece);
-        piece.fill(0);
-        at += piece.length;
+        const chunk = new Uint8Array(file.subarray(at, at + random.between(1, chunkMax)));
+        reader.feed(chunk);
+        strings.feed(chunk);
+        chunk.fill(0);
+        at += chunk.length;
       }
       reader.end();
       const whole = keyspace.digestSlow();
@@ -54,7 +54,7 @@ describe('strings added up beside a load', () => {
       const sums = strings.sums();
       if (typeof sums === 'string') throw new Error(`seed ${seed}: ${sums}`);
       for (const { database, low, high } of sums) keyspace.database(database).addDigest(low, high);
-      expect(keyspace.digest(), `seed ${seed}, pieces up to ${pieceMax}`).toEqual(whole);
+      expect(keyspace.digest(), `seed ${seed}, pieces up to ${chunkMax}`).toEqual(whole);
     }
   });
 

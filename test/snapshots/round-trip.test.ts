@@ -25,8 +25,8 @@ describe('a file that is written is loaded again', () => {
       const expected = contents(keyspace).map((line) =>
         line.replace('"raw"', '"?"').replace('"embstr"', '"?"').replace('"int"', '"?"'),
       );
-      for (const pieceMax of [Infinity, 7, 100_000]) {
-        const { keyspace: loaded, report } = load(file, {}, pieceMax, pieceMax === Infinity ? undefined : random);
+      for (const chunkMax of [Infinity, 7, 100_000]) {
+        const { keyspace: loaded, report } = load(file, {}, chunkMax, chunkMax === Infinity ? undefined : random);
         const got = contents(loaded).map((line) =>
           line.replace('"raw"', '"?"').replace('"embstr"', '"?"').replace('"int"', '"?"'),
         );

@@ -11,7 +11,7 @@ import type { LogBase } from '../log-base.ts';
 import type { MajorityClocks } from '../log-clock.ts';
 import type { LogPlace } from '../log-place.ts';
 import type { RecordDescription } from '../record-envelope.ts';
-import type { PieceAnswer, PieceRequest } from './snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from './snapshot-pieces.ts';
 
 /** Reference to a snapshot, the state after the entry at `index`. Only the code that restores it reads `reference`. */
 export interface SnapshotReference {
@@ -75,7 +75,7 @@ export type EngineMessage =
   | { readonly type: 'restore-failed'; readonly index: number }
   | { readonly type: 'status'; readonly id: number }
   /** Answers `piece-asked`. */
-  | { readonly type: 'piece'; readonly id: number; readonly answer: PieceAnswer }
+  | { readonly type: 'chunk'; readonly id: number; readonly answer: ChunkAnswer }
   /** Limits the size of the log on this node's disk; 0 allows as much as there is room for. */
   | { readonly type: 'limit-log'; readonly bytes: number }
   /**
@@ -207,8 +207,8 @@ export type ConsensusMessage =
    * Answered by `restored` or `restore-failed`.
    */
   | { readonly type: 'restore'; readonly snapshot: SnapshotReference }
-  /** Asks for a chunk of a snapshot that this node may have. Answered by `piece`. */
-  | { readonly type: 'piece-asked'; readonly id: number; readonly request: PieceRequest }
+  /** Asks for a chunk of a snapshot that this node may have. Answered by `chunk`. */
+  | { readonly type: 'chunk-asked'; readonly id: number; readonly request: ChunkRequest }
   /**
    * Says whether the restored machine takes over. If `accepted`, the next committed entry is the one after `index`;
    * else the machine is not needed.

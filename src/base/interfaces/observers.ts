@@ -7,7 +7,7 @@
 //   requests.
 // - An observer has one request at a time. Sending a second before the first is answered ends its connection, and so
 //   does any message other than a fetch of the log or a request for a chunk of a snapshot.
-import type { PieceAnswer, PieceRequest } from './snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from './snapshot-pieces.ts';
 
 export interface FeedAnswer {
   /**
@@ -27,7 +27,7 @@ export interface ObserverEvents {
   admit(): string | undefined;
   /** Asks for entries from `from` (≥ 1) on. */
   fetch(observer: number, from: number): void;
-  piece(observer: number, request: PieceRequest): void;
+  chunk(observer: number, request: ChunkRequest): void;
   gone(observer: number): void;
 }
 
@@ -37,7 +37,7 @@ export interface ObserverTransport {
   /** Answers the observer's fetch. Its next request is read only once the kernel has taken the whole answer. */
   answer(observer: number, answer: FeedAnswer): void;
   /** Answers the observer's request for a chunk, in the same way. */
-  answerPiece(observer: number, answer: PieceAnswer): void;
+  answerChunk(observer: number, answer: ChunkAnswer): void;
   /** Ends the observer's connection; calls `gone` before it returns. */
   dropObserver(observer: number, reason: string): void;
 }

@@ -8,19 +8,19 @@
 //   the manifest.
 import { KiB } from '../limits.ts';
 
-export const PIECE_BYTES_MAX = 512 * KiB;
+export const CHUNK_BYTES_MAX = 512 * KiB;
 
 /** Parts of a snapshot; a part's index in this list is its number in messages. */
-export const PIECE_PARTS = ['manifest', 'state', 'data'] as const;
-export type PiecePart = (typeof PIECE_PARTS)[number];
+export const CHUNK_PARTS = ['manifest', 'state', 'data'] as const;
+export type ChunkPart = (typeof CHUNK_PARTS)[number];
 
-export interface PieceRequest {
+export interface ChunkRequest {
   readonly manifestKey: string;
   /** SHA-256 of the manifest, 64 hex digits. */
   readonly manifestSha256: string;
-  readonly part: PiecePart;
+  readonly part: ChunkPart;
   readonly from: number;
-  /** Most bytes wanted, from 1 to PIECE_BYTES_MAX. */
+  /** Most bytes wanted, from 1 to CHUNK_BYTES_MAX. */
   readonly bytesMax: number;
 }
 
@@ -28,15 +28,15 @@ export interface PieceRequest {
  * Request for the newest snapshot that a peer offers; answered by a reference (src/engine/snapshot-reference.ts). No
  * manifest has this name, so releases that do not know the request answer that they have not found it.
  */
-export const NEWEST_SNAPSHOT: PieceRequest = {
+export const NEWEST_SNAPSHOT: ChunkRequest = {
   manifestKey: 'newest',
   manifestSha256: '0'.repeat(64),
   part: 'manifest',
   from: 0,
-  bytesMax: PIECE_BYTES_MAX,
+  bytesMax: CHUNK_BYTES_MAX,
 };
 
-export interface Piece {
+export interface Chunk {
   /** Bytes of the chunk; at least one, unless the part is empty. */
   readonly bytes: Uint8Array;
   /** Size of the whole part. */
@@ -44,15 +44,15 @@ export interface Piece {
 }
 
 /** Chunk, or the reason why the peer does not have it. */
-export type PieceAnswer = Piece | { readonly absent: string };
+export type ChunkAnswer = Chunk | { readonly absent: string };
 
-export interface PieceReader {
+export interface ChunkReader {
   readonly hasPeers: boolean;
   /**
    * Reads a chunk. Throws OperationalError OBJECT_NOT_FOUND if every peer has answered that it does not have it, PEER
    * if not all could be asked.
    */
-  read(request: PieceRequest): Promise<Piece>;
+  read(request: ChunkRequest): Promise<Chunk>;
   /** Excludes the peer that was last read from until `close`, since its bytes failed their check. */
   distrust(): void;
   /** Closes the connection, until the next read. */

@@ -12,7 +12,7 @@ export const SECOND_HOST = '127.0.0.2';
 const DIALER_AT = 14;
 const STALL_MS_MAX = 2000;
 /** Bytes that pass at once on a narrow road. */
-const NARROW_PIECE_BYTES = 4096;
+const NARROW_CHUNK_BYTES = 4096;
 /** Stands for the nodes of another cluster, in place of a node's number. */
 export const OUTSIDE = -1;
 
@@ -47,8 +47,8 @@ class Road {
     while (this.#trouble.isCut === true) await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }
 
-  get pieceBytesMax(): number {
-    return this.#trouble.bytesPerSecond === undefined ? Infinity : NARROW_PIECE_BYTES;
+  get chunkBytesMax(): number {
+    return this.#trouble.bytesPerSecond === undefined ? Infinity : NARROW_CHUNK_BYTES;
   }
 
   /** Waits until a chunk may pass. False: its connection breaks. */
@@ -153,10 +153,10 @@ async function carry(from: net.Socket, to: net.Socket, road: Road): Promise<void
   try {
     for await (const chunk of from as AsyncIterable<Buffer>) {
       for (let at = 0; at < chunk.length;) {
-        const piece = chunk.subarray(at, at + road.pieceBytesMax);
-        if (!(await road.pass(piece.length))) throw new Error('the connection is lost');
-        await new Promise<void>((resolve) => to.write(piece, () => resolve()));
-        at += piece.length;
+        const part = chunk.subarray(at, at + road.chunkBytesMax);
+        if (!(await road.pass(part.length))) throw new Error('the connection is lost');
+        await new Promise<void>((resolve) => to.write(part, () => resolve()));
+        at += part.length;
       }
     }
     await road.open();

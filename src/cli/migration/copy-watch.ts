@@ -25,7 +25,7 @@ const PAUSE_MS = 3_600_000;
 /** Largest lag at which a cut-over begins. */
 const NEAR_MS = 1000;
 /** Longest wait for the last confirmation of the slots. An election takes less. */
-const DOUBT_MS_MAX = 10_000;
+const CONFIRM_MS_MAX = 10_000;
 /** Longest wait for the copy to note why it ends. */
 const STOP_MS_MAX = 10_000;
 
@@ -174,7 +174,7 @@ class CutOver {
         const behindMs = this.#show(feeds, offsets);
         if (!(cutsOver || operator.order.isGiven) || behindMs > NEAR_MS) continue;
         const reason =
-          (await this.#doubt(feeds)) ??
+          (await this.#whyUnconfirmed(feeds)) ??
           (await this.#copyLibraries(controls)) ??
           (await this.#reachWriters(feeds, controls)) ??
           (await this.#pause(feeds, controls));
@@ -220,7 +220,7 @@ class CutOver {
   }
 
   /** Returns a reason unless both sides confirm their slots, and the feeds come from the present masters. */
-  async #doubt(feeds: readonly Feed[]): Promise<string | undefined> {
+  async #whyUnconfirmed(feeds: readonly Feed[]): Promise<string | undefined> {
     const { source, target } = this.#plan;
     const [ofSource, ofTarget] = await Promise.all([source.check(), target.check()]);
     const old = feeds.find(
@@ -316,14 +316,14 @@ class CutOver {
   /** Makes the pause last, and lets the destination compare the keys. Returns its report. */
   async finish(): Promise<string> {
     await this.#pauseWriters(PAUSE_MS);
-    const untilMs = performance.now() + DOUBT_MS_MAX;
-    let doubt: string | undefined;
-    while ((doubt = await this.#doubt(this.#copy.feeds)) !== undefined && performance.now() < untilMs)
+    const untilMs = performance.now() + CONFIRM_MS_MAX;
+    let unconfirmed: string | undefined;
+    while ((unconfirmed = await this.#whyUnconfirmed(this.#copy.feeds)) !== undefined && performance.now() < untilMs)
       await sleep(LOOK_MS);
-    if (doubt !== undefined)
+    if (unconfirmed !== undefined)
       throw new OperationalError(
         'PEER',
-        `the cut-over was called off, and writes resume: ${doubt}. Run this command again${this.#plan.what === 'export' ? ' with --flush' : ''}`,
+        `the cut-over was called off, and writes resume: ${unconfirmed}. Run this command again${this.#plan.what === 'export' ? ' with --flush' : ''}`,
       );
     return this.#plan.destination.finish(this.#keysAtEnd);
   }

@@ -46,12 +46,12 @@ export interface SentCommand {
 }
 
 /** Returns the keys that may differ at a target which has applied the commands by the time `nowMs`. */
-export function doubtedKeys(commands: readonly SentCommand[], nowMs: number): Set<string> {
-  const doubted = new Set<string>();
+export function unconfirmedKeys(commands: readonly SentCommand[], nowMs: number): Set<string> {
+  const unconfirmed = new Set<string>();
   for (const { keys, deadlineMs, isMissed } of commands)
-    if (isMissed || deadlineMs <= nowMs || keys.some((key) => doubted.has(key)))
-      for (const key of keys) doubted.add(key);
-  return doubted;
+    if (isMissed || deadlineMs <= nowMs || keys.some((key) => unconfirmed.has(key)))
+      for (const key of keys) unconfirmed.add(key);
+  return unconfirmed;
 }
 
 export async function openExportTarget(source: Layout, target: Layout, flushes: boolean): Promise<ExportTarget> {
@@ -146,10 +146,10 @@ export class ExportTarget implements Destination {
   }
 
   async commit(): Promise<void> {
-    const doubted = doubtedKeys(this.#step, await this.#settle());
+    const unconfirmed = unconfirmedKeys(this.#step, await this.#settle());
     this.#step = [];
-    for (const key of doubted) await this.#sendWhole(key);
-    if (doubted.size > 0) await this.#settle();
+    for (const key of unconfirmed) await this.#sendWhole(key);
+    if (unconfirmed.size > 0) await this.#settle();
   }
 
   /** Has nothing to note: an export is never resumed. */

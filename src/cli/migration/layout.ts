@@ -70,8 +70,8 @@ export async function readLayout(named: RespAddress): Promise<Layout> {
     return { kind, name, parts, signature: '', check: () => Promise.resolve(undefined) };
   }
   const layout = await (kind === 'shards' ? readShards(named) : readMasters(named));
-  const doubt = await layout.check();
-  if (doubt !== undefined) throw new OperationalError('PEER', doubt);
+  const unconfirmed = await layout.check();
+  if (unconfirmed !== undefined) throw new OperationalError('PEER', unconfirmed);
   const served = layout.parts.reduce((all, { slots }) => all.with(slots), SlotSet.NONE);
   if (served.size < SLOTS)
     throw new OperationalError(
@@ -135,20 +135,20 @@ async function readMasters(named: RespAddress): Promise<Layout> {
     const other = masters.find(({ slots }) => !parts.some((part) => part.slots.text === slots.text));
     // Only a master's own word counts: gossip may be older than the parts.
     if (other?.isSelf === true) throw new SlotsMoved(`the slots of ${addressText(at(other))} have changed`);
-    let doubt = silences[0];
+    let unconfirmed = silences[0];
     for (const part of parts) {
       const master = masters.find(({ slots }) => slots.text === part.slots.text);
       const isNew = master !== undefined && addressText(at(master)) !== addressText(part.address);
       if (master?.isSelf !== true || isNew)
-        doubt ??= `no master has confirmed the slots that ${addressText(part.address)} had`;
+        unconfirmed ??= `no master has confirmed the slots that ${addressText(part.address)} had`;
       if (isNew) part.address = at(master);
     }
-    if (doubt === undefined || other === undefined) return doubt;
+    if (unconfirmed === undefined || other === undefined) return unconfirmed;
     // A master that has given all its slots away says nothing of them: ask the one that has them now.
     const own = (await ask([at(other)])).lines.find(({ isSelf }) => isSelf);
     if (own?.slots.text === other.slots.text)
       throw new SlotsMoved(`the slots of ${addressText(at(other))} have changed`);
-    return doubt;
+    return unconfirmed;
   };
   return { kind: 'masters', name, parts, signature: parts.map(({ slots }) => slots.text).join(), check };
 }
@@ -204,6 +204,6 @@ async function readShards(named: RespAddress): Promise<Layout> {
     name: addressText(named),
     parts,
     signature: parts.map(({ first }) => `${first.name} ${first.changes} ${first.owned}`).join(),
-    check: async () => (await Promise.all(parts.map(checkShard))).find((doubt) => doubt !== undefined),
+    check: async () => (await Promise.all(parts.map(checkShard))).find((unconfirmed) => unconfirmed !== undefined),
   };
 }

@@ -3,7 +3,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { typeIn } from '../../store/keyspace/value-type.ts';
 import { RdbError } from '../../store/rdb/error.ts';
-import { Opcode, PIECE_BYTES, RdbType, VALKEY_VERSION_KNOWN } from '../../store/rdb/format.ts';
+import { Opcode, COPY_BYTES, RdbType, VALKEY_VERSION_KNOWN } from '../../store/rdb/format.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
 import { endPayload, FOOTER_BYTES, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { RdbReader } from '../../store/rdb/reader.ts';
@@ -18,7 +18,7 @@ const badData = 'ERR Bad data format';
 
 /** `isPlain`: see TypeValues.rdbType. */
 export function payloadOf(keyspace: Keyspace, h: Handle, isPlain = false): Uint8Array {
-  const output = new RdbOutput(2 * PIECE_BYTES);
+  const output = new RdbOutput(2 * COPY_BYTES);
   const writer = new ValueWriter(keyspace, output, isPlain);
   const parts: Uint8Array[] = [];
   output.byte(writer.rdbType(h));

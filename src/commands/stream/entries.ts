@@ -133,9 +133,9 @@ export class EntryCursor {
   #loadBefore(behind: number): boolean {
     const { list } = this;
     let at = list.previous(behind);
-    const pieces = list.integer(at).low;
-    if (pieces === 0) return false;
-    for (let left = pieces; left > 0; left--) at = list.previous(at);
+    const chunks = list.integer(at).low;
+    if (chunks === 0) return false;
+    for (let left = chunks; left > 0; left--) at = list.previous(at);
     this.#load(at);
     return true;
   }

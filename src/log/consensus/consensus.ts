@@ -319,8 +319,8 @@ export class Consensus {
       case 'published':
         this.#maintenance.published({ ...message.snapshot, isInStore: message.isInStore === true });
         return;
-      case 'piece':
-        this.#feed?.pieceRead(message.id, message.answer);
+      case 'chunk':
+        this.#feed?.chunkRead(message.id, message.answer);
         return;
       case 'limit-log':
         this.#maintenance.limit(message.bytes);

@@ -458,11 +458,11 @@ export class PoisonRecords {
       ({ standing }) => standing === Standing.ended || (isOverruled && standing === Standing.endedLater),
     );
     const endedMin = isOverruled ? 1 : Math.min(2, others.length + 1);
-    const doubt = some(Standing.endedLater)
+    const unconfirmed = some(Standing.endedLater)
       ? 'a client may have been told that it was applied'
       : this.#cannotAsk(index, others);
     const reason =
-      (isOverruled ? '' : doubt) || (ended.length < endedMin ? '' : this.#whyNotRefused(question, isOverruled));
+      (isOverruled ? '' : unconfirmed) || (ended.length < endedMin ? '' : this.#whyNotRefused(question, isOverruled));
     if (reason !== '') {
       // Nobody stays bound while the record can't be refused: the members show whether it can be applied. A question
       // without promises stays open for its answers, and only those of earlier rounds end.

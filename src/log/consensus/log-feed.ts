@@ -12,9 +12,9 @@ import type { Clock, Timer } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObserverTransport } from '../../base/interfaces/observers.ts';
-import type { PieceAnswer } from '../../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer } from '../../base/interfaces/snapshot-pieces.ts';
 import type { Entry } from '../raft/types.ts';
-import { PieceServer } from './piece-server.ts';
+import { ChunkServer } from './piece-server.ts';
 
 export const FEED_ANSWER_BYTES_MAX = 1 * MiB;
 /** Share of this thread's time for all observers together. */
@@ -53,7 +53,7 @@ interface Fetch {
 
 export class LogFeedServer {
   readonly #options: LogFeedOptions;
-  readonly #pieces: PieceServer;
+  readonly #chunks: ChunkServer;
   /** Unanswered fetches; the observer answered longest ago comes first. */
   readonly #fetches = new Map<number, Fetch>();
   /** Earliest time of each observer's next answer, if its last one reached the end. */
@@ -66,7 +66,7 @@ export class LogFeedServer {
 
   constructor(options: LogFeedOptions) {
     this.#options = options;
-    this.#pieces = new PieceServer(options);
+    this.#chunks = new ChunkServer(options);
   }
 
   /** Registers with the transport, which must not have started yet. */
@@ -80,11 +80,11 @@ export class LogFeedServer {
         this.#fetches.set(observer, { from, askedMs: this.#now(), notBeforeMs: this.#notBeforeMs.get(observer) ?? 0 });
         this.#schedule();
       },
-      piece: (observer, request) => {
-        this.#pieces.ask(observer, request);
+      chunk: (observer, request) => {
+        this.#chunks.ask(observer, request);
       },
       gone: (observer) => {
-        this.#pieces.gone(observer);
+        this.#chunks.gone(observer);
         this.#fetches.delete(observer);
         this.#notBeforeMs.delete(observer);
       },
@@ -92,8 +92,8 @@ export class LogFeedServer {
   }
 
   /** Passes on the engine's answer to a request for a chunk of a snapshot. */
-  pieceRead(observer: number, answer: PieceAnswer): void {
-    this.#pieces.answered(observer, answer);
+  chunkRead(observer: number, answer: ChunkAnswer): void {
+    this.#chunks.answered(observer, answer);
   }
 
   /**

@@ -1,48 +1,48 @@
 // Chunks of snapshots for observers, which the engine reads. Owns the pace.
 //
-// What must hold: all observers together get PIECE_BYTES_PER_SECOND_MAX, and each has one request under way, so that
+// What must hold: all observers together get CHUNK_BYTES_PER_SECOND_MAX, and each has one request under way, so that
 // they overload neither disk, network nor threads. Raft does not wait for them: they have connections of their own.
 import { MiB } from '../../base/limits.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { ObserverTransport } from '../../base/interfaces/observers.ts';
-import type { PieceAnswer, PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from '../../base/interfaces/snapshot-pieces.ts';
 
-export const PIECE_BYTES_PER_SECOND_MAX = 64 * MiB;
+export const CHUNK_BYTES_PER_SECOND_MAX = 64 * MiB;
 
-export interface PieceServerOptions {
+export interface ChunkServerOptions {
   readonly observers: ObserverTransport;
   readonly link: ConsensusLink;
   readonly clock: Clock;
   readonly isHalted: () => boolean;
 }
 
-export class PieceServer {
-  readonly #options: PieceServerOptions;
+export class ChunkServer {
+  readonly #options: ChunkServerOptions;
   /** Observers that wait for an answer. */
   readonly #asking = new Set<number>();
   /** Time at which all chunks requested so far fit the limit of bytes per second. */
   #paidMs = 0;
 
-  constructor(options: PieceServerOptions) {
+  constructor(options: ChunkServerOptions) {
     this.#options = options;
   }
 
-  ask(observer: number, request: PieceRequest): void {
+  ask(observer: number, request: ChunkRequest): void {
     const { clock, link, isHalted } = this.#options;
     this.#asking.add(observer);
     const now = clock.monotonicMs();
     const startMs = Math.max(now, this.#paidMs);
     // Reserves time for the largest possible answer, so that simultaneous requests are served one after another.
-    this.#paidMs = startMs + (1000 * request.bytesMax) / PIECE_BYTES_PER_SECOND_MAX;
+    this.#paidMs = startMs + (1000 * request.bytesMax) / CHUNK_BYTES_PER_SECOND_MAX;
     clock.after(startMs - now, () => {
-      if (this.#asking.has(observer) && !isHalted()) link.send({ type: 'piece-asked', id: observer, request });
+      if (this.#asking.has(observer) && !isHalted()) link.send({ type: 'chunk-asked', id: observer, request });
     });
   }
 
   /** Passes on the engine's answer. */
-  answered(observer: number, answer: PieceAnswer): void {
-    if (this.#asking.delete(observer)) this.#options.observers.answerPiece(observer, answer);
+  answered(observer: number, answer: ChunkAnswer): void {
+    if (this.#asking.delete(observer)) this.#options.observers.answerChunk(observer, answer);
   }
 
   gone(observer: number): void {

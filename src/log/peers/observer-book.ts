@@ -2,9 +2,9 @@
 // tcp-peers.ts owns the connections. The guarantees are in src/base/interfaces/observers.ts.
 import { assert } from '../../base/assert.ts';
 import type { FeedAnswer, ObserverEvents } from '../../base/interfaces/observers.ts';
-import type { PieceAnswer, PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from '../../base/interfaces/snapshot-pieces.ts';
 import { decodeFetch, encodeAnswer, headFields } from './feed-messages.ts';
-import { decodePieceRequest, encodePieceAnswer, PIECE_REQUEST } from './piece-messages.ts';
+import { decodeChunkRequest, encodeChunkAnswer, CHUNK_REQUEST } from './piece-messages.ts';
 
 /** Most observers at a time. Others are refused, and may try again. */
 export const OBSERVERS_MAX = 8;
@@ -26,7 +26,7 @@ interface Observer {
 }
 
 /** Request of an observer: an index of the log to fetch from, or a chunk of a snapshot. */
-type Question = number | PieceRequest;
+type Question = number | ChunkRequest;
 
 export class ObserverBook {
   readonly #nodeName: string;
@@ -67,7 +67,7 @@ export class ObserverBook {
     const observer = this.#byConnection.get(connection);
     if (observer === undefined) return;
     const fields = headFields(head);
-    const question = fields?.[0] === PIECE_REQUEST ? decodePieceRequest(fields, body) : decodeFetch(fields, body);
+    const question = fields?.[0] === CHUNK_REQUEST ? decodeChunkRequest(fields, body) : decodeFetch(fields, body);
     if (typeof question === 'string') return connection.drop(question);
     if (observer.state === 'asked' || observer.next !== undefined)
       return connection.drop('an observer asked again before it was answered');
@@ -79,15 +79,15 @@ export class ObserverBook {
     observer.state = 'asked';
     observer.next = undefined;
     if (typeof question === 'number') this.#events?.fetch(observer.id, question);
-    else this.#events?.piece(observer.id, question);
+    else this.#events?.chunk(observer.id, question);
   }
 
   answer(id: number, answer: FeedAnswer): void {
     this.#answer(id, () => ({ head: encodeAnswer(answer, this.#nodeName), body: answer.entries }));
   }
 
-  answerPiece(id: number, answer: PieceAnswer): void {
-    this.#answer(id, () => encodePieceAnswer(answer));
+  answerChunk(id: number, answer: ChunkAnswer): void {
+    this.#answer(id, () => encodeChunkAnswer(answer));
   }
 
   #answer(id: number, message: () => { readonly head: Uint8Array; readonly body: readonly Uint8Array[] }): void {

@@ -5,19 +5,19 @@
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
-import type { Piece, PieceReader, PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
+import type { Chunk, ChunkReader, ChunkRequest } from '../../base/interfaces/snapshot-pieces.ts';
 import { ObserverConnection, type FeedMember, type ObserverTimings } from './observer-connection.ts';
 import type { PeerTls } from './peer-dial.ts';
-import { decodePieceAnswer, encodePieceRequest } from './piece-messages.ts';
+import { decodeChunkAnswer, encodeChunkRequest } from './piece-messages.ts';
 
-export interface PieceTimings extends ObserverTimings {
+export interface ChunkTimings extends ObserverTimings {
   /** Time after which a member that gives no chunk is left for another: its object store may not answer. */
   readonly answerTimeoutMs: number;
 }
 
-const TIMINGS_DEFAULT: PieceTimings = { handshakeTimeoutMs: 5000, idleTimeoutMs: 15_000, answerTimeoutMs: 20_000 };
+const TIMINGS_DEFAULT: ChunkTimings = { handshakeTimeoutMs: 5000, idleTimeoutMs: 15_000, answerTimeoutMs: 20_000 };
 
-export interface PeerPiecesOptions {
+export interface PeerChunksOptions {
   /** Returns the members that may be asked now, in order. */
   readonly members: () => readonly FeedMember[];
   readonly clusterSecret: string;
@@ -26,21 +26,21 @@ export interface PeerPiecesOptions {
   readonly name: string;
   readonly tls?: PeerTls | undefined;
   readonly logger: Logger;
-  readonly timings?: PieceTimings;
+  readonly timings?: ChunkTimings;
 }
 
-export class PeerPieces implements PieceReader {
-  readonly #options: PeerPiecesOptions;
+export class PeerChunks implements ChunkReader {
+  readonly #options: PeerChunksOptions;
   #connection: ObserverConnection | undefined;
   /** Names of members whose chunks proved wrong. */
   readonly #distrusted = new Set<string>();
   #reading = false;
 
-  constructor(options: PeerPiecesOptions) {
+  constructor(options: PeerChunksOptions) {
     this.#options = options;
   }
 
-  async read(request: PieceRequest): Promise<Piece> {
+  async read(request: ChunkRequest): Promise<Chunk> {
     assert(!this.#reading, 'only one read may be pending');
     this.#reading = true;
     try {
@@ -69,7 +69,7 @@ export class PeerPieces implements PieceReader {
     this.#connection = undefined;
   }
 
-  async #read(request: PieceRequest): Promise<Piece> {
+  async #read(request: ChunkRequest): Promise<Chunk> {
     const all = this.#options.members();
     const members = all.filter(({ name }) => !this.#distrusted.has(name));
     const reasons: string[] = [];
@@ -88,7 +88,7 @@ export class PeerPieces implements PieceReader {
   }
 
   /** Returns the chunk, that this member lacks it (`absent`), or what went wrong. */
-  async #ask(member: FeedMember, request: PieceRequest): Promise<Piece | { readonly absent: string } | string> {
+  async #ask(member: FeedMember, request: ChunkRequest): Promise<Chunk | { readonly absent: string } | string> {
     const connection = await this.#connected(member);
     if (typeof connection === 'string') return connection;
     const { answerTimeoutMs } = this.#options.timings ?? TIMINGS_DEFAULT;
@@ -96,9 +96,9 @@ export class PeerPieces implements PieceReader {
       () => connection.end({ kind: 'lost', text: `no answer within ${answerTimeoutMs} ms` }),
       answerTimeoutMs,
     );
-    const outcome = await connection.ask(encodePieceRequest(request));
+    const outcome = await connection.ask(encodeChunkRequest(request));
     clearTimeout(timer);
-    const answer = 'failure' in outcome ? outcome.failure.text : decodePieceAnswer(outcome.head, outcome.body, request);
+    const answer = 'failure' in outcome ? outcome.failure.text : decodeChunkAnswer(outcome.head, outcome.body, request);
     if (typeof answer === 'object' && 'bytes' in answer) return answer;
     this.#drop();
     return answer;

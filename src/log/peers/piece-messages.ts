@@ -11,61 +11,61 @@ import { isCount } from '../../base/checks.ts';
 import { crc32 } from '../../base/crc32.ts';
 import { objectKeyFault } from '../../base/interfaces/object-store.ts';
 import {
-  PIECE_BYTES_MAX,
-  PIECE_PARTS,
-  type PieceAnswer,
-  type PieceRequest,
+  CHUNK_BYTES_MAX,
+  CHUNK_PARTS,
+  type ChunkAnswer,
+  type ChunkRequest,
 } from '../../base/interfaces/snapshot-pieces.ts';
 import { headFields } from './feed-messages.ts';
 
-export const PIECE_REQUEST = 8;
-const PIECE_ANSWER = 9;
+export const CHUNK_REQUEST = 8;
+const CHUNK_ANSWER = 9;
 const REASON_CHARS_MAX = 500;
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' });
 const NO_BODY: readonly Uint8Array[] = [];
 
-export function encodePieceRequest({ manifestKey, manifestSha256, part, from, bytesMax }: PieceRequest): Uint8Array {
-  return packr.pack([PIECE_REQUEST, manifestKey, manifestSha256, PIECE_PARTS.indexOf(part), from, bytesMax]);
+export function encodeChunkRequest({ manifestKey, manifestSha256, part, from, bytesMax }: ChunkRequest): Uint8Array {
+  return packr.pack([CHUNK_REQUEST, manifestKey, manifestSha256, CHUNK_PARTS.indexOf(part), from, bytesMax]);
 }
 
 /** Returns the request, or a text that says what is wrong. Never throws. */
-export function decodePieceRequest(fields: readonly unknown[], body: readonly Uint8Array[]): PieceRequest | string {
+export function decodeChunkRequest(fields: readonly unknown[], body: readonly Uint8Array[]): ChunkRequest | string {
   const malformed = 'an observer sent a malformed request for a snapshot chunk';
   const [, manifestKey, manifestSha256, partNumber, from, bytesMax] = fields;
   if (fields.length !== 6 || body.length > 0 || !isCount(partNumber) || !isCount(from) || !isCount(bytesMax))
     return malformed;
   if (typeof manifestKey !== 'string' || objectKeyFault(manifestKey) !== undefined) return malformed;
   if (typeof manifestSha256 !== 'string' || !/^[0-9a-f]{64}$/.test(manifestSha256)) return malformed;
-  const part = PIECE_PARTS[partNumber];
-  if (part === undefined || bytesMax < 1 || bytesMax > PIECE_BYTES_MAX) return malformed;
+  const part = CHUNK_PARTS[partNumber];
+  if (part === undefined || bytesMax < 1 || bytesMax > CHUNK_BYTES_MAX) return malformed;
   return { manifestKey, manifestSha256, part, from, bytesMax };
 }
 
-export function encodePieceAnswer(answer: PieceAnswer): {
+export function encodeChunkAnswer(answer: ChunkAnswer): {
   readonly head: Uint8Array;
   readonly body: readonly Uint8Array[];
 } {
   if ('absent' in answer)
     return {
-      head: packr.pack([PIECE_ANSWER, 0, 0, answer.absent.slice(0, REASON_CHARS_MAX) || 'it is not here']),
+      head: packr.pack([CHUNK_ANSWER, 0, 0, answer.absent.slice(0, REASON_CHARS_MAX) || 'it is not here']),
       body: NO_BODY,
     };
   const { bytes, totalBytes } = answer;
   return {
-    head: packr.pack([PIECE_ANSWER, totalBytes, crc32(bytes), '']),
+    head: packr.pack([CHUNK_ANSWER, totalBytes, crc32(bytes), '']),
     body: bytes.length === 0 ? NO_BODY : [bytes],
   };
 }
 
 /** Returns the answer to `request`, or a text that says what is wrong with it. Never throws. */
-export function decodePieceAnswer(
+export function decodeChunkAnswer(
   head: Uint8Array,
   body: readonly Uint8Array[],
-  { from, bytesMax }: PieceRequest,
-): PieceAnswer | string {
+  { from, bytesMax }: ChunkRequest,
+): ChunkAnswer | string {
   const fields = headFields(head);
-  if (fields?.[0] !== PIECE_ANSWER) return 'it sent a message that is not a snapshot piece';
+  if (fields?.[0] !== CHUNK_ANSWER) return 'it sent a message that is not a snapshot piece';
   const [, totalBytes, crc, absent] = fields;
   if (!isCount(totalBytes) || !isCount(crc) || typeof absent !== 'string' || body.length > 1)
     return 'it sent a malformed answer';

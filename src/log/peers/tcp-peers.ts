@@ -20,7 +20,7 @@ import { INFLIGHT_BYTES_MAX } from '../../base/limits.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { FeedAnswer, ObserverEvents, ObserverTransport } from '../../base/interfaces/observers.ts';
-import type { PieceAnswer } from '../../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer } from '../../base/interfaces/snapshot-pieces.ts';
 import type { PeerAddress, PeerIdentity, Transport, TransportEvents } from '../../base/interfaces/transport.ts';
 import { LogLimiter } from '../../platform/logger.ts';
 import { TlsAcceptor } from '../../platform/tls-acceptor.ts';
@@ -210,8 +210,8 @@ export class TcpPeers implements Transport, ObserverTransport {
     this.#observers.answer(observer, answer);
   }
 
-  answerPiece(observer: number, answer: PieceAnswer): void {
-    this.#observers.answerPiece(observer, answer);
+  answerChunk(observer: number, answer: ChunkAnswer): void {
+    this.#observers.answerChunk(observer, answer);
   }
 
   dropObserver(observer: number, reason: string): void {

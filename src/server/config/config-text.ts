@@ -40,14 +40,14 @@ export function textOf(bytes: Uint8Array): string {
 }
 
 export function bytesOf(text: string): Uint8Array {
-  const pieces = text
+  const chunks = text
     .split(/([\uDC80-\uDCFF])/u)
-    .map((piece) => (STRAY.test(piece) ? Uint8Array.of(piece.charCodeAt(0) - STRAY_AT) : encoder.encode(piece)));
-  const bytes = new Uint8Array(pieces.reduce((sum, piece) => sum + piece.length, 0));
+    .map((chunk) => (STRAY.test(chunk) ? Uint8Array.of(chunk.charCodeAt(0) - STRAY_AT) : encoder.encode(chunk)));
+  const bytes = new Uint8Array(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
   let at = 0;
-  for (const piece of pieces) {
-    bytes.set(piece, at);
-    at += piece.length;
+  for (const chunk of chunks) {
+    bytes.set(chunk, at);
+    at += chunk.length;
   }
   return bytes;
 }

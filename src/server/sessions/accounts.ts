@@ -133,11 +133,11 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 
   /** Returns whether a login must wait until this node knows the current users. */
-  holds(session: SessionView, args: Args): boolean {
+  stalls(session: SessionView, args: Args): boolean {
     const { engine } = this.#server;
     if (args.is(0, 'HELLO') && args.count < 5) return false;
     // Earlier commands must finish under the user who sent them.
-    if (!session.order.idle || this.#tokens.holds(session, args)) return true;
+    if (!session.order.idle || this.#tokens.stalls(session, args)) return true;
     if (this.#loggingIn.get(session) === true) {
       this.#loggingIn.delete(session);
       return false;

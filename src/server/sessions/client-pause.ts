@@ -60,7 +60,7 @@ export class ClientPause {
     if (this.#untilMs !== 0 && nowMs >= this.#untilMs) this.end();
   }
 
-  holds(session: SessionView, spec: CommandSpec, args: Args): boolean {
+  stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
     if (!this.#isInForce || !this.#concerns(session, spec, args)) return false;
     this.#waiting.add(session.id);
     return true;

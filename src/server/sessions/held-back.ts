@@ -2,17 +2,17 @@
 // long pipelines, while they would delay the others (src/engine/client-backlog.ts).
 import type { Engine } from '../../engine/engine.ts';
 
-export class HeldBack {
+export class StalledWriters {
   readonly #long = new Set<number>();
 
   /** Returns whether the client's next write must wait. Its answers or `uncongested` let it continue. */
-  holds(engine: Engine, id: number, pendingWrites: number): boolean {
+  stalls(engine: Engine, id: number, pendingWrites: number): boolean {
     if (engine.congested) {
       engine.backpressure.note();
       return true;
     }
     if (this.#long.size > 0) this.#long.delete(id);
-    if (!engine.backlog.holds(pendingWrites, this.#long.size)) return false;
+    if (!engine.backlog.stalls(pendingWrites, this.#long.size)) return false;
     this.#long.add(id);
     return true;
   }

@@ -92,7 +92,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   #silentCommand = false;
   #silentDeferred = false;
   /** Commands wait until the client reads its replies. */
-  #outputHeld = false;
+  #isOutputStalled = false;
   /** Bytes waiting for the kernel above which input is left alone (client-memory.ts). */
   outputAllowance = OUTPUT_ALLOWANCE_BYTES;
   #inputFailed = false;
@@ -171,8 +171,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       while (!this.closing && !this.#deferred && !this.#closeWhenAnswered) {
         if (this.#isDrained) break;
         if (++commands % COMMANDS_PER_LOOK === 0) this.#look(this.monotonicMs());
-        this.#outputHeld = this.writer.pendingBytes > outputRoom;
-        if (this.#outputHeld || this.#heldOver) break;
+        this.#isOutputStalled = this.writer.pendingBytes > outputRoom;
+        if (this.#isOutputStalled || this.#heldOver) break;
         if (this.#stalled !== undefined) {
           const bytes = this.#stalled;
           this.#stalled = undefined;
@@ -202,7 +202,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   }
 
   /** Commands may wait for something other than bytes. */
-  get #holdsInput(): boolean {
+  get #stallsInput(): boolean {
     return this.#stalled !== undefined || this.#deferred || this.#heldOver;
   }
 
@@ -211,21 +211,21 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const { waitsForReader } = this;
     if (waitsForReader) this.#server.clientMemory.hold(this);
     // A blocked client is always read, to notice the end of its input.
-    const isPatient = (this.#holdsInput || this.#isDrained) && !this.#server.blocked.has(this.id);
+    const isPatient = (this.#stallsInput || this.#isDrained) && !this.#server.blocked.has(this.id);
     const pause = waitsForReader || (isPatient && this.decoder.bufferedBytes > INPUT_PAUSE_BYTES);
     if (pause !== this.#inputPaused) this.socket[pause ? 'pause' : 'resume']();
     this.#inputPaused = pause;
   }
 
   get waitsForReader(): boolean {
-    return this.#outputHeld || this.socket.bufferedBytes > this.outputAllowance;
+    return this.#isOutputStalled || this.socket.bufferedBytes > this.outputAllowance;
   }
 
   /** Sets how much may wait for the kernel, and continues if commands waited for that. */
   allowOutput(bytes: number): void {
     this.outputAllowance = bytes;
     this.#balanceInput();
-    if (this.#outputHeld) this.process();
+    if (this.#isOutputStalled) this.process();
   }
 
   #protocolError(): void {
@@ -260,7 +260,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const server = this.#server;
     const found = server.table.lookup(args);
     const spec = this.transaction.active ? found : (found?.alone ?? found);
-    if (this.order.isFull || this.#runner.holds(spec)) return false;
+    if (this.order.isFull || this.#runner.stalls(spec)) return false;
     const refusal =
       server.gate.refusal(this, spec, args) ?? (spec?.class === 'write' ? recordFault(end - start) : undefined);
     if (refusal !== undefined) {
@@ -271,7 +271,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     assert(spec !== undefined, 'an accepted command must be known');
     if (this.#mustStall(spec, args)) return false;
     if (spec.forLog !== undefined) {
-      if (!this.transaction.active && this.#holdsWrite()) return false;
+      if (!this.transaction.active && this.#stallsWrite()) return false;
       const logged = loggedForm(spec, args, server, this, server.engine.machine.users);
       if (typeof logged === 'string') return this.#reject(spec, logged);
       [args, start, end] = [logged, 0, logged.bytes.length];
@@ -286,7 +286,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     }
     switch (spec.class) {
       case 'write':
-        if (this.#holdsWrite()) return false;
+        if (this.#stallsWrite()) return false;
         this.#count(spec, args);
         this.#sendWrite(spec, args, start, end);
         return true;
@@ -302,7 +302,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
           server.local.runInTurn(this, spec, copyBytes(args.bytes, start, end), this.#takeSilence());
           return true;
         }
-        if (spec.name === 'exec' && this.transaction.hasWrite && this.#holdsWrite()) return false;
+        if (spec.name === 'exec' && this.transaction.hasWrite && this.#stallsWrite()) return false;
         this.#count(spec, args);
         this.#runSession(spec, args);
         return true;
@@ -317,14 +317,14 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const idEnd = args.end(wrapper.words - 1);
     args.shift(wrapper.words);
     const spec = server.table.lookup(args);
-    if (this.#runner.holds(spec)) return false;
+    if (this.#runner.stalls(spec)) return false;
     const isExec = spec?.name === 'exec';
     // The id is a write, even if the transaction only reads.
     if (isExec && transaction.active) transaction.hasWrite = true;
     const refusal = server.gate.innerRefusal(this, wrapper, spec, args, idStart, idEnd) ?? recordFault(end - start);
     if (refusal !== undefined) return this.#refuse(spec, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
-    if (this.#mustStall(spec, args) || this.#holdsWrite()) return false;
+    if (this.#mustStall(spec, args) || this.#stallsWrite()) return false;
     this.#count(spec, args);
     if (isExec) {
       if (transaction.active) transaction.id = copyBytes(args.bytes, idStart, idEnd);
@@ -342,17 +342,18 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   /** Returns whether an accepted command must wait. Whoever says so resumes the session later. */
   #mustStall(spec: CommandSpec, args: Args): boolean {
     const { accounts, checks, memory, pause } = this.#server;
-    if (pause.holds(this, spec, args)) return true;
+    if (pause.stalls(this, spec, args)) return true;
     const { all } = checks;
     for (let i = 0; i < all.length; i++) if (all[i]!.stalls(this, spec, args)) return true;
     return (
-      (spec.class !== 'read' && memory.holds(this, spec, args)) || (spec.logsIn === true && accounts.holds(this, args))
+      (spec.class !== 'read' && memory.stalls(this, spec, args)) ||
+      (spec.logsIn === true && accounts.stalls(this, args))
     );
   }
 
-  #holdsWrite(): boolean {
+  #stallsWrite(): boolean {
     const { engine, sessions } = this.#server;
-    return this.#reads.unresolved || sessions.heldBack.holds(engine, this.id, this.order.pendingWrites);
+    return this.#reads.unresolved || sessions.stalledWriters.stalls(engine, this.id, this.order.pendingWrites);
   }
 
   /** Returns whether the client wants no reply to this command. Ends a mode that holds for one command. */
@@ -616,7 +617,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       if (this.#server.clientMemory.closesForOutput(this)) return;
       this.#balanceInput();
     }
-    const ended = this.inputHasEnded && !this.#holdsInput && !this.#outputHeld;
+    const ended = this.inputHasEnded && !this.#stallsInput && !this.#isOutputStalled;
     if ((this.#closeWhenAnswered || ended || (this.#isDrained && !this.#deferred)) && this.order.idle) {
       this.closing = true;
       this.socket.end(this.#isDraining);
@@ -645,7 +646,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
 
   get isQuiet(): boolean {
     const isAnswered =
-      this.order.idle && !this.#holdsInput && this.unsentBytes === 0 && this.socket.bufferedBytes === 0;
+      this.order.idle && !this.#stallsInput && this.unsentBytes === 0 && this.socket.bufferedBytes === 0;
     return isAnswered && this.decoder.bufferedBytes === 0 && !this.isInTransaction;
   }
 

@@ -37,7 +37,7 @@ export class TokenLogins {
   }
 
   /** Returns whether the command must wait for the check of its token. HELLO may have several: the first counts. */
-  holds(session: SessionView, args: Args): boolean {
+  stalls(session: SessionView, args: Args): boolean {
     if (this.#tokens?.isOn !== true) return false;
     const token = this.#tokenIn(args);
     if (token === undefined) return false;

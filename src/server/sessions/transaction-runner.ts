@@ -38,7 +38,7 @@ export class TransactionRunner {
     return this.#watching > 0;
   }
 
-  holds(spec: CommandSpec | undefined): boolean {
+  stalls(spec: CommandSpec | undefined): boolean {
     if (this.#waitsForAll) {
       if (!this.#order.idle) return true;
       this.#waitsForAll = false;

@@ -32,7 +32,7 @@ export class IoThread implements ClientEvents {
   /** Connection whose handle was taken last, for the call of `connected` that follows at once. */
   #next = { number: 0, slot: 0 };
   #wakes = false;
-  readonly #piece = new Uint8Array(FRAME_BYTES_MAX);
+  readonly #chunk = new Uint8Array(FRAME_BYTES_MAX);
 
   constructor({ handles, events, orders, taken, openFilesMax }: IoThreadData) {
     this.#events = new FrameWriter(events);
@@ -161,8 +161,8 @@ export class IoThread implements ClientEvents {
     const orders = this.#orders;
     const length = orders.end - orders.start;
     served.received = (served.received + length) | 0;
-    orders.copyTo(this.#piece);
-    socket.writeShort(this.#piece, length);
+    orders.copyTo(this.#chunk);
+    socket.writeShort(this.#chunk, length);
     if (socket.bufferedBytes === 0) {
       this.#note(served);
       if (tells) this.#tell(Event.taken, served.number, NO_BYTES);

@@ -19,7 +19,7 @@ const WINDOW_BYTES = 256 * 1024;
 /** Size of the ring for events: about as much input may follow a PAUSE. */
 const EVENT_BYTES = 256 * 1024;
 const ORDER_BYTES = 1024 * 1024;
-const PIECE_BYTES = FRAME_BYTES_MAX / 2;
+const CHUNK_BYTES = FRAME_BYTES_MAX / 2;
 /** Most frames handled before other work gets its turn. */
 const FRAMES_A_TURN = 4096;
 /** Most connections being handed over: each uses two descriptors meanwhile, and hundreds may arrive together. */
@@ -364,7 +364,7 @@ class ThreadSocket implements ClientSocket {
     if (this.closing || end === 0) return;
     if (
       this.#parts.length === 0 &&
-      end <= PIECE_BYTES &&
+      end <= CHUNK_BYTES &&
       this.sendingBytes + end <= WRITE_HIGH_WATER_BYTES &&
       this.#thread.order(this, Order.write, bytes, 0, end)
     ) {
@@ -412,7 +412,7 @@ class ThreadSocket implements ClientSocket {
   #give(part: Part): boolean {
     const { bytes } = part;
     while (part.from < bytes.length) {
-      const to = Math.min(bytes.length, part.from + PIECE_BYTES);
+      const to = Math.min(bytes.length, part.from + CHUNK_BYTES);
       if (this.sendingBytes > 0 && this.sendingBytes + to - part.from > WINDOW_BYTES) return false;
       const tells = this.#wasFull;
       if (!this.#thread.order(this, tells ? Order.writeAndTell : Order.write, bytes, part.from, to)) return false;

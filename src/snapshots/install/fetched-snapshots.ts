@@ -24,10 +24,10 @@ import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import {
   NEWEST_SNAPSHOT,
-  PIECE_BYTES_MAX,
-  type Piece,
-  type PiecePart,
-  type PieceReader,
+  CHUNK_BYTES_MAX,
+  type Chunk,
+  type ChunkPart,
+  type ChunkReader,
 } from '../../base/interfaces/snapshot-pieces.ts';
 import { decodeNewest, namedManifest, type ManifestReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
@@ -54,7 +54,7 @@ export interface FetchedOptions {
   readonly clusterId: string;
   readonly files: DataFiles;
   /** Undefined if there are no peers to ask. */
-  readonly pieces: PieceReader | undefined;
+  readonly chunks: ChunkReader | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -74,7 +74,7 @@ export class FetchedSnapshots {
   readonly #root: string;
   #last: Promise<unknown> = Promise.resolve();
   /** Snapshots that could not be loaded. */
-  readonly #doubted = new Set<string>();
+  readonly #suspect = new Set<string>();
 
   constructor(options: FetchedOptions) {
     this.#options = options;
@@ -82,7 +82,7 @@ export class FetchedSnapshots {
   }
 
   get canFetch(): boolean {
-    return this.#options.pieces?.hasPeers === true;
+    return this.#options.chunks?.hasPeers === true;
   }
 
   /** Returns the complete snapshots. */
@@ -109,8 +109,8 @@ export class FetchedSnapshots {
   }
 
   /** The next fetch checks the bytes of a snapshot that could not be loaded. */
-  doubt({ folder }: FetchedSnapshot): void {
-    this.#doubted.add(folder);
+  markSuspect({ folder }: FetchedSnapshot): void {
+    this.#suspect.add(folder);
   }
 
   /** Returns a peer's newest snapshot that ends at entry `index` or later. */
@@ -132,21 +132,21 @@ export class FetchedSnapshots {
   }
 
   async #newest(index: number): Promise<SnapshotReference> {
-    const pieces = must(this.#options.pieces, 'peers must be configured');
+    const chunks = must(this.#options.chunks, 'peers must be configured');
     try {
       for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-        const snapshot = decodeNewest((await pieces.read(NEWEST_SNAPSHOT)).bytes);
+        const snapshot = decodeNewest((await chunks.read(NEWEST_SNAPSHOT)).bytes);
         if (snapshot !== undefined && snapshot.index >= index) return snapshot;
-        pieces.distrust();
+        chunks.distrust();
       }
     } finally {
-      pieces.close();
+      chunks.close();
     }
     throw new OperationalError('OBJECT_NOT_FOUND', `no peer has a snapshot at entry ${index} or later`);
   }
 
   async #fetch(snapshot: SnapshotReference): Promise<FetchedNow> {
-    const { clusterId, logger, clock, pieces } = this.#options;
+    const { clusterId, logger, clock, chunks } = this.#options;
     const named = namedManifest(snapshot.reference);
     const folder = path.join(this.#root, `${String(snapshot.index).padStart(16, '0')}-${named.sha256.slice(0, 16)}`);
     const startedMs = clock.monotonicMs();
@@ -158,9 +158,9 @@ export class FetchedSnapshots {
       assertNamed(manifest, named.key, { ...snapshot, clusterId });
       const { index, term, timeMs, digest } = manifest;
       const meta: RestoreMeta = { clusterId, index, term, timeMs, digest };
-      if (this.#doubted.has(folder) && !(await this.#isWhole(folder, manifest)))
+      if (this.#suspect.has(folder) && !(await this.#isWhole(folder, manifest)))
         fs.rmSync(metaFile(folder), { force: true });
-      this.#doubted.delete(folder);
+      this.#suspect.delete(folder);
       if (this.#metaIn(folder) === undefined) {
         for (const part of PARTS) await this.#part(folder, named, part, manifest);
         await this.#complete(folder, meta);
@@ -170,7 +170,7 @@ export class FetchedSnapshots {
       this.#removeUpTo(index, (one) => one !== folder);
       return { folder, meta, manifest, manifestBytes };
     } finally {
-      pieces?.close();
+      chunks?.close();
     }
   }
 
@@ -184,12 +184,12 @@ export class FetchedSnapshots {
       const chunks: Uint8Array[] = [];
       let have = 0;
       for (let total = 1; have < total;) {
-        const piece = await this.#read(named, MANIFEST, have, PIECE_BYTES_MAX, (bytes) =>
+        const chunk = await this.#read(named, MANIFEST, have, CHUNK_BYTES_MAX, (bytes) =>
           bytes > MANIFEST_BYTES_MAX ? `${named.key} is not a manifest: it has ${bytes} bytes` : undefined,
         );
-        total = piece.totalBytes;
-        chunks.push(piece.bytes);
-        have += piece.bytes.length;
+        total = chunk.totalBytes;
+        chunks.push(chunk.bytes);
+        have += chunk.bytes.length;
       }
       const bytes = Buffer.concat(chunks);
       if (isRight(bytes)) {
@@ -223,10 +223,10 @@ export class FetchedSnapshots {
       { what },
       'snapshot data from a peer has the wrong SHA-256: fetching it again, from another peer if possible',
     );
-    this.#options.pieces?.distrust();
+    this.#options.chunks?.distrust();
   }
 
-  async #fill(file: string, named: ManifestReference, part: PiecePart, total: number): Promise<void> {
+  async #fill(file: string, named: ManifestReference, part: ChunkPart, total: number): Promise<void> {
     const { clock, logger, files } = this.#options;
     const growing = await files.grow(file, total);
     try {
@@ -241,7 +241,7 @@ export class FetchedSnapshots {
           named,
           part,
           growing.have,
-          Math.min(PIECE_BYTES_MAX, total - growing.have),
+          Math.min(CHUNK_BYTES_MAX, total - growing.have),
           (said) =>
             said !== total
               ? `${part} of ${named.key} has ${said} bytes at a peer, where the manifest says ${total}`
@@ -264,19 +264,19 @@ export class FetchedSnapshots {
   /** Asks peers repeatedly for one chunk. `fault` judges the whole part's length that a peer reports. */
   async #read(
     named: ManifestReference,
-    part: PiecePart,
+    part: ChunkPart,
     from: number,
     bytesMax: number,
     fault: (totalBytes: number) => string | undefined,
-  ): Promise<Piece> {
+  ): Promise<Chunk> {
     const { clock, logger } = this.#options;
-    const pieces = must(this.#options.pieces, 'peers must be configured');
+    const chunks = must(this.#options.chunks, 'peers must be configured');
     for (let failures = 1; ; failures++) {
       try {
-        const piece = await pieces.read({ manifestKey: named.key, manifestSha256: named.sha256, part, from, bytesMax });
-        const wrong = fault(piece.totalBytes);
-        if (wrong === undefined) return piece;
-        pieces.distrust();
+        const chunk = await chunks.read({ manifestKey: named.key, manifestSha256: named.sha256, part, from, bytesMax });
+        const wrong = fault(chunk.totalBytes);
+        if (wrong === undefined) return chunk;
+        chunks.distrust();
         throw new OperationalError('PEER', wrong);
       } catch (thrown) {
         if (!(thrown instanceof OperationalError) || thrown.code !== 'PEER' || failures >= ATTEMPTS) throw thrown;

@@ -7,7 +7,7 @@ import { copyBytes } from '../../base/bytes.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
-import { NEWEST_SNAPSHOT, type PieceAnswer, type PieceRequest } from '../../base/interfaces/snapshot-pieces.ts';
+import { NEWEST_SNAPSHOT, type ChunkAnswer, type ChunkRequest } from '../../base/interfaces/snapshot-pieces.ts';
 import { decodeReference, encodeNewest, encodeReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { manifestKeyOf } from '../catalog.ts';
@@ -64,7 +64,7 @@ export class GivenSnapshots {
   }
 
   /** Rejects if the place lacks bytes that it should have. */
-  async piece({ manifestKey, manifestSha256, part, from, bytesMax }: PieceRequest): Promise<PieceAnswer> {
+  async chunk({ manifestKey, manifestSha256, part, from, bytesMax }: ChunkRequest): Promise<ChunkAnswer> {
     if (manifestKey === NEWEST_SNAPSHOT.manifestKey) return this.#newest();
     const given = this.#known.get(manifestSha256);
     if (given?.key !== manifestKey) return { absent: 'it has not found this snapshot' };
@@ -88,7 +88,7 @@ export class GivenSnapshots {
     return { bytes, totalBytes };
   }
 
-  #newest(): PieceAnswer {
+  #newest(): ChunkAnswer {
     let newest: SnapshotReference | undefined;
     for (const { snapshot } of this.#known.values()) if (snapshot.index >= (newest?.index ?? 0)) newest = snapshot;
     if (newest === undefined) return { absent: 'it has found no snapshot yet' };

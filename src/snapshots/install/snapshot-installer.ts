@@ -13,9 +13,9 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import { readObject, type ObjectStore } from '../../base/interfaces/object-store.ts';
 import {
   NEWEST_SNAPSHOT,
-  type PieceAnswer,
-  type PieceReader,
-  type PieceRequest,
+  type ChunkAnswer,
+  type ChunkReader,
+  type ChunkRequest,
 } from '../../base/interfaces/snapshot-pieces.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
@@ -40,7 +40,7 @@ import { filesOf, removeSnapshotFolder, usableMeta } from './snapshot-files.ts';
 
 /** Time for loading in one turn of the event loop. */
 const SLICE_MS = 4;
-const PIECE_BYTES = 32 * KiB;
+const CHUNK_BYTES = 32 * KiB;
 const REPORT_MS = 5000;
 /** Failed searches for a published snapshot that are all logged, and interval for later ones. */
 const CONFIRM_FAILURES_TOLD = 3;
@@ -59,7 +59,7 @@ export interface InstallerOptions {
   /** Only this node's snapshotter writes to the store, so others' snapshots never appear there. */
   readonly isOwnStore?: boolean;
   /** Undefined without peers. */
-  readonly pieces?: PieceReader | undefined;
+  readonly chunks?: ChunkReader | undefined;
   readonly definition: MachineDefinition;
   readonly report: MachineReport;
   readonly accessClockMs: () => number;
@@ -92,24 +92,24 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   constructor(options: InstallerOptions) {
     this.#options = options;
-    this.#fetched = new FetchedSnapshots({ ...options, pieces: options.pieces });
+    this.#fetched = new FetchedSnapshots({ ...options, chunks: options.chunks });
   }
 
   loaded(): SnapshotReference | undefined {
     return this.#loaded;
   }
 
-  piece(request: PieceRequest, done: (answer: PieceAnswer) => void): void {
-    this.#piece(request).then(done, (thrown: unknown) => done({ absent: errorText(thrown) }));
+  chunk(request: ChunkRequest, done: (answer: ChunkAnswer) => void): void {
+    this.#chunk(request).then(done, (thrown: unknown) => done({ absent: errorText(thrown) }));
   }
 
-  async #piece(request: PieceRequest): Promise<PieceAnswer> {
+  async #chunk(request: ChunkRequest): Promise<ChunkAnswer> {
     if (request.manifestKey === NEWEST_SNAPSHOT.manifestKey && this.#given.isEmpty && this.#restored !== undefined) {
       // A peer may give up before all is summed; its next request finds it done.
       this.#offering ??= this.#offerRestored(this.#restored);
       await this.#offering;
     }
-    return this.#given.piece(request);
+    return this.#given.chunk(request);
   }
 
   async #offerRestored(meta: RestoreMeta): Promise<void> {
@@ -307,7 +307,7 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   #fetchedCandidate(one: FetchedSnapshot): Candidate {
     const tried = (isLoaded: boolean): void => {
-      if (!isLoaded) this.#fetched.doubt(one);
+      if (!isLoaded) this.#fetched.markSuspect(one);
     };
     return {
       facts: one.meta,
@@ -396,8 +396,8 @@ export class StoredSnapshots implements SnapshotInstaller {
     let reportedMs = startedMs;
     for await (const chunk of readAhead(await source.rdb())) {
       await sums.add(chunk);
-      for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
-        restore.feed(chunk.subarray(at, at + PIECE_BYTES));
+      for (let at = 0; at < chunk.length; at += CHUNK_BYTES) {
+        restore.feed(chunk.subarray(at, at + CHUNK_BYTES));
         await breathe();
       }
       bytes += chunk.length;

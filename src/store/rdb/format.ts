@@ -73,10 +73,10 @@ export const ModuleItem = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4,
 /** Approximate size of a writer's chunks; the last is shorter. */
 export const CHUNK_BYTES = 256 * KiB;
 /** Size of the chunks in which long values are copied. */
-export const PIECE_BYTES = 64 * KiB;
+export const COPY_BYTES = 64 * KiB;
 /** Longest string in a file: what one log record can hold. */
 export const STRING_BYTES_MAX = RECORD_BYTES_MAX;
 /** Highest ratio of LZF: 264 bytes from 3. */
 export const LZF_RATIO_MAX = 88;
 
-assert(PIECE_BYTES * 2 <= CHUNK_BYTES, 'chunks are not much shorter than they may be');
+assert(COPY_BYTES * 2 <= CHUNK_BYTES, 'chunks are not much shorter than they may be');

@@ -2,7 +2,7 @@
 // taker. Hot: indexes typed arrays directly.
 import { Crc64 } from '../../base/crc64.ts';
 import { copyInto } from '../memory/bytes.ts';
-import { CHECKSUM_BYTES, CHUNK_BYTES, PIECE_BYTES, StringForm } from './format.ts';
+import { CHECKSUM_BYTES, CHUNK_BYTES, COPY_BYTES, StringForm } from './format.ts';
 
 const LENGTH_BYTES_MAX = 9;
 
@@ -16,7 +16,7 @@ export class RdbOutput {
   #chunk: Uint8Array;
   #at = 0;
 
-  /** `chunkBytes` must be at least PIECE_BYTES. */
+  /** `chunkBytes` must be at least COPY_BYTES. */
   constructor(chunkBytes = CHUNK_BYTES) {
     this.#chunkBytes = chunkBytes;
     this.#chunk = new Uint8Array(chunkBytes);
@@ -54,7 +54,7 @@ export class RdbOutput {
     for (const half of [high, low]) for (let shift = 24; shift >= 0; shift -= 8) chunk[this.#at++] = half >>> shift;
   }
 
-  /** Writes at most PIECE_BYTES, without a length. */
+  /** Writes at most COPY_BYTES, without a length. */
   bytes(source: Uint8Array, start: number, end: number): void {
     this.#reserve(end - start);
     copyInto(source, start, end, this.#chunk, this.#at);
@@ -63,7 +63,7 @@ export class RdbOutput {
 
   string(source: Uint8Array, start: number, end: number): void {
     this.length(end - start);
-    for (let at = start; at < end; at += PIECE_BYTES) this.bytes(source, at, Math.min(end, at + PIECE_BYTES));
+    for (let at = start; at < end; at += COPY_BYTES) this.bytes(source, at, Math.min(end, at + COPY_BYTES));
   }
 
   /**
@@ -71,9 +71,9 @@ export class RdbOutput {
    */
   stringFrom(at: number, source: Uint8Array, start: number, end: number): number {
     if (at === 0) this.length(end - start);
-    for (let from = start + at; from < end; from += PIECE_BYTES) {
+    for (let from = start + at; from < end; from += COPY_BYTES) {
       if (from > start + at && this.isFull) return from - start;
-      this.bytes(source, from, Math.min(end, from + PIECE_BYTES));
+      this.bytes(source, from, Math.min(end, from + COPY_BYTES));
     }
     return 0;
   }

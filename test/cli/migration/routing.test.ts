@@ -1,7 +1,7 @@
 // How the commands of a stream are divided among the parts of a target.
 import { expect, test } from 'vitest';
 import { SlotSet } from '../../../src/base/slot-set.ts';
-import { doubtedKeys } from '../../../src/cli/migration/export-target.ts';
+import { unconfirmedKeys } from '../../../src/cli/migration/export-target.ts';
 import { ownersOf } from '../../../src/cli/migration/layout.ts';
 import { libraryChanges } from '../../../src/cli/migration/libraries.ts';
 import { divide, routed } from '../../../src/cli/migration/routing.ts';
@@ -52,7 +52,7 @@ test('an export doubts keys that were refused or past their deadlines, and those
     sent('e', Infinity, true),
     sent('bf'),
   ];
-  expect([...doubtedKeys(step, 100)]).toEqual(['a', 'c', 'd', 'e']);
+  expect([...unconfirmedKeys(step, 100)]).toEqual(['a', 'c', 'd', 'e']);
 });
 
 test('libraries that have changed are deleted before any is loaded', () => {

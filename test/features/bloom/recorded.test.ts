@@ -35,10 +35,10 @@ test('payloads of Redis restore its filters, and DEBUG DIGEST is that of Redis',
 
 test.each([1, 7, Infinity])(
   'a dump of Redis, read in chunks of up to %d bytes, has what the commands make',
-  (piece) => {
+  (chunk) => {
     const made = new Harness();
     for (const command of FILLING) made.runList(command);
-    const { keyspace } = load(fs.readFileSync(DUMP_FILE), { settings: made.settings }, piece, new Prng(1));
+    const { keyspace } = load(fs.readFileSync(DUMP_FILE), { settings: made.settings }, chunk, new Prng(1));
     expect(contents(keyspace).sort()).toEqual(contents(made.keyspace).sort());
     expect({ ...keyspace.digest() }).toEqual({ ...made.keyspace.digest() });
     expect(aboutDump.replies[0]).toBe(`+${new DatasetDigest(keyspace).all()}\r\n`);

@@ -129,7 +129,9 @@ export class ManualShards {
     this.runUntil(() =>
       [...this.nodes.values()]
         .map(({ machine }) => ownershipOf(machine))
-        .every((own) => [own.move, own.giving, own.taking, own.strays, own.doubt].every((part) => part === undefined)),
+        .every((own) =>
+          [own.move, own.giving, own.taking, own.strays, own.unconfirmed].every((part) => part === undefined),
+        ),
     );
   }
 }

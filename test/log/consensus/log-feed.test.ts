@@ -61,7 +61,7 @@ class Served implements ObserverTransport {
     this.answers.push({ observer, atMs: this.clock.nowMs, indexes: answer.entries.map(entryIndex), answer });
     this.onAnswer(observer, answer);
   }
-  answerPiece(): void {
+  answerChunk(): void {
     expect.unreachable();
   }
   dropObserver(observer: number, reason: string): void {

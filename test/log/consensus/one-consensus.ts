@@ -141,7 +141,7 @@ export class Follower {
       observers: {
         observe: (events) => (this.#observers = events),
         answer: (_observer, answer) => void this.answers.push(answer),
-        answerPiece: silent,
+        answerChunk: silent,
         dropObserver: (_observer, reason) => expect.fail(reason),
       },
       link: {

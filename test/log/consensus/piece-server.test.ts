@@ -1,38 +1,38 @@
 // The pace at which chunks of snapshots are given out, on manual time.
 import { expect, test } from 'vitest';
 import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
-import type { PieceAnswer, PieceRequest } from '../../../src/base/interfaces/snapshot-pieces.ts';
-import { PIECE_BYTES_MAX } from '../../../src/base/interfaces/snapshot-pieces.ts';
-import { PIECE_BYTES_PER_SECOND_MAX, PieceServer } from '../../../src/log/consensus/piece-server.ts';
+import type { ChunkAnswer, ChunkRequest } from '../../../src/base/interfaces/snapshot-pieces.ts';
+import { CHUNK_BYTES_MAX } from '../../../src/base/interfaces/snapshot-pieces.ts';
+import { CHUNK_BYTES_PER_SECOND_MAX, ChunkServer } from '../../../src/log/consensus/piece-server.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 
-const request: PieceRequest = {
+const request: ChunkRequest = {
   manifestKey: 'k',
   manifestSha256: 'ab'.repeat(32),
   part: 'data',
   from: 0,
-  bytesMax: PIECE_BYTES_MAX,
+  bytesMax: CHUNK_BYTES_MAX,
 };
 
 function make() {
   const clock = new StepClock();
   const asked: number[] = [];
-  const answered: [number, PieceAnswer][] = [];
+  const answered: [number, ChunkAnswer][] = [];
   const state = { halted: false };
   const unreachable = (): void => expect.unreachable();
-  const server: PieceServer = new PieceServer({
+  const server: ChunkServer = new ChunkServer({
     clock,
     link: {
       onMessage: unreachable,
       send: (message: ConsensusMessage) => {
-        if (message.type === 'piece-asked') asked.push(message.id);
+        if (message.type === 'chunk-asked') asked.push(message.id);
       },
     },
     observers: {
       observe: unreachable,
       answer: unreachable,
       dropObserver: unreachable,
-      answerPiece: (id, answer) => void answered.push([id, answer]),
+      answerChunk: (id, answer) => void answered.push([id, answer]),
     },
     isHalted: () => state.halted,
   });
@@ -46,13 +46,13 @@ test('all who ask together get no more than the pace allows, in turn', () => {
   for (let ms = 0; ms < 1000; ms++) {
     clock.pass(1);
     for (const observer of asked.splice(0)) {
-      given += PIECE_BYTES_MAX;
+      given += CHUNK_BYTES_MAX;
       server.answered(observer, { bytes: new Uint8Array(1), totalBytes: 10 });
       server.ask(observer, request);
     }
   }
-  expect(given / PIECE_BYTES_PER_SECOND_MAX).toBeGreaterThan(0.9);
-  expect(given / PIECE_BYTES_PER_SECOND_MAX).toBeLessThan(1.1);
+  expect(given / CHUNK_BYTES_PER_SECOND_MAX).toBeGreaterThan(0.9);
+  expect(given / CHUNK_BYTES_PER_SECOND_MAX).toBeLessThan(1.1);
 });
 
 test('an idle server answers at once; an observer that is gone is not answered, nor one of a node that stops asked for', () => {

@@ -5,12 +5,12 @@ import { Packr } from 'msgpackr';
 import { afterEach, describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { Logger } from '../../../src/base/interfaces/logger.ts';
-import { PIECE_BYTES_MAX, type PieceAnswer, type PieceRequest } from '../../../src/base/interfaces/snapshot-pieces.ts';
+import { CHUNK_BYTES_MAX, type ChunkAnswer, type ChunkRequest } from '../../../src/base/interfaces/snapshot-pieces.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { encodeMessage } from '../../../src/log/peers/peer-frame.ts';
 import { ANY_MEMBER, Handshake } from '../../../src/log/peers/peer-handshake.ts';
-import { PeerPieces } from '../../../src/log/peers/peer-pieces.ts';
-import { decodePieceAnswer, encodePieceAnswer, encodePieceRequest } from '../../../src/log/peers/piece-messages.ts';
+import { PeerChunks } from '../../../src/log/peers/peer-pieces.ts';
+import { decodeChunkAnswer, encodeChunkAnswer, encodeChunkRequest } from '../../../src/log/peers/piece-messages.ts';
 import { TcpPeers } from '../../../src/log/peers/tcp-peers.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
 import { freshSeed } from '../../lib/seeds.ts';
@@ -18,12 +18,12 @@ import { freshSeed } from '../../lib/seeds.ts';
 const SECRET = 'a long enough secret of the cluster';
 const packr = new Packr({ useRecords: false, int64AsType: 'number' });
 const silent: Logger = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
-const request: PieceRequest = {
+const request: ChunkRequest = {
   manifestKey: 'cluster-c/snapshots/1/manifest.json',
   manifestSha256: 'ab'.repeat(32),
   part: 'data',
   from: 0,
-  bytesMax: PIECE_BYTES_MAX,
+  bytesMax: CHUNK_BYTES_MAX,
 };
 
 const closers: (() => void)[] = [];
@@ -35,12 +35,12 @@ class Member {
   readonly name: string;
   readonly host = '127.0.0.1';
   port = 0;
-  readonly asked: PieceRequest[] = [];
+  readonly asked: ChunkRequest[] = [];
   /** undefined: it never answers. */
-  answer: (asked: PieceRequest) => PieceAnswer | undefined;
+  answer: (asked: ChunkRequest) => ChunkAnswer | undefined;
   transport!: TcpPeers;
 
-  constructor(name: string, answer: (asked: PieceRequest) => PieceAnswer | undefined) {
+  constructor(name: string, answer: (asked: ChunkRequest) => ChunkAnswer | undefined) {
     this.name = name;
     this.answer = answer;
   }
@@ -64,10 +64,10 @@ class Member {
     this.transport.observe({
       admit: () => undefined,
       fetch: () => expect.unreachable(),
-      piece: (observer, asked) => {
+      chunk: (observer, asked) => {
         this.asked.push(asked);
         const answer = this.answer(asked);
-        if (answer !== undefined) this.transport.answerPiece(observer, answer);
+        if (answer !== undefined) this.transport.answerChunk(observer, answer);
       },
       gone: () => undefined,
     });
@@ -87,13 +87,13 @@ const started = (name: string, answer: Member['answer']): Promise<Member> => new
 const nowhere = { name: 'gone', host: '127.0.0.1', port: 1 };
 const from =
   (content: Uint8Array) =>
-  ({ from: at, bytesMax }: PieceRequest): PieceAnswer => ({
+  ({ from: at, bytesMax }: ChunkRequest): ChunkAnswer => ({
     bytes: content.slice(at, at + bytesMax),
     totalBytes: content.length,
   });
 
-function reader(members: readonly { name: string; host: string; port: number }[]): PeerPieces {
-  const pieces = new PeerPieces({
+function reader(members: readonly { name: string; host: string; port: number }[]): PeerChunks {
+  const chunks = new PeerChunks({
     members: () => members,
     clusterSecret: SECRET,
     clusterId: 'c',
@@ -101,8 +101,8 @@ function reader(members: readonly { name: string; host: string; port: number }[]
     logger: silent,
     timings: { handshakeTimeoutMs: 500, idleTimeoutMs: 400, answerTimeoutMs: 300 },
   });
-  closers.push(() => pieces.close());
-  return pieces;
+  closers.push(() => chunks.close());
+  return chunks;
 }
 
 const failure = async (reading: Promise<unknown>): Promise<OperationalError> => {
@@ -116,18 +116,18 @@ const failure = async (reading: Promise<unknown>): Promise<OperationalError> => 
 
 describe('a node that asks its peers', () => {
   test('gets all of a part, a chunk at a time, on one connection', async () => {
-    const content = Buffer.alloc(3 * PIECE_BYTES_MAX + 17);
+    const content = Buffer.alloc(3 * CHUNK_BYTES_MAX + 17);
     for (let at = 0; at < content.length; at += 4)
       content.writeUInt32LE(at % 2 ** 32, Math.min(at, content.length - 4));
     const member = await started('n1', from(content));
-    const pieces = reader([member]);
-    expect(pieces.hasPeers).toBe(true);
+    const chunks = reader([member]);
+    expect(chunks.hasPeers).toBe(true);
     const got: Uint8Array[] = [];
     for (let at = 0; at < content.length; at += got.at(-1)!.length)
-      got.push((await pieces.read({ ...request, from: at })).bytes);
+      got.push((await chunks.read({ ...request, from: at })).bytes);
     expect(Buffer.concat(got).equals(content)).toBe(true);
-    expect(member.asked.map(({ from: at }) => at)).toEqual([0, 1, 2, 3].map((n) => n * PIECE_BYTES_MAX));
-    expect((await pieces.read({ ...request, from: 5, bytesMax: 7 })).bytes).toEqual(content.subarray(5, 12));
+    expect(member.asked.map(({ from: at }) => at)).toEqual([0, 1, 2, 3].map((n) => n * CHUNK_BYTES_MAX));
+    expect((await chunks.read({ ...request, from: 5, bytesMax: 7 })).bytes).toEqual(content.subarray(5, 12));
   });
 
   test('goes on with the one that has it, past those that are gone, silent, or do not have it', async () => {
@@ -137,14 +137,14 @@ describe('a node that asks its peers', () => {
       await started('n2', () => undefined),
       await started('n3', from(content)),
     ];
-    const pieces = reader([nowhere, without, mute, has]);
-    expect(Buffer.from((await pieces.read(request)).bytes).toString()).toBe('0123456789');
-    await pieces.read({ ...request, from: 5 });
+    const chunks = reader([nowhere, without, mute, has]);
+    expect(Buffer.from((await chunks.read(request)).bytes).toString()).toBe('0123456789');
+    await chunks.read({ ...request, from: 5 });
     expect([without.asked.length, mute.asked.length, has.asked.length]).toEqual([1, 1, 2]);
     // Where it breaks off, whoever else has it goes on.
     has.transport.close();
     without.answer = from(content);
-    expect(Buffer.from((await pieces.read({ ...request, from: 8 })).bytes).toString()).toBe('89');
+    expect(Buffer.from((await chunks.read({ ...request, from: 8 })).bytes).toString()).toBe('89');
   });
 
   test('hears that nobody has it, or that not all could be asked', async () => {
@@ -159,21 +159,21 @@ describe('a node that asks its peers', () => {
 
   test('does not ask again whom it distrusts, until it begins anew', async () => {
     const [bad, good] = [await started('n1', from(Buffer.from('bad'))), await started('n2', from(Buffer.from('yes')))];
-    const pieces = reader([bad, good]);
-    const text = async (): Promise<string> => Buffer.from((await pieces.read(request)).bytes).toString();
+    const chunks = reader([bad, good]);
+    const text = async (): Promise<string> => Buffer.from((await chunks.read(request)).bytes).toString();
     expect(await text()).toBe('bad');
-    pieces.distrust();
+    chunks.distrust();
     expect([await text(), await text()]).toEqual(['yes', 'yes']);
-    pieces.distrust();
-    expect((await failure(pieces.read(request))).code).toBe('PEER');
-    pieces.close();
+    chunks.distrust();
+    expect((await failure(chunks.read(request))).code).toBe('PEER');
+    chunks.close();
     expect(await text()).toBe('bad');
   });
 
   test('another secret or cluster gives nothing', async () => {
     const member = await started('n1', from(Buffer.from('secret')));
     for (const wrong of [{ clusterSecret: 'another long secret altogether' }, { clusterId: 'other' }]) {
-      const pieces = new PeerPieces({
+      const chunks = new PeerChunks({
         members: () => [member],
         clusterSecret: SECRET,
         clusterId: 'c',
@@ -181,16 +181,16 @@ describe('a node that asks its peers', () => {
         logger: silent,
         ...wrong,
       });
-      expect((await failure(pieces.read(request))).code).toBe('PEER');
+      expect((await failure(chunks.read(request))).code).toBe('PEER');
     }
     expect(member.asked).toEqual([]);
   });
 });
 
 describe('answers that are not believed', () => {
-  const answered = (answer: PieceAnswer, asked: Partial<PieceRequest> = {}): PieceAnswer | string => {
-    const { head, body } = encodePieceAnswer(answer);
-    return decodePieceAnswer(head, body, { ...request, ...asked });
+  const answered = (answer: ChunkAnswer, asked: Partial<ChunkRequest> = {}): ChunkAnswer | string => {
+    const { head, body } = encodeChunkAnswer(answer);
+    return decodeChunkAnswer(head, body, { ...request, ...asked });
   };
 
   test('more than was asked for, beyond the end, nothing where there is something', () => {
@@ -205,17 +205,17 @@ describe('answers that are not believed', () => {
   });
 
   test('a flipped bit, and what is no answer', () => {
-    const { head, body } = encodePieceAnswer({ bytes: Uint8Array.of(1, 2, 3), totalBytes: 3 });
-    expect(decodePieceAnswer(head, [Uint8Array.of(1, 2, 2)], request)).toMatch(/CRC-32/);
-    expect(decodePieceAnswer(head, [], request)).toMatch(/0 bytes/);
+    const { head, body } = encodeChunkAnswer({ bytes: Uint8Array.of(1, 2, 3), totalBytes: 3 });
+    expect(decodeChunkAnswer(head, [Uint8Array.of(1, 2, 2)], request)).toMatch(/CRC-32/);
+    expect(decodeChunkAnswer(head, [], request)).toMatch(/0 bytes/);
     for (const fields of [[9], [6, 1, 1, ''], [9, -1, 0, ''], [9, 1.5, 0, ''], [9, 3, 'x', ''], [9, 3, 0, 7], 'text']) {
-      expect(typeof decodePieceAnswer(packr.pack(fields), body, request)).toBe('string');
+      expect(typeof decodeChunkAnswer(packr.pack(fields), body, request)).toBe('string');
     }
     const seed = freshSeed();
     const prng = new Prng(seed);
     for (let i = 0; i < 500; i++) {
       const bytes = Uint8Array.from({ length: prng.below(30) }, () => prng.below(256));
-      const answer = decodePieceAnswer(bytes, [bytes], request);
+      const answer = decodeChunkAnswer(bytes, [bytes], request);
       expect(typeof answer === 'string' || 'absent' in answer, `seed ${seed}`).toBe(true);
     }
   });
@@ -262,7 +262,7 @@ describe('a member ends the connection of whoever asks', () => {
     ['from below 0', [8, 'k', SHA, 2, -1, 10]],
     ['from 2^53', [8, 'k', SHA, 2, 2 ** 53, 10]],
     ['for nothing', [8, 'k', SHA, 2, 0, 0]],
-    ['for too much', [8, 'k', SHA, 2, 0, PIECE_BYTES_MAX + 1]],
+    ['for too much', [8, 'k', SHA, 2, 0, CHUNK_BYTES_MAX + 1]],
     ['for a fraction', [8, 'k', SHA, 2, 0.5, 10]],
     ['with more fields', [8, 'k', SHA, 2, 0, 10, 1]],
     ['with a long key', [8, 'k'.repeat(600), SHA, 2, 0, 10]],
@@ -278,8 +278,8 @@ describe('a member ends the connection of whoever asks', () => {
   test('a second time before the answer', async () => {
     const member = await started('n1', () => undefined);
     const { send, closed } = await observer(member.port);
-    send(encodePieceRequest(request));
-    send(encodePieceRequest(request));
+    send(encodeChunkRequest(request));
+    send(encodeChunkRequest(request));
     await closed;
     expect(member.asked).toHaveLength(1);
   });

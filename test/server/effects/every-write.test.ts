@@ -110,8 +110,8 @@ async function toStandbys(seed: number): Promise<void> {
 
 function toShard(seed: number): void {
   const shards = new ManualShards({ from: '0-16383', to: '' });
-  const giver = shards.node('from');
-  const writer = new Writer(giver, seed);
+  const source = shards.node('from');
+  const writer = new Writer(source, seed);
   const dataOf = (machine: Machine): Map<string, string> => {
     const data = observed(machine);
     // Functions reach other shards by a way of their own. Scripts and a delayed flush belong to one shard.
@@ -119,18 +119,18 @@ function toShard(seed: number): void {
     return data;
   };
   writer.write(400, 1);
-  keeperOf(giver.server).giver.stepSize = { bytes: 4096, keys: 20, looks: 2 };
+  keeperOf(source.server).source.stepSize = { bytes: 4096, keys: 20, looks: 2 };
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
   let steps = 0;
   shards.runUntil(() => {
-    const isOpen = ownershipOf(giver.machine).giving?.isClosed !== true;
+    const isOpen = ownershipOf(source.machine).giving?.isClosed !== true;
     if (shards.sent[0]?.words[1] === 'RECEIVE' && isOpen && steps++ < 40) writer.write(10, 1);
     // What expires after the last step is the receiver's to delete.
-    if (!isOpen) giver.server.expiry.active = false;
+    if (!isOpen) source.server.expiry.active = false;
     return shards.sent[0]?.words[2] === 'OPEN';
   });
   writer.stop();
-  const sent = dataOf(giver.machine);
+  const sent = dataOf(source.machine);
   const { machine } = shards.node('to');
   shards.runUntil(() => ownershipOf(machine).open.has(0));
   const difference = differenceOf(sent, dataOf(machine));

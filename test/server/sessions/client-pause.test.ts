@@ -39,7 +39,7 @@ function paused(): Paused {
   };
 }
 
-const isHeld: readonly (readonly [string, string[][]])[] = [
+const stalled: readonly (readonly [string, string[][]])[] = [
   ['SET', [['SET', 'key', 'y']]],
   ['PFCOUNT', [['PFCOUNT', 'hll']]],
   ['PUBLISH', [['PUBLISH', 'channel', 'x']]],
@@ -48,7 +48,7 @@ const isHeld: readonly (readonly [string, string[][]])[] = [
   ['EVALSHA of an unknown script', [['EVALSHA', 'f'.repeat(40), '0']]],
   ['FCALL', [['FCALL', 'writes', '0']]],
 ];
-test.each(isHeld)('%s waits for the end of the pause, and is counted as blocked', (_, commands) => {
+test.each(stalled)('%s waits for the end of the pause, and is counted as blocked', (_, commands) => {
   const { node, control, client, send, blocked } = paused();
   expect([send(...commands), blocked()]).toEqual(['', 1]);
   control.send('CLIENT LIST');
@@ -60,7 +60,7 @@ test.each(isHeld)('%s waits for the end of the pause, and is counted as blocked'
   expect(blocked()).toBe(0);
 });
 
-test.each(isHeld)('%s is queued meanwhile, and its EXEC waits', (_, commands) => {
+test.each(stalled)('%s is queued meanwhile, and its EXEC waits', (_, commands) => {
   const { send, blocked } = paused();
   expect([send(['MULTI'], ['GET', 'key'], ...commands), blocked()]).toEqual(['+OK\r\n+QUEUED\r\n+QUEUED\r\n', 0]);
   expect([send(['EXEC']), blocked()]).toEqual(['', 1]);

@@ -164,7 +164,7 @@ export class ShardSimulator extends Clusters {
         ownership.restore(restored);
         // Without the search, expired keys are still there when their slot moves.
         server.expiry.active = searchesExpired;
-        keeperOf(server).giver.stepSize = stepSize;
+        keeperOf(server).source.stepSize = stepSize;
         slotsOf(server.engine.machine).redirect = (slot) =>
           `MOVED ${slot} ${ownership.owned.has(slot) ? name : (this.#reportedOwner(slot) ?? ownership.givenTo(slot))}`;
       },
@@ -336,8 +336,8 @@ export class ShardSimulator extends Clusters {
   /** `isTidy`: also no shard waits for a source that has given up, or has keys to delete. */
   #isQuiet(isTidy: boolean): boolean {
     return this.#states.every(
-      ({ isSharded, move, giving, doubt, hasForeignKeys }) =>
-        isSharded && (move ?? giving ?? doubt) === undefined && !(isTidy && hasForeignKeys),
+      ({ isSharded, move, giving, unconfirmed, hasForeignKeys }) =>
+        isSharded && (move ?? giving ?? unconfirmed) === undefined && !(isTidy && hasForeignKeys),
     );
   }
 }

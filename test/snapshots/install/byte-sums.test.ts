@@ -46,12 +46,12 @@ function randomBytes(random: Prng, length: number): Uint8Array {
 }
 
 /** In chunks, each spoilt once it was taken: sums that look at it later show. */
-async function sumOf(sums: ByteSums, bytes: Uint8Array, pieceBytes: () => number): Promise<Sums> {
+async function sumOf(sums: ByteSums, bytes: Uint8Array, chunkBytes: () => number): Promise<Sums> {
   for (let at = 0; at < bytes.length;) {
-    const piece = bytes.slice(at, at + pieceBytes());
-    at += piece.length;
-    await sums.add(piece);
-    piece.fill(0xaa);
+    const chunk = bytes.slice(at, at + chunkBytes());
+    at += chunk.length;
+    await sums.add(chunk);
+    chunk.fill(0xaa);
   }
   return sums.finish();
 }

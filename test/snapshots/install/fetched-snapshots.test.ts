@@ -9,11 +9,11 @@ import type { SnapshotReference } from '../../../src/base/interfaces/link.ts';
 import type { ObjectStore } from '../../../src/base/interfaces/object-store.ts';
 import {
   NEWEST_SNAPSHOT,
-  PIECE_BYTES_MAX,
-  type Piece,
-  type PieceAnswer,
-  type PieceReader,
-  type PieceRequest,
+  CHUNK_BYTES_MAX,
+  type Chunk,
+  type ChunkAnswer,
+  type ChunkReader,
+  type ChunkRequest,
 } from '../../../src/base/interfaces/snapshot-pieces.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
@@ -48,24 +48,24 @@ interface Taken extends SnapshotReference {
 /**
  * The peers of a node, as its reader sees them: one that gives what it has noted, and whatever a test puts in its way.
  */
-class Peers implements PieceReader {
+class Peers implements ChunkReader {
   hasPeers = true;
   readonly given = new GivenSnapshots();
-  readonly reads: PieceRequest[] = [];
+  readonly reads: ChunkRequest[] = [];
   distrusts = 0;
   closes = 0;
   /** Small chunks make many of them. */
-  pieceBytes = 1000;
+  chunkBytes = 1000;
   /** Before the read with this number (from 1): throws, or alters the answer. */
   before: (number: number) => void = () => undefined;
-  after: (answer: Piece, request: PieceRequest) => Piece = (answer) => answer;
+  after: (answer: Chunk, request: ChunkRequest) => Chunk = (answer) => answer;
 
-  async read(request: PieceRequest): Promise<Piece> {
+  async read(request: ChunkRequest): Promise<Chunk> {
     this.reads.push(request);
     this.before(this.reads.length);
-    const answer: PieceAnswer = await this.given.piece({
+    const answer: ChunkAnswer = await this.given.chunk({
       ...request,
-      bytesMax: Math.min(request.bytesMax, this.pieceBytes),
+      bytesMax: Math.min(request.bytesMax, this.chunkBytes),
     });
     if ('absent' in answer) throw new OperationalError('OBJECT_NOT_FOUND', `no peer gives it: ${answer.absent}`);
     return this.after(answer, request);
@@ -100,7 +100,7 @@ class World {
       dir: this.dir,
       clusterId,
       files: this.files,
-      pieces: this.peers,
+      chunks: this.peers,
       clock: this.clock,
       logger: this.logger,
     });
@@ -113,7 +113,7 @@ class World {
       clusterId: 'c',
       files: this.files,
       openStore,
-      pieces: peers,
+      chunks: peers,
       definition: DEFINITION,
       report: silentReport,
       accessClockMs: () => 0,
@@ -231,11 +231,11 @@ describe('a fetch', () => {
     const world = new World();
     const snapshot = await world.snapshot();
     let flips = 2;
-    world.peers.after = (piece, { part, from }) => {
-      if (part !== 'data' || from !== 2000 || flips-- <= 0) return piece;
-      const bytes = piece.bytes.slice();
+    world.peers.after = (chunk, { part, from }) => {
+      if (part !== 'data' || from !== 2000 || flips-- <= 0) return chunk;
+      const bytes = chunk.bytes.slice();
       bytes[7]! ^= 1;
-      return { ...piece, bytes };
+      return { ...chunk, bytes };
     };
     const { folder } = await world.fetched().fetch(snapshot);
     expect(world.peers.distrusts).toBe(2);
@@ -263,8 +263,8 @@ describe('a fetch', () => {
       const world = new World();
       const snapshot = await world.snapshot();
       let lies = 2;
-      world.peers.after = (piece, { part }) =>
-        part === which && lies-- > 0 ? { ...piece, totalBytes: 2 ** 40 } : piece;
+      world.peers.after = (chunk, { part }) =>
+        part === which && lies-- > 0 ? { ...chunk, totalBytes: 2 ** 40 } : chunk;
       await world.fetched().fetch(snapshot);
       expect(world.peers.distrusts).toBe(2);
     }
@@ -274,15 +274,15 @@ describe('a fetch', () => {
     const world = new World();
     const snapshot = await world.snapshot();
     for (const [after, message] of [
-      [(piece: Piece) => ({ ...piece, bytes: piece.bytes.map((byte) => byte ^ 1) }), /has the wrong SHA-256/],
+      [(chunk: Chunk) => ({ ...chunk, bytes: chunk.bytes.map((byte) => byte ^ 1) }), /has the wrong SHA-256/],
       [
-        (piece: Piece, { part }: PieceRequest) =>
-          part === 'data' ? { ...piece, totalBytes: piece.totalBytes + 1 } : piece,
+        (chunk: Chunk, { part }: ChunkRequest) =>
+          part === 'data' ? { ...chunk, totalBytes: chunk.totalBytes + 1 } : chunk,
         /where the manifest says/,
       ],
       [
-        (piece: Piece, { part }: PieceRequest) =>
-          part === 'manifest' ? { bytes: new Uint8Array(1000), totalBytes: 2 ** 40 } : piece,
+        (chunk: Chunk, { part }: ChunkRequest) =>
+          part === 'manifest' ? { bytes: new Uint8Array(1000), totalBytes: 2 ** 40 } : chunk,
         /is not a manifest/,
       ],
     ] as const) {
@@ -366,12 +366,12 @@ describe('a fetch', () => {
 });
 
 describe('a node gives out', () => {
-  const request = (snapshot: Taken, more: Partial<PieceRequest> = {}): PieceRequest => ({
+  const request = (snapshot: Taken, more: Partial<ChunkRequest> = {}): ChunkRequest => ({
     manifestKey: snapshot.key,
     manifestSha256: snapshot.sha256,
     part: 'data',
     from: 0,
-    bytesMax: PIECE_BYTES_MAX,
+    bytesMax: CHUNK_BYTES_MAX,
     ...more,
   });
 
@@ -387,35 +387,35 @@ describe('a node gives out', () => {
       { from: bytes + 1 },
       { from: Number.MAX_SAFE_INTEGER },
     ]) {
-      expect(await given.piece(request(snapshot, wrong))).toHaveProperty('absent');
+      expect(await given.chunk(request(snapshot, wrong))).toHaveProperty('absent');
     }
-    const end = (await given.piece(request(snapshot, { from: bytes - 3 }))) as Piece;
+    const end = (await given.chunk(request(snapshot, { from: bytes - 3 }))) as Chunk;
     expect([end.totalBytes, end.bytes.length]).toEqual([bytes, 3]);
     // It is shorter in the store than its manifest says.
     const { key } = partOf(snapshot.manifest, 'data');
     const stored = world.store.objects.get(key)!;
     world.store.objects.set(key, { ...stored, content: stored.content.subarray(0, 10) });
-    await expect(given.piece(request(snapshot))).rejects.toMatchObject({ code: 'OBJECT_DAMAGED' });
+    await expect(given.chunk(request(snapshot))).rejects.toMatchObject({ code: 'OBJECT_DAMAGED' });
   });
 
   test('the newest few, and also those that it has from a peer itself', async () => {
     const world = new World();
     const snapshots: Taken[] = [];
     for (let i = 0; i < 6; i++) snapshots.push(await world.snapshot(5));
-    expect(await world.peers.given.piece(request(snapshots[0]!))).toHaveProperty('absent');
-    expect(await world.peers.given.piece(request(snapshots[5]!))).toHaveProperty('bytes');
+    expect(await world.peers.given.chunk(request(snapshots[0]!))).toHaveProperty('absent');
+    expect(await world.peers.given.chunk(request(snapshots[5]!))).toHaveProperty('bytes');
     const installer = world.installer();
     expectMachine(await restored(installer, snapshots[5]!), snapshots[5]!);
-    const asked = (part: PieceRequest['part']): Promise<PieceAnswer> =>
-      new Promise((resolve) => installer.piece(request(snapshots[5]!, { part }), resolve));
+    const asked = (part: ChunkRequest['part']): Promise<ChunkAnswer> =>
+      new Promise((resolve) => installer.chunk(request(snapshots[5]!, { part }), resolve));
     for (const part of ['manifest', 'state', 'data'] as const) {
-      const [own, other] = [await asked(part), await world.peers.given.piece(request(snapshots[5]!, { part }))] as [
-        Piece,
-        Piece,
+      const [own, other] = [await asked(part), await world.peers.given.chunk(request(snapshots[5]!, { part }))] as [
+        Chunk,
+        Chunk,
       ];
       expect([own.totalBytes, Buffer.compare(own.bytes, other.bytes)]).toEqual([other.totalBytes, 0]);
     }
-    expect(await new Promise((resolve) => installer.piece(request(snapshots[4]!), resolve))).toHaveProperty('absent');
+    expect(await new Promise((resolve) => installer.chunk(request(snapshots[4]!), resolve))).toHaveProperty('absent');
   });
 
   test('a manifest as often as it is asked for, though what it gives goes to another thread and is gone here', async () => {
@@ -426,8 +426,8 @@ describe('a node gives out', () => {
     const installer = world.installer();
     await restored(installer, snapshot);
     for (let i = 0; i < 2; i++) {
-      const { bytes, totalBytes } = await new Promise<Piece>((resolve) =>
-        installer.piece(request(snapshot, { part: 'manifest' }), (answer) => resolve(answer as Piece)),
+      const { bytes, totalBytes } = await new Promise<Chunk>((resolve) =>
+        installer.chunk(request(snapshot, { part: 'manifest' }), (answer) => resolve(answer as Chunk)),
       );
       expect([bytes.length, totalBytes]).toEqual([encodeManifest(snapshot.manifest).length, bytes.length]);
       const { buffer } = bytes as Uint8Array<ArrayBuffer>;
@@ -649,14 +649,14 @@ describe('a node whose log begins behind a snapshot that its disk has lost', () 
     };
     for (const { dir } of [world, peer]) restore(dir);
     flip(path.join(world.dir, RestoreFile.rdb));
-    const giver = peer.installer();
-    const asked = (request: PieceRequest): Promise<PieceAnswer> =>
-      new Promise((resolve) => giver.piece(request, resolve));
+    const source = peer.installer();
+    const asked = (request: ChunkRequest): Promise<ChunkAnswer> =>
+      new Promise((resolve) => source.chunk(request, resolve));
     // What it has not loaded may be damaged too.
     expect(await asked(NEWEST_SNAPSHOT)).toHaveProperty('absent');
-    await started(giver, index);
-    expect(decodeNewest(((await asked(NEWEST_SNAPSHOT)) as Piece).bytes)).toMatchObject({ index, term });
-    world.peers.given.piece = (request) => asked(request);
+    await started(source, index);
+    expect(decodeNewest(((await asked(NEWEST_SNAPSHOT)) as Chunk).bytes)).toMatchObject({ index, term });
+    world.peers.given.chunk = (request) => asked(request);
     const own = await started(world.installer(), index);
     expect([own.appliedIndex, digestText(own.digest())]).toEqual([index, digest]);
   });

@@ -162,7 +162,7 @@ describe('a node starts', () => {
     expect(world.installer.loaded()).toEqual({ index, term, reference });
     const { key, sha256 } = namedManifest(reference);
     const request = { manifestKey: key, manifestSha256: sha256, part: 'data', from: 0, bytesMax: 2 ** 20 } as const;
-    const answer = await new Promise((resolve) => world.installer.piece(request, resolve));
+    const answer = await new Promise((resolve) => world.installer.chunk(request, resolve));
     const file = await readObject(world.store, key.replace('manifest.json', 'data.rdb'));
     expect(answer).toEqual({ bytes: Uint8Array.from(file), totalBytes: file.length });
   });

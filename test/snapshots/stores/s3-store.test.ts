@@ -299,8 +299,8 @@ describe.skipIf(swiftMissing !== undefined)(
       expect(peak.bytes).toBeLessThan(5 * PART_BYTES_MIN);
       peak.bytes = 0;
       let bytes = 0;
-      for await (const piece of await store.get('k')) {
-        if (Math.floor(bytes / chunk.length) !== Math.floor((bytes += piece.length) / chunk.length)) look();
+      for await (const part of await store.get('k')) {
+        if (Math.floor(bytes / chunk.length) !== Math.floor((bytes += part.length) / chunk.length)) look();
       }
       expect(bytes).toBe(64_000_000);
       expect(peak.bytes).toBeLessThan(9 * PART_BYTES_MIN);

@@ -123,11 +123,11 @@ describe('big values', () => {
     const keyspace = make();
     const db = keyspace.database(0);
     let h = set(db, 'k', 'x');
-    const piece = Buffer.alloc(700_001, 'abcdefg');
+    const chunk = Buffer.alloc(700_001, 'abcdefg');
     let length = 1;
     while (length < BIG_BYTES + 3 * MIB) {
-      h = db.append(h, piece, 0, piece.length);
-      length += piece.length;
+      h = db.append(h, chunk, 0, chunk.length);
+      length += chunk.length;
       expect(stringsOf(keyspace).length(h)).toBe(length);
     }
     expect(keyspace.digest()).toEqual(keyspace.digestSlow());
@@ -138,7 +138,7 @@ describe('big values', () => {
     expect(end - start).toBe(length);
     const expected = Buffer.alloc(length);
     expected.write('x');
-    for (let at = 1; at < length; at += piece.length) piece.copy(expected, at);
+    for (let at = 1; at < length; at += chunk.length) chunk.copy(expected, at);
     expected.write('here', 10 * MIB);
     expect(expected.compare(bytes, start, end)).toBe(0);
 

@@ -8,7 +8,7 @@ import { parseMultibulk } from '../../../resp/multibulk.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { At, commandAt, Has } from './change-buffer.ts';
 
-const PIECE_BYTES = 12 * KiB;
+const CHUNK_BYTES = 12 * KiB;
 const DIGIT_0 = 0x30;
 const LF = 0x0a;
 
@@ -44,7 +44,7 @@ export class ChangeWriter {
     this.#out.clear();
     for (const at of offsets) {
       this.#writeChange(page, at);
-      if (this.#out.length >= PIECE_BYTES) this.#flush(reply);
+      if (this.#out.length >= CHUNK_BYTES) this.#flush(reply);
     }
     this.#flush(reply);
     // The page may be large, and is soon dropped.

@@ -84,11 +84,11 @@ async function cancelMoves(target: RespAddress): Promise<void> {
   for (const line of lines) print(line);
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   if (lines.length === 0) print('no move was cancelled');
-  const givers = silent.flatMap(({ moves = [], name }) => (moves.length > 0 ? name : []));
-  if (givers.length > 0)
+  const sources = silent.flatMap(({ moves = [], name }) => (moves.length > 0 ? name : []));
+  if (sources.length > 0)
     throw new OperationalError(
       'PEER',
-      `shard ${givers.join(', ')} goes on with its moves when it has a leader; cancel again then`,
+      `shard ${sources.join(', ')} goes on with its moves when it has a leader; cancel again then`,
     );
 }
 

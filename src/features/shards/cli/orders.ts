@@ -95,7 +95,7 @@ function hindranceOf({ fault }: OwnershipRecord): string | undefined {
 }
 
 /** The orders of one shard. */
-class Giver {
+class SourceShard {
   readonly #ask: Ask;
   readonly #name: string;
   readonly #orders: readonly Order[];
@@ -152,9 +152,9 @@ async function watch(ask: Ask, orders: readonly Order[], progress: Progress, are
   const faults: unknown[] = [];
   const track = async (name: string): Promise<void> => {
     const own = orders.filter(({ from }) => from === name);
-    const giver = new Giver(ask, name, own, areTaken);
+    const source = new SourceShard(ask, name, own, areTaken);
     try {
-      while (!(await giver.look(progress)) && faults.length === 0) await sleep(POLL_MS);
+      while (!(await source.look(progress)) && faults.length === 0) await sleep(POLL_MS);
     } catch (thrown) {
       faults.push(thrown);
     }

@@ -49,9 +49,9 @@ class Layout {
   }
 
   /** Returns the source's slots, beginning at the end that touches the receiver's, so that ranges stay few. */
-  offer(giver: number, receiver: number): number[] {
+  offer(source: number, receiver: number): number[] {
     const slots: number[] = [];
-    for (let slot = 0; slot < SLOTS; slot++) if (this.#owners[slot] === giver) slots.push(slot);
+    for (let slot = 0; slot < SLOTS; slot++) if (this.#owners[slot] === source) slots.push(slot);
     return this.#owners[(slots[0] ?? 0) - 1] === receiver ? slots : slots.reverse();
   }
 
@@ -83,10 +83,10 @@ export function planBySlots(shards: readonly Holding[]): Order[] {
   // The remainder stays with the shards that have most.
   const surplus = (shard: number): number =>
     loads[shard]! - Math.floor(total / shards.length) - Number(places.indexOf(shard) < total % shards.length);
-  for (const giver of places)
+  for (const source of places)
     for (const receiver of places.toReversed()) {
-      const count = Math.min(surplus(giver), -surplus(receiver));
-      if (count > 0) layout.move(layout.offer(giver, receiver).slice(0, count), receiver);
+      const count = Math.min(surplus(source), -surplus(receiver));
+      if (count > 0) layout.move(layout.offer(source, receiver).slice(0, count), receiver);
     }
   return layout.orders;
 }
@@ -129,22 +129,22 @@ export function planByMemory(shards: readonly Holding[], bytes: Float64Array): O
   const tolerance = Math.max(EVEN_SHARE * mean, EVEN_BYTES);
   // The receiver must end within the tolerance even if all other shards stop short.
   const slack = tolerance / (2 * shards.length);
-  const step = (choose: (giver: number, receiver: number) => number[]): boolean => {
+  const step = (choose: (source: number, receiver: number) => number[]): boolean => {
     const places = layout.heaviestFirst;
-    for (const giver of places)
+    for (const source of places)
       for (const receiver of places.toReversed()) {
-        const slots = loads[giver]! - loads[receiver]! > tolerance ? choose(giver, receiver) : [];
+        const slots = loads[source]! - loads[receiver]! > tolerance ? choose(source, receiver) : [];
         layout.move(slots, receiver);
         if (slots.length > 0) return true;
       }
     return false;
   };
-  const towardsMean = (giver: number, receiver: number): number[] => {
-    const wanted = Math.min(loads[giver]! - mean, mean - loads[receiver]!);
-    return wanted > slack ? pick(layout.offer(giver, receiver), bytes, wanted, slack) : [];
+  const towardsMean = (source: number, receiver: number): number[] => {
+    const wanted = Math.min(loads[source]! - mean, mean - loads[receiver]!);
+    return wanted > slack ? pick(layout.offer(source, receiver), bytes, wanted, slack) : [];
   };
-  const narrowing = (giver: number, receiver: number): number[] =>
-    pickForGap(layout.offer(giver, receiver), bytes, loads[giver]! - loads[receiver]!, tolerance);
+  const narrowing = (source: number, receiver: number): number[] =>
+    pickForGap(layout.offer(source, receiver), bytes, loads[source]! - loads[receiver]!, tolerance);
   while (step(towardsMean) || step(narrowing));
   return layout.orders;
 }

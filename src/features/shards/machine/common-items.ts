@@ -71,8 +71,8 @@ function putLibrary(
       throw thrown;
     }
   }
-  const repeated = source === undefined ? ['DELETE', name] : ['LOAD', 'REPLACE', source];
-  context.effects?.addOfCode(['FUNCTION', ...repeated]);
+  const propagated = source === undefined ? ['DELETE', name] : ['LOAD', 'REPLACE', source];
+  context.effects?.addOfCode(['FUNCTION', ...propagated]);
   return undefined;
 }
 

@@ -11,7 +11,7 @@ import { Keyspace } from '../../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../../store/keyspace/record.ts';
 import { ValueType } from '../../../store/keyspace/types.ts';
 import { RdbError } from '../../../store/rdb/error.ts';
-import { Opcode, PIECE_BYTES } from '../../../store/rdb/format.ts';
+import { Opcode, COPY_BYTES } from '../../../store/rdb/format.ts';
 import { RdbOutput } from '../../../store/rdb/output.ts';
 import { RdbReader } from '../../../store/rdb/reader.ts';
 import { ValueWriter } from '../../../store/rdb/value-writer.ts';
@@ -28,7 +28,7 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 
 export class KeyFileWriter {
   readonly #keyspace: Keyspace;
-  readonly #output = new RdbOutput(2 * PIECE_BYTES);
+  readonly #output = new RdbOutput(2 * COPY_BYTES);
   readonly #values: ValueWriter;
   readonly #written = new Set<Handle>();
 

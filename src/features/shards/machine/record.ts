@@ -31,7 +31,7 @@ export interface Taking<Slots> {
 }
 
 /** Own slots that stay closed until the other shards have said that they do not have them. */
-export interface Doubt<Slots> {
+export interface UnconfirmedSlots<Slots> {
   readonly slots: Slots;
   /** Log time of their data. Of two shards that have the same unconfirmed slot, the later one keeps it. */
   readonly sinceMs: number;
@@ -92,7 +92,7 @@ export interface OwnershipRecord extends RosterRecord {
   readonly fault?: string | undefined;
   readonly giving?: Giving<string> | undefined;
   readonly taking?: Taking<string> | undefined;
-  readonly doubt?: Doubt<string> | undefined;
+  readonly doubt?: UnconfirmedSlots<string> | undefined;
   readonly strays?: Strays<string> | undefined;
   /** Slots that left, by the shard that got them. */
   readonly given: ReadonlyArray<Move<string>>;

@@ -11,7 +11,17 @@ import { must } from '../../../base/assert.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { slotOfName } from '../../../commands/cluster/slots.ts';
 import { type Line, lineOf, NOBODY } from './lines.ts';
-import type { Copy, Doubt, Giving, Move, OwnershipRecord, Standing, Strays, Taking, Verdict } from './record.ts';
+import type {
+  Copy,
+  UnconfirmedSlots,
+  Giving,
+  Move,
+  OwnershipRecord,
+  Standing,
+  Strays,
+  Taking,
+  Verdict,
+} from './record.ts';
 import { Roster } from './roster.ts';
 
 /**
@@ -55,7 +65,7 @@ export class Ownership {
   fault: string | undefined;
   giving: Giving<SlotSet> | undefined;
   taking: Taking<SlotSet> | undefined;
-  doubt: Doubt<SlotSet> | undefined;
+  unconfirmed: UnconfirmedSlots<SlotSet> | undefined;
   /** Unconfirmed slots that an operator has claimed, and may give up again. They have no keys. */
   #claimed = SlotSet.NONE;
   strays: Strays<SlotSet> | undefined;
@@ -104,7 +114,7 @@ export class Ownership {
     const { standing } = this;
     this.owned = standing === undefined || standing === 'copy' ? this.#kept : SlotSet.NONE;
     const closed = this.giving?.isClosed === true ? this.giving.slots : SlotSet.NONE;
-    this.open = this.owned.without(closed).without(this.doubt?.slots ?? SlotSet.NONE);
+    this.open = this.owned.without(closed).without(this.unconfirmed?.slots ?? SlotSet.NONE);
   }
 
   // --- giving
@@ -128,7 +138,7 @@ export class Ownership {
     if (to === this.name) return `ERR shard ${to} cannot move slots to itself`;
     const foreign = slots.without(this.owned);
     if (!foreign.isEmpty) return `ERR shard ${this.name} does not have the slots ${foreign.text}`;
-    if (this.doubt !== undefined) return this.#doubting;
+    if (this.unconfirmed !== undefined) return this.#unconfirmedError;
     if (this.roster.holderOf(to) === NOBODY) return `ERR shard ${to} was removed`;
     if (orders.length === 0) this.fault = undefined;
     this.#setOrders(
@@ -178,7 +188,7 @@ export class Ownership {
     if (move !== undefined) this.fault = failure.text;
     if (failure.isFinal) this.#setOrders([]);
     if (!giving.isClosed) return;
-    if (outcome === 'unknown') this.#addDoubt(giving.slots, nowMs);
+    if (outcome === 'unknown') this.#addUnconfirmed(giving.slots, nowMs);
     this.#own(this.#kept);
   }
 
@@ -193,7 +203,7 @@ export class Ownership {
   #lose(slots: SlotSet): void {
     this.#setOrders(this.orders.flatMap((order) => without(order, slots) ?? []));
     this.#claimed = this.#claimed.without(slots);
-    this.doubt = this.doubt && { ...this.doubt, slots: this.doubt.slots.without(slots) };
+    this.unconfirmed = this.unconfirmed && { ...this.unconfirmed, slots: this.unconfirmed.slots.without(slots) };
     this.#addStrays(slots);
     this.#own(this.#kept.without(slots));
   }
@@ -230,7 +240,7 @@ export class Ownership {
 
   /** Returns why the slots cannot become this shard's now. */
   #obstacle(slots: SlotSet): string | undefined {
-    if (this.doubt !== undefined) return this.#doubting;
+    if (this.unconfirmed !== undefined) return this.#unconfirmedError;
     const own = slots.common(this.owned);
     if (!own.isEmpty) return `TRYAGAIN shard ${this.name} still has the slots ${own.text}`;
     return this.strays === undefined || slots.common(this.strays.slots).isEmpty
@@ -272,17 +282,20 @@ export class Ownership {
     const verdict = this.#verdicts.get(from);
     if (verdict?.attempt === attempt && verdict.isOpened) return 'opened';
     if (attempt > (verdict?.attempt ?? 0)) this.#verdicts.set(from, { attempt, isOpened: false });
-    return this.doubt === undefined ? 'refused' : 'unknown';
+    return this.unconfirmed === undefined ? 'refused' : 'unknown';
   }
 
   // --- unconfirmed slots
 
-  get #doubting(): string {
+  get #unconfirmedError(): string {
     return `TRYAGAIN shard ${this.name} has yet to ask the other shards which slots are its own`;
   }
 
-  #addDoubt(slots: SlotSet, sinceMs: number): void {
-    this.doubt = { slots: slots.with(this.doubt?.slots ?? SlotSet.NONE), sinceMs: this.doubt?.sinceMs ?? sinceMs };
+  #addUnconfirmed(slots: SlotSet, sinceMs: number): void {
+    this.unconfirmed = {
+      slots: slots.with(this.unconfirmed?.slots ?? SlotSet.NONE),
+      sinceMs: this.unconfirmed?.sinceMs ?? sinceMs,
+    };
   }
 
   /** Makes a copy of a shard that was restored to this time. */
@@ -299,7 +312,7 @@ export class Ownership {
     if (this.giving?.isClosed === false) this.giving = undefined;
     this.refuseTaking();
     this.cancelClaim();
-    this.#addDoubt(this.#kept, timeMs);
+    this.#addUnconfirmed(this.#kept, timeMs);
     this.#own(this.#kept);
   }
 
@@ -307,7 +320,7 @@ export class Ownership {
   cancelClaim(): void {
     if (this.#claimed.isEmpty) return;
     this.#lose(this.#claimed);
-    if (this.doubt?.slots.isEmpty === true) this.doubt = undefined;
+    if (this.unconfirmed?.slots.isEmpty === true) this.unconfirmed = undefined;
   }
 
   /** Claims slots that no shard has. Returns an error text if that is not possible now. */
@@ -317,7 +330,7 @@ export class Ownership {
     const fault = own.isEmpty ? this.#obstacle(slots) : `ERR shard ${this.name} has the slots ${own.text} already`;
     if (fault !== undefined) return fault;
     if (mayCancel) this.#claimed = slots;
-    this.#addDoubt(slots, NO_DATA_MS);
+    this.#addUnconfirmed(slots, NO_DATA_MS);
     this.#gain(slots);
     return undefined;
   }
@@ -326,11 +339,11 @@ export class Ownership {
    * Gives up the unconfirmed slots that others have, or opens all if `lost` is empty. `changes` names the state that
    * the others' answers were compared with.
    */
-  settleDoubt(changes: number, lost: SlotSet): void {
-    if (this.doubt === undefined || changes !== this.changes || this.giving?.isClosed === true) return;
+  settleUnconfirmed(changes: number, lost: SlotSet): void {
+    if (this.unconfirmed === undefined || changes !== this.changes || this.giving?.isClosed === true) return;
     if (this.standing !== undefined) return;
-    if (!lost.isEmpty) return this.#lose(lost.common(this.doubt.slots));
-    this.doubt = undefined;
+    if (!lost.isEmpty) return this.#lose(lost.common(this.unconfirmed.slots));
+    this.unconfirmed = undefined;
     this.#claimed = SlotSet.NONE;
     this.#own(this.#kept);
   }
@@ -351,7 +364,7 @@ export class Ownership {
     this.#setOrders(this.orders.filter((order) => !isRemoved(order)));
     if (this.giving !== undefined && isRemoved(this.giving)) {
       // No verdict will come. The receiver may have opened the slots and passed them on.
-      if (this.giving.isClosed) this.#addDoubt(this.giving.slots, nowMs);
+      if (this.giving.isClosed) this.#addUnconfirmed(this.giving.slots, nowMs);
       this.giving = undefined;
     }
     if (this.standing !== undefined || hasChanged(this.name)) this.#closeAll(nowMs);
@@ -373,7 +386,7 @@ export class Ownership {
   /** Undefined for a group without shards. Fields are in a fixed order, since the digest covers the JSON. */
   get record(): OwnershipRecord | undefined {
     if (!this.isSharded) return undefined;
-    const { name, open, changes, lastAttempt, move, fault, giving, taking, doubt, strays } = this;
+    const { name, open, changes, lastAttempt, move, fault, giving, taking, unconfirmed, strays } = this;
     return {
       name,
       owned: this.#kept.text,
@@ -384,7 +397,7 @@ export class Ownership {
       fault,
       giving: giving && asTexts(giving),
       taking: taking && asTexts(taking),
-      doubt: doubt && asTexts(doubt),
+      doubt: unconfirmed && asTexts(unconfirmed),
       strays: strays && asTexts(strays),
       given: this.#given.map(asTexts),
       verdicts: Array.from(this.#verdicts, ([from, verdict]) => ({ from, ...verdict })),
@@ -412,7 +425,7 @@ export class Ownership {
     this.fault = record.fault;
     this.giving = giving && asSets(giving);
     this.taking = taking && asSets(taking);
-    this.doubt = doubt && asSets(doubt);
+    this.unconfirmed = doubt && asSets(doubt);
     this.strays = strays && asSets(strays);
     this.#given = record.given.map(asSets);
     this.#verdicts = new Map(record.verdicts.map(({ from, ...verdict }) => [from, verdict]));

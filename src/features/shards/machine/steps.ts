@@ -133,22 +133,22 @@ function settle(context: CommandContext): string | void {
   const ownership = ownershipOf(context);
   const lost = slotsAt(args, 4);
   if (lost === undefined) return Errors.syntax;
-  ownership.settleDoubt(args.integer(3), lost);
+  ownership.settleUnconfirmed(args.integer(3), lost);
 }
 
-function timesApart(context: CommandContext, giverMs: number): string {
+function timesApart(context: CommandContext, sourceMs: number): string {
   const { logTimeMs } = context;
   const ownership = ownershipOf(context);
-  const apartMs = Math.abs(giverMs - logTimeMs);
-  return `TRYAGAIN the time of shard ${ownership.name} is ${apartMs} ms ${giverMs > logTimeMs ? 'behind' : 'ahead of'} the giver's, and may differ by ${TIMES_APART_MS_MAX}; check the clocks`;
+  const apartMs = Math.abs(sourceMs - logTimeMs);
+  return `TRYAGAIN the time of shard ${ownership.name} is ${apartMs} ms ${sourceMs > logTimeMs ? 'behind' : 'ahead of'} the giver's, and may differ by ${TIMES_APART_MS_MAX}; check the clocks`;
 }
 
 function take(context: CommandContext): string | void {
   const { args, logTimeMs } = context;
   const ownership = ownershipOf(context);
-  const [slots, giverMs] = [slotsAt(args, 6), args.integer(7)];
-  if (slots === undefined || !(giverMs >= 0)) return Errors.syntax;
-  if (Math.abs(giverMs - logTimeMs) > TIMES_APART_MS_MAX) return timesApart(context, giverMs);
+  const [slots, sourceMs] = [slotsAt(args, 6), args.integer(7)];
+  if (slots === undefined || !(sourceMs >= 0)) return Errors.syntax;
+  if (Math.abs(sourceMs - logTimeMs) > TIMES_APART_MS_MAX) return timesApart(context, sourceMs);
   return ownership.receive(shardAt(args, FROM), args.integer(ATTEMPT), slots);
 }
 
@@ -197,8 +197,8 @@ function addressFault(context: CommandContext, at: number): string | undefined {
   if (isOwnRecord) return undefined;
   if (ownership.standing !== undefined || ownership.roster.isNew)
     return `TRYAGAIN the cluster at the address of shard ${to} does not serve as that shard`;
-  const [giver, receiver] = addressesOf(ownership, from);
-  return args.latin1(at) === receiver && args.latin1(at + 1) === giver
+  const [source, receiver] = addressesOf(ownership, from);
+  return args.latin1(at) === receiver && args.latin1(at + 1) === source
     ? undefined
     : `TRYAGAIN shards ${to} and ${from} do not agree yet which clusters they are`;
 }

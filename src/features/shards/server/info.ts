@@ -27,12 +27,12 @@ export interface InfoShards {
 }
 
 export function shardsOf(server: ServerHost, { keeper, links }: Shards): InfoShards {
-  const { doubt, owned } = ownershipOf(server.engine.machine);
+  const { unconfirmed, owned } = ownershipOf(server.engine.machine);
   return {
     own: links && {
       name: links.others.name,
       slots: slotCount(ownSlots(server)),
-      closedSlots: doubt?.slots.common(owned).size ?? 0,
+      closedSlots: unconfirmed?.slots.common(owned).size ?? 0,
       waitingReason: keeper?.waitingReason ?? '',
       others: links.others.reports.map(({ name }) => [name, links.others.isLed(name)]),
       loginGaps: loginGaps([{ name: links.others.name, isOpen: server.accounts.isOpen }, ...links.others.reports]),

@@ -50,8 +50,8 @@ export function ownReport(
 }
 
 function stateOf(server: Host, waiting: string | undefined): Partial<ShardReport> {
-  const { doubt, orders, owned, roster, standing } = ownershipOf(server.engine.machine);
-  const closed = doubt?.slots.common(owned).ranges ?? [];
+  const { unconfirmed, orders, owned, roster, standing } = ownershipOf(server.engine.machine);
+  const closed = unconfirmed?.slots.common(owned).ranges ?? [];
   return {
     ...(orders.length > 0 && { moves: orders.map(({ to, slots }) => ({ to, slots: slots.ranges })) }),
     ...(closed.length > 0 && { closed }),

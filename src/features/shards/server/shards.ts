@@ -86,8 +86,8 @@ export class Shards implements ShardsApi {
 
 /** The log may have slots although the directive shard is no longer set. */
 function ownShare({ engine }: ServerHost, others: OtherShards | undefined): SlotShare {
-  const { doubt, isSharded, owned } = ownershipOf(engine.machine);
-  const closedSlots = doubt?.slots.common(owned).size ?? 0;
+  const { unconfirmed, isSharded, owned } = ownershipOf(engine.machine);
+  const closedSlots = unconfirmed?.slots.common(owned).size ?? 0;
   if (others === undefined) return { slots: isSharded ? owned.ranges : ALL_SLOTS, closedSlots };
   // A cluster that another has replaced knows that one's report under its own name.
   return { slots: others.report(others.name) === undefined ? others.slotsOf(others.name) : [], closedSlots };

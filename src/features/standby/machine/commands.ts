@@ -91,11 +91,11 @@ function pull({ args, nowMs, reply, server, sessionId }: CommandContext): void {
 }
 
 /** Writes the chunks as one string. Joining them first would cost the primary two large allocations a page. */
-function replyJoined(reply: Reply, pieces: readonly Uint8Array[]): void {
-  const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
-  if (reply.raw === undefined) return reply.bulk(Buffer.concat(pieces), 0, length);
+function replyJoined(reply: Reply, chunks: readonly Uint8Array[]): void {
+  const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+  if (reply.raw === undefined) return reply.bulk(Buffer.concat(chunks), 0, length);
   const [head, end] = [Buffer.from(`$${length}\r\n`), Buffer.from('\r\n')];
-  for (const bytes of [head, ...pieces, end]) reply.raw(bytes, 0, bytes.length);
+  for (const bytes of [head, ...chunks, end]) reply.raw(bytes, 0, bytes.length);
 }
 
 /** Returns the words by which LINK names a cluster. */

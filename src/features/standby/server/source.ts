@@ -192,7 +192,7 @@ export class StandbySource implements ApplyObserver {
         bytes += part.length;
       }
       at = page.to;
-      for (const piece of page.commands) bytes += piece.length;
+      for (const chunk of page.commands) bytes += chunk.length;
       const head = { ...this.#headAt(at, isSamePlace(at, end) ? nowMs : page.timeMs), ids };
       pages.push({ head, commands: page.commands });
     }

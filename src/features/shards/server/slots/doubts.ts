@@ -16,9 +16,9 @@ import type { ShardNetwork } from './shard-options.ts';
 
 /** Returns why the slots must stay unconfirmed for now, or undefined after a step was logged. */
 export function* askOthers(server: JobHost, network: ShardNetwork, ownership: Ownership): Job<string | undefined> {
-  const { changes, doubt, name, roster } = ownership;
+  const { changes, unconfirmed, name, roster } = ownership;
   const known = network.names();
-  if (doubt === undefined) return undefined;
+  if (unconfirmed === undefined) return undefined;
   if (known === undefined || roster.isNew) return 'the other shards are not known yet; check shard-seeds';
   const own = ownership.record!;
   const names = new Set([...known.filter((other) => !roster.absent.includes(other)), ...presentIn(own)]);
@@ -33,9 +33,9 @@ export function* askOthers(server: JobHost, network: ShardNetwork, ownership: Ow
   let lost = SlotSet.NONE;
   let rival: string | undefined;
   for (const other of second) {
-    const shared = doubt.slots.common(SlotSet.ofText(other.owned));
+    const shared = unconfirmed.slots.common(SlotSet.ofText(other.owned));
     const { sinceMs = Infinity, slots = '' } = other.doubt ?? {};
-    const isOlder = sinceMs < doubt.sinceMs || (sinceMs === doubt.sinceMs && other.name > name);
+    const isOlder = sinceMs < unconfirmed.sinceMs || (sinceMs === unconfirmed.sinceMs && other.name > name);
     const kept = isOlder ? shared.common(SlotSet.ofText(slots)) : SlotSet.NONE;
     if (!kept.isEmpty) rival = other.name;
     lost = lost.with(shared.without(kept));

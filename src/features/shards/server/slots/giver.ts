@@ -44,10 +44,10 @@ const INSTALL: CopyStep = { words: ['INSTALL'], isEmpty: false, isLast: true };
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
 
-export type GiverHost = JobHost & Pick<ServerHost, 'effects' | 'sessions'>;
+export type MoveSourceHost = JobHost & Pick<ServerHost, 'effects' | 'sessions'>;
 
-export class Giver {
-  readonly #server: GiverHost;
+export class MoveSource {
+  readonly #server: MoveSourceHost;
   readonly #gate: SlotGate;
   readonly #network: ShardNetwork;
   /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
@@ -56,7 +56,7 @@ export class Giver {
   #sendsWhole = false;
   stepSize = STEP_SIZE;
 
-  constructor(server: GiverHost, network: ShardNetwork, gate: SlotGate) {
+  constructor(server: MoveSourceHost, network: ShardNetwork, gate: SlotGate) {
     this.#gate = gate;
     this.#server = server;
     this.#network = network;

@@ -81,8 +81,8 @@ export class RosterKeeper {
 
   #poll(clusters: readonly ShardId[]): void {
     const nowMs = this.#server.monotonicMs();
-    const { doubt, name, roster } = this.#ownership;
-    const waits = isEager({ ...roster.record, name, doubt });
+    const { unconfirmed, name, roster } = this.#ownership;
+    const waits = isEager({ ...roster.record, name, doubt: unconfirmed });
     const known = new Set(clusters.map(clusterKey));
     for (const [key, { heardMs }] of this.#contacts)
       if (!known.has(key) && nowMs - heardMs > ABSENT_MS) this.#contacts.delete(key);

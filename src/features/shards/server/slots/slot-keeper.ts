@@ -7,7 +7,7 @@ import { ownershipOf } from '../../machine/part.ts';
 import { ROSTER_SINCE } from '../../machine/roster.ts';
 import { strandedKeysFault } from '../../machine/steps.ts';
 import { askOthers } from './doubts.ts';
-import { Giver, type GiverHost } from './giver.ts';
+import { MoveSource, type MoveSourceHost } from './giver.ts';
 import { logHandover } from './job-steps.ts';
 import { RosterKeeper } from './roster-keeper.ts';
 import type { ShardOptions } from './shard-options.ts';
@@ -16,26 +16,26 @@ import type { SlotGate } from './slot-gate.ts';
 /** Silence of a source after which its attempt is refused, so that its keys go and other sources get their turn. */
 const TAKING_IDLE_MS = 10_000;
 /** Interval between questions to the other shards while slots are unconfirmed. */
-const DOUBT_MS = 100;
+const CONFIRM_MS = 100;
 /** Time after which slots that stay unconfirmed are logged. */
-const DOUBT_TOLD_MS = 5000;
+const UNCONFIRMED_LOG_MS = 5000;
 
 export class SlotKeeper {
-  readonly #server: GiverHost;
+  readonly #server: MoveSourceHost;
   readonly #shard: ShardOptions;
   /** Jobs that may wait for other shards, and jobs that other shards may wait for. */
   readonly #jobs: readonly LeaderJobs[];
-  readonly giver: Giver;
+  readonly source: MoveSource;
   readonly #roster: RosterKeeper;
   /** Why the slots are still unconfirmed, as of the last questions. */
-  #doubtReason: string | undefined;
+  #unconfirmedReason: string | undefined;
   /** Time since when this cluster has not served as its shard. */
   #outsideSinceMs: number | undefined;
   /** Progress of the attempt that this shard takes part in, and when it was first seen. */
   #taking = { attempt: 0, steps: 0, seenMs: 0 };
   #told = '';
 
-  constructor(server: GiverHost, shard: ShardOptions, gate: SlotGate) {
+  constructor(server: MoveSourceHost, shard: ShardOptions, gate: SlotGate) {
     this.#server = server;
     this.#shard = shard;
     this.#jobs = [
@@ -47,7 +47,7 @@ export class SlotKeeper {
       new LeaderJobs(server, { next: () => this.#rosterJob() }),
     ];
     this.#roster = new RosterKeeper(server, shard.network, shard.ownId ?? (() => server.options.clusterId));
-    this.giver = new Giver(server, shard.network, gate);
+    this.source = new MoveSource(server, shard.network, gate);
   }
 
   stop(): void {
@@ -70,7 +70,7 @@ export class SlotKeeper {
   /** Why slots are closed for longer than a move takes, or why this cluster does not serve as its shard. */
   get waitingReason(): string | undefined {
     const { isLeader, machine } = this.#server.engine;
-    const { doubt, name, roster, standing } = ownershipOf(machine);
+    const { unconfirmed, name, roster, standing } = ownershipOf(machine);
     const obstacle = isLeader ? this.#roster.obstacle : undefined;
     if (standing === 'copy' && machine.version < ROSTER_SINCE)
       return `this is a restored copy of shard ${name}, which must first reach machine version ${ROSTER_SINCE}: start all its members`;
@@ -83,7 +83,9 @@ export class SlotKeeper {
       case 'removed':
         return `shard ${name} was removed; stop this cluster`;
       case undefined:
-        return doubt && ((isLeader ? this.#doubtReason : undefined) ?? 'the other shards have yet to answer');
+        return (
+          unconfirmed && ((isLeader ? this.#unconfirmedReason : undefined) ?? 'the other shards have yet to answer')
+        );
     }
   }
 
@@ -91,7 +93,7 @@ export class SlotKeeper {
     const { standing } = ownershipOf(this.#server.engine.machine);
     const nowMs = this.#server.monotonicMs();
     this.#outsideSinceMs = standing && (this.#outsideSinceMs ?? nowMs);
-    if (standing === undefined || (standing === 'copy' && nowMs - this.#outsideSinceMs! < DOUBT_TOLD_MS)) return;
+    if (standing === undefined || (standing === 'copy' && nowMs - this.#outsideSinceMs! < UNCONFIRMED_LOG_MS)) return;
     const reason = this.waitingReason!;
     if (this.#isNews(reason)) this.#server.log.warn({ reason }, 'this cluster does not serve as its shard');
   }
@@ -103,13 +105,13 @@ export class SlotKeeper {
   }
 
   #outwardJob(): Job | undefined {
-    const { isSharded, giving, doubt, move, standing, strays } = ownershipOf(this.#server.engine.machine);
+    const { isSharded, giving, unconfirmed, move, standing, strays } = ownershipOf(this.#server.engine.machine);
     if (!isSharded) return this.#becomeShard();
     if (standing !== undefined) return undefined;
-    if (giving !== undefined) return this.giver.settle(giving);
-    if (doubt !== undefined) return this.#endDoubt();
+    if (giving !== undefined) return this.source.settle(giving);
+    if (unconfirmed !== undefined) return this.#confirmSlots();
     // A sweep begins anew with every batch that leaves, so it goes first.
-    return move === undefined || strays !== undefined ? undefined : this.giver.give(move);
+    return move === undefined || strays !== undefined ? undefined : this.source.give(move);
   }
 
   #inwardJob(): Job | undefined {
@@ -150,21 +152,22 @@ export class SlotKeeper {
     yield* sleep(this.#server, REST_MS);
   }
 
-  *#endDoubt(): Job {
+  *#confirmSlots(): Job {
     const { engine, log } = this.#server;
     const ownership = ownershipOf(engine.machine);
     const startedMs = this.#server.monotonicMs();
     const claimed = ownership.owned;
-    while (ownership.doubt !== undefined && ownership.giving === undefined) {
-      const reason = (this.#doubtReason = yield* askOthers(this.#server, this.#shard.network, ownership));
+    while (ownership.unconfirmed !== undefined && ownership.giving === undefined) {
+      const reason = (this.#unconfirmedReason = yield* askOthers(this.#server, this.#shard.network, ownership));
       if (reason === undefined) continue;
-      if (this.#server.monotonicMs() - startedMs >= DOUBT_TOLD_MS && this.#isNews(reason))
+      if (this.#server.monotonicMs() - startedMs >= UNCONFIRMED_LOG_MS && this.#isNews(reason))
         log.warn({ reason }, 'slots stay closed until all other shards have answered');
-      yield* sleep(this.#server, DOUBT_MS);
+      yield* sleep(this.#server, CONFIRM_MS);
     }
     const lost = claimed.without(ownership.owned);
     if (!lost.isEmpty) log.warn({ slots: lost.text }, 'another shard has these slots, so this one gives them up');
-    if (ownership.doubt === undefined) log.info({ slots: ownership.owned.text }, 'no other shard has these slots');
+    if (ownership.unconfirmed === undefined)
+      log.info({ slots: ownership.owned.text }, 'no other shard has these slots');
   }
 
   #isNews(reason: string): boolean {
