@@ -105,13 +105,13 @@ export async function benchChanges(options, peers) {
     for (const mode of MODES) {
       const samples = loads.map(() => []);
       // The nodes take turns, so that a difference between them cancels out.
-      for (const [heard, plain] of [nodes, nodes.toReversed()]) {
-        const end = await begin(mode, heard, standby);
+      for (const [observed, plain] of [nodes, nodes.toReversed()]) {
+        const end = await begin(mode, observed, standby);
         const settle = mode === 'standby' ? caughtUp : () => undefined;
         // Round -1 warms the code up.
         for (let round = -1; round < options.rounds; round++) {
           for (const [l, load] of loads.entries()) {
-            const [us, plainUs] = await sample([heard, plain], load, options.scale, settle);
+            const [us, plainUs] = await sample([observed, plain], load, options.scale, settle);
             if (round >= 0) samples[l].push({ us, plainUs });
           }
         }

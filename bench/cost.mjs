@@ -14,7 +14,7 @@ const LOADS = [
   { name: 'GET P16', args: ['-t', 'get', '-P', '16'], requests: 2_000_000 },
 ];
 /** The snapshotter has archived everything once it has used next to nothing for a while. */
-const LOOK_EVERY_MS = 1500;
+const POLL_EVERY_MS = 1500;
 const IDLE_SECONDS = 0.05;
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -34,7 +34,7 @@ function usedBy({ pid }) {
 
 async function settled(peer) {
   for (let before = usedBy(peer); ;) {
-    await pause(LOOK_EVERY_MS);
+    await pause(POLL_EVERY_MS);
     const now = usedBy(peer);
     if (now.snapshotter - before.snapshotter < IDLE_SECONDS) return now;
     before = now;

@@ -72,7 +72,7 @@ export async function benchFree(options, peers) {
   const cases = [];
   for (const name of options.peers) {
     for (const { type, from, key, trim } of VALUES.filter((value) => value.type.includes(options.case))) {
-      const peer = await peers.start(name, { watchStalls: true, tellWhose: true });
+      const peer = await peers.start(name, { watchStalls: true, attributeStalls: true });
       try {
         const dataset = MEMORY_CASES.find((each) => each.name === from);
         const count = Math.max(1000, Math.round(dataset.count * options.scale));

@@ -13,7 +13,7 @@ const TIMES = [1, 10];
 const MiB = 2 ** 20;
 /** Pauses between the other client's commands, and between memory samples. */
 const ASK_EVERY_MS = 2;
-const LOOK_EVERY_MS = 50;
+const POLL_EVERY_MS = 50;
 /** Time for a server to finish freeing memory in the background. */
 const AFTER_MS = 3000;
 /** A load that takes longer than this is taken to hang. */
@@ -142,16 +142,16 @@ async function watch(peer, stop) {
   const client = await Client.open(peer.port);
   let waitMsMax = 0;
   let rssBytesMax = 0;
-  let lookedMs = 0;
+  let checkedMs = 0;
   try {
     while (!stop.asked) {
       const startMs = nowMs();
       await client.call('GET', 'other');
       const endMs = nowMs();
       waitMsMax = Math.max(waitMsMax, endMs - startMs);
-      if (endMs - lookedMs >= LOOK_EVERY_MS) {
+      if (endMs - checkedMs >= POLL_EVERY_MS) {
         rssBytesMax = Math.max(rssBytesMax, residentBytes(peer.pid));
-        lookedMs = endMs;
+        checkedMs = endMs;
       }
       await pause(ASK_EVERY_MS);
     }

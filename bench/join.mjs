@@ -16,7 +16,7 @@ const WARM_UP_MS = 3000;
 /** Length of the windows without a membership change. */
 const WINDOW_SECONDS = 30;
 /** Interval at which the bench polls the new member's progress. Each poll is work for a node. */
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** Length of the burner's CPU slices, similar to those of a joining member. */
 const BURN_MS = 0.5;
 const JOIN_MS_MAX = 600_000;
@@ -29,7 +29,7 @@ const bytesNeeded = (keys) => keys * 4000 + 8e9;
 const commandFor = (keys) => (random) => stringOf(random.below(keys));
 
 export async function benchJoin(options) {
-  const place = new Workplace(options, bytesNeeded(options.keys), { tellWhose: true });
+  const place = new Workplace(options, bytesNeeded(options.keys), { attributeStalls: true });
   try {
     const directives = [...ONLY_ASKED_FOR, '--log-keep-bytes', '0'];
     const nodes = place.cluster(MEMBERS, directives);
@@ -153,7 +153,7 @@ async function join({ leader, joiner, load, windows }) {
   await phase(PHASES.start, async () => {
     await leader.control.call('HOLDFAST', 'ADDNODE', joiner.id, joiner.address);
     await joiner.initJoining(leader.port);
-    ready = joiner.start({ snapshotter: false, askEveryMs: LOOK_MS }).then(secondsNow);
+    ready = joiner.start({ snapshotter: false, askEveryMs: POLL_MS }).then(secondsNow);
     await saying('loading a snapshot');
   });
   await phase(PHASES.load, () => saying('the snapshot is installed'));
@@ -163,7 +163,7 @@ async function join({ leader, joiner, load, windows }) {
 
 async function voting(leader) {
   await until('the new member to vote', JOIN_MS_MAX, async () => {
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
     const info = await leader.control.info('raft');
     return info.get('raft_voters') === String(MEMBERS.length + 1) && info.get('raft_members_changing') === '0';
   });

@@ -30,7 +30,7 @@ async function hold(peer, seconds) {
 }
 
 async function measure(peers, name, memoryCase, count, holdSeconds) {
-  const peer = await peers.start(name, { watchStalls: true, tellWhose: true });
+  const peer = await peers.start(name, { watchStalls: true, attributeStalls: true });
   try {
     const empty = await usage(peer);
     await peer.resetStalls();

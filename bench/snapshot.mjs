@@ -31,7 +31,7 @@ const ORDER = [
 const bytesNeeded = (keys) => keys * 2000 + 8e9;
 
 export async function benchSnapshot(options) {
-  const place = new Workplace(options, bytesNeeded(options.keys), { tellWhose: true });
+  const place = new Workplace(options, bytesNeeded(options.keys), { attributeStalls: true });
   try {
     const holdfast = await measureHoldfast(place, options);
     const rows = [...holdfast.rows];

@@ -70,14 +70,14 @@ async function soak(node, keys, forMs) {
   const samples = [];
   const startMs = nowMs();
   try {
-    for (let tellMs = 60_000; nowMs() - startMs < forMs && !failed;) {
+    for (let reportMs = 60_000; nowMs() - startMs < forMs && !failed;) {
       await pause(SAMPLE_MS);
       const sample = await sampleOf(node, nowMs() - startMs);
       samples.push(sample);
       if (freeBytes(node.dir) < FREE_BYTES_MIN)
         throw new Error(`the disk has less than ${FREE_BYTES_MIN / 1e9} GB left`);
-      if (sample.atMs < tellMs) continue;
-      tellMs += 60_000;
+      if (sample.atMs < reportMs) continue;
+      reportMs += 60_000;
       process.stderr.write(
         `${Math.round(sample.atMs / 60_000)} min: log ${fixed(sample.logBytes / MiB, 0)} MiB, snapshot at entry ${sample.snapshotIndex}\n`,
       );

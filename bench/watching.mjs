@@ -7,8 +7,8 @@ import { threadMs } from './lib/processes.mjs';
 const HTTP_PORT_OFFSET = 2000;
 const SPAN_MS = 15_000;
 /** Polling rates of console/app.js and of Prometheus's default configuration. */
-const LOOK_EVERY_MS = 2000;
-const LOOKS_A_SCRAPE = 7;
+const POLL_EVERY_MS = 2000;
+const POLLS_A_SCRAPE = 7;
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -24,7 +24,7 @@ async function openConsole({ port }) {
     return response;
   };
   headers.cookie = (await ask('/console/login', {})).headers.get('set-cookie').split(';')[0];
-  let looks = 0;
+  let checks = 0;
   return async () => {
     const startedMs = Date.now();
     await ask('/console/run', {
@@ -33,9 +33,9 @@ async function openConsole({ port }) {
         ['INFO', 'server', 'persistence', 'replication'],
       ],
     });
-    await ask(`/console/samples?since=${(startedMs - LOOK_EVERY_MS) / 1000}`);
-    if (looks++ % LOOKS_A_SCRAPE === 0) await ask('/metrics');
-    await pause(Math.max(0, startedMs + LOOK_EVERY_MS - Date.now()));
+    await ask(`/console/samples?since=${(startedMs - POLL_EVERY_MS) / 1000}`);
+    if (checks++ % POLLS_A_SCRAPE === 0) await ask('/metrics');
+    await pause(Math.max(0, startedMs + POLL_EVERY_MS - Date.now()));
   };
 }
 
@@ -43,7 +43,7 @@ export async function benchWatching(options, peers) {
   const running = [];
   try {
     for (const name of [UNWATCHED_PEER, 'holdfast-1']) running.push(await peers.start(name));
-    const look = await openConsole(running[1]);
+    const check = await openConsole(running[1]);
     const share = async (during) => {
       const before = running.map(({ pid }) => threadMs(pid, pid));
       const startedMs = performance.now();
@@ -52,10 +52,10 @@ export async function benchWatching(options, peers) {
       const [without, watched] = running.map(({ pid }, i) => (100 * (threadMs(pid, pid) - before[i])) / elapsedMs);
       return { without, watched, cost: watched - without };
     };
-    await look();
+    await check();
     const rounds = [];
     for (let round = 0; round < options.rounds; round++)
-      rounds.push({ open: await share(look), closed: await share(() => pause(LOOK_EVERY_MS)) });
+      rounds.push({ open: await share(check), closed: await share(() => pause(POLL_EVERY_MS)) });
     const rows = Object.fromEntries(
       ['closed', 'open'].map((page) => [
         page,

@@ -142,7 +142,7 @@ async function findBiggest(place, goesOn) {
   const total = Math.max(1, await run(['DBSIZE']));
   /** @type {{ key: any, size: number, type: string }[]} */
   let biggest = [];
-  let looked = 0;
+  let scanned = 0;
   let cursor = '0';
   do {
     const [next, names] = await run(['SCAN', cursor, 'COUNT', KEYS_A_STEP]);
@@ -158,7 +158,7 @@ async function findBiggest(place, goesOn) {
       Number(sizes[i]) > least ? [{ key, size: Number(sizes[i]), type: '' }] : [],
     );
     biggest = [...biggest, ...found].sort((a, b) => b.size - a.size).slice(0, BIGGEST_SHOWN);
-    looked += names.length;
+    scanned += names.length;
     const types = await runAll(biggest.filter(({ type }) => type === '').map(({ key }) => ['TYPE', key]));
     for (const one of biggest) one.type ||= String(types.shift());
     const most = biggest[0]?.size ?? 1;
@@ -167,10 +167,10 @@ async function findBiggest(place, goesOn) {
       h(
         'p.dim',
         cursor === '0'
-          ? `Scan complete: ${some(looked, 'keys')} in database 0.`
-          : `${count(looked)} of ${count(total)} keys so far.`,
+          ? `Scan complete: ${some(scanned, 'keys')} in database 0.`
+          : `${count(scanned)} of ${count(total)} keys so far.`,
       ),
-      h('progress', { max: total, value: Math.min(total, looked), hidden: cursor === '0' }),
+      h('progress', { max: total, value: Math.min(total, scanned), hidden: cursor === '0' }),
       table(
         ['Key', 'Type', 'Memory'],
         biggest.map(({ key, size, type }) => [

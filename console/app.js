@@ -192,7 +192,7 @@ export class App {
       h('div.body', h('div.top', this.#health), this.#banner, this.#standby, this.#scope, this.#main),
     );
     this.#open();
-    void this.#look();
+    void this.#check();
   }
 
   #open() {
@@ -254,11 +254,11 @@ export class App {
   }
 
   async #tick() {
-    if (this.#isIn && !document.hidden) await this.#look();
+    if (this.#isIn && !document.hidden) await this.#check();
     setTimeout(() => void this.#tick(), EVERY_MS);
   }
 
-  async #look() {
+  async #check() {
     await this.attempt(async () => {
       await this.#askRole();
       if (this.who.shard !== '' && Date.now() - this.#shardsRefusedMs > REFUSED_EVERY_MS) await this.#askShards();

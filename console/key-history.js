@@ -102,13 +102,13 @@ async function replay(app, status, name, question) {
   const stop = h('button.small', { onclick: () => app.attempt(() => ask('replay-stop', {})) }, 'Stop');
   const view = h('div', bar, h('div.actions', text, stop));
   status.append(view);
-  const look = async () => {
+  const check = async () => {
     const { phase, done, total } = await ask('replay');
     text.textContent = PHASES[phase] ?? text.textContent;
     if (phase === 'waiting' || !(total > 0)) bar.removeAttribute('value');
     else bar['value'] = done / total;
   };
-  const timer = setInterval(() => void app.attempt(look), PROGRESS_EVERY_MS);
+  const timer = setInterval(() => void app.attempt(check), PROGRESS_EVERY_MS);
   try {
     return await ask(name, question, REPLAY_MS_MAX);
   } finally {

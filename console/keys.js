@@ -29,7 +29,7 @@ export function keys(app) {
   let cursor = '0';
   let searches = 0;
   /** Keys scanned by the whole search so far. */
-  let looked = 0;
+  let scanned = 0;
   const list = h('ul.keys');
   const more = h('button', { onclick: () => void app.attempt(() => search(false)) }, 'More keys');
   const note = h('p.dim.note', { role: 'status' });
@@ -81,7 +81,7 @@ export function keys(app) {
     const db = chosen;
     if (isNew) {
       cursor = '0';
-      looked = 0;
+      scanned = 0;
       put(list);
     }
     more.hidden = true;
@@ -108,7 +108,7 @@ export function keys(app) {
       );
       if (own !== searches) return;
       cursor = next === '0' ? null : next;
-      looked += step;
+      scanned += step;
       found += await add(
         names.filter((name) => name !== wanted?.key),
         db,
@@ -142,8 +142,8 @@ export function keys(app) {
 
   /** Describes the progress of the search. @param {number} db */
   const passed = (db) => {
-    const size = sizes.get(db) ?? looked;
-    return `${count(Math.min(looked, size))} of ${some(size, 'keys')}`;
+    const size = sizes.get(db) ?? scanned;
+    return `${count(Math.min(scanned, size))} of ${some(size, 'keys')}`;
   };
 
   /** Adds the keys that still exist to the list. @param {Bytes[]} names @param {number} db @param {number} own */

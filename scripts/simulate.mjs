@@ -103,15 +103,15 @@ function keep({ seed, ...rest }, note) {
 function runSeeds() {
   const { runSeed, newTotals, addTo, describeTotals, describeFailure, shrink } = simulation;
   const totals = newTotals();
-  let toldMs = started;
+  let reportedMs = started;
   const run = (seed, given) => {
     const wanted = { seed, ...given };
     const result = runSeed({ ...wanted, ...(values.trace ? { onTrace: (line) => console.log(line) } : {}) });
     addTo(totals, result);
-    if (Date.now() - toldMs > PROGRESS_MS) {
-      toldMs = Date.now();
+    if (Date.now() - reportedMs > PROGRESS_MS) {
+      reportedMs = Date.now();
       console.log(
-        `${((toldMs - started) / 60_000).toFixed(0)} min: ${totals.seeds} seeds, ${(totals.simulatedMs / 3_600_000).toFixed(2)} simulated hours`,
+        `${((reportedMs - started) / 60_000).toFixed(0)} min: ${totals.seeds} seeds, ${(totals.simulatedMs / 3_600_000).toFixed(2)} simulated hours`,
       );
     }
     if (result.failure === undefined) return;

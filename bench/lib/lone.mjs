@@ -23,11 +23,11 @@ const addressOf = (port) => `127.0.0.1:${port + PEER_PORT_OFFSET}/${port}`;
 
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Polls until `look` returns something other than undefined or false, and resolves to that. */
-export async function until(what, msMax, look) {
+/** Polls until `check` returns something other than undefined or false, and resolves to that. */
+export async function until(what, msMax, check) {
   const deadline = nowMs() + msMax;
   for (;;) {
-    const found = await look();
+    const found = await check();
     if (found !== undefined && found !== false) return found;
     if (nowMs() > deadline) throw new Error(`${what}: not after ${msMax / 1000} s`);
     await pause(POLL_MS);
@@ -40,15 +40,15 @@ export class Workplace {
   #probe;
 
   /**
-   * Checks that the disk has `bytes` free. `tellWhose` attributes the stalls of Holdfast nodes to their cause, which
-   * costs some CPU.
+   * Checks that the disk has `bytes` free. `attributeStalls` attributes the stalls of Holdfast nodes to their cause,
+   * which costs some CPU.
    */
-  constructor(options, bytes, { tellWhose = false } = {}) {
+  constructor(options, bytes, { attributeStalls = false } = {}) {
     requireDisk(os.tmpdir(), bytes);
     this.options = options;
     this.dist = options.dist ?? path.join(root, 'dist');
     this.folder = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-bench-'));
-    this.#probe = tellWhose ? new StallProbe(this.folder) : undefined;
+    this.#probe = attributeStalls ? new StallProbe(this.folder) : undefined;
     Workplace.#open.add(this);
   }
 
@@ -334,14 +334,14 @@ class HoldfastServer extends LoneServer {
    */
   async stalls() {
     const info = await this.control.info('stats');
-    const told = {
+    const reported = {
       engineMs: Number(info.get('engine_stall_max_ms')),
       consensusMs: Number(info.get('consensus_stall_max_ms')),
     };
-    if (this.#probe === undefined) return told;
+    if (this.#probe === undefined) return reported;
     const { ownMsMax: engineOwnMs, machineMsMax: machineMs } = this.#probe.longest(this.pid);
     return {
-      ...told,
+      ...reported,
       engineOwnMs,
       machineMs,
       consensusOwnMs: this.#probe.longest(this.pid, CONSENSUS_THREAD).ownMsMax,

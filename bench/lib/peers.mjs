@@ -323,10 +323,10 @@ export class Peers {
   }
 
   /**
-   * With `watchStalls` stalls are measured finely; with `tellWhose` also whose they are, which takes some of the CPU;
-   * with `snapshotter` nodes have one beside them.
+   * With `watchStalls` stalls are measured finely; with `attributeStalls` also whose they are, which takes some of the
+   * CPU; with `snapshotter` nodes have one beside them.
    */
-  async start(name, { watchStalls = false, tellWhose = false, snapshotter = false } = {}) {
+  async start(name, { watchStalls = false, attributeStalls = false, snapshotter = false } = {}) {
     const kind = KINDS[name];
     const port = this.#firstPort + kind.offset;
     if (await answers(port)) throw new Error(`something answers on port ${port} already; choose another with --port`);
@@ -338,7 +338,7 @@ export class Peers {
       snapshotter ? 'yes' : 'no',
       ...(watchStalls ? ['--stall-resolution-ms', '5'] : []),
     ]);
-    const probe = tellWhose && isHoldfast(name) ? new StallProbe(dir) : undefined;
+    const probe = attributeStalls && isHoldfast(name) ? new StallProbe(dir) : undefined;
     const child = spawn(command, args, {
       cwd: dir,
       stdio: ['ignore', log, log],

@@ -6,7 +6,7 @@ import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { timeText } from '../platform/terminal.ts';
 import { shownText } from '../server/info/auditor.ts';
 import { type KeyChange, KeyChangeListener } from '../server/replicas/key-changes.ts';
-import type { Onlooker, RestoreTarget } from '../snapshots/restore.ts';
+import type { ReplayObserver, RestoreTarget } from '../snapshots/restore.ts';
 import type { AuditedWriters } from './audited-writers.ts';
 import { type ChangeRow, rowOf } from './change-rows.ts';
 
@@ -21,13 +21,13 @@ interface Origin extends WaitingSession {
 const connectionOf = ({ node, boot, session }: WaitingSession): string => `${node} ${boot} ${session}`;
 
 /** Reports each change once, even if a machine begins again. */
-export class Teller implements Onlooker {
+export class ChangeReporter implements ReplayObserver {
   readonly from: RestoreTarget | undefined;
   /** Members from outside the log, which names none until they first change. */
   knownMembers: readonly DataDirMember[] = [];
   readonly #name: string | undefined;
   readonly #writers: AuditedWriters;
-  readonly #tell: (row: ChangeRow) => void;
+  readonly #report: (row: ChangeRow) => void;
   #machine: Machine | undefined;
   #sink: ApplySink = NO_CLIENTS;
   /** Origin of the record that is applied, or of the blocked command that it serves. */
@@ -35,7 +35,7 @@ export class Teller implements Onlooker {
   /** Users of blocked commands, by connection: the machine's waiters do not name them. */
   #waiting = new Map<string, string | undefined>();
   /** All changes up to this entry are reported. */
-  #toldIndex = 0;
+  #reportedIndex = 0;
   #firstIndex = 0;
 
   /** `name`: the only key to report, as latin1. */
@@ -43,12 +43,12 @@ export class Teller implements Onlooker {
     from: RestoreTarget | undefined,
     name: string | undefined,
     writers: AuditedWriters,
-    tell: (row: ChangeRow) => void,
+    report: (row: ChangeRow) => void,
   ) {
     this.from = from;
     this.#name = name;
     this.#writers = writers;
-    this.#tell = tell;
+    this.#report = report;
   }
 
   /** Returns which entries were examined. */
@@ -61,7 +61,7 @@ export class Teller implements Onlooker {
 
   begin(machine: Machine): ApplySink {
     if (machine === this.#machine) return this.#sink;
-    this.#toldIndex = Math.max(this.#toldIndex, this.#machine?.appliedIndex ?? 0);
+    this.#reportedIndex = Math.max(this.#reportedIndex, this.#machine?.appliedIndex ?? 0);
     this.#machine = machine;
     const isWanted = (): boolean => {
       const { from } = this;
@@ -91,12 +91,12 @@ export class Teller implements Onlooker {
   #changed(machine: Machine, change: KeyChange): void {
     const index = machine.seenIndex;
     const isAsked = this.#name === undefined || change.name === undefined || change.name === this.#name;
-    if (index <= this.#toldIndex || !isAsked) return;
+    if (index <= this.#reportedIndex || !isAsked) return;
     const { node, session, user } = this.#origin;
     const isSender = ({ id }: DataDirMember): boolean => id === node;
     const member = machine.configuration?.configuration.members.find(isSender) ?? this.knownMembers.find(isSender);
     const writer = this.#writers.find(this.#origin);
-    this.#tell(
+    this.#report(
       rowOf(change, machine.keyspace, machine.timeMs, index, {
         node: member?.name ?? String(node),
         client: session,

@@ -139,9 +139,9 @@ async function startNodes(
 /** Returns whether nothing was violated. */
 export async function chaos(words: readonly string[]): Promise<boolean> {
   const args = [...words];
-  const told = takeOption(args, 'report');
-  if (told !== undefined) {
-    process.stdout.write(`${(await writeReport(path.resolve(told))).join('\n')}\n`);
+  const reportPath = takeOption(args, 'report');
+  if (reportPath !== undefined) {
+    process.stdout.write(`${(await writeReport(path.resolve(reportPath))).join('\n')}\n`);
     return true;
   }
   const givenNodes = takeOption(args, 'nodes');

@@ -5,7 +5,7 @@ const WORD = 'cut over';
 
 interface Terminal {
   readonly isTTY?: boolean;
-  on(event: 'data', hear: (chunk: Uint8Array) => void): unknown;
+  on(event: 'data', listener: (chunk: Uint8Array) => void): unknown;
   resume?(): unknown;
   unref?(): unknown;
 }
@@ -20,13 +20,13 @@ export class CutOverOrder {
     process.on('SIGUSR2', () => (this.isGiven = true));
     // Read from the start, or input typed too early would arrive later.
     if (terminal.isTTY !== true) return;
-    terminal.on('data', (chunk) => this.#hear(Buffer.from(chunk).toString()));
+    terminal.on('data', (chunk) => this.#receive(Buffer.from(chunk).toString()));
     // An earlier question for a password leaves the terminal paused.
     terminal.resume?.();
     terminal.unref?.();
   }
 
-  #hear(text: string): void {
+  #receive(text: string): void {
     if (this.#isInvited && text.split('\n').some((line) => line.trim().toLowerCase() === WORD)) this.isGiven = true;
   }
 

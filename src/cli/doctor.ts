@@ -33,9 +33,9 @@ export async function doctor(args: readonly string[]): Promise<number> {
       process.stderr.write(`holdfast: ${thrown.message}\n`);
       return DoctorExit.usage;
     }
-    return tell([{ check: 'configuration', level: 'problem', text: thrown.message }], isJson);
+    return report([{ check: 'configuration', level: 'problem', text: thrown.message }], isJson);
   }
-  return tell(findingsOf(await factsOf(loaded)), isJson);
+  return report(findingsOf(await factsOf(loaded)), isJson);
 }
 
 function isSound(file: string | undefined): boolean {
@@ -47,7 +47,7 @@ function isSound(file: string | undefined): boolean {
   }
 }
 
-function tell(findings: readonly Finding[], isJson: boolean): number {
+function report(findings: readonly Finding[], isJson: boolean): number {
   const problems = findings.filter(({ level }) => level === 'problem').length;
   process.stdout.write(
     isJson

@@ -16,15 +16,15 @@ import { NEEDS, openExportTarget } from './migration/export-target.ts';
 import { type Layout, partsText, readLayout } from './migration/layout.ts';
 import { takeTarget } from './target.ts';
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** Longest time for the server to reach the member. */
 const REACH_MS_MAX = 60_000;
 const CUT_OVER_MS_MAX = 30_000;
 const PAUSE_MS = 3_600_000;
 /** Consecutive checks without a write under way that end a cut over. */
-const QUIET_LOOKS = 3;
+const QUIET_CHECKS = 3;
 
-const sleep = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+const sleep = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, POLL_MS));
 
 export async function exportLive(args: readonly string[]): Promise<void> {
   const words = [...args];
@@ -137,11 +137,11 @@ class Export {
   /** Returns once the server has all data and a cut over is due. */
   async replicate(): Promise<void> {
     const startedMs = performance.now();
-    for (let isTold = false; ; await sleep()) {
+    for (let isReported = false; ; await sleep()) {
       const info = await this.#state();
       const isUp = info.get('master_link_status') === 'up';
       const isSent = info.get('master_sync_in_progress') === '1';
-      if (!isUp && !isSent && !isTold && performance.now() - startedMs > REACH_MS_MAX) {
+      if (!isUp && !isSent && !isReported && performance.now() - startedMs > REACH_MS_MAX) {
         throw new OperationalError(
           'PEER',
           `${this.#there.address} is not receiving data from ${this.#from.host}:${this.#from.port}. Check that ` +
@@ -158,13 +158,13 @@ class Export {
       }
       const behind = await this.#behindBytes();
       if (behind === undefined) continue;
-      if (!isTold) {
+      if (!isReported) {
         this.line.clear();
         print(
           `all data are copied; ${this.#there.address} is ` +
             `replicating${this.#cutsOver ? '' : `. ${this.#order.invite()}`}`,
         );
-        isTold = true;
+        isReported = true;
       }
       this.line.show(() => `replicating: ${sizeText(behind)} behind`);
       if (this.#cutsOver || this.#order.isGiven) return;
@@ -234,7 +234,7 @@ class Export {
   /** Waits until no member has a write under way and the server has everything. */
   async #quiet(members: readonly RespClient[]): Promise<void> {
     const startedMs = performance.now();
-    for (let quiet = 0, before = ''; quiet < QUIET_LOOKS; await sleep()) {
+    for (let quiet = 0, before = ''; quiet < QUIET_CHECKS; await sleep()) {
       const behind = await this.#behindBytes();
       const indexes = await Promise.all(
         members.map(async (member) => {

@@ -67,12 +67,12 @@ export async function importLive(words: string[]): Promise<void> {
 }
 
 /** Returns a function that answers the question, and reports each name once if the answer is yes. */
-function onceEach(tell: (name: string) => void, question: (name: string) => boolean): (name: string) => boolean {
-  const told = new Set<string>();
+function onceEach(report: (name: string) => void, question: (name: string) => boolean): (name: string) => boolean {
+  const reported = new Set<string>();
   return (name) => {
     if (!question(name)) return false;
-    if (!told.has(name)) tell(name);
-    told.add(name);
+    if (!reported.has(name)) report(name);
+    reported.add(name);
     return true;
   };
 }

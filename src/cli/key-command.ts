@@ -71,7 +71,7 @@ async function replay(order: KeyOrder): Promise<Machine> {
   const { at: target, bytesMax, node, verb, waitMs } = order;
   const choice = await chooseStore(order.store);
   try {
-    const liveIndex = node && (await lookAtNode(node, order, choice.clusterId));
+    const liveIndex = node && (await checkNode(node, order, choice.clusterId));
     const { machine, isComplete } = await pastState(choice, {
       target,
       liveIndex,
@@ -99,9 +99,9 @@ async function replay(order: KeyOrder): Promise<Machine> {
  * Finds out before the replay what would make it vain. Returns the node's commit index, if it is of this cluster and
  * tells it.
  */
-async function lookAtNode(node: RespAddress, order: KeyOrder, clusterId: string): Promise<number | undefined> {
+async function checkNode(node: RespAddress, order: KeyOrder, clusterId: string): Promise<number | undefined> {
   const { db, isPattern, key, rename, replaces, verb } = order;
-  const look = async (client: RespClient): Promise<number | undefined> => {
+  const check = async (client: RespClient): Promise<number | undefined> => {
     if (db !== 0) await client.ask('SELECT', db);
     // The read comes first: it makes a follower catch up.
     const asked = [client.send(['EXISTS', rename(key)]), client.send(['HOLDFAST', 'STATUS'])] as const;
@@ -116,7 +116,7 @@ async function lookAtNode(node: RespAddress, order: KeyOrder, clusterId: string)
     return fields.get('cluster') === clusterId ? Number(fields.get('commit-index')) : undefined;
   };
   try {
-    return await RespClient.during(node, ANSWER_MS_MAX, look);
+    return await RespClient.during(node, ANSWER_MS_MAX, check);
   } catch (thrown) {
     if (verb === 'restore') throw thrown;
     // The past can be shown while the cluster is down.

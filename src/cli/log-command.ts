@@ -13,7 +13,7 @@ import { END, Restore, type RestoreEvents, type RestoreTarget } from '../snapsho
 import { Survivor } from '../snapshots/survivor.ts';
 import { AuditedWriters } from './audited-writers.ts';
 import { ChangeFile, readChanges, rowText } from './change-rows.ts';
-import { Teller } from './change-teller.ts';
+import { ChangeReporter } from './change-teller.ts';
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
@@ -78,13 +78,13 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
     await writers.read(audit);
   const changes = file === undefined ? undefined : new ChangeFile(file);
   let rows = 0;
-  const teller = new Teller(from, name, writers, (row) => {
+  const reporter = new ChangeReporter(from, name, writers, (row) => {
     rows++;
     changes?.add(row);
     if (name !== undefined) out(rowText(row));
   });
   try {
-    await tail(words, to, teller, writers, events, out);
+    await tail(words, to, reporter, writers, events, out);
     line.show(() => 'building the index');
     changes?.finish();
   } catch (thrown) {
@@ -93,14 +93,14 @@ async function query(words: string[], { from, to, name, file }: Order): Promise<
   } finally {
     line.clear();
   }
-  out(`${countText(rows)}${file === undefined ? '' : ` in ${file}`}; ${teller.account}`);
+  out(`${countText(rows)}${file === undefined ? '' : ` in ${file}`}; ${reporter.account}`);
 }
 
 /** Reads the log of an object store or of a stopped node. */
 async function tail(
   words: string[],
   to: RestoreTarget | undefined,
-  onlooker: Teller,
+  observer: ChangeReporter,
   writers: AuditedWriters,
   events: RestoreEvents,
   out: (text: string) => void,
@@ -110,10 +110,10 @@ async function tail(
   if (url !== undefined) words.push('--from', url);
   const logger = warningsTo(out);
   const restoring = (store: ObjectStore, clusterId: string): Restore =>
-    new Restore(store, clusterId, DEFINITION, logger, timeText, onlooker);
+    new Restore(store, clusterId, DEFINITION, logger, timeText, observer);
   if (nodeDir === undefined) {
     const { store, clusterId, auditFile = '', known = [] } = await chooseStore(words);
-    onlooker.knownMembers = known;
+    observer.knownMembers = known;
     try {
       await writers.readIfPossible(auditFile, out);
       await restoring(store, clusterId).run(to ?? END, events);
@@ -123,7 +123,7 @@ async function tail(
     return;
   }
   const node = await openSurvivingNode(path.resolve(nodeDir), words, logger);
-  onlooker.knownMembers = node.identity.members;
+  observer.knownMembers = node.identity.members;
   try {
     const archive = node.store === undefined ? undefined : restoring(node.store, node.identity.clusterId);
     const { remarks } = await new Survivor({
@@ -132,7 +132,7 @@ async function tail(
       archive,
       definition: DEFINITION,
       logger,
-      onlooker,
+      observer,
     }).run(to, events);
     for (const text of remarks) out(text);
   } finally {

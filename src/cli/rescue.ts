@@ -11,7 +11,7 @@ import { split } from '../platform/options.ts';
 import { clientPortOf } from '../server/config/directives.ts';
 
 const PATIENCE_MS = 30_000;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 export async function rescue(args: readonly string[]): Promise<void> {
   const { file, directives } = split(args);
@@ -23,7 +23,7 @@ export async function rescue(args: readonly string[]): Promise<void> {
       `${dir} is not a node's data directory: name one with --dir, or give the node's configuration`,
     );
   const request = requestRescue(dir);
-  for (let waitedMs = 0; !request.isDone(); waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; !request.isDone(); waitedMs += POLL_MS) {
     if (waitedMs >= PATIENCE_MS) {
       request.withdraw();
       throw new OperationalError(
@@ -32,7 +32,7 @@ export async function rescue(args: readonly string[]): Promise<void> {
           "cluster must have a majority; check the node's log",
       );
     }
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
   process.stdout.write(
     `The user ${RESCUE_USER} has all permissions, on all nodes:\n` +

@@ -11,7 +11,7 @@ import { addressOf, fieldsOf, membersAt, type KnownMember } from './members-comm
 import { takeTarget } from './target.ts';
 
 const ASK_MS_MAX = 5000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 const WAIT_SECONDS = 600;
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -147,11 +147,11 @@ class Rolling {
     return undefined;
   }
 
-  async #until<T>(what: string, look: () => Promise<T | undefined | false>): Promise<T> {
+  async #until<T>(what: string, check: () => Promise<T | undefined | false>): Promise<T> {
     const startedMs = performance.now();
-    for (let trouble = ''; ; await sleep(LOOK_MS)) {
+    for (let trouble = ''; ; await sleep(POLL_MS)) {
       try {
-        const found = await look();
+        const found = await check();
         if (found !== undefined && found !== false) return found;
         trouble = '';
       } catch (thrown) {

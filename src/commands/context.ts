@@ -30,7 +30,7 @@ import { Stamps } from './stamps.ts';
  * Most expired keys that one read, usually KEYS, has deleted. The others need no deletion before it runs again: the
  * deleting record brings a log time at which all have expired.
  */
-const EXPIRED_TOLD_MAX = 1024;
+const EXPIRED_REPORTED_MAX = 1024;
 
 /** Wait of a blocking command. */
 export interface Wait {
@@ -55,7 +55,7 @@ export interface LocalWait {
   /**
    * Called when key i has changed, without the command's arguments. Returns true once it has replied, false to wait on.
    */
-  readonly look: (context: CommandContext, i: number) => boolean;
+  readonly tryRead: (context: CommandContext, i: number) => boolean;
 }
 
 /** Notifies this node's clients of applied commands. Never influences the state. */
@@ -176,9 +176,9 @@ export class CommandContext {
   onExpired: ((database: Database, key: Handle) => void) | undefined = undefined;
   /** read: called with a key that has expired by the log too, but is not deleted yet. */
   onGone: ((database: Database, key: Handle) => void) | undefined = undefined;
-  #expiredTold = 0;
+  #expiredReported = 0;
   /** Last key with an expired part that was reported. */
-  #toldInPart: Handle = 0;
+  #reportedInPart: Handle = 0;
   hits = 0;
   misses = 0;
 
@@ -218,8 +218,8 @@ export class CommandContext {
    * apply: publishes on each node. Returns this node's number of subscribers if only the client sees it, otherwise 0.
    */
   publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number {
-    const hearers = this.listener?.publish(kind, channel, message) ?? 0;
-    return this.repliesToClient ? hearers : 0;
+    const receivers = this.listener?.publish(kind, channel, message) ?? 0;
+    return this.repliesToClient ? receivers : 0;
   }
 
   /**
@@ -256,17 +256,17 @@ export class CommandContext {
   }
 
   noteExpired(db: Database, key: Handle): void {
-    if (!this.expiredSeen) this.#expiredTold = 0;
+    if (!this.expiredSeen) this.#expiredReported = 0;
     this.expiredSeen = true;
-    if (this.#expiredTold++ < EXPIRED_TOLD_MAX) this.onExpired?.(db, key);
+    if (this.#expiredReported++ < EXPIRED_REPORTED_MAX) this.onExpired?.(db, key);
   }
 
   /** Returns whether a part of the key has expired. 0: no deadline. */
   hasRunOut(key: Handle, deadlineMs: number): boolean {
     if (deadlineMs === 0 || deadlineMs >= this.overMs) return false;
-    if (this.mode === 'read' && deadlineMs >= this.logTimeMs && !(this.expiredSeen && this.#toldInPart === key)) {
+    if (this.mode === 'read' && deadlineMs >= this.logTimeMs && !(this.expiredSeen && this.#reportedInPart === key)) {
       this.noteExpired(this.db, key);
-      this.#toldInPart = key;
+      this.#reportedInPart = key;
     }
     return true;
   }

@@ -74,7 +74,7 @@ export class ApplyLoop {
   /** Time that earlier runs used of this turn. */
   #spentMs = 0;
   #sinceMs = 0;
-  #lookedMs = 0;
+  #checkedMs = 0;
   #stepBytes = 1;
   #turnEnds = false;
 
@@ -107,7 +107,7 @@ export class ApplyLoop {
     this.#isPaused = false;
     this.#isRunning = true;
     this.#sinceMs = this.#clock.monotonicMs();
-    this.#lookedMs = this.#sinceMs;
+    this.#checkedMs = this.#sinceMs;
     const isDone = this.#proceed();
     this.#isRunning = false;
     const ranMs = this.#clock.monotonicMs() - this.#sinceMs;
@@ -168,8 +168,8 @@ export class ApplyLoop {
 
   get #isOver(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    this.#stepBytes = nowMs - this.#lookedMs > STEP_MS_MAX ? 1 : Math.min(2 * this.#stepBytes, this.#pace.stepBytes);
-    this.#lookedMs = nowMs;
+    this.#stepBytes = nowMs - this.#checkedMs > STEP_MS_MAX ? 1 : Math.min(2 * this.#stepBytes, this.#pace.stepBytes);
+    this.#checkedMs = nowMs;
     return this.#pace.isOver(this.#spentMs + nowMs - this.#sinceMs);
   }
 }

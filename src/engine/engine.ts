@@ -54,7 +54,7 @@ const FORWARDED_BYTES_MAX = 8 * MiB;
  * Applied bytes after which consensus is notified; it hands over entries while fewer than four times as many are
  * unconfirmed.
  */
-const APPLIED_BYTES_TOLD = APPLY_WINDOW_BYTES / 4;
+const APPLIED_BYTES_REPORTED = APPLY_WINDOW_BYTES / 4;
 const CRON_MS = 50;
 
 export class Engine implements ApplyHost {
@@ -553,9 +553,9 @@ export class Engine implements ApplyHost {
     this.#options.host.flush();
     // Runs after the server's own end of turn, in which the replies leave.
     if (ownRecords > 0) this.#options.clock.endOfTurn(this.#repliesSent);
-    const bytes = this.#resolver.takeBytes(APPLIED_BYTES_TOLD);
+    const bytes = this.#resolver.takeBytes(APPLIED_BYTES_REPORTED);
     if (bytes > 0) this.#options.link.send({ type: 'applied', index: this.machine.appliedIndex, bytes });
-    this.#snapshotInstall.tellPublished(this.machine);
+    this.#snapshotInstall.notifyPublished(this.machine);
     this.logVersion.applied();
     if (ownRecords > 0 && this.#proposals.size === 0) this.#groupCommit.begin(ownRecords, this.#batch.count);
     this.flush();
@@ -591,7 +591,7 @@ export class Engine implements ApplyHost {
     for (const forward of this.#forwards.takeLate(Infinity)) this.sink.fail(forward.waiters, Errors.uncertain);
     for (const proposal of this.#proposals.takeUpTo(machine.appliedIndex))
       this.#failProposal(proposal, Errors.uncertain);
-    this.#snapshotInstall.tellPublished(this.machine);
+    this.#snapshotInstall.notifyPublished(this.machine);
     this.logVersion.applied();
     this.reads.onApplied();
     this.#options.host.applied();
@@ -624,7 +624,7 @@ export class Engine implements ApplyHost {
   #cron(): void {
     const now = this.#options.clock.monotonicMs();
     this.#options.link.poll();
-    this.#readiness.look(this.loading, now);
+    this.#readiness.tick(this.loading, now);
     const isBehind = !this.#readiness.isReady && !this.isLeader;
     if (isBehind || !this.#applyLoop.isPaused) this.reads.expire(isBehind);
     this.#failLate(now);
@@ -632,7 +632,7 @@ export class Engine implements ApplyHost {
     const hasNoMajority = this.leader === 0 || this.#proposals.areStuck;
     const waitMs = hasNoMajority ? this.#options.leaderWaitMs : patienceMs(this.#options);
     if (this.#batch.count > 0 && now - this.#batchOpenedMs > waitMs) this.#refuseBatch(Errors.clusterDown);
-    this.logVersion.look();
+    this.logVersion.tick();
     this.backpressure.check();
     this.#options.host.flush();
   }

@@ -41,7 +41,7 @@ export class LogVersion {
   /** Version entry that this leader has proposed, until it is applied or refused. */
   #pending: { readonly id: number; readonly version: number } | undefined;
   /** Version that consensus was told. */
-  #told = 1;
+  #reported = 1;
 
   /** Creates the handler. `propose` returns the number of the proposal. */
   constructor(options: LogVersionOptions, logClock: LogClock, propose: (entry: Uint8Array) => number) {
@@ -53,7 +53,7 @@ export class LogVersion {
   /** Takes the versions of the other members from consensus. */
   met(others: readonly MemberVersion[]): void {
     this.#others = others;
-    this.look();
+    this.tick();
   }
 
   roleChanged(role: RaftRole, term: number): void {
@@ -71,16 +71,16 @@ export class LogVersion {
    */
   applied(): void {
     const { machine, link } = this.#options;
-    if (machine.version !== this.#told) {
-      this.#told = machine.version;
+    if (machine.version !== this.#reported) {
+      this.#reported = machine.version;
       link.send({ type: 'log-version', version: machine.version });
     }
     if (machine.bootstrapped && machine.version >= (this.#pending?.version ?? 0)) this.#pending = undefined;
-    this.look();
+    this.tick();
   }
 
   /** Begins a new cluster or raises the version, if this node leads and can. */
-  look(): void {
+  tick(): void {
     // Once the no-op of our own term is applied, so is everything before it.
     if (this.#term === 0 || this.#pending !== undefined || this.#options.machine.appliedTerm !== this.#term) return;
     const version = this.#common;

@@ -26,7 +26,7 @@ export class Readiness {
   }
 
   /** Updates the state; called several times a second. */
-  look(isLoading: boolean, nowMs: number): void {
+  tick(isLoading: boolean, nowMs: number): void {
     const { machine, cell } = this.#options;
     cell.load();
     const isLevel = machine.appliedIndex >= cell.commit;

@@ -115,7 +115,7 @@ export class SnapshotInstall {
   }
 
   /** Notifies consensus of a published snapshot, once, as soon as it is found. */
-  tellPublished(machine: Machine): void {
+  notifyPublished(machine: Machine): void {
     const { newest, index } = machine.publishing;
     if (newest === undefined || index <= (this.#published?.index ?? 0)) return;
     this.#published = { index, term: newest.term, reference: encodeReference(newest) };

@@ -7,7 +7,7 @@ import type { ApplyHistory } from '../base/interfaces/apply-marks.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { currentPlace, nameCurrent, type SharedMarks } from '../log/disk/apply-marks.ts';
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const NS_PER_SECOND = 1e9;
 
 /**
@@ -43,5 +43,5 @@ export function watchApply(marks: SharedMarks, history: ApplyHistory, secondsMax
         'record when it restarts',
     );
     process.kill(process.pid, 'SIGKILL');
-  }, LOOK_MS);
+  }, POLL_MS);
 }

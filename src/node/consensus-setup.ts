@@ -227,9 +227,9 @@ async function connectPeers(
 function openDirectory({ dir, create, nodeName, clusterId, hasData }: ConsensusSettings, logger: Logger): DataDir {
   if (create !== undefined) initDataDir(dir, create);
   const dataDir = openDataDir(dir, { nodeName, hasData, ...(clusterId === '' ? {} : { clusterId }) });
-  if (dataDir.mended !== undefined)
+  if (dataDir.identityError !== undefined)
     logger.error(
-      { damage: dataDir.mended },
+      { damage: dataDir.identityError },
       'identity.json was damaged and has been restored from its copy: check this disk',
     );
   return dataDir;

@@ -13,7 +13,7 @@ import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
 import type { TlsFacts } from '../server/info/process-facts.ts';
 import { peerTlsOf, readTlsIdentity, tlsIdentityOf } from './tls-identity.ts';
-import { lookEverySoOften, WatchedFiles } from './watched-files.ts';
+import { pollRegularly, WatchedFiles } from './watched-files.ts';
 
 const DAY_MS = 86_400_000;
 /** Days before the certificate's expiry from which the log warns, once a day. */
@@ -84,15 +84,15 @@ export class NodeTls {
   }
 
   watch(logger: Logger): void {
-    lookEverySoOften(this.#clock, () => this.look(logger));
+    pollRegularly(this.#clock, () => this.reloadIfChanged(logger));
   }
 
-  async look(logger: Logger): Promise<void> {
+  async reloadIfChanged(logger: Logger): Promise<void> {
     if (await this.#files.haveChanged(await filesOf(this.#values))) this.read(this.#values, logger);
-    this.#tellOfEnd(logger);
+    this.#warnOfExpiry(logger);
   }
 
-  #tellOfEnd(logger: Logger): void {
+  #warnOfExpiry(logger: Logger): void {
     const now = this.#clock.wallMs();
     const { expiresMs } = this.#identity;
     if (expiresMs - now > ENDS_SOON_DAYS * DAY_MS || now - this.#warnedMs < DAY_MS) return;

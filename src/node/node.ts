@@ -24,7 +24,7 @@ import { machineBytes } from '../platform/machine-bytes.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
 import { openFilesMax } from '../platform/open-files.ts';
-import { tellServiceManager } from '../platform/service-manager.ts';
+import { notifyServiceManager } from '../platform/service-manager.ts';
 import { SharedCellReader } from '../platform/shared-cell.ts';
 import { spareBytes } from '../platform/spare-memory.ts';
 import { StallWatch, watchStalls } from '../platform/stall-watch.ts';
@@ -48,7 +48,7 @@ import { listenerOptionsOf, tlsWayOf } from './listening.ts';
 import { migrate } from './migration.ts';
 import type { NodeTls } from './node-tls.ts';
 import { whenServing } from './opening.ts';
-import { tellReady } from './parent.ts';
+import { notifyReady } from './parent.ts';
 import { replayerWith } from './replay-process.ts';
 import { watchForRescue } from './rescue.ts';
 import { SnapshotterChild } from './snapshotter-child.ts';
@@ -194,10 +194,10 @@ export class Node {
     this.#startSnapshotter(config, server, engine, ready);
     // Members of a new cluster start one after the other: the first must count as started before there is a majority.
     const isAlone = ready.members.length === 1;
-    if (!isAlone) tellServiceManager(this.#logger);
+    if (!isAlone) notifyServiceManager(this.#logger);
     announceReadiness(engine, this.#logger, this.#clock, this.#startedMs, () => {
-      tellReady();
-      if (isAlone) tellServiceManager(this.#logger);
+      notifyReady();
+      if (isAlone) notifyServiceManager(this.#logger);
     });
   }
 
@@ -229,7 +229,7 @@ export class Node {
     if (store === undefined || !values.snapshotter) return;
     let child: SnapshotterChild | undefined;
     config.onChange((changed) => {
-      if ([...changed].some(isOfLogin)) child?.tell();
+      if ([...changed].some(isOfLogin)) child?.send();
     });
     this.#snapshotter = new SnapshotterDuty({
       begin: () => {

@@ -8,7 +8,7 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { ReadTicket } from '../engine/reads.ts';
 
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const NEWS_MS = 5000;
 
 export interface OpeningOptions {
@@ -26,23 +26,23 @@ export interface OpeningOptions {
 export function whenServing(options: OpeningOptions, open: () => void): void {
   const { engine, clock, logger } = options;
   let isOver = false;
-  const tell = (): void => {
+  const log = (): void => {
     if (isOver) return;
     if (options.isWaiting?.() !== true)
       logger.info(
         { applied: engine.machine.appliedIndex, committed: engine.commitIndex },
         'applying the log; the client ports open when this node can serve',
       );
-    clock.after(NEWS_MS, tell);
+    clock.after(NEWS_MS, log);
   };
-  clock.after(NEWS_MS, tell);
-  look(options, () => {
+  clock.after(NEWS_MS, log);
+  check(options, () => {
     isOver = true;
     open();
   });
 }
 
-function look({ engine, nodeId, clock, patienceMs }: OpeningOptions, open: () => void): void {
+function check({ engine, nodeId, clock, patienceMs }: OpeningOptions, open: () => void): void {
   const { reads, requests } = engine;
   /** Read ticket for the first commit index that this node heard of. */
   let ticket: ReadTicket | undefined;
@@ -65,7 +65,7 @@ function look({ engine, nodeId, clock, patienceMs }: OpeningOptions, open: () =>
         if (mark.index < 0) ticket = undefined;
       }));
       if (reads.mayServe(mark) || isStuck || nowMs - (neededSinceMs ?? nowMs) > patienceMs) open();
-      else clock.after(LOOK_MS, ask);
+      else clock.after(POLL_MS, ask);
     });
   ask();
 }

@@ -42,6 +42,6 @@ export function watchParent(): Upbringing | undefined {
   return upbringing;
 }
 
-export function tellReady(): void {
+export function notifyReady(): void {
   if (process.env[PARENT_VARIABLE] !== undefined) process.send?.(READY);
 }

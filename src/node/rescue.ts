@@ -13,7 +13,7 @@ import { identityPath } from '../log/disk/identity-file.ts';
 import { replaceSynced } from '../platform/fsync.ts';
 
 export const RESCUE_USER = 'rescue';
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 const HASH = /^[0-9a-f]{64}\n$/;
 
 const requestIn = (dir: string): string => join(dir, 'rescue-request');
@@ -49,7 +49,7 @@ export interface RescueOptions {
 /** Runs as long as the node does. */
 export function watchForRescue(options: RescueOptions): void {
   const { clock, dir, logger, make } = options;
-  const again = (): void => void clock.after(LOOK_MS, () => watchForRescue(options));
+  const again = (): void => void clock.after(POLL_MS, () => watchForRescue(options));
   const path = requestIn(dir);
   if (!fs.existsSync(path)) return again();
   try {

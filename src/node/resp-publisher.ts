@@ -97,16 +97,16 @@ export class RespPublisher implements Publisher {
     const json = JSON.stringify({ name: this.#name, ...progress });
     const beganMs = performance.now();
     const reporting = [...this.#members.values()].map((member) => member.reporting);
-    await within(REPORT_MS_MAX, Promise.all(reporting.map((member) => member.tell(json))));
-    const heard = reporting.filter(({ answeredMs }) => answeredMs > beganMs - ORDERS_MS_MAX);
-    if (heard.length === 0) {
+    await within(REPORT_MS_MAX, Promise.all(reporting.map((member) => member.report(json))));
+    const recent = reporting.filter(({ answeredMs }) => answeredMs > beganMs - ORDERS_MS_MAX);
+    if (recent.length === 0) {
       const reason = reporting.find(({ fault }) => fault !== '')?.fault ?? 'none has answered yet';
       if (!this.#silent) this.#logger.warn({ reason }, 'no node answers the snapshotter; it keeps retrying');
       this.#silent = true;
       throw new OperationalError('PEER', reason);
     }
     this.#silent = false;
-    return { snapshotIndexMin: greatest(heard.map(({ orders }) => orders.snapshotIndexMin)) };
+    return { snapshotIndexMin: greatest(recent.map(({ orders }) => orders.snapshotIndexMin)) };
   }
 
   close(): void {
@@ -171,7 +171,7 @@ class Reporting {
   }
 
   /** Never rejects. Skips the report if an earlier one is under way. */
-  async tell(json: string): Promise<void> {
+  async report(json: string): Promise<void> {
     if (this.#busy) return;
     this.#busy = true;
     try {

@@ -38,7 +38,7 @@ export class SnapshotterChild {
     });
     this.#child = child;
     child.stdin.on('error', () => {});
-    this.tell();
+    this.send();
     let ended = false;
     const onEnd = (reason: string): void => {
       if (ended) return;
@@ -58,7 +58,7 @@ export class SnapshotterChild {
   }
 
   /** Sends the present logins and TLS directives. */
-  tell(): void {
+  send(): void {
     const values = Object.fromEntries(Object.entries(this.#values).filter(([name]) => isOfLogin(name)));
     this.#child?.stdin?.write(`${JSON.stringify(values)}\n`);
   }

@@ -7,7 +7,7 @@ import type { Clock, Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { Snapshots } from '../server/snapshots.ts';
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 
 export interface DutyOptions {
   readonly begin: () => { stop(): void };
@@ -29,7 +29,7 @@ export class SnapshotterDuty {
   }
 
   start(isOwnStore: boolean): void {
-    if (isOwnStore) this.#look();
+    if (isOwnStore) this.#reconcile();
     else this.#running = this.#options.begin();
   }
 
@@ -38,7 +38,7 @@ export class SnapshotterDuty {
     this.#running?.stop();
   }
 
-  #look(): void {
+  #reconcile(): void {
     const { begin, name, clock, logger, snapshots, leads } = this.#options;
     if (this.#running === undefined) {
       if (leads() && snapshots.isUntended) this.#running = begin();
@@ -47,6 +47,6 @@ export class SnapshotterDuty {
       this.#running.stop();
       this.#running = undefined;
     }
-    this.#timer = clock.after(LOOK_MS, () => this.#look());
+    this.#timer = clock.after(POLL_MS, () => this.#reconcile());
   }
 }

@@ -38,9 +38,9 @@ import { VERSION } from './version.ts';
 /** Marks a snapshotter started by a node: its standard input ends with the node. */
 export const CHILD_VARIABLE = 'HOLDFAST_SNAPSHOTTER_CHILD';
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** Interval between log lines about trouble and long work. */
-const TELL_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 /** Archive intervals of delay that are logged. */
 const LATE_INTERVALS = 4;
 const SNAPSHOTS_MIN = 2;
@@ -130,7 +130,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
     });
   }
   const watch = new Watch(making, logger, values);
-  const timer = setInterval(() => watch.look(), LOOK_MS);
+  const timer = setInterval(() => watch.tick(), POLL_MS);
   logger.info({ cluster: clusterId, pid: process.pid }, 'snapshotter started');
   try {
     if (!store.isOwn) await recordCluster(await openNodeStore({ ...store, keyFile: '' }), clusterId, values, logger);
@@ -162,7 +162,7 @@ async function recordCluster(
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown;
     logger.warn({ reason: thrown.message }, "the cluster's name is not in the object store yet: trying again");
-    setTimeout(() => void recordCluster(store, clusterId, values, logger), TELL_MS);
+    setTimeout(() => void recordCluster(store, clusterId, values, logger), LOG_INTERVAL_MS);
   }
 }
 
@@ -215,7 +215,7 @@ class Watch {
   readonly #logger: PinoLogger;
   readonly #lateMs: number;
   readonly #line = process.env[CHILD_VARIABLE] === undefined ? new ProgressLine() : undefined;
-  #toldMs = -Infinity;
+  #loggedMs = -Infinity;
 
   constructor(snapshotter_: Snapshotter, logger: PinoLogger, values: Readonly<ConfigValues>) {
     this.#snapshotter = snapshotter_;
@@ -223,21 +223,21 @@ class Watch {
     this.#lateMs = LATE_INTERVALS * values['archive-interval-seconds'] * 1000;
   }
 
-  look(): void {
+  tick(): void {
     const progress = this.#snapshotter.progress();
     if (progress === undefined) return;
     this.#line?.show(() => lineOf(progress));
     const nowMs = performance.now();
-    if (nowMs - this.#toldMs < TELL_MS) return;
+    if (nowMs - this.#loggedMs < LOG_INTERVAL_MS) return;
     const { state, archiveLagMs, archivedIndex, commitIndex, bytesDone, bytesTotal, fault } = progress;
     if (archiveLagMs > this.#lateMs) {
-      this.#toldMs = nowMs;
+      this.#loggedMs = nowMs;
       this.#logger.warn(
         { seconds: Math.round(archiveLagMs / 1000), archivedIndex, commitIndex, fault },
         'the archive is behind: the log on the nodes grows until it has caught up',
       );
     } else if (state === 'writing' || state === 'verifying') {
-      this.#toldMs = nowMs;
+      this.#loggedMs = nowMs;
       this.#logger.info({ state, bytesDone, bytesTotal }, 'snapshot in progress');
     }
   }

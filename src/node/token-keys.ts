@@ -12,7 +12,7 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import type { TokenVerifier, TokenVerdict } from '../base/interfaces/tokens.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
 import { KeyFileFault, readTokenKeys, type TokenKey } from './token-key-file.ts';
-import { lookEverySoOften, WatchedFiles } from './watched-files.ts';
+import { pollRegularly, WatchedFiles } from './watched-files.ts';
 
 /** Possible lead of the issuer's clock, for tokens that are valid from their signing on. */
 const AHEAD_SECONDS_MAX = 30;
@@ -75,10 +75,10 @@ export class TokenKeys implements TokenVerifier {
   }
 
   watch(logger: Logger): void {
-    lookEverySoOften(this.#clock, () => this.look(logger));
+    pollRegularly(this.#clock, () => this.reloadIfChanged(logger));
   }
 
-  async look(logger: Logger): Promise<void> {
+  async reloadIfChanged(logger: Logger): Promise<void> {
     if (await this.#files.haveChanged([this.#values['token-key-file']])) this.read(this.#values, logger);
   }
 

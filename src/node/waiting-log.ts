@@ -2,7 +2,7 @@
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** Time without a line: members never start at the same moment. */
 const PATIENCE_MS = 5000;
 /** Least time between lines if the reason has changed, and if it has not. */
@@ -12,22 +12,22 @@ const SAME_MS = 600_000;
 /** `reasonNow` returns undefined while the node does not wait. */
 export function logWaiting(clock: Clock, logger: Logger, reasonNow: () => string | undefined): void {
   let sinceMs: number | undefined;
-  let told: { readonly reason: string; readonly atMs: number } | undefined;
-  const look = (): void => {
-    clock.after(LOOK_MS, look);
+  let logged: { readonly reason: string; readonly atMs: number } | undefined;
+  const check = (): void => {
+    clock.after(POLL_MS, check);
     const reason = reasonNow();
     const nowMs = clock.monotonicMs();
     if (reason === undefined) {
-      if (told !== undefined) logger.info({}, 'this node reaches a majority again');
-      sinceMs = told = undefined;
+      if (logged !== undefined) logger.info({}, 'this node reaches a majority again');
+      sinceMs = logged = undefined;
       return;
     }
     sinceMs ??= nowMs;
     const dueMs =
-      told === undefined ? sinceMs + PATIENCE_MS : told.atMs + (told.reason === reason ? SAME_MS : CHANGED_MS);
+      logged === undefined ? sinceMs + PATIENCE_MS : logged.atMs + (logged.reason === reason ? SAME_MS : CHANGED_MS);
     if (nowMs < dueMs) return;
-    told = { reason, atMs: nowMs };
+    logged = { reason, atMs: nowMs };
     logger.warn({ reason, seconds: Math.round((nowMs - sinceMs) / 1000) }, 'this node waits for a majority');
   };
-  look();
+  check();
 }

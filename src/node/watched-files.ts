@@ -5,7 +5,7 @@ import { stat } from 'node:fs/promises';
 import { errorText } from '../base/errors.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 
-const LOOK_MS = 5000;
+const POLL_MS = 5000;
 
 export class WatchedFiles {
   /** Marks that were last accepted, and those of the last check. */
@@ -25,8 +25,8 @@ export class WatchedFiles {
 }
 
 /** Runs as long as the node does. */
-export function lookEverySoOften(clock: Clock, look: () => Promise<void>): void {
-  void look().then(() => clock.after(LOOK_MS, () => lookEverySoOften(clock, look)));
+export function pollRegularly(clock: Clock, check: () => Promise<void>): void {
+  void check().then(() => clock.after(POLL_MS, () => pollRegularly(clock, check)));
 }
 
 /** Returns a text that changes with the file, or when a link leads elsewhere. */

@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import type { Logger } from '../base/interfaces/logger.ts';
 
-export function tellServiceManager(logger: Logger): void {
+export function notifyServiceManager(logger: Logger): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return;
   const child = spawn('systemd-notify', ['--ready'], { stdio: 'ignore' });
   const failed = (reason: string): void =>

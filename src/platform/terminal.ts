@@ -87,6 +87,6 @@ export function tableText(rows: ReadonlyArray<readonly string[]>): string {
 }
 
 export function warningsTo(out: (text: string) => void): Logger {
-  const tell = (fields: object, message: string): void => out(`warning: ${message} ${JSON.stringify(fields)}`);
-  return { debug: () => {}, info: () => {}, warn: tell, error: tell };
+  const warn = (fields: object, message: string): void => out(`warning: ${message} ${JSON.stringify(fields)}`);
+  return { debug: () => {}, info: () => {}, warn, error: warn };
 }

@@ -87,7 +87,8 @@ function keyEvents({ effects, engine, pubsub, tracking }: Host, failed: (thrown:
       allChanged: () => tracking.invalidateAll(),
       classes: () => machine.settings['notify-keyspace-events'],
       isForeign: (key) => machine.slots.isForeign(key),
-      tell: (channel, message, everywhere) => pubsub[everywhere ? 'publish' : 'tellOwn']('channel', channel, message),
+      publish: (channel, message, everywhere) =>
+        pubsub[everywhere ? 'publish' : 'publishLocally']('channel', channel, message),
       failed,
     },
     effects,
@@ -124,13 +125,13 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
     },
     publish: (kind, channel, message) => {
       if (stream.size > 0) guarded(() => stream.publish(kind, channel, message), replicas.failed);
-      let hearers = 0;
+      let receivers = 0;
       const { loading, machine, origin } = server.engine;
-      if (loading) return hearers;
+      if (loading) return receivers;
       if (kind === 'channel' && machine.isRecordOf(origin))
         guarded(() => server.published(channel, message), faults.ofChanges);
-      guarded(() => (hearers = pubsub.tellOwn(kind, channel, message)), faults.ofChanges);
-      return hearers;
+      guarded(() => (receivers = pubsub.publishLocally(kind, channel, message)), faults.ofChanges);
+      return receivers;
     },
     get effects() {
       return effects.effects;

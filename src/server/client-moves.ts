@@ -63,13 +63,13 @@ interface Move {
   readonly targets: Map<string, readonly ShardNode[]>;
   /** Port that this node announces to the clients of each local address, if it announces any address. */
   readonly ownPorts: Map<string, number>;
-  readonly told: Set<SessionView>;
+  readonly notified: Set<SessionView>;
   /** Id for the clients that are told now. */
   id: number;
 }
 
 const TOPIC = 'takes-clients';
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /** Silence after which a connection counts as idle: the stop does not wait for its next command. */
 const IDLE_MS = 1000;
 /**
@@ -121,7 +121,8 @@ export class ClientMoves {
     const change = (by: number): void => {
       this.#handovers += by;
       for (const session of this.#server.sessions.values())
-        if (listens(session) && (readsAlways(session) || session.order.pendingWrites > 0)) this.#tellHandover(session);
+        if (listens(session) && (readsAlways(session) || session.order.pendingWrites > 0))
+          this.#notifyHandover(session);
     };
     change(1);
     return () => change(-1);
@@ -130,11 +131,11 @@ export class ClientMoves {
   /** Pushes what a client has yet to learn, ahead of the reply to the command that it has just sent. */
   beforeReply(session: SessionView, spec: CommandSpec): void {
     if (!listens(session) || session.replyMode !== 'on') return;
-    this.#tellHandover(session);
-    if (this.#move !== undefined && mayMoveAfter(session, spec)) this.#tellMoving(session, this.#move);
+    this.#notifyHandover(session);
+    if (this.#move !== undefined && mayMoveAfter(session, spec)) this.#notifyMoving(session, this.#move);
   }
 
-  #tellHandover(session: SessionView): void {
+  #notifyHandover(session: SessionView): void {
     const isUnderWay = this.#handovers > 0;
     if (this.#warned.has(session) === isUnderWay) return;
     const shards = JSON.stringify([this.#server.topology.name || '1']);
@@ -160,7 +161,7 @@ export class ClientMoves {
     )
       return done();
     const deadlineMs = this.#server.monotonicMs() + waitMs;
-    void this.#begin({ deadlineMs, done, targets: new Map(), ownPorts: new Map(), told: new Set(), id: 0 });
+    void this.#begin({ deadlineMs, done, targets: new Map(), ownPorts: new Map(), notified: new Set(), id: 0 });
   }
 
   #offer(): Offer {
@@ -193,14 +194,14 @@ export class ClientMoves {
     const samples = new Map(Array.from(sessions.values(), (session) => [session.socket.localAddr, session]));
     await Promise.all(
       Array.from(samples, async ([address, session]) => {
-        const shard = await new Promise<Shard>((resolve) => topology.look(session, 'last', resolve));
+        const shard = await new Promise<Shard>((resolve) => topology.describe(session, 'last', resolve));
         move.targets.set(address, targetsOf(shard, offers, session.socket));
         const self = [shard.master, ...shard.replicas].find(({ isSelf }) => isSelf);
         if (self?.isAnnounced === true) move.ownPorts.set(address, self.port);
       }),
     );
     this.#move = move;
-    this.#look(move);
+    this.#tick(move);
   }
 
   /**
@@ -220,7 +221,7 @@ export class ClientMoves {
   }
 
   /** Sends clients away, including those that ask only now, until none is left. */
-  #look(move: Move): void {
+  #tick(move: Move): void {
     const { log, options, sessions } = this.#server;
     // redis-py acts once on each id, for the connections that its pool has then. So later ones get a new id.
     move.id = this.#newId();
@@ -228,21 +229,24 @@ export class ClientMoves {
     for (const session of sessions.values()) if (!session.closing && this.#sendAway(session, move)) staying++;
     this.#server.flush();
     if (staying > 0 && this.#server.monotonicMs() < move.deadlineMs) {
-      options.clock.after(LOOK_MS, () => this.#look(move));
+      options.clock.after(POLL_MS, () => this.#tick(move));
       return;
     }
-    if (move.told.size > 0) log.info({ told: move.told.size, staying }, 'clients were told to move to another node');
+    if (move.notified.size > 0)
+      log.info({ told: move.notified.size, staying }, 'clients were told to move to another node');
     move.done();
   }
 
   /** Returns whether the stop should wait for this client. */
   #sendAway(session: SessionView, move: Move): boolean {
-    if (move.told.has(session)) return true;
+    if (move.notified.has(session)) return true;
     if (membersFor(session, move).length === 0) return false;
     if (this.#movingFrame(session, move) !== undefined) {
       if (session.isInTransaction) return true;
-      if (readsAlways(session)) this.#tellMoving(session, move);
-      return move.told.has(session) || !session.isQuiet || this.#server.monotonicMs() - session.lastActiveMs < IDLE_MS;
+      if (readsAlways(session)) this.#notifyMoving(session, move);
+      return (
+        move.notified.has(session) || !session.isQuiet || this.#server.monotonicMs() - session.lastActiveMs < IDLE_MS
+      );
     }
     if (!resends(session)) return false;
     // A refused write would reach the application. A command that was never read is sent again, and counts once.
@@ -256,11 +260,11 @@ export class ClientMoves {
     return listens(session) && members.length > 0 ? movingFrame(session, members, move, movesAll) : undefined;
   }
 
-  #tellMoving(session: SessionView, move: Move): void {
-    const frame = move.told.has(session) ? undefined : this.#movingFrame(session, move);
+  #notifyMoving(session: SessionView, move: Move): void {
+    const frame = move.notified.has(session) ? undefined : this.#movingFrame(session, move);
     if (frame === undefined) return;
     push(this.#server, session, frame);
-    move.told.add(session);
+    move.notified.add(session);
   }
 
   /** Takes ids from the clock, so that those of the next node to stop differ. */

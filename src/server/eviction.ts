@@ -40,7 +40,7 @@ interface Candidate {
 const SLICE_MS = 1;
 /** Smallest limit that leaves room for any data. */
 const LIMIT_BYTES_MIN = 1024;
-const KEYS_PER_LOOK = 16;
+const KEYS_PER_SAMPLE = 16;
 /** Best candidates kept, from which victims are taken, like Redis's EVPOOL_SIZE. */
 const CANDIDATES_MAX = 16;
 /** Consecutive draws of keys already chosen, after which none is left to evict. */
@@ -142,7 +142,7 @@ export class Eviction {
   /**
    * Evicts for memory that no write has asked for: after a lowered limit, or a command that needed more than its size.
    */
-  look(): void {
+  evictIfNeeded(): void {
     const { maxmemory: bytes, maxmemoryPolicy: policy } = this.#limit;
     if (bytes > 0 && policy !== 'noeviction' && this.#heldBytes > bytes) this.#makeRoom(0);
   }
@@ -207,7 +207,7 @@ export class Eviction {
     let freed = 0;
     let keyBytes = 0;
     while (freed < excess && keyBytes < BATCH_TARGET_BYTES) {
-      if (handles.length % KEYS_PER_LOOK === KEYS_PER_LOOK - 1 && this.#clock.monotonicMs() >= untilMs) break;
+      if (handles.length % KEYS_PER_SAMPLE === KEYS_PER_SAMPLE - 1 && this.#clock.monotonicMs() >= untilMs) break;
       const victim = this.#victim(keyspace, candidates);
       if (victim === undefined) break;
       handles.push(victim.key);
@@ -238,7 +238,7 @@ export class Eviction {
     const position = positionKeyOf(keyspace);
     const isRandom = policy.endsWith('random');
     const wanted = isRandom ? 1 : Math.max(samples, CANDIDATES_MAX - candidates.length);
-    for (let looked = 0, misses = 0; looked < wanted && misses < MISSES_MAX;) {
+    for (let scanned = 0, misses = 0; scanned < wanted && misses < MISSES_MAX;) {
       const { db, key } = this.#any(keyspace, onlyVolatile, this.#entropy.uint32() % total);
       if (
         this.#leaving.has(key) ||
@@ -250,7 +250,7 @@ export class Eviction {
         misses++;
         continue;
       }
-      looked++;
+      scanned++;
       insert(candidates, { db, key, score: isRandom ? 0 : evictionScore(keyspace, key, policy) });
     }
     return candidates.pop();

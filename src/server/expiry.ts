@@ -31,7 +31,7 @@ const LEAVING_MAX = 16 * SLICE_KEYS_MAX;
 /** Factor for the cost of a slice: logging and deleting its finds takes about as long again. */
 const SLICE_COST = 2;
 /** Keys checked for expired parts between two looks at the clock. */
-const LOOKED_AT_ONCE = 512;
+const KEYS_PER_CLOCK_CHECK = 512;
 
 /**
  * Returns how hard to search. Samples are ten times Redis's: one of twenty keys is often poor by chance, which ends the
@@ -71,7 +71,7 @@ export class Expiry {
   }
 
   /** Searches for expired keys, and goes on by itself while there are many. */
-  look(): void {
+  findExpired(): void {
     const engine = this.#engine;
     if (!this.active || this.#rests || this.#leaving.size >= LEAVING_MAX) return;
     if (!engine.isLeader || engine.congested || engine.logQuota.isFull) return;
@@ -82,7 +82,7 @@ export class Expiry {
     const { keyspace } = engine.machine;
     if (this.#isLeftToSource(keyspace, nowMs)) return;
     const hasMany = this.#slice(keyspace, nowMs, startedMs + SLICE_MS, handles, keys);
-    const isRich = this.#lookForParts(keyspace, nowMs, startedMs + 2 * SLICE_MS, handles, keys) || hasMany;
+    const isRich = this.#findExpiredParts(keyspace, nowMs, startedMs + 2 * SLICE_MS, handles, keys) || hasMany;
     this.expire(keys, nowMs, () => {
       for (const handle of handles) this.#leaving.delete(handle);
     });
@@ -92,7 +92,7 @@ export class Expiry {
     this.#rests = true;
     this.#clock.after((spentMs * 100) / effortOf(this.#effort()).timePercentMax - spentMs / SLICE_COST, () => {
       this.#rests = false;
-      this.look();
+      this.findExpired();
     });
   }
 
@@ -136,7 +136,13 @@ export class Expiry {
   }
 
   /** Continues the search for expired parts. Returns whether it found any. */
-  #lookForParts(keyspace: Keyspace, nowMs: number, untilMs: number, handles: Handle[], keys: ExpiredKey[]): boolean {
+  #findExpiredParts(
+    keyspace: Keyspace,
+    nowMs: number,
+    untilMs: number,
+    handles: Handle[],
+    keys: ExpiredKey[],
+  ): boolean {
     if (this.#walk === undefined) {
       if (!keyspace.mayHaveRunOut) return false;
       // Parts that get a deadline from now on set the flag again.
@@ -148,7 +154,7 @@ export class Expiry {
     while (walk.database < keyspace.databases) {
       const db = keyspace.database(walk.database);
       walk.position = Math.min(walk.position, db.size);
-      for (let left = LOOKED_AT_ONCE; left > 0 && walk.position > 0; left--) {
+      for (let left = KEYS_PER_CLOCK_CHECK; left > 0 && walk.position > 0; left--) {
         const key = db.at(--walk.position);
         if (!keyspace.hasRunOut(key, Infinity)) continue;
         keyspace.mayHaveRunOut = true;

@@ -102,8 +102,8 @@ export interface LocalRunner {
   runSession(session: SessionView, spec: CommandSpec, args: Args, reply: Reply): void;
   /** Runs a session command after the replies before it. The commands behind it go on meanwhile. */
   runInTurn(session: SessionView, spec: CommandSpec, bytes: Uint8Array, silent: boolean): void;
-  /** Shows a waiting read the present state. Returns the result of `look`. */
-  look(session: SessionView, reply: Reply, db: number, look: (context: CommandContext) => boolean): boolean;
+  /** Shows a waiting read the present state. Returns the result of `tryRead`. */
+  retryRead(session: SessionView, reply: Reply, db: number, tryRead: (context: CommandContext) => boolean): boolean;
   runReadOnlyExec(session: SessionView, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean;
   deleteExpired(done: (error: string | undefined) => void): void;
 }
@@ -120,7 +120,7 @@ export interface CommandWatcher extends WatchApi {
     has(session: SessionView): boolean;
     remove(session: SessionView): void;
     /** Shows a session command that has run. */
-    tellInTurn(session: SessionView, command: CommandDeclaration, args: Args): void;
+    feedInTurn(session: SessionView, command: CommandDeclaration, args: Args): void;
     /** Position for `takeBack`. */
     readonly mark: number;
     takeBack(mark: number): void;
@@ -149,7 +149,7 @@ export interface ServerHost extends ServerApi {
     /** Returns whether a login must wait until this node knows the current users. */
     stalls(session: SessionView, args: Args): boolean;
     /** Returns whether the session's command waits for the current users, which may lift its refusal. */
-    looksAgain(session: SessionView): boolean;
+    refreshesUsers(session: SessionView): boolean;
     writes(session: SessionView, sequence: number): void;
     scopeOf(session: SessionView): Scope;
     refused(session: number, user: User, refused: Refused, where: Where): void;

@@ -72,8 +72,8 @@ export class Maintenance {
     if (!this.#freeing) this.#defragment(machine.keyspace);
     if (!this.#engine.isLeader || this.#engine.isSettling || this.#engine.congested) return;
     const { isFull } = this.#engine.logQuota;
-    this.#expiry.look();
-    for (const eviction of this.#evictions) eviction.look();
+    this.#expiry.findExpired();
+    for (const eviction of this.#evictions) eviction.evictIfNeeded();
     // A full log gets checkpoints too, since compaction needs a snapshot. The interval limits snapshotters that keep
     // asking.
     const isWanted = nowMs - this.#lastCheckpointMs >= WANTED_CHECKPOINT_MS && this.#wantsCheckpoint();

@@ -58,7 +58,7 @@ export class MemberProfiles {
     this.#server = server;
     this.#load();
     server.questions.answerWith(TOPIC, (question) => {
-      this.#hear(question);
+      this.#receive(question);
       return this.#text([...this.#profiles.values()]);
     });
   }
@@ -99,15 +99,15 @@ export class MemberProfiles {
     const known = [...this.#profiles.values()];
     if (this.#connected.length === 0 || !known.some(hasContent)) return;
     this.#server.questions.askEach(TOPIC, this.#text(known), (id, answer) => {
-      if (answer !== '') this.#hear(answer);
+      if (answer !== '') this.#receive(answer);
       else if (hasContent(this.of(id))) this.#take([{ id, sinceMs: this.#server.wallMs() }]);
     });
   }
 
-  #hear(text: string): void {
-    let heard: Profiles;
+  #receive(text: string): void {
+    let received: Profiles;
     try {
-      heard = parseProfiles(text);
+      received = parseProfiles(text);
     } catch (thrown) {
       this.#server.log.debug({ error: errorText(thrown) }, "a member's profiles were ignored");
       return;
@@ -115,10 +115,10 @@ export class MemberProfiles {
     const isNews = ({ id, sinceMs }: Profile): boolean => {
       const known = this.of(id);
       if (id === this.#server.options.nodeId) return false;
-      if (known === undefined || id === heard.from) return true;
+      if (known === undefined || id === received.from) return true;
       return sinceMs > known.sinceMs && !this.#connected.includes(id);
     };
-    this.#take(heard.profiles.filter(isNews));
+    this.#take(received.profiles.filter(isNews));
   }
 
   #take(news: readonly Profile[]): void {

@@ -116,7 +116,7 @@ export class MemoryCeiling {
     }
     const { engine, log } = this.#server;
     if (engine.loading) return;
-    this.#lookAtMaxmemory();
+    this.#checkMaxmemory();
     if (nowMs - this.#warnedMs < WARN_MS || !this.#isInForce || !this.isReached) return;
     this.#warnedMs = nowMs;
     log.warn(
@@ -125,7 +125,7 @@ export class MemoryCeiling {
     );
   }
 
-  #lookAtMaxmemory(): void {
+  #checkMaxmemory(): void {
     const { log, options } = this.#server;
     const isAbove = this.#evictsAboveCeiling;
     if (isAbove && !this.#wasAboveCeiling)

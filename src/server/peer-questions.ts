@@ -60,7 +60,7 @@ export class PeerQuestions {
   }
 
   /** Returns false if the message is of another kind. */
-  told(from: number, bytes: Uint8Array): boolean {
+  receive(from: number, bytes: Uint8Array): boolean {
     if (bytes[0] !== JSON_LIST) return false;
     const [kind, id, text, question] = decoded(bytes);
     if (typeof id !== 'number' || typeof text !== 'string') return true;

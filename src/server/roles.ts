@@ -15,7 +15,7 @@ type SessionId = Pick<SessionView, 'id'>;
 
 export class Roles implements RoleApi {
   readonly #server: Host;
-  readonly #toldReplica = new WeakSet<SessionId>();
+  readonly #shownAsReplica = new WeakSet<SessionId>();
   /** Connections still to be closed: this node leads, and they were told that it is a replica. */
   #misled: SessionView[] = [];
   #led = false;
@@ -29,10 +29,10 @@ export class Roles implements RoleApi {
     return engine.isLeader || options.config.values['follower-role'] === 'master';
   }
 
-  tell(session: SessionId): boolean {
+  roleFor(session: SessionId): boolean {
     const { isMaster } = this;
-    if (isMaster) this.#toldReplica.delete(session);
-    else this.#toldReplica.add(session);
+    if (isMaster) this.#shownAsReplica.delete(session);
+    else this.#shownAsReplica.add(session);
     return isMaster;
   }
 
@@ -50,7 +50,9 @@ export class Roles implements RoleApi {
     const { engine, sessions } = this.#server;
     if (engine.isLeader === this.#led) return;
     this.#led = engine.isLeader;
-    this.#misled = this.#led ? Array.from(sessions.values()).filter((session) => this.#toldReplica.has(session)) : [];
+    this.#misled = this.#led
+      ? Array.from(sessions.values()).filter((session) => this.#shownAsReplica.has(session))
+      : [];
     this.#closeMisled();
   }
 
@@ -61,7 +63,7 @@ export class Roles implements RoleApi {
   #closeMisled(): void {
     this.#misled = this.#misled.filter((session) => {
       // The client may have asked again.
-      if (session.closing || !this.#toldReplica.has(session)) return false;
+      if (session.closing || !this.#shownAsReplica.has(session)) return false;
       if (session.isQuiet) session.closeAfterReply();
       return !session.isQuiet;
     });

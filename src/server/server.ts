@@ -183,7 +183,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     config.onChange(() => this.ceiling.renew());
     // The forwarding node has judged the write too, but perhaps by old figures, and only the leader evicts.
     engine.isOutOfMemory = () => {
-      if (engine.isLeader) for (const cache of caches) cache.look();
+      if (engine.isLeader) for (const cache of caches) cache.evictIfNeeded();
       return eviction.isFull(0) || ceiling.isFull(0);
     };
     engine.outOfMemoryError = () => (ceiling.isFull(0) ? this.ceiling.error : Errors.oom);
@@ -451,7 +451,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   fromEngine(from: number, payload: Uint8Array): void {
-    guarded(() => this.questions.told(from, payload) || this.pubsub.told(from, payload), this.#faults.ofChanges);
+    guarded(() => this.questions.receive(from, payload) || this.pubsub.receive(from, payload), this.#faults.ofChanges);
     this.flush();
   }
 

@@ -26,7 +26,7 @@ export interface SnapshotsHost {
 
 const REPORTERS_MAX = 16;
 
-interface Heard {
+interface ReceivedReport {
   readonly report: SnapshotterProgress;
   /** Monotonic. */
   readonly atMs: number;
@@ -57,7 +57,7 @@ export interface SnapshotInfo {
 export class Snapshots implements SnapshotApi {
   readonly #host: SnapshotsHost;
   /** Last reports by snapshotter. */
-  readonly #heard = new Map<string, Heard>();
+  readonly #received = new Map<string, ReceivedReport>();
   readonly #startedMs: number;
   /** Log index that the newest request wants in a snapshot; 0: no open request. */
   #wantedIndex = 0;
@@ -128,12 +128,12 @@ export class Snapshots implements SnapshotApi {
   }
 
   report(json: string): string | undefined {
-    const heard = reportFrom(json);
-    if (heard === undefined) return undefined;
+    const received = reportFrom(json);
+    if (received === undefined) return undefined;
     // Settle first: a snapshot that is published by now is older than this report.
     this.#settle();
-    this.#heard.set(heard.name, { report: heard.report, atMs: this.#host.monotonicMs() });
-    if (this.#heard.size > REPORTERS_MAX) this.#forgetOldest();
+    this.#received.set(received.name, { report: received.report, atMs: this.#host.monotonicMs() });
+    if (this.#received.size > REPORTERS_MAX) this.#forgetOldest();
     this.#settle();
     return JSON.stringify({ snapshotIndexMin: this.#wantedIndex } satisfies SnapshotterOrders);
   }
@@ -144,13 +144,13 @@ export class Snapshots implements SnapshotApi {
    */
   get wantsCheckpoint(): boolean {
     const { appliedIndex, lastCheckpointIndex } = this.#host.machine();
-    for (const heard of this.#heard.values()) {
-      const { checkpointBehind } = heard.report;
+    for (const received of this.#received.values()) {
+      const { checkpointBehind } = received.report;
       if (
         checkpointBehind > 0 &&
         checkpointBehind >= lastCheckpointIndex &&
         checkpointBehind <= appliedIndex &&
-        !this.#isSilent(heard)
+        !this.#isSilent(received)
       )
         return true;
     }
@@ -165,7 +165,7 @@ export class Snapshots implements SnapshotApi {
 
   /** Returns whether a snapshotter with another name reports. */
   isTendedBesides(name: string): boolean {
-    for (const [other, heard] of this.#heard) if (other !== name && !this.#isSilent(heard)) return true;
+    for (const [other, received] of this.#received) if (other !== name && !this.#isSilent(received)) return true;
     return false;
   }
 
@@ -204,26 +204,26 @@ export class Snapshots implements SnapshotApi {
 
   get #saving(): boolean {
     if (this.#wantedIndex > 0) return true;
-    for (const heard of this.#heard.values()) {
-      const { state } = heard.report;
+    for (const received of this.#received.values()) {
+      const { state } = received.report;
       // An earlier report describes the published snapshot.
-      if (heard.atMs < this.#publishedSeenMs) continue;
-      if ((state === 'writing' || state === 'verifying') && !this.#isSilent(heard)) return true;
+      if (received.atMs < this.#publishedSeenMs) continue;
+      if ((state === 'writing' || state === 'verifying') && !this.#isSilent(received)) return true;
     }
     return false;
   }
 
   /** Report to show. Prefers active snapshotters, then those without a fault, then the furthest archive. */
-  get #best(): Heard | undefined {
-    let best: Heard | undefined;
-    for (const heard of this.#heard.values()) {
+  get #best(): ReceivedReport | undefined {
+    let best: ReceivedReport | undefined;
+    for (const received of this.#received.values()) {
       const order =
         best === undefined
           ? 1
-          : Number(this.#isSilent(best)) - Number(this.#isSilent(heard)) ||
-            Number(best.report.fault !== '') - Number(heard.report.fault !== '') ||
-            heard.report.archivedIndex - best.report.archivedIndex;
-      if (order > 0) best = heard;
+          : Number(this.#isSilent(best)) - Number(this.#isSilent(received)) ||
+            Number(best.report.fault !== '') - Number(received.report.fault !== '') ||
+            received.report.archivedIndex - best.report.archivedIndex;
+      if (order > 0) best = received;
     }
     return best;
   }
@@ -232,7 +232,7 @@ export class Snapshots implements SnapshotApi {
     return this.#best?.report;
   }
 
-  #isSilent({ atMs }: Heard): boolean {
+  #isSilent({ atMs }: ReceivedReport): boolean {
     return this.#host.monotonicMs() - atMs > SNAPSHOTTER_SILENT_MS;
   }
 
@@ -244,8 +244,8 @@ export class Snapshots implements SnapshotApi {
   #forgetOldest(): void {
     let oldest: string | undefined;
     let oldestMs = Infinity;
-    for (const [name, { atMs }] of this.#heard) if (atMs < oldestMs) [oldest, oldestMs] = [name, atMs];
-    if (oldest !== undefined) this.#heard.delete(oldest);
+    for (const [name, { atMs }] of this.#received) if (atMs < oldestMs) [oldest, oldestMs] = [name, atMs];
+    if (oldest !== undefined) this.#received.delete(oldest);
   }
 
   #state(): string {

@@ -30,7 +30,7 @@ type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'p
 interface Waiter {
   readonly deadlineMs: number;
   readonly isReady: () => boolean;
-  readonly tell: () => void;
+  readonly notify: () => void;
 }
 
 /** Longest wait in election timeouts, as for reads and writes. */
@@ -110,11 +110,11 @@ export class Topology implements TopologyApi {
     return nodeIdOf({ name: this.name, clusterId: this.#server.options.clusterId }, member);
   }
 
-  look(session: SessionApi, leader: 'next' | 'last', done: (shard: Shard) => void): void {
-    this.#look(session, leader, 'replication', done);
+  describe(session: SessionApi, leader: 'next' | 'last', done: (shard: Shard) => void): void {
+    this.#describe(session, leader, 'replication', done);
   }
 
-  #look(session: SessionApi, leader: 'next' | 'last', audience: Audience, done: (shard: Shard) => void): void {
+  #describe(session: SessionApi, leader: 'next' | 'last', audience: Audience, done: (shard: Shard) => void): void {
     const { engine, group, options, sessions } = this.#server;
     const socket = sessions.get(session.id)?.socket;
     this.#when(
@@ -136,11 +136,11 @@ export class Topology implements TopologyApi {
     );
   }
 
-  lookAtAll(session: SessionApi, done: (shards: readonly Shard[]) => void): void {
+  describeAll(session: SessionApi, done: (shards: readonly Shard[]) => void): void {
     const { others } = this;
-    if (others === undefined) return this.#look(session, 'next', 'cluster', (own) => done([own]));
+    if (others === undefined) return this.#describe(session, 'next', 'cluster', (own) => done([own]));
     const socket = this.#server.sessions.get(session.id)?.socket;
-    const tell = (own: Shard): void =>
+    const notify = (own: Shard): void =>
       done([
         own,
         ...others.all().map(({ report, isLed, ...share }): Shard => {
@@ -151,51 +151,51 @@ export class Topology implements TopologyApi {
     void others.refresh().then(() =>
       this.#when(
         () => !others.isSeeking,
-        () => this.#look(session, 'next', 'cluster', tell),
+        () => this.#describe(session, 'next', 'cluster', notify),
       ),
     );
   }
 
-  /** Calls `tell` once `isReady`, or after a long wait. */
-  #when(isReady: () => boolean, tell: () => void): void {
-    if (isReady()) return tell();
+  /** Calls `notify` once `isReady`, or after a long wait. */
+  #when(isReady: () => boolean, notify: () => void): void {
+    if (isReady()) return notify();
     const waitMs = WAIT_ELECTIONS * this.#server.options.config.values['election-timeout-ms'];
-    this.#waiters.push({ deadlineMs: this.#server.monotonicMs() + waitMs, isReady, tell });
+    this.#waiters.push({ deadlineMs: this.#server.monotonicMs() + waitMs, isReady, notify });
   }
 
   stateChanged(): void {
     const { engine, group } = this.#server;
     if (engine.leader === 0) return;
-    this.#tell(({ isReady }) => isReady());
+    this.#notify(({ isReady }) => isReady());
     const leader = group.member(engine.leader);
     const before = this.#leader;
     if (leader === undefined || leader.id === before?.id) return;
     this.#leader = leader;
-    if (before !== undefined) this.#tellSwitch(before, leader);
+    if (before !== undefined) this.#notifySwitch(before, leader);
   }
 
   /** Notifies subscribers of a new leader, as a Sentinel does. Each library listens for one of the two messages. */
-  #tellSwitch(former: MemberAddress, leader: MemberAddress): void {
+  #notifySwitch(former: MemberAddress, leader: MemberAddress): void {
     const { profiles, pubsub } = this.#server;
     const before = profiles.endpoint(former, 'replication', false);
     const now = profiles.endpoint(leader, 'replication', false);
-    const tell = (channel: string, message: string): void =>
-      void pubsub.tellOwn('channel', Buffer.from(channel), Buffer.from(message));
-    tell('+switch-master', `${this.masterName} ${before.host} ${before.port} ${now.host} ${now.port}`);
-    tell(
+    const notify = (channel: string, message: string): void =>
+      void pubsub.publishLocally('channel', Buffer.from(channel), Buffer.from(message));
+    notify('+switch-master', `${this.masterName} ${before.host} ${before.port} ${now.host} ${now.port}`);
+    notify(
       '+slave',
       `slave ${before.host}:${before.port} ${before.host} ${before.port} @ ${this.masterName} ${now.host} ${now.port}`,
     );
   }
 
   cron(nowMs: number): void {
-    if (this.#waiters.length > 0) this.#tell(({ deadlineMs, isReady }) => nowMs >= deadlineMs || isReady());
+    if (this.#waiters.length > 0) this.#notify(({ deadlineMs, isReady }) => nowMs >= deadlineMs || isReady());
   }
 
-  #tell(isDue: (waiter: Waiter) => boolean): void {
+  #notify(isDue: (waiter: Waiter) => boolean): void {
     const due = this.#waiters.filter(isDue);
     this.#waiters = this.#waiters.filter((waiter) => !due.includes(waiter));
-    for (const { tell } of due) tell();
+    for (const { notify } of due) notify();
   }
 
   /**

@@ -44,7 +44,7 @@ export function isBehindTarget(entry: Uint8Array, target: RestoreTarget): boolea
 }
 
 /** Observer of the entries that a restore applies. */
-export interface Onlooker {
+export interface ReplayObserver {
   /** First moment or entry to observe; undefined: everything within reach. */
   readonly from: RestoreTarget | undefined;
   /**
@@ -85,7 +85,7 @@ export class Restore {
   readonly #clusterId: string;
   readonly #making: MachineMaking & { readonly report: ReplayReport };
   readonly #logger: Logger;
-  readonly #onlooker: Onlooker | undefined;
+  readonly #observer: ReplayObserver | undefined;
   readonly #timeText: (ms: number) => string;
   /** Keys of damaged segments and folders of damaged snapshots. */
   readonly #damaged = new Set<string>();
@@ -97,10 +97,10 @@ export class Restore {
     definition: MachineMaking['definition'],
     logger: Logger,
     timeText: (ms: number) => string,
-    onlooker?: Onlooker,
+    observer?: ReplayObserver,
   ) {
     this.#timeText = timeText;
-    this.#onlooker = onlooker;
+    this.#observer = observer;
     this.#store = store;
     this.#clusterId = clusterId;
     this.#making = { definition, report: new ReplayReport(logger) };
@@ -209,7 +209,7 @@ export class Restore {
   async #planOnce(catalog: Catalog, target: RestoreTarget): Promise<RestorePlan> {
     const segments = catalog.segments.filter(({ key }) => !this.#damaged.has(key));
     const sound = soundSnapshots(catalog).filter(({ folder }) => !this.#damaged.has(folder));
-    const start = startOf(target, this.#onlooker);
+    const start = startOf(target, this.#observer);
     const snapshot =
       start === undefined ? oldestStart(segments, sound) : sound.find(({ manifest }) => isAtOrBefore(manifest, start));
     const chain = segmentChain(segments, snapshot?.index ?? 0);
@@ -334,7 +334,7 @@ export class Restore {
     const { target } = plan;
     const total = plan.segments.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
     const from = machine.appliedIndex;
-    const sink = this.#onlooker?.begin(machine);
+    const sink = this.#observer?.begin(machine);
     let next: Restored['next'];
     let bytes = 0;
     for (const segment of plan.segments) {
@@ -410,9 +410,12 @@ export async function replaySegment(
 }
 
 /** Returns the latest state from which a machine may start; undefined: the earliest possible. */
-export function startOf(target: RestoreTarget | undefined, onlooker: Onlooker | undefined): RestoreTarget | undefined {
-  if (onlooker === undefined) return target;
-  const { from } = onlooker;
+export function startOf(
+  target: RestoreTarget | undefined,
+  observer: ReplayObserver | undefined,
+): RestoreTarget | undefined {
+  if (observer === undefined) return target;
+  const { from } = observer;
   // Entries of that very moment must still be ahead of the machine.
   return from?.kind === 'index'
     ? { kind: 'index', index: from.index - 1 }

@@ -34,7 +34,7 @@ import {
 /** Time after which the machine lets sockets and the archive have their turn. */
 const SLICE_MS = 20;
 const REPORT_MS = 1000;
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 
 /** State that outlives a run. */
 export interface RunMemory {
@@ -141,7 +141,7 @@ export class SnapshotterRun {
 
   /** Runs all tasks. Rejects with the error of the first that fails; with Stopped after `stop`. */
   async run(): Promise<void> {
-    await this.#runAll([() => this.#tell(), () => this.#main()]);
+    await this.#runAll([() => this.#reportProgress(), () => this.#main()]);
   }
 
   async #main(): Promise<void> {
@@ -324,7 +324,7 @@ export class SnapshotterRun {
     else if (this.#isToBeCut(machine)) await this.#makeSnapshot(archiver);
     else if (archiver.lastIndex > this.#appliedIndex) await this.#apply(archiver);
     else if (upkeep(machine)) await this.#signal.turn();
-    else await this.#signal.wait(LOOK_MS);
+    else await this.#signal.wait(POLL_MS);
   }
 
   /** Asks the leader for a checkpoint behind all known entries. */
@@ -541,7 +541,7 @@ export class SnapshotterRun {
   }
 
   /** Reports progress to the leader, and takes its orders. */
-  async #tell(): Promise<void> {
+  async #reportProgress(): Promise<void> {
     const { publisher, logger, clock } = this.#options;
     for (;;) {
       const beganMs = clock.monotonicMs();
@@ -615,19 +615,19 @@ function reachOf(catalog: Catalog): number {
  * another cluster with the same id names other members, and their log would match it.
  */
 class LogMembers {
-  readonly #tell: (members: readonly MemberAddress[]) => void;
+  readonly #reportProgress: (members: readonly MemberAddress[]) => void;
   #newest: ConfigurationAt | undefined;
   #isProven = false;
 
-  constructor(tell: (members: readonly MemberAddress[]) => void) {
-    this.#tell = tell;
+  constructor(report: (members: readonly MemberAddress[]) => void) {
+    this.#reportProgress = report;
   }
 
   /** Takes a configuration; undefined: the members never changed. */
   know(at: ConfigurationAt | undefined): void {
     if (at === undefined || at.index <= (this.#newest?.index ?? 0)) return;
     this.#newest = at;
-    if (this.#isProven) this.#tell(at.configuration.members);
+    if (this.#isProven) this.#reportProgress(at.configuration.members);
   }
 
   /** Takes committed entries on arrival, long before they are applied. */
@@ -642,6 +642,6 @@ class LogMembers {
   /** Marks the log as the archive's, and begins to report members. */
   prove(): void {
     this.#isProven = true;
-    if (this.#newest !== undefined) this.#tell(this.#newest.configuration.members);
+    if (this.#newest !== undefined) this.#reportProgress(this.#newest.configuration.members);
   }
 }

@@ -44,7 +44,7 @@ export class Snapshotter {
       } catch (thrown) {
         if (this.#stopped) return;
         if (this.#mayGoOn(thrown, run)) continue;
-        await this.#tellEnd(thrown, run);
+        await this.#reportEnd(thrown, run);
         throw thrown;
       }
     }
@@ -60,11 +60,11 @@ export class Snapshotter {
   }
 
   /** Tells clients that wait for a snapshot why none comes. The log has the reason anyway. */
-  async #tellEnd(thrown: unknown, run: SnapshotterRun): Promise<void> {
+  async #reportEnd(thrown: unknown, run: SnapshotterRun): Promise<void> {
     await this.#options.publisher
       .report({ ...run.progress(), checkpointBehind: 0, fault: errorText(thrown) })
-      .catch((unheard: unknown) => {
-        if (!(unheard instanceof OperationalError)) throw unheard;
+      .catch((reportError: unknown) => {
+        if (!(reportError instanceof OperationalError)) throw reportError;
       });
   }
 

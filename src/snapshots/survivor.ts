@@ -16,7 +16,7 @@ import { applyEntry, ReplayReport, upkeep } from './replay.ts';
 import {
   END,
   isBehindTarget,
-  type Onlooker,
+  type ReplayObserver,
   type Restore,
   type Restored,
   type RestoreEvents,
@@ -47,7 +47,7 @@ export interface SurvivorOptions {
   readonly definition: MachineMaking['definition'];
   readonly logger: Logger;
   /** Observer of the applied entries; the same as the archive's, if there is one. */
-  readonly onlooker?: Onlooker;
+  readonly observer?: ReplayObserver;
 }
 
 export interface Survived {
@@ -158,10 +158,10 @@ export class Survivor {
   }
 
   async #fromDisk(target: RestoreTarget | undefined, events: RestoreEvents): Promise<Start> {
-    const { log, seeds, onlooker } = this.#options;
+    const { log, seeds, observer } = this.#options;
     const faults: string[] = [];
-    const start = startOf(target, onlooker);
-    const isFromOldest = onlooker !== undefined && start === undefined;
+    const start = startOf(target, observer);
+    const isFromOldest = observer !== undefined && start === undefined;
     for (const seed of isFromOldest ? seeds.toReversed() : seeds) {
       if (isFromOldest && log.base.index === 0) break;
       if (seed.index < log.base.index || (start?.kind === 'index' && seed.index > start.index)) continue;
@@ -218,7 +218,7 @@ export class Survivor {
       return undefined;
     }
     const total = log.behind(from);
-    const sink = this.#options.onlooker?.begin(machine);
+    const sink = this.#options.observer?.begin(machine);
     for (let index = from + 1; index <= log.lastIndex; index++) {
       const entry = log.entry(index);
       if (target !== undefined && isBehindTarget(entry, target))

@@ -11,7 +11,7 @@ const HOUR_MS = 3_600_000;
 function nodeWithKey(): ManualNode {
   const node = ManualNode.leader();
   const rightMs = node.clock.wallMs() - node.clock.monotonicMs();
-  node.tell({ type: 'clocks', majority: { withThisMs: rightMs, ofOthersMs: rightMs } });
+  node.deliver({ type: 'clocks', majority: { withThisMs: rightMs, ofOthersMs: rightMs } });
   node.connect().send(`SET k v PX ${HOUR_MS}`);
   node.commitAll();
   return node;

@@ -70,7 +70,7 @@ async function stored(log: LogModel, clusterId = 'c'): Promise<Written> {
 }
 
 /** Of each line: entry, client, and what happened. */
-const told = (lines: readonly string[]): string[] =>
+const reported = (lines: readonly string[]): string[] =>
   lines.slice(0, -1).map((line) => line.replace(/^\S+ {2}(\d+) {2}n1 client (\d+) {2}db /, '$1 $2 '));
 
 describe('log query --key', () => {
@@ -90,7 +90,7 @@ describe('log query --key', () => {
       ['FLUSHALL'],
     );
     const lines = await run(...store, '--key', 'k');
-    expect(told(lines)).toEqual([
+    expect(reported(lines)).toEqual([
       '4 1 0  SET k "a b"  -> "a b"',
       '5 2 0  SET k "by a script" (EVAL)  -> "by a script"',
       '6 3 0  SETRANGE k 0 B  -> "By a script"',
@@ -112,7 +112,7 @@ describe('log query --key', () => {
     const { log, store } = await written(...Array.from({ length: 6 }, (_, i) => ['SET', 'k', i]));
     const time = (index: number): string => new Date(log.timeAt(index)).toISOString();
     const entries = async (...bounds: readonly string[]): Promise<string[]> =>
-      told(await run(...store, '--key', 'k', ...bounds)).map((line) => line.split(' ')[0]!);
+      reported(await run(...store, '--key', 'k', ...bounds)).map((line) => line.split(' ')[0]!);
     expect(await entries('--from', time(5), '--to', time(7))).toEqual(['5', '6', '7']);
     expect(await entries('--from', '6', '--to', '8')).toEqual(['6', '7', '8']);
     expect(await entries('--from', new Date(log.timeMs + 1).toISOString())).toEqual([]);
@@ -206,7 +206,7 @@ describe('whatever was written', () => {
     const { log, store } = await archived(seed, new MemoryStore());
     const rowsFrom = async (from: number | undefined): Promise<ChangeRow[]> => {
       const rows: ChangeRow[] = [];
-      const onlooker = {
+      const observer = {
         from: from === undefined ? undefined : ({ kind: 'index', index: from } as const),
         begin: (machine: LogModel['machine']) => {
           machine.listener = new KeyChangeListener(
@@ -218,7 +218,7 @@ describe('whatever was written', () => {
           return NO_CLIENTS;
         },
       };
-      await new Restore(store, 'c', DEFINITION, silentLogger, String, onlooker).run(
+      await new Restore(store, 'c', DEFINITION, silentLogger, String, observer).run(
         { kind: 'index', index: log.lastIndex },
         { progress: () => {} },
       );

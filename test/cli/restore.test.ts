@@ -114,12 +114,12 @@ describe('holdfast restore', () => {
     const { dir, from, log } = await world();
     const to = path.join(dir, 'new');
     const seen: string[] = [];
-    const look = (): void => {
+    const check = (): void => {
       const names = ['n1', 'n2', 'n3'];
       const has = (file: string): string => names.filter((name) => fs.existsSync(path.join(to, name, file))).join();
       seen.push(`${has(RestoreFile.folder)} | ${has(RestoreFile.sidecar)} | ${has(RestoreFile.meta)}`);
     };
-    const fsync = vi.spyOn(fs, 'fsyncSync').mockImplementation(look);
+    const fsync = vi.spyOn(fs, 'fsyncSync').mockImplementation(check);
     onTestFinished(() => fsync.mockRestore());
     await run(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '3');
     const steps = seen.filter((step, i) => step !== seen[i - 1]);

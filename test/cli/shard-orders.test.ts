@@ -49,7 +49,7 @@ const askOf =
   (name, ...words) =>
     Promise.resolve(shards[name]!.answer(name, words));
 const order = (from: string, to: string, slots: string): Order => ({ from, to, slots: SlotSet.ofText(slots) });
-const unheard = (): void => undefined;
+const ignore = (): void => undefined;
 
 test('all sources have all their orders before any slot has moved', async () => {
   const [a, b] = [new Shard('0-99'), new Shard('100-199')];
@@ -72,10 +72,10 @@ test('all sources have all their orders before any slot has moved', async () => 
 
 test('a source that does not answer keeps no other from its order', async () => {
   const b = new Shard('100-199');
-  let giveUp: (fault: Error) => void = unheard;
+  let giveUp: (fault: Error) => void = ignore;
   const silence = new Promise<string>((_, reject) => (giveUp = reject));
   const ask: Ask = (name, ...words) => (name === 'a' ? silence : Promise.resolve(b.answer(name, words)));
-  const done = carryOut(ask, [order('a', 'c', '0'), order('b', 'c', '100')], unheard);
+  const done = carryOut(ask, [order('a', 'c', '0'), order('b', 'c', '100')], ignore);
   await expect.poll(() => b.orders.length).toBe(1);
   giveUp(new Error('shard a does not answer'));
   await expect(done).rejects.toThrow('shard a does not answer');
@@ -98,7 +98,7 @@ test('a shard that keeps one order at a time gets the next one when it is free',
 
 test('a second run orders only the slots that have neither left nor been ordered', async () => {
   const a = Object.assign(new Shard('5-99'), { orders: [{ to: 'b', slots: '5-9' }] });
-  const done = carryOut(askOf({ a }), [order('a', 'b', '0-19')], unheard);
+  const done = carryOut(askOf({ a }), [order('a', 'b', '0-19')], ignore);
   await expect.poll(() => a.sent).toEqual(['MOVESLOTS b 10-19']);
   a.finishOrder();
   a.finishOrder();
@@ -107,18 +107,18 @@ test('a second run orders only the slots that have neither left nor been ordered
 
 test('a cancelled move is not ordered again', async () => {
   const a = new Shard('0-99');
-  const done = carryOut(askOf({ a }), [order('a', 'b', '0-9')], unheard);
+  const done = carryOut(askOf({ a }), [order('a', 'b', '0-9')], ignore);
   await expect.poll(() => a.orders.length).toBe(1);
   Object.assign(a, { orders: [], fault: 'the move was cancelled' });
   const error = 'shard a keeps the slots 0-9: the move was cancelled';
   await expect(done).rejects.toThrow(error);
-  await expect(waitFor(askOf({ a }), [order('a', 'b', '0-9')], unheard)).rejects.toThrow(error);
+  await expect(waitFor(askOf({ a }), [order('a', 'b', '0-9')], ignore)).rejects.toThrow(error);
   expect(a.sent).toHaveLength(1);
 });
 
 test('slots that go to a third shard are an error, before and after they have left', async () => {
   const a = Object.assign(new Shard('0-99'), { orders: [{ to: 'c', slots: '0-9' }] });
-  const move = (): Promise<void> => carryOut(askOf({ a }), [order('a', 'b', '5-9')], unheard);
+  const move = (): Promise<void> => carryOut(askOf({ a }), [order('a', 'b', '5-9')], ignore);
   await expect(move()).rejects.toThrow('shard a is moving the slots 5-9 to c, not to b');
   a.finishOrder();
   await expect(move()).rejects.toThrow('shard a has given the slots 5-9 to c, not to b');
@@ -126,7 +126,7 @@ test('slots that go to a third shard are an error, before and after they have le
 });
 
 test("a shard's refusal ends the command", async () => {
-  await expect(carryOut(askOf({ a: new Shard('0') }), [order('a', 'a', '0')], unheard)).rejects.toThrow(
+  await expect(carryOut(askOf({ a: new Shard('0') }), [order('a', 'a', '0')], ignore)).rejects.toThrow(
     'shard a answered: ERR shard a cannot move slots to itself',
   );
 });

@@ -35,12 +35,12 @@ describe('the group of three, n1 leading, n3 out of reach', () => {
   test('SHARDS: roles and health', () => {
     const [shard] = ask('shards') as ReplyValue[][];
     expect(shard!.slice(0, 2)).toEqual(['slots', [0, 16_383]]);
-    const told = (shard![3] as ReplyValue[][]).map((node) => [
+    const reported = (shard![3] as ReplyValue[][]).map((node) => [
       node[1],
       node[node.indexOf('role') + 1],
       node[node.indexOf('health') + 1],
     ]);
-    expect(told).toEqual([
+    expect(reported).toEqual([
       [first, 'master', 'online'],
       [second, 'replica', 'online'],
       [third, 'replica', 'fail'],

@@ -81,16 +81,16 @@ class Pair {
   }
 
   /** The channels and messages that these commands bring about. */
-  async heard(commands: readonly string[][]): Promise<string[]> {
+  async received(commands: readonly string[][]): Promise<string[]> {
     const end = `__key end ${++this.#ends}`;
     await this.#writer.wire([...commands]);
     await this.#writer.wire([['publish', end, '']]);
-    const heard: string[] = [];
+    const received: string[] = [];
     for (;;) {
       const [frame = ''] = await this.#listener.wire([], 1);
       const [, , channel = '', message = ''] = parseReply(frame) as string[];
-      if (channel === end) return heard;
-      heard.push(`${channel} ${message}`);
+      if (channel === end) return received;
+      received.push(`${channel} ${message}`);
     }
   }
 }
@@ -107,7 +107,7 @@ besideRedis('notifications', ['--databases', '4'], (oracle) => {
       const lines = script.split(/; (?=[a-z])/);
       const steps = lines[0] === 'multi' ? [lines] : lines.map((line) => [line]);
       for (const step of [['flushall', 'select 0'], ...steps]) {
-        const [theirs, ours] = [await redis.heard(step.map(command)), await holdfast.heard(step.map(command))];
+        const [theirs, ours] = [await redis.received(step.map(command)), await holdfast.received(step.map(command))];
         if ((ours.join() === theirs.join()) === MEANT.has(step.join('; ')))
           differences.push(
             `${step.join('; ')} in ${script.slice(0, 60)}\n  redis:    ${theirs.join(', ')}\n  holdfast: ${ours.join(', ')}`,

@@ -38,8 +38,8 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
   }
 
   lead(): void {
-    this.#tell({ type: 'versions', others: [] });
-    this.#tell({ type: 'state', role: 'leader', leader: 1, term: 1 });
+    this.#deliver({ type: 'versions', others: [] });
+    this.#deliver({ type: 'state', role: 'leader', leader: 1, term: 1 });
     const bytes = makeEntry(EntryKind.noop, 0, 0, Date.now(), new Uint8Array(0));
     this.#commit(bytes, 0);
   }
@@ -47,7 +47,9 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
   send(message: EngineMessage): void {
     if (message.type === 'propose') setImmediate(() => this.#commit(message.entry, message.id));
     else if (message.type === 'read-index') {
-      setImmediate(() => this.#tell({ type: 'read-state', id: message.id, index: this.commit, timeMs: this.#timeMs }));
+      setImmediate(() =>
+        this.#deliver({ type: 'read-state', id: message.id, index: this.commit, timeMs: this.#timeMs }),
+      );
     } else if (message.type === 'status') {
       const self = {
         id: 1,
@@ -74,7 +76,7 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
         changing: false,
         poison: { at: undefined, isStopped: false, reason: '', refused: 0 },
       };
-      setImmediate(() => this.#tell({ type: 'status', id: message.id, ...status }));
+      setImmediate(() => this.#deliver({ type: 'status', id: message.id, ...status }));
     }
   }
 
@@ -82,8 +84,8 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
     const index = ++this.commit;
     this.#timeMs = Math.max(this.#timeMs, entryTimeMs(entry));
     sealEntry(entry, 1, index, this.#timeMs);
-    if (proposal !== 0) this.#tell({ type: 'appended', id: proposal, term: 1, index });
-    this.#tell({
+    if (proposal !== 0) this.#deliver({ type: 'appended', id: proposal, term: 1, index });
+    this.#deliver({
       type: 'committed',
       entries: [
         { index, term: 1, timeMs: this.#timeMs, proposal, bytes: entry, takenMs: 0, persistedMs: 0, committedMs: 0 },
@@ -91,7 +93,7 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
     });
   }
 
-  #tell(message: ConsensusMessage): void {
+  #deliver(message: ConsensusMessage): void {
     this.#handler?.(message);
   }
 }

@@ -248,7 +248,7 @@ export class FakeServer implements ServerApi {
     send: () => undefined,
     push: () => undefined,
     refuse: () => undefined,
-    heard: () => undefined,
+    onPublication: () => undefined,
   });
   readonly replicas: ReplicaApi<SessionApi> = {
     say: (_, traits) => void this.calls.push(`replica ${JSON.stringify(traits)}`),
@@ -334,9 +334,9 @@ export class FakeServer implements ServerApi {
     clusterEnabled: false,
     ownId: '1'.repeat(40),
     shardId: '0'.repeat(40),
-    lookAtAll: (session: SessionApi, done: (shards: readonly Shard[]) => void): void =>
-      this.topology.look(session, 'next', (shard) => done([shard])),
-    look: (_session: SessionApi, _leader: 'next' | 'last', done: (shard: Shard) => void): void => {
+    describeAll: (session: SessionApi, done: (shards: readonly Shard[]) => void): void =>
+      this.topology.describe(session, 'next', (shard) => done([shard])),
+    describe: (_session: SessionApi, _leader: 'next' | 'last', done: (shard: Shard) => void): void => {
       const nodes = this.status.members.map((member, i): ShardNode => ({
         id: String(i + 1).repeat(40),
         name: member.name,
@@ -365,7 +365,7 @@ export class FakeServer implements ServerApi {
   };
   get roles(): RoleApi {
     const isMaster = this.status.role === 'leader';
-    return { isMaster, tell: () => isMaster, modeOf: () => 'standalone' };
+    return { isMaster, roleFor: () => isMaster, modeOf: () => 'standalone' };
   }
   snapshotRefusal: string | undefined;
   onPublished: ((error: string | undefined) => void) | undefined;

@@ -87,8 +87,8 @@ test('an fsync that fails on a single node: no acknowledgement after it', async 
   // The disk is fixed: all that was acknowledged is there.
   await node.kill9();
   const healthy = node.directives.filter((word) => !word.includes('failpoint') && !word.startsWith('log-fsync'));
-  const mended = await startAgain(cluster, healthy);
-  const values = await mended.withClient((client) => client.pipeline(acked.map((i) => ['GET', `key:${i}`])));
+  const recovered = await startAgain(cluster, healthy);
+  const values = await recovered.withClient((client) => client.pipeline(acked.map((i) => ['GET', `key:${i}`])));
   expect(values).toEqual(acked.map(String));
 });
 

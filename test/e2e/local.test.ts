@@ -99,8 +99,8 @@ test('port 0 takes free ones; kill -9 takes nodes and snapshotter along; the dat
 
 test('serve on port 0 says which one it took, and tells systemd once it serves', async () => {
   const dir = scratch();
-  const told = path.join(dir, 'told');
-  fs.writeFileSync(path.join(dir, 'systemd-notify'), `#!/bin/sh\necho "$NOTIFY_SOCKET $*" > '${told}'\n`, {
+  const reported = path.join(dir, 'told');
+  fs.writeFileSync(path.join(dir, 'systemd-notify'), `#!/bin/sh\necho "$NOTIFY_SOCKET $*" > '${reported}'\n`, {
     mode: 0o755,
   });
   const directives = ['--dir', path.join(dir, 'data'), '--port', '0', '--bind', '127.0.0.1'];
@@ -115,6 +115,6 @@ test('serve on port 0 says which one it took, and tells systemd once it serves',
   client.close();
   await until(
     'systemd to be told',
-    () => fs.existsSync(told) && fs.readFileSync(told, 'utf8') === '/run/notify --ready\n',
+    () => fs.existsSync(reported) && fs.readFileSync(reported, 'utf8') === '/run/notify --ready\n',
   );
 });

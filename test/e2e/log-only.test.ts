@@ -60,9 +60,9 @@ test('clients and operators are told what it is, and no client is sent there', a
   expect(await field(leader, 'raft_members_log_only')).toBe('n3');
   expect(await field(leader, 'connected_slaves')).toBe('1');
   for (const command of [['ROLE'], ['CLUSTER', 'SLOTS'], ['CLUSTER', 'NODES'], ['SENTINEL', 'REPLICAS', 'mymaster']]) {
-    const told = JSON.stringify(await leader.ask(...command));
-    const names = (node: TestNode): boolean => new RegExp(`[":,]${node.port}[",@]`).test(told);
-    expect([names(follower), names(log)], told).toEqual([true, false]);
+    const reported = JSON.stringify(await leader.ask(...command));
+    const names = (node: TestNode): boolean => new RegExp(`[":,]${node.port}[",@]`).test(reported);
+    expect([names(follower), names(log)], reported).toEqual([true, false]);
   }
   await leader.withClient(async (client) => {
     await client.ask('SET', 'k', 'v');

@@ -9,11 +9,11 @@ const BETWEEN = 100;
 
 /** Who listens on one node: what it has heard of each publisher, and whether it could read what was written before. */
 class Listener {
-  readonly heard = new Map<string, number[]>();
+  readonly received = new Map<string, number[]>();
   readonly stale: { readonly publisher: string; readonly n: number; readonly value: unknown }[] = [];
   /** Looks at the node's own state, however far that is. */
   readonly #reader: RespClient;
-  readonly looks: Promise<void>[] = [];
+  readonly checks: Promise<void>[] = [];
 
   private constructor(reader: RespClient) {
     this.#reader = reader;
@@ -23,19 +23,19 @@ class Listener {
     const [client, reader] = [await node.connect(), await node.connect()];
     await reader.ask('READONLY');
     const listener = new Listener(reader);
-    client.onMessage = (message) => listener.#hear((message as string[])[2]!);
+    client.onMessage = (message) => listener.#receive((message as string[])[2]!);
     await client.ask('SUBSCRIBE', 'news');
     return listener;
   }
 
-  #hear(text: string): void {
+  #receive(text: string): void {
     const [publisher, n] = [text.split(':')[0]!, Number(text.split(':')[1])];
-    this.heard.set(publisher, [...(this.heard.get(publisher) ?? []), n]);
-    const look = this.#reader.ask('GET', publisher).then((value) => {
+    this.received.set(publisher, [...(this.received.get(publisher) ?? []), n]);
+    const check = this.#reader.ask('GET', publisher).then((value) => {
       if (Number(value) < n) this.stale.push({ publisher, n, value });
     });
-    this.looks.push(
-      look.catch((thrown: unknown) => {
+    this.checks.push(
+      check.catch((thrown: unknown) => {
         if (!(thrown instanceof ConnectionLost)) throw thrown;
       }),
     );
@@ -100,18 +100,18 @@ test('published on any node, heard on every node once, in order and after the wr
   for (const publisher of [back, ...staying]) publisher.stopped = true;
   await Promise.all([back, ...publishers].map(({ done }) => done));
 
-  const heardAll = (listener: Listener): boolean =>
-    [back, ...staying].every(({ name, last }) => listener.heard.get(name)?.at(-1) === last);
-  await until('all to be heard', () => [late, ...listeners].every(heardAll));
+  const receivedAll = (listener: Listener): boolean =>
+    [back, ...staying].every(({ name, last }) => listener.received.get(name)?.at(-1) === last);
+  await until('all to be heard', () => [late, ...listeners].every(receivedAll));
   for (const listener of listeners) {
-    for (const { name, last } of [back, ...staying]) expect(listener.heard.get(name)).toEqual(upTo(last));
-    const ofLost = listener.heard.get(lost.name)!;
+    for (const { name, last } of [back, ...staying]) expect(listener.received.get(name)).toEqual(upTo(last));
+    const ofLost = listener.received.get(lost.name)!;
     expect(ofLost).toEqual(upTo(ofLost.length));
   }
   // What was published since it has subscribed, without a gap.
-  for (const heard of late.heard.values()) expect(heard).toEqual(upTo(heard.at(-1)!, heard[0]));
-  expect(late.heard.get(back.name)![0]).toBe(1);
-  await Promise.all([late, doomed!, ...listeners].flatMap(({ looks }) => looks));
+  for (const received of late.received.values()) expect(received).toEqual(upTo(received.at(-1)!, received[0]));
+  expect(late.received.get(back.name)![0]).toBe(1);
+  await Promise.all([late, doomed!, ...listeners].flatMap(({ checks }) => checks));
   const unwritten = (name: string, n: number): boolean =>
     publishers.some((publisher) => publisher.name === name && publisher.unwritten.has(n));
   expect(

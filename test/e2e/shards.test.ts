@@ -111,10 +111,10 @@ test('a client cannot speak as a shard', async () => {
 async function subscriber(node: TestNode, ...command: readonly string[]): Promise<Reply[]> {
   const client = await node.connect();
   onTestFinished(() => client.close());
-  const heard: Reply[] = [];
-  client.onMessage = (message) => void heard.push(message);
+  const received: Reply[] = [];
+  client.onMessage = (message) => void received.push(message);
   await client.ask(...command); // at most 2: the command and a channel
-  return heard;
+  return received;
 }
 
 /** Repeats a move that was given up, as one may be on a busy machine. */
@@ -128,18 +128,18 @@ async function move(slots: string, to: number): Promise<void> {
 
 describe('all shards', () => {
   test('hear each publication once and in order, also from transactions', async () => {
-    const heard = await Promise.all(shards.alive.map((node) => subscriber(node, 'SUBSCRIBE', 'news')));
+    const received = await Promise.all(shards.alive.map((node) => subscriber(node, 'SUBSCRIBE', 'news')));
     const [follower] = await shards.shard(0).followers();
     const texts = Array.from({ length: 200 }, (_, i) => String(i));
     await follower!.withClient((client) =>
       client.pipeline([...texts.map((text) => ['PUBLISH', 'news', text]), ['PING']]),
     );
-    await until('all messages', () => heard.every((messages) => messages.length >= texts.length));
+    await until('all messages', () => received.every((messages) => messages.length >= texts.length));
     await follower!.withClient((client) => client.pipeline([['MULTI'], ['PUBLISH', 'news', 'logged'], ['EXEC']]));
-    await until('the logged message', () => heard.every((messages) => messages.length > texts.length));
+    await until('the logged message', () => received.every((messages) => messages.length > texts.length));
     await follower!.ask('PUBLISH', 'news', 'last');
-    await until('the last message', () => heard.every((messages) => messages.length > texts.length + 1));
-    for (const messages of heard)
+    await until('the last message', () => received.every((messages) => messages.length > texts.length + 1));
+    for (const messages of received)
       expect(messages).toEqual([...texts, 'logged', 'last'].map((text) => ['message', 'news', text]));
   });
 
@@ -188,11 +188,11 @@ test('a shard channel lives with its slot', async () => {
   const slot = slotOfKey(channel);
   await expect(nodeOf(2).ask('SPUBLISH', channel, 'x')).rejects.toThrow(`MOVED ${slot} 127.0.0.1:${nodeOf(1).port}`);
   await expect(nodeOf(1).ask('SSUBSCRIBE', channel, 'other')).rejects.toThrow('CROSSSLOT');
-  const heard = await subscriber(nodeOf(1), 'SSUBSCRIBE', channel);
+  const received = await subscriber(nodeOf(1), 'SSUBSCRIBE', channel);
   await nodeOf(1).ask('SPUBLISH', channel, 'x');
   await move(String(slot), 2);
-  await until('the end of the subscription', () => heard.length > 1);
-  expect(heard).toEqual([
+  await until('the end of the subscription', () => received.length > 1);
+  expect(received).toEqual([
     ['smessage', channel, 'x'],
     ['sunsubscribe', channel, 0],
   ]);

@@ -30,7 +30,7 @@ const serving = ({ cert, key }: Pair, authority = ca.cert): string[] => [
 ];
 
 /** Ways to ports of nodes, on which everything is written down. */
-function listener(): { between: (port: number) => Promise<number>; heard: () => string } {
+function listener(): { between: (port: number) => Promise<number>; received: () => string } {
   const chunks: Buffer[] = [];
   const sockets = new Set<Socket>();
   const between = async (port: number): Promise<number> => {
@@ -55,36 +55,36 @@ function listener(): { between: (port: number) => Promise<number>; heard: () => 
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     return (server.address() as AddressInfo).port;
   };
-  return { between, heard: () => Buffer.concat(chunks).toString('latin1') };
+  return { between, received: () => Buffer.concat(chunks).toString('latin1') };
 }
 
 test.each([
   ['yes', false],
   ['no', true],
 ] as const)('with tls-cluster %s, who reads along between the nodes finds key and value: %s', async (wish, found) => {
-  const { between, heard } = listener();
+  const { between, received } = listener();
   const cluster = await startCluster({ between, directives: wish === 'yes' ? serving(ca.sign('node')) : [] });
   for (const [i, node] of cluster.nodes.entries()) await node.ask('SET', `Kennwort-${i}`, `Geheimnis-${i}`);
   await cluster.agree();
-  expect(heard().length).toBeGreaterThan(1000);
-  expect([heard().includes('Kennwort-'), heard().includes('Geheimnis-')]).toEqual([found, found]);
+  expect(received().length).toBeGreaterThan(1000);
+  expect([received().includes('Kennwort-'), received().includes('Geheimnis-')]).toEqual([found, found]);
 });
 
 test('a caller without a certificate of the authority gets nothing, and a member with a wrong one stays outside', async () => {
   const cluster = await startCluster({ directives: serving(ca.sign('member')) });
   const [leader, follower] = [await cluster.leader(), (await cluster.followers())[0]!];
   for (const cert of [undefined, nextCa.sign('stranger')]) {
-    const heard: Buffer[] = [];
+    const received: Buffer[] = [];
     const socket = connect({
       port: leader.peerPort,
       host: '127.0.0.1',
       rejectUnauthorized: false,
       ...(cert && { cert: readFileSync(cert.cert), key: readFileSync(cert.key) }),
     });
-    socket.on('data', (chunk: Buffer) => heard.push(chunk)).on('error', () => undefined);
+    socket.on('data', (chunk: Buffer) => received.push(chunk)).on('error', () => undefined);
     socket.write('hello?');
     await new Promise((resolve) => socket.on('close', resolve));
-    expect(heard).toEqual([]);
+    expect(received).toEqual([]);
   }
   await leader.ask('SET', 'before', '1');
   await follower.stop();

@@ -26,7 +26,7 @@ interface Connection {
   readonly connection: { readonly host: string; readonly port: number; readonly retryStrategy: () => number };
 }
 interface Closing {
-  on(event: 'error', heard: (error: Error) => void): unknown;
+  on(event: 'error', onError: (error: Error) => void): unknown;
   close(): Promise<void>;
 }
 interface Queue extends Closing {

@@ -75,7 +75,7 @@ describe('forwards', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send('SET a 1');
-    for (let id = 1; id < 10; id++) node.tell({ type: 'forward-failed', id, reason: 'stale' });
+    for (let id = 1; id < 10; id++) node.deliver({ type: 'forward-failed', id, reason: 'stale' });
     expect(client.take()).toBe('');
     node.commitForward(node.forwards[0]!);
     expect(client.take()).toBe(OK);
@@ -142,7 +142,7 @@ describe('forwards', () => {
 
   test('the refusal of a leader whose term is over is no answer; without another one the client hears that its write was not applied', () => {
     const { node, client } = orphaned();
-    for (const { id } of node.forwards) node.tell({ type: 'forward-failed', id, reason: NOT_LEADER });
+    for (const { id } of node.forwards) node.deliver({ type: 'forward-failed', id, reason: NOT_LEADER });
     expect(client.take()).toBe('');
     node.clock.pass(5000);
     expect(count(client.take(), 'not applied')).toBe(3);
@@ -157,7 +157,7 @@ describe('forwards', () => {
     node.outbox.length = 0;
     node.state('follower', 0, 2);
     client.send('APPEND a 3');
-    for (const { id } of gone) node.tell({ type: 'forward-failed', id, reason: LEADER_GONE });
+    for (const { id } of gone) node.deliver({ type: 'forward-failed', id, reason: LEADER_GONE });
     expect(client.take()).toBe('');
     node.state('follower', 3, 3);
     node.noop();
@@ -170,7 +170,7 @@ describe('forwards', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     client.send('APPEND a 1');
-    node.tell({ type: 'forward-failed', id: node.forwards[0]!.id, reason: NOT_LEADER });
+    node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, reason: NOT_LEADER });
     expect(client.take()).toBe('');
     node.outbox.length = 0;
     node.state('follower', 3, 3);
@@ -236,11 +236,11 @@ test('a peer’s records in a proposal that comes to nothing are not taken for t
   // The same bytes as if node 2 had sent them: session 1, write 1.
   const foreign = records.slice();
   foreign[8] = 2;
-  node.tell({ type: 'forwarded', from: 2, id: 1, term: 1, count: 1, records: foreign });
+  node.deliver({ type: 'forwarded', from: 2, id: 1, term: 1, count: 1, records: foreign });
   const client = node.connect();
   client.send('SET y 1');
   const [proposal, own] = node.proposals;
-  node.tell({ type: 'refused', id: proposal!.id, reason: 'transferring' });
+  node.deliver({ type: 'refused', id: proposal!.id, reason: 'transferring' });
   if (own === undefined) {
     node.outbox.shift();
     node.commitAll();

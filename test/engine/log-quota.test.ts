@@ -10,7 +10,7 @@ const PUBLISH = `HOLDFAST PUBLISH 1 1 key ${'ab'.repeat(32)} 0123456789abcdef`;
 
 function full(): ManualNode {
   const node = ManualNode.leader();
-  node.tell({ type: 'log-room', isFull: true });
+  node.deliver({ type: 'log-room', isFull: true });
   return node;
 }
 
@@ -24,7 +24,7 @@ test('the leader refuses writes, and proposes nothing of them', () => {
   client.send('MULTI', 'SET a 1', 'EXEC');
   expect(client.take()).toMatch(/^\+OK\r\n-MISCONF [^\n]*\n-EXECABORT [^\n]*\n$/);
   expect(node.proposals).toEqual([]);
-  node.tell({ type: 'log-room', isFull: false });
+  node.deliver({ type: 'log-room', isFull: false });
   client.send('SET a 1');
   node.commitAll();
   expect(client.take()).toBe('+OK\r\n');
@@ -35,7 +35,7 @@ test('a transaction that was queued before is refused whole', () => {
   const client = node.connect();
   client.send('MULTI', 'SET a 1', 'SET b 1');
   client.take();
-  node.tell({ type: 'log-room', isFull: true });
+  node.deliver({ type: 'log-room', isFull: true });
   client.send('EXEC');
   expect(client.take()).toMatch(/^-EXECABORT Transaction discarded because of: MISCONF /);
   expect(node.proposals).toEqual([]);
@@ -46,7 +46,7 @@ test('a write that was on its way when the limit was reached is taken and answer
   const [first, second] = [node.connect(), node.connect()];
   first.send('SET a 1');
   second.send('SET b 1');
-  node.tell({ type: 'log-room', isFull: true });
+  node.deliver({ type: 'log-room', isFull: true });
   for (let i = 0; i < 2; i++) node.commitAll();
   expect([first.take(), second.take()]).toEqual(['+OK\r\n', '+OK\r\n']);
 });
@@ -58,7 +58,7 @@ test('a snapshot can be published, settings changed, and reads go on, those that
   node.commitAll();
   client.take();
   node.clock.pass(200);
-  node.tell({ type: 'log-room', isFull: true });
+  node.deliver({ type: 'log-room', isFull: true });
   client.send(PUBLISH);
   node.commitAll();
   expect(client.take()).toBe('+OK\r\n');
@@ -77,10 +77,10 @@ test('nothing is expired or evicted of the leader’s own accord meanwhile', () 
   for (let i = 0; i < 50; i++) client.send(`SET key:${i} 1 PX 10`);
   node.commitAll();
   node.server.expiry.active = true;
-  node.tell({ type: 'log-room', isFull: true });
+  node.deliver({ type: 'log-room', isFull: true });
   node.clock.pass(2000);
   expect(node.proposals).toEqual([]);
-  node.tell({ type: 'log-room', isFull: false });
+  node.deliver({ type: 'log-room', isFull: false });
   node.clock.pass(2000);
   expect(node.proposals.length).toBeGreaterThan(0);
 });
@@ -98,8 +98,8 @@ test('the leader refuses what a peer forwards, the essential excepted, and says 
   const node = full();
   const refusals = (): unknown[] =>
     node.outbox.filter((message) => message.type === 'forward-refused').map(({ id, reason }) => [id, reason]);
-  node.tell({ type: 'forwarded', from: 2, id: 1, term: 1, ...forwarded('SET a 1') });
-  node.tell({ type: 'forwarded', from: 2, id: 2, term: 1, ...forwarded(PUBLISH, 'SET a 1') });
+  node.deliver({ type: 'forwarded', from: 2, id: 1, term: 1, ...forwarded('SET a 1') });
+  node.deliver({ type: 'forwarded', from: 2, id: 2, term: 1, ...forwarded(PUBLISH, 'SET a 1') });
   expect([refusals(), node.proposals]).toEqual([
     [
       [1, LOG_FULL],
@@ -107,11 +107,11 @@ test('the leader refuses what a peer forwards, the essential excepted, and says 
     ],
     [],
   ]);
-  node.tell({ type: 'forwarded', from: 2, id: 3, term: 1, ...forwarded(PUBLISH) });
+  node.deliver({ type: 'forwarded', from: 2, id: 3, term: 1, ...forwarded(PUBLISH) });
   expect(node.proposals.map(({ entry }) => entryRecordCount(entry))).toEqual([1]);
   node.commitAll();
-  node.tell({ type: 'log-room', isFull: false });
-  node.tell({ type: 'forwarded', from: 2, id: 4, term: 1, ...forwarded('SET a 1') });
+  node.deliver({ type: 'log-room', isFull: false });
+  node.deliver({ type: 'forwarded', from: 2, id: 4, term: 1, ...forwarded('SET a 1') });
   expect(refusals()).toHaveLength(2);
   expect(node.proposals).toHaveLength(1);
 });
@@ -122,7 +122,7 @@ test('a follower hears it from the leader, refuses for a moment by itself, and t
   client.send('SET a 1');
   const [forward] = node.forwards;
   node.outbox.length = 0;
-  node.tell({ type: 'forward-failed', id: forward!.id, reason: LOG_FULL });
+  node.deliver({ type: 'forward-failed', id: forward!.id, reason: LOG_FULL });
   expect(client.take()).toMatch(FULL);
   client.send('SET a 1');
   expect(client.take()).toMatch(FULL);
@@ -141,10 +141,10 @@ test('a follower knows nothing yet of another leader; its own full log is no rea
   const node = ManualNode.follower();
   const client = node.connect();
   client.send('SET a 1');
-  node.tell({ type: 'forward-failed', id: node.forwards[0]!.id, reason: LOG_FULL });
+  node.deliver({ type: 'forward-failed', id: node.forwards[0]!.id, reason: LOG_FULL });
   client.take();
   node.outbox.length = 0;
-  node.tell({ type: 'log-room', isFull: true });
+  node.deliver({ type: 'log-room', isFull: true });
   node.state('follower', 3, 3);
   client.send('SET a 1');
   expect(node.forwards).toHaveLength(1);

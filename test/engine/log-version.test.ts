@@ -41,7 +41,7 @@ function leaderAmong(two: number, three: number): ManualNode {
   ManualNode.moreCommands = [NEWER, OLDER];
   const node = new ManualNode();
   ManualNode.moreCommands = [];
-  node.tell(running(two, three));
+  node.deliver(running(two, three));
   node.state('leader', 1, 1);
   node.noop();
   node.commitAll();
@@ -87,7 +87,7 @@ test('a later option of an old command is refused with the name of the node that
   client.send('OLDER old');
   node.commitAll();
   expect(client.take()).toBe(':1\r\n');
-  node.tell(running(MACHINE_VERSION, MACHINE_VERSION));
+  node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));
   node.commitAll();
   client.send('OLDER new');
   node.commitAll();
@@ -115,7 +115,7 @@ test('an older build among the members keeps the log at its version: what needs 
     `machine_version_max:${MACHINE_VERSION}`,
     'machine_version_waits_for:n3',
   ]);
-  node.tell(running(0, 1));
+  node.deliver(running(0, 1));
   client.send('NEWER x');
   expect(client.take()).toContain('node n2 cannot be reached, node n3 runs version 1');
 });
@@ -123,18 +123,18 @@ test('an older build among the members keeps the log at its version: what needs 
 test('the leader raises the version once every member is there and runs it; it never falls again', () => {
   const node = leaderAmong(MACHINE_VERSION, 1);
   const before = digestText(node.machine.digest());
-  node.tell(running(MACHINE_VERSION, 0));
+  node.deliver(running(MACHINE_VERSION, 0));
   expect(node.proposals).toEqual([]);
-  node.tell(running(MACHINE_VERSION, MACHINE_VERSION));
+  node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));
   expect(node.proposals.map(({ entry }) => entryMachineVersion(entry))).toEqual([MACHINE_VERSION]);
   // Another round of news does not have it proposed twice.
-  node.tell(running(MACHINE_VERSION, MACHINE_VERSION));
+  node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));
   node.clock.pass(200);
   expect(node.proposals).toHaveLength(1);
   node.commitAll();
   expect(node.machine.version).toBe(MACHINE_VERSION);
   expect(digestText(node.machine.digest())).not.toBe(before);
-  node.tell(running(1, 1));
+  node.deliver(running(1, 1));
   const client = node.connect();
   client.send('NEWER x');
   expect(entryMachineVersion(node.proposals[0]!.entry)).toBe(MACHINE_VERSION);
@@ -150,10 +150,10 @@ test('the leader raises the version once every member is there and runs it; it n
 
 test('a raise that the log refused is proposed again', () => {
   const node = leaderAmong(1, 1);
-  node.tell(running(MACHINE_VERSION, MACHINE_VERSION));
+  node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));
   const [raise] = node.proposals;
   node.outbox.splice(0);
-  node.tell({ type: 'refused', id: raise!.id, reason: 'transferring' });
+  node.deliver({ type: 'refused', id: raise!.id, reason: 'transferring' });
   node.clock.pass(100);
   expect(node.proposals.map(({ entry }) => entryMachineVersion(entry))).toEqual([MACHINE_VERSION]);
 });
@@ -162,7 +162,7 @@ test('a follower raises nothing, and learns of the version from the log', () => 
   const node = leaderAmong(1, 1);
   node.state('follower', 2, 2);
   node.noop();
-  node.tell(running(MACHINE_VERSION, MACHINE_VERSION));
+  node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));
   node.clock.pass(200);
   expect(node.proposals).toEqual([]);
   const client = node.connect();

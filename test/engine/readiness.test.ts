@@ -20,7 +20,7 @@ class OneNode {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += 50) {
       this.cell.commit += commits;
       this.machine.appliedIndex = Math.min(this.cell.commit, this.machine.appliedIndex + applies);
-      this.#readiness.look(this.isLoading, this.nowMs);
+      this.#readiness.tick(this.isLoading, this.nowMs);
     }
   }
 }

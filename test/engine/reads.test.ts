@@ -9,7 +9,7 @@ function readFrom(node: ManualNode): ManualSocket {
   const client = node.connect();
   client.send('GET k');
   const asked = node.outbox.findLast((message) => message.type === 'read-index');
-  node.tell({ type: 'read-state', id: asked!.id, index: FAR, timeMs: 0 });
+  node.deliver({ type: 'read-state', id: asked!.id, index: FAR, timeMs: 0 });
   return client;
 }
 

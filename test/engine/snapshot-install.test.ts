@@ -44,7 +44,7 @@ describe('a follower that is too far behind', () => {
   function behind(): { node: ManualNode; machine: Machine } {
     const node = ManualNode.follower();
     const machine = ahead(20);
-    node.tell({ type: 'restore', snapshot: { index: machine.appliedIndex, term: 1, reference } });
+    node.deliver({ type: 'restore', snapshot: { index: machine.appliedIndex, term: 1, reference } });
     expect(node.restores.map(({ index }) => index)).toEqual([machine.appliedIndex]);
     return { node, machine };
   }
@@ -104,9 +104,9 @@ describe('a follower that is too far behind', () => {
     before.send('SET a 1');
     const [lost] = node.proposals;
     node.outbox.length = 0;
-    node.tell({ type: 'appended', id: lost!.id, term: lost!.term, index: node.machine.appliedIndex + 1 });
+    node.deliver({ type: 'appended', id: lost!.id, term: lost!.term, index: node.machine.appliedIndex + 1 });
     node.state('follower', 2, 2);
-    node.tell({ type: 'restore', snapshot: { index: machine.appliedIndex, term: 2, reference } });
+    node.deliver({ type: 'restore', snapshot: { index: machine.appliedIndex, term: 2, reference } });
     node.restores[0]!.done(machine);
     node.state('leader', 1, 3);
     after.send('SET b 1');
@@ -124,7 +124,7 @@ describe('a follower that is too far behind', () => {
     client.send('GET key:3');
     const asked = node.outbox.find((message) => message.type === 'read-index');
     if (asked?.type !== 'read-index') throw new Error('no read index');
-    node.tell({ type: 'read-state', id: asked.id, index: machine.appliedIndex, timeMs: machine.timeMs });
+    node.deliver({ type: 'read-state', id: asked.id, index: machine.appliedIndex, timeMs: machine.timeMs });
     expect(client.take()).toBe('');
     node.restores[0]!.done(machine);
     node.install(machine.appliedIndex);
@@ -137,7 +137,7 @@ describe('a follower that is too far behind', () => {
     client.send('SET mine 1', 'GET key:3', 'SET key:3 value:3');
     const asked = node.outbox.find((message) => message.type === 'read-index');
     if (asked?.type !== 'read-index') throw new Error('no read index');
-    node.tell({ type: 'read-state', id: asked.id, index: node.machine.appliedIndex, timeMs: machine.timeMs });
+    node.deliver({ type: 'read-state', id: asked.id, index: node.machine.appliedIndex, timeMs: machine.timeMs });
     node.clock.pass(20);
     node.restores[0]!.done(machine);
     node.install(machine.appliedIndex);
@@ -146,13 +146,13 @@ describe('a follower that is too far behind', () => {
 
   test('reports what cannot be restored, and one at a time', () => {
     const { node, machine } = behind();
-    node.tell({ type: 'restore', snapshot: { index: machine.appliedIndex + 5, term: 1, reference } });
+    node.deliver({ type: 'restore', snapshot: { index: machine.appliedIndex + 5, term: 1, reference } });
     expect(node.outbox.filter((message) => message.type === 'restore-failed')).toEqual([
       { type: 'restore-failed', index: machine.appliedIndex + 5 },
     ]);
     node.restores[0]!.done('the store is gone');
     expect(node.outbox.filter((message) => message.type === 'restore-failed')).toHaveLength(2);
-    node.tell({ type: 'restore', snapshot: { index: machine.appliedIndex, term: 1, reference } });
+    node.deliver({ type: 'restore', snapshot: { index: machine.appliedIndex, term: 1, reference } });
     expect(node.restores).toHaveLength(2);
   });
 
@@ -160,7 +160,7 @@ describe('a follower that is too far behind', () => {
     const { node, machine } = behind();
     node.restores[0]!.done(machine);
     const before = node.machine.appliedIndex;
-    node.tell({ type: 'installed', index: machine.appliedIndex, accepted: false });
+    node.deliver({ type: 'installed', index: machine.appliedIndex, accepted: false });
     expect(node.machine.appliedIndex).toBe(before);
     node.noop();
     expect(node.machine.appliedIndex).toBe(before + 1);
@@ -191,38 +191,38 @@ describe('consensus, which cuts the log behind it, is told of a published snapsh
       client.send(`HOLDFAST PUBLISH ${index} 1 key ${sha} 0123456789abcdef`);
       node.commitAll();
     };
-    const told = (): number[] =>
+    const reported = (): number[] =>
       node.outbox.flatMap((message) => (message.type === 'published' ? [message.snapshot.index] : []));
-    return { node, client, publish, told };
+    return { node, client, publish, reported };
   };
 
   test('once, and not before this node has found it where the record says', () => {
-    const { node, client, publish, told } = publishing();
+    const { node, client, publish, reported } = publishing();
     publish(1);
     expect(client.take()).toBe('+OK\r\n');
     expect(node.confirms.map(({ wanted }) => wanted().index)).toEqual([1]);
-    expect(told()).toEqual([]);
+    expect(reported()).toEqual([]);
     node.confirms[0]!.find();
-    expect(told()).toEqual([1]);
+    expect(reported()).toEqual([1]);
     client.send('SET a 1');
     node.commitAll();
-    expect([told(), node.confirms.length]).toEqual([[1], 1]);
+    expect([reported(), node.confirms.length]).toEqual([[1], 1]);
   });
 
   test('and then of the newest; one that cannot be found holds up none that is published later', () => {
-    const { node, publish, told } = publishing();
+    const { node, publish, reported } = publishing();
     publish(1);
     const first = node.confirms[0]!.wanted();
     publish(2);
     expect(node.confirms).toHaveLength(1);
     expect(node.confirms[0]!.wanted().index).toBe(2);
     node.confirms[0]!.find(first);
-    expect(told()).toEqual([1]);
+    expect(reported()).toEqual([1]);
     node.confirms[1]!.find();
-    expect(told()).toEqual([1, 2]);
+    expect(reported()).toEqual([1, 2]);
     publish(4);
     node.confirms[2]!.find();
-    expect([told(), node.confirms.length]).toEqual([[1, 2, 4], 3]);
+    expect([reported(), node.confirms.length]).toEqual([[1, 2, 4], 3]);
   });
 
   test('also where the record is in the snapshot that the node starts from', () => {
@@ -233,7 +233,7 @@ describe('consensus, which cuts the log behind it, is told of a published snapsh
       other.commitAll();
     }
     const node = ManualNode.follower();
-    node.tell({ type: 'restore', snapshot: { index: other.machine.appliedIndex, term: 1, reference } });
+    node.deliver({ type: 'restore', snapshot: { index: other.machine.appliedIndex, term: 1, reference } });
     node.restores[0]!.done(copyOf(other.machine));
     node.install(other.machine.appliedIndex);
     expect(node.confirms.map(({ wanted }) => wanted().index)).toEqual([1]);

@@ -56,13 +56,13 @@ export function appended(log: LogStore, append: LogAppend): Promise<void> {
 }
 
 /**
- * Runs `look` on a log's directory, and retries if a segment was just created, renamed or removed. The thread pool can
+ * Runs `check` on a log's directory, and retries if a segment was just created, renamed or removed. The thread pool can
  * still do that after the log is closed.
  */
-function steadily<T>(look: () => T): T {
+function steadily<T>(check: () => T): T {
   for (;;) {
     try {
-      return look();
+      return check();
     } catch (thrown) {
       if (!['ENOENT', 'ENOTEMPTY'].includes((thrown as NodeJS.ErrnoException).code ?? '')) throw thrown;
     }

@@ -29,8 +29,8 @@ const SNAPSHOT = { index: 7, term: 1, manifestKey: 'k', manifestSha256: 'ab'.rep
 /** A member that answers each request with what `answer` says; undefined: it keeps silent. */
 async function member(
   answer: (request: string) => string | undefined,
-): Promise<RespAddress & { readonly heard: string[]; readonly connections: () => number }> {
-  const heard: string[] = [];
+): Promise<RespAddress & { readonly received: string[]; readonly connections: () => number }> {
+  const received: string[] = [];
   const sockets = new Set<net.Socket>();
   const connections = (): number => sockets.size;
   const server = net.createServer((socket) => {
@@ -38,7 +38,7 @@ async function member(
     socket.on('error', () => {});
     socket.on('data', (bytes) => {
       const request = bytes.toString('latin1');
-      heard.push(request);
+      received.push(request);
       const text = answer(request);
       if (text !== undefined) socket.write(text);
     });
@@ -48,7 +48,7 @@ async function member(
     for (const socket of sockets) socket.destroy();
     server.close();
   });
-  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port, password: '', heard, connections };
+  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port, password: '', received, connections };
 }
 
 const orders = (index: number) => (): string => {
@@ -67,7 +67,8 @@ const nobody: RespAddress = { host: '127.0.0.1', port: 1, password: '' };
 test('every member hears how far it is, and any of them can ask for a snapshot', async () => {
   const [first, second, third] = [await member(orders(0)), await member(orders(41)), await member(orders(12))];
   expect(await publisherTo(first, second, third).report(PROGRESS)).toEqual({ snapshotIndexMin: 41 });
-  for (const { heard } of [first, second, third]) expect(heard.join()).toContain('{"name":"n1","state":"following"');
+  for (const { received } of [first, second, third])
+    expect(received.join()).toContain('{"name":"n1","state":"following"');
 });
 
 test('members that are gone, silent or refuse do not keep the others from being heard', async () => {
@@ -79,8 +80,8 @@ test('members that are gone, silent or refuse do not keep the others from being 
   expect(await publisher.report(PROGRESS)).toEqual({ snapshotIndexMin: 5 });
   // The silent one is still being waited for: the next report is not held up by it.
   expect(await publisher.report(PROGRESS)).toEqual({ snapshotIndexMin: 5 });
-  expect(silent.heard).toHaveLength(1);
-  expect(well.heard).toHaveLength(2);
+  expect(silent.received).toHaveLength(1);
+  expect(well.received).toHaveLength(2);
   await expect(publisherTo(nobody, refusing).report(PROGRESS)).rejects.toThrow(OperationalError);
 });
 
@@ -94,10 +95,10 @@ test('members that come are told and asked from then on, those that leave no mor
   expect(await publisher.report(PROGRESS)).toEqual({ snapshotIndexMin: 2 });
   publisher.setAddresses([third, first]);
   expect(await publisher.report(PROGRESS)).toEqual({ snapshotIndexMin: 3 });
-  expect([first, second, third].map(({ heard }) => heard.length)).toEqual([2, 1, 1]);
+  expect([first, second, third].map(({ received }) => received.length)).toEqual([2, 1, 1]);
   expect([first, second, third].map(({ connections }) => connections())).toEqual([1, 1, 1]);
   expect(await publisher.publish(SNAPSHOT)).toBe('published');
-  expect(third.heard).toHaveLength(2);
+  expect(third.received).toHaveLength(2);
 });
 
 test('a member that leaves while it is being asked is given up at once', async () => {
@@ -105,7 +106,7 @@ test('a member that leaves while it is being asked is given up at once', async (
   const well = await member(() => '+OK\r\n');
   const publisher = publisherTo(silent, well);
   const publishing = publisher.publish(SNAPSHOT);
-  while (silent.heard.length === 0) await new Promise((resolve) => setImmediate(resolve));
+  while (silent.received.length === 0) await new Promise((resolve) => setImmediate(resolve));
   publisher.setAddresses([well]);
   expect(await publishing).toBe('published');
 });
@@ -116,7 +117,7 @@ test('publishing goes to the first that answers', async () => {
     await member(() => '-ERR a newer snapshot is published, of index 9\r\n'),
   ];
   expect(await publisherTo(first, second).publish(SNAPSHOT)).toBe('published');
-  expect(second.heard).toEqual([]);
+  expect(second.received).toEqual([]);
   expect(await publisherTo(nobody, second, first).publish(SNAPSHOT)).toBe('stale');
   const moving = await member(() => `-MOVED 0 127.0.0.1:${first.port}\r\n`);
   expect(await publisherTo(moving).publish(SNAPSHOT)).toBe('published');

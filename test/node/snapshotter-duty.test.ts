@@ -14,15 +14,15 @@ class World {
   /** Nodes that hear each other. */
   parts: string[][] = [['n1', 'n2', 'n3']];
   readonly running = new Set<string>();
-  readonly #heardMs = new Map<string, number>();
+  readonly #lastContactMs = new Map<string, number>();
   readonly #duties = new Map<string, SnapshotterDuty>();
 
   start(node: string): void {
-    const heard = (other: string): boolean =>
-      this.clock.monotonicMs() - (this.#heardMs.get(`${node} ${other}`) ?? -Infinity) <= SILENT_MS;
+    const isInContact = (other: string): boolean =>
+      this.clock.monotonicMs() - (this.#lastContactMs.get(`${node} ${other}`) ?? -Infinity) <= SILENT_MS;
     const startedMs = this.clock.monotonicMs();
     const isUntended = (): boolean =>
-      this.clock.monotonicMs() - startedMs > SILENT_MS && !['n1', 'n2', 'n3'].some(heard);
+      this.clock.monotonicMs() - startedMs > SILENT_MS && !['n1', 'n2', 'n3'].some(isInContact);
     const duty = new SnapshotterDuty({
       name: node,
       clock: this.clock,
@@ -36,7 +36,7 @@ class World {
         get isUntended() {
           return isUntended();
         },
-        isTendedBesides: (name) => ['n1', 'n2', 'n3'].some((other) => other !== name && heard(other)),
+        isTendedBesides: (name) => ['n1', 'n2', 'n3'].some((other) => other !== name && isInContact(other)),
       },
     });
     this.#duties.set(node, duty);
@@ -53,7 +53,7 @@ class World {
       for (const part of this.parts)
         for (const from of part)
           if (this.running.has(from))
-            for (const to of part) this.#heardMs.set(`${to} ${from}`, this.clock.monotonicMs());
+            for (const to of part) this.#lastContactMs.set(`${to} ${from}`, this.clock.monotonicMs());
     }
     return [...this.running].sort();
   }

@@ -197,23 +197,23 @@ test('files that change are read again once both stand still; bad ones leave the
   const tls = new NodeTls(valuesOf({ 'tls-cert-file': cert, 'tls-key-file': key }), clockNow());
   const { lines, logger } = notes();
   const before = tls.identity;
-  await tls.look(logger);
-  await tls.look(logger);
+  await tls.reloadIfChanged(logger);
+  await tls.reloadIfChanged(logger);
   expect(tls.identity).toBe(before);
   expect(lines).toEqual([]);
 
   const next = ca.sign('next');
   copyFileSync(next.cert, cert);
-  await tls.look(logger);
+  await tls.reloadIfChanged(logger);
   copyFileSync(next.key, key);
-  await tls.look(logger);
+  await tls.reloadIfChanged(logger);
   expect([tls.identity === before, lines]).toEqual([true, []]);
-  await tls.look(logger);
+  await tls.reloadIfChanged(logger);
   expect(tls.identity.certificate.subject).toBe('CN=next');
   expect(lines).toEqual(['info the TLS certificate was loaded; open connections are not affected']);
 
   put(over);
-  for (let i = 0; i < 4; i++) await tls.look(logger);
+  for (let i = 0; i < 4; i++) await tls.reloadIfChanged(logger);
   expect(tls.identity.certificate.subject).toBe('CN=next');
   expect(lines.slice(1)).toEqual(['warn the TLS files have changed but cannot be used; the previous ones stay in use']);
 });
@@ -226,7 +226,7 @@ test('an end that is near is told of once a day, from 30 days before', async () 
   const day = 86_400_000;
   const after = async (ms: number): Promise<string[]> => {
     clock.pass(ms);
-    await tls.look(logger);
+    await tls.reloadIfChanged(logger);
     return lines.splice(0);
   };
   const ending = ['warn the TLS certificate expires soon: replace its file'];

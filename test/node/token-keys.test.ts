@@ -227,18 +227,18 @@ test('the file is read again once it has changed and stands still; a bad one is 
   const logger: Logger = { debug: note, info: note, warn: note, error: note };
   const path = file(pem(ec));
   const keys = keysOf({ 'token-key-file': path });
-  await keys.look(logger);
+  await keys.reloadIfChanged(logger);
   const [old, fresh] = [await sign('ES256', ec.privateKey), await sign('EdDSA', ed.privateKey)];
   writeFileSync(path, createPublicKey(ed.privateKey).export({ type: 'spki', format: 'pem' }));
-  await keys.look(logger);
+  await keys.reloadIfChanged(logger);
   expect(await judge(keys, old)).toHaveProperty('user');
-  await keys.look(logger);
+  await keys.reloadIfChanged(logger);
   expect(await judge(keys, fresh)).toHaveProperty('user');
   expect(await judge(keys, old)).toHaveProperty('fault');
   writeFileSync(path, 'nothing');
-  await keys.look(logger);
-  await keys.look(logger);
-  await keys.look(logger);
+  await keys.reloadIfChanged(logger);
+  await keys.reloadIfChanged(logger);
+  await keys.reloadIfChanged(logger);
   expect(await judge(keys, fresh)).toHaveProperty('user');
   expect(said).toEqual([
     'the token keys were loaded',

@@ -291,7 +291,14 @@ function strangerWaits(node: ManualNode, origin: { node: number; boot: number })
   const command = resp(['BLPOP', 'a', '0']);
   builder.put(command, 0, command.length);
   builder.end();
-  node.tell({ type: 'forwarded', from: 2, id: 1, term: 1, count: 1, records: builder.bytes.slice(0, builder.length) });
+  node.deliver({
+    type: 'forwarded',
+    from: 2,
+    id: 1,
+    term: 1,
+    count: 1,
+    records: builder.bytes.slice(0, builder.length),
+  });
   commitAll(node);
 }
 
@@ -310,7 +317,7 @@ describe('waits that have lost their client end', () => {
     strangerWaits(node, { node: 2, boot: 3 });
     for (let i = 0; i < 4; i++) {
       node.clock.pass(1000);
-      node.tellStatus(connected);
+      node.answerStatus(connected);
       commitAll(node);
     }
     expect(node.machine.waiters.size).toBe(left);
@@ -319,10 +326,10 @@ describe('waits that have lost their client end', () => {
   test('but not those through a member that has come back since the last status', () => {
     const node = ManualNode.leader();
     node.clock.pass(1000);
-    node.tellStatus(false);
+    node.answerStatus(false);
     strangerWaits(node, { node: 2, boot: 3 });
     node.clock.pass(200);
-    node.tellStatus(true);
+    node.answerStatus(true);
     commitAll(node);
     expect(node.machine.waiters.size).toBe(1);
   });

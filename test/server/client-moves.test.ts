@@ -43,7 +43,7 @@ async function answer(node: ManualNode, offers: Offers, areConnected = true): Pr
     node.server.fromEngine(i + 2, Buffer.from(JSON.stringify(['answer', id ?? 0, text ?? ''])));
   }
   await settled();
-  node.tellStatus(areConnected);
+  node.answerStatus(areConnected);
   await settled();
 }
 
@@ -310,7 +310,7 @@ test('a handover is announced before and after, to those who have asked and will
   later.send('PING');
   node.commitAll();
   expect(outputs()).toEqual([start, '', '', `${start}+OK\r\n`, `${start}+PONG\r\n`]);
-  node.tell({ type: 'transferred', id: request!.id, error: undefined });
+  node.deliver({ type: 'transferred', id: request!.id, error: undefined });
   expect(outputs()).toEqual([end, '', '', '', '']);
   expect([idle, writing, later].map(pushesBeforeReply).map(withoutIds)).toEqual(['', end, end]);
 });

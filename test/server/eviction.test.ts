@@ -120,7 +120,14 @@ describe('a write that a peer forwards', () => {
     const replies: string[] = [];
     for (let id = 1; peer.forwards.length > 0; id++) {
       const forward = peer.forwards[0]!;
-      node.tell({ type: 'forwarded', from: 2, id, term: 1, count: forward.count, records: sentBy(2, forward.records) });
+      node.deliver({
+        type: 'forwarded',
+        from: 2,
+        id,
+        term: 1,
+        count: forward.count,
+        records: sentBy(2, forward.records),
+      });
       const records = sentBy(1, node.proposals[0]!.entry.subarray(ENTRY_HEADER_BYTES));
       settle(node);
       peer.commitForward(Object.assign(forward, { records }));
@@ -145,7 +152,7 @@ describe('a write that a peer forwards', () => {
       peer.outbox.length = 0;
       peer.connect().sendBytes(sets(500, `new:${id}`));
       const { count: records, records: bytes } = peer.forwards[0]!;
-      node.tell({ type: 'forwarded', from: 2, id, term: 1, count: records, records: sentBy(2, bytes) });
+      node.deliver({ type: 'forwarded', from: 2, id, term: 1, count: records, records: sentBy(2, bytes) });
       most = Math.max(most, settle(node));
     }
     expect(keyspace.evictedKeys).toBeGreaterThan(evicted + 1000);

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { ManualNode, type ManualSocket } from './manual-node.ts';
 
-const heard = (socket: ManualSocket): string[] =>
+const received = (socket: ManualSocket): string[] =>
   Array.from(
     socket.take().matchAll(/__keyevent@0__:(.*)\r\n\$\d+\r\n(.*)\r\n/g),
     ([, event, key]) => `${event} ${key}`,
@@ -35,14 +35,14 @@ test('the leader deletes fields that nobody reads, and the key with the last', (
     'HGETEX h PERSIST FIELDS 1 b',
   );
   node.commitAll();
-  expect(heard(listener)).toEqual(['hset h', 'hexpire h', 'hset all', 'hexpire all', 'set other', 'hpersist h']);
+  expect(received(listener)).toEqual(['hset h', 'hexpire h', 'hset all', 'hexpire all', 'set other', 'hpersist h']);
   node.server.expiry.active = true;
   for (let passed = 0; passed < 600; passed++) {
     node.clock.pass(1);
     if (node.proposals.length > 0) node.commitAll();
   }
   expect([kept(node, 'h'), kept(node, 'all')]).toEqual([2, 0]);
-  expect(heard(listener).sort()).toEqual(['del all', 'hexpired all', 'hexpired h']);
+  expect(received(listener).sort()).toEqual(['del all', 'hexpired all', 'hexpired h']);
 });
 
 test('a field that a read finds past its deadline is deleted before the answer, and stays gone when the clock goes back', () => {
@@ -57,7 +57,7 @@ test('a field that a read finds past its deadline is deleted before the answer, 
   expect(client.take()).toBe('');
   node.commitAll();
   expect(client.take()).toBe('$-1\r\n');
-  expect([kept(node, 'h'), heard(listener)]).toEqual([1, ['hexpired h']]);
+  expect([kept(node, 'h'), received(listener)]).toEqual([1, ['hexpired h']]);
   node.clock.wallErrorMs = -10_000;
   client.send('HGET h a', 'HLEN h');
   expect(client.take()).toBe('$-1\r\n:1\r\n');

@@ -143,7 +143,7 @@ test('with another entry in the buffer of its own, which is still to be read: it
     persistedMs: 0,
     committedMs: 0,
   }));
-  node.tell({ type: 'committed', entries });
+  node.deliver({ type: 'committed', entries });
   expect(bufferOf(place, 'key')).not.toBe(all.length);
   expectWhole(place, 'key');
   client.send('GET other');

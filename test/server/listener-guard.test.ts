@@ -20,8 +20,8 @@ function write(node: ManualNode, ...commands: string[]): ManualSocket {
 
 describe('a part of the listener that fails', () => {
   const listeners: ReadonlyArray<readonly [who: string, begin: string, breaks: (node: ManualNode) => void]> = [
-    ['monitors', 'MONITOR', (node) => vi.spyOn(node.server.watching.monitors, 'tell').mockImplementation(fails)],
-    ['replicas', 'SYNC', (node) => vi.spyOn(node.server.replicas.stream, 'hear').mockImplementation(fails)],
+    ['monitors', 'MONITOR', (node) => vi.spyOn(node.server.watching.monitors, 'feed').mockImplementation(fails)],
+    ['replicas', 'SYNC', (node) => vi.spyOn(node.server.replicas.stream, 'onEffects').mockImplementation(fails)],
     ['subscribers', 'SUBSCRIBE c', (node) => vi.spyOn(node.server.pubsub.local, 'deliver').mockImplementation(fails)],
     [
       'clients that cache',

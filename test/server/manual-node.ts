@@ -241,7 +241,7 @@ export class ManualNode {
     readonly wanted: () => SnapshotReference;
     readonly find: (snapshot?: SnapshotReference) => void;
   }[] = [];
-  #tell: (message: ConsensusMessage) => void = () => undefined;
+  #deliver: (message: ConsensusMessage) => void = () => undefined;
   /** Committed messages that have arrived and that the event loop has not come to. */
   readonly #arrived: ConsensusMessage[] = [];
   #held = false;
@@ -301,9 +301,9 @@ export class ManualNode {
         )
           this.outbox.push(message);
       },
-      onMessage: (handler) => (this.#tell = handler),
+      onMessage: (handler) => (this.#deliver = handler),
       poll: () => {
-        for (const message of this.#arrived.splice(0)) this.#tell(message);
+        for (const message of this.#arrived.splice(0)) this.#deliver(message);
       },
     };
     this.engine = new Engine({
@@ -345,7 +345,7 @@ export class ManualNode {
 
   /** Tells the node the newest machine version of the other members. A leader raises the log's to it. */
   othersRun(machineVersion: number): void {
-    this.tell({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
+    this.deliver({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
   }
 
   /** Machine version at which the clusters that are made next begin. */
@@ -396,8 +396,8 @@ export class ManualNode {
     return new ManualSocket(++this.#connections, this, port);
   }
 
-  tell(message: ConsensusMessage): void {
-    this.#tell(message);
+  deliver(message: ConsensusMessage): void {
+    this.#deliver(message);
     this.clock.endTurn();
   }
 
@@ -408,7 +408,7 @@ export class ManualNode {
       selfIsLeader: role === 'leader',
       leaseUntilMs: role === 'leader' ? Infinity : 0,
     });
-    this.tell({ type: 'state', role, leader, term });
+    this.deliver({ type: 'state', role, leader, term });
   }
 
   noop(): void {
@@ -422,7 +422,7 @@ export class ManualNode {
     this.outbox.splice(offered, 1);
     this.#index = index;
     this.cell.commit = Math.max(this.cell.commit, index);
-    this.tell({ type: 'installed', index, accepted: true });
+    this.deliver({ type: 'installed', index, accepted: true });
   }
 
   /** What the engine has proposed and is not appended yet. */
@@ -471,11 +471,11 @@ export class ManualNode {
     const message = this.outbox[at];
     if (message?.type !== 'read-index') throw new Error('no read index was asked for');
     this.outbox.splice(at, 1);
-    this.tell({ type: 'read-state', id: message.id, index: this.#index, timeMs });
+    this.deliver({ type: 'read-state', id: message.id, index: this.#index, timeMs });
   }
 
   /** Answers all questions for the status: the other members are connected, or were not heard from for a minute. */
-  tellStatus(
+  answerStatus(
     connected: boolean,
     poisonAt?: { index: number; record: number },
     isStopped = poisonAt !== undefined,
@@ -498,7 +498,7 @@ export class ManualNode {
     const log = { bytes: 0, bytesMax: 0, isFull: false, heldBy: 0, heldAt: 0, heldEntries: 0, heldBytes: 0 };
     const poison = { at: poisonAt, isStopped, reason: '', refused: 0 };
     for (const id of this.#statusIds.splice(0))
-      this.tell({
+      this.deliver({
         type: 'status',
         id,
         firstIndex: 1,
@@ -519,7 +519,7 @@ export class ManualNode {
     sealEntry(entry, term, index, this.#timeMs);
     if (entryIndex(entry) !== index) throw new Error('sealed');
     this.cell.commit = index;
-    if (proposal !== 0 && !this.#held) this.tell({ type: 'appended', id: proposal, term, index });
+    if (proposal !== 0 && !this.#held) this.deliver({ type: 'appended', id: proposal, term, index });
     const now = this.clock.nowMs;
     const message: ConsensusMessage = {
       type: 'committed',
@@ -528,6 +528,6 @@ export class ManualNode {
       ],
     };
     if (this.#held) this.#arrived.push(message);
-    else this.tell(message);
+    else this.deliver(message);
   }
 }

@@ -35,7 +35,7 @@ function ceilings(node: ManualNode): unknown[] {
   return [Number(own) / MiB, Number(lowest) / MiB, member];
 }
 
-function tell(node: ManualNode, from: number, ...profiles: Profile[]): void {
+function deliver(node: ManualNode, from: number, ...profiles: Profile[]): void {
   const question = JSON.stringify({ cluster: 'c', from, profiles });
   node.server.fromEngine(from, Buffer.from(JSON.stringify(['ask', 1, 'profiles', question])));
 }
@@ -73,7 +73,7 @@ test('a node follows the limit of its control group, unless memory-limit is set'
   groupBytes = GiB;
   ask(node, 'CONFIG SET memory-limit 2gb');
   expect(ceilings(node)).toEqual([776, 776, 'n1']);
-  tell(node, 2, { id: 2, sinceMs: 1, ceilingBytes: MiB });
+  deliver(node, 2, { id: 2, sinceMs: 1, ceilingBytes: MiB });
   const metrics = metricsText(metricsSource(node.server));
   expect(metrics).toContain(`\nholdfast_memory_ceiling_bytes ${776 * MiB}\n`);
   expect(metrics).toContain(`\nholdfast_memory_limit_bytes ${MiB}\n`);
@@ -126,12 +126,12 @@ describe('above the ceiling', () => {
 
   test('the leader refuses the writes of a follower that knows no ceiling', () => {
     const [leader, follower] = [ManualNode.leader(), ManualNode.follower()];
-    tell(leader, 3, { id: 3, sinceMs: 1, ceilingBytes: MiB });
+    deliver(leader, 3, { id: 3, sinceMs: 1, ceilingBytes: MiB });
     expect(fill(leader)).toMatch(OOM);
     const client = follower.connect();
     client.send('SET a 1');
     const { count, records } = follower.forwards[0]!;
-    leader.tell({ type: 'forwarded', from: 2, id: 1, term: 1, count, records: sentBy(2, records) });
+    leader.deliver({ type: 'forwarded', from: 2, id: 1, term: 1, count, records: sentBy(2, records) });
     leader.clock.pass(1);
     expect(Buffer.from(leader.proposals[0]!.entry).toString()).toContain('the memory ceiling of node n3');
     leader.commitAll();
@@ -145,13 +145,13 @@ describe('the ceiling of another member', () => {
   test('holds while that member is down, also after a restart of this node, until it is removed', () => {
     ManualNode.files = new MemoryFiles();
     const before = ManualNode.leader('--dir', '/data');
-    tell(before, 2, small);
+    deliver(before, 2, small);
     disconnect(before);
     before.clock.pass(60_000);
     expect(ceilings(before)).toEqual([0, 1, 'n2']);
     const node = ManualNode.leader('--dir', '/data');
     expect(ceilings(node)).toEqual([0, 1, 'n2']);
-    node.tell({ type: 'members', members: node.server.options.members.filter(({ id }) => id !== 2) });
+    node.deliver({ type: 'members', members: node.server.options.members.filter(({ id }) => id !== 2) });
     expect(ceilings(node)).toEqual([0, 0, '']);
   });
 
@@ -167,21 +167,21 @@ describe('the ceiling of another member', () => {
 
   test("is learned from a third one, but the member's own word counts while it is connected", () => {
     const node = ManualNode.leader();
-    tell(node, 3, small, { id: 1, sinceMs: 9e12, ceilingBytes: MiB });
+    deliver(node, 3, small, { id: 1, sinceMs: 9e12, ceilingBytes: MiB });
     expect(ceilings(node)).toEqual([0, 1, 'n2']);
-    tell(node, 2, { id: 2, sinceMs: 4, ceilingBytes: 2 * MiB });
-    tell(node, 3, small);
+    deliver(node, 2, { id: 2, sinceMs: 4, ceilingBytes: 2 * MiB });
+    deliver(node, 3, small);
     expect(ceilings(node)).toEqual([0, 2, 'n2']);
     disconnect(node);
-    tell(node, 3, { ...small, sinceMs: 3 });
+    deliver(node, 3, { ...small, sinceMs: 3 });
     expect(ceilings(node)).toEqual([0, 2, 'n2']);
-    tell(node, 3, { id: 2, sinceMs: 6 });
+    deliver(node, 3, { id: 2, sinceMs: 6 });
     expect(ceilings(node)).toEqual([0, 0, '']);
   });
 
   test('ends when it comes back with an older release, and then nothing more is sent', () => {
     const node = ManualNode.leader();
-    tell(node, 2, small);
+    deliver(node, 2, small);
     node.clock.pass(1100);
     const [, id] = sent(node).findLast(([kind]) => kind === 'ask')!;
     node.server.fromEngine(2, Buffer.from(JSON.stringify(['answer', id, ''])));

@@ -10,9 +10,9 @@ const ask = (client: ManualSocket, ...commands: string[]): string => {
 };
 
 /** Lets the node hear, a second later, whether the two other members are connected. */
-function tell(node: ManualNode, connected: boolean): void {
+function deliver(node: ManualNode, connected: boolean): void {
   node.clock.pass(1500);
-  node.tellStatus(connected);
+  node.answerStatus(connected);
 }
 
 function written(node: ManualNode, client: ManualSocket): string {
@@ -24,12 +24,12 @@ function written(node: ManualNode, client: ManualSocket): string {
 test('writes are refused while fewer members are there than asked for', () => {
   const node = ManualNode.leader();
   const client = node.connect();
-  tell(node, false);
+  deliver(node, false);
   expect(written(node, client)).toBe('+OK\r\n');
   expect(ask(client, 'CONFIG SET min-replicas-to-write 2')).toBe('+OK\r\n');
   expect(ask(client, 'SET key other', 'DEL key')).toBe(REFUSED + REFUSED);
   expect(ask(client, 'PING')).toBe('+PONG\r\n');
-  tell(node, true);
+  deliver(node, true);
   expect(written(node, client)).toBe('+OK\r\n');
   expect(ask(client, 'CONFIG SET min-slaves-to-write 3')).toBe('+OK\r\n');
   expect(ask(client, 'SET key other')).toBe(REFUSED);
@@ -40,9 +40,9 @@ test('writes are refused while fewer members are there than asked for', () => {
 test('a transaction whose writes were queued before is refused whole', () => {
   const node = ManualNode.leader('--min-replicas-to-write', '1');
   const client = node.connect();
-  tell(node, true);
+  deliver(node, true);
   expect(ask(client, 'MULTI', 'INCR key')).toBe('+OK\r\n+QUEUED\r\n');
-  tell(node, false);
+  deliver(node, false);
   expect(ask(client, 'EXEC')).toBe(
     '-EXECABORT Transaction discarded because of: NOREPLICAS Not enough good replicas to write.\r\n',
   );
@@ -57,14 +57,14 @@ test('scripts may read, and write once there are enough', () => {
     node.commitAll();
     return client.take();
   };
-  tell(node, true);
+  deliver(node, true);
   expect(written(node, client)).toBe('+OK\r\n');
   const [read, write] = ['return redis.call("GET", "key")', 'return redis.call("SET", "key", "other")'];
-  tell(node, false);
+  deliver(node, false);
   expect(run(read, '0')).toBe('$5\r\nvalue\r\n');
   expect(run(`#!lua flags=no-writes\n${read}`, '0')).toBe('$5\r\nvalue\r\n');
   expect(run(`#!lua\n${read}`, '0')).toBe(REFUSED);
   expect(run(write, '0')).toMatch(/^-NOREPLICAS Not enough good replicas to write\. script: /);
-  tell(node, true);
+  deliver(node, true);
   expect(run(write, '0')).toBe('+OK\r\n');
 });

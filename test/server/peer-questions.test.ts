@@ -12,7 +12,7 @@ test('every node that is connected answers; who does not is waited for no longer
     [1, 2, 3].map((id) => [
       id,
       new PeerQuestions(clock, (to, bytes) => {
-        if (nodes.has(to)) nodes.get(to)!.told(id, bytes);
+        if (nodes.has(to)) nodes.get(to)!.receive(id, bytes);
         else lost.push(to);
       }),
     ]),
@@ -41,7 +41,7 @@ test('every node that is connected answers; who does not is waited for no longer
 
 test('other messages are left to whom they are for, and nonsense does nothing', () => {
   const questions = new PeerQuestions(ManualNode.leader().clock, () => expect.unreachable());
-  expect(questions.told(2, encodeReceived(5, 6))).toBe(false);
+  expect(questions.receive(2, encodeReceived(5, 6))).toBe(false);
   for (const text of ['[', '[]', '["ask"]', '["ask",1,2]', '["ask",1,"a"]', '["answer",7,"a"]', '["later",1,"a","b"]'])
-    expect(questions.told(2, Buffer.from(text))).toBe(true);
+    expect(questions.receive(2, Buffer.from(text))).toBe(true);
 });

@@ -4,7 +4,7 @@ import { ManualNode, type ManualSocket } from './manual-node.ts';
 
 const ROLES = ['INFO replication', 'ROLE', 'HELLO'];
 
-function rolesTold(node: ManualNode): string[] {
+function rolesReported(node: ManualNode): string[] {
   const client = node.connect();
   return ROLES.map((command) => {
     client.send(command);
@@ -27,9 +27,9 @@ const lead = (node: ManualNode): void => {
 };
 
 test('a follower calls itself a replica, or a master where follower-role says so', () => {
-  expect(rolesTold(ManualNode.leader())).toEqual(['master', 'master', 'master']);
-  expect(rolesTold(ManualNode.follower())).toEqual(['slave', 'slave', 'replica']);
-  expect(rolesTold(ManualNode.follower('--follower-role', 'master'))).toEqual(['master', 'master', 'master']);
+  expect(rolesReported(ManualNode.leader())).toEqual(['master', 'master', 'master']);
+  expect(rolesReported(ManualNode.follower())).toEqual(['slave', 'slave', 'replica']);
+  expect(rolesReported(ManualNode.follower('--follower-role', 'master'))).toEqual(['master', 'master', 'master']);
 });
 
 test('a port for Sentinel clients calls itself one', () => {

@@ -304,12 +304,12 @@ test('a checkpoint that a snapshotter waits for is logged at once by the leader,
 test('a checkpoint is logged also where the log is full; not by a follower, nor for a snapshotter that is silent', () => {
   const node = ManualNode.leader(...STORE);
   const client = node.connect();
-  node.tell({ type: 'log-room', isFull: true });
+  node.deliver({ type: 'log-room', isFull: true });
   orders(client, { checkpointBehind: node.machine.appliedIndex });
   node.clock.pass(200);
   expect(proposedKinds(node)).toEqual([[RecordKind.checkpoint]]);
   node.commitAll();
-  node.tell({ type: 'log-room', isFull: false });
+  node.deliver({ type: 'log-room', isFull: false });
   const follower = ManualNode.follower(...STORE);
   orders(follower.connect(), { checkpointBehind: follower.machine.appliedIndex });
   follower.clock.pass(500);
@@ -322,7 +322,7 @@ test('a checkpoint is logged also where the log is full; not by a follower, nor 
 
 test('a full log gets a checkpoint a minute, also if what the snapshotter waits for was not heard', () => {
   const node = ManualNode.leader(...STORE);
-  node.tell({ type: 'log-room', isFull: true });
+  node.deliver({ type: 'log-room', isFull: true });
   const confirmed = new Set<number>();
   let checkpoints = 0;
   for (let second = 0; second < 240; second++) {

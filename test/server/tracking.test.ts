@@ -184,21 +184,21 @@ describe('the table', () => {
   }
 
   test('is bounded in bytes, however long the keys', () => {
-    const told: string[] = [];
+    const reported: string[] = [];
     const table = new Tracking<Fake>(
       {
         client: (id) => clients.get(id),
         isSubscribed: () => false,
-        push: (_, frame) => told.push(Buffer.from(frame).toString()),
+        push: (_, frame) => reported.push(Buffer.from(frame).toString()),
         keysMax: () => 0,
       },
       10_000,
     );
     const client = connect(table, 1);
     for (const letter of 'abcd') table.read(client, [letter.repeat(3000)], true);
-    expect(told).toEqual([invalidate('a'.repeat(3000))]);
+    expect(reported).toEqual([invalidate('a'.repeat(3000))]);
     table.read(client, ['x'.repeat(20_000)], true);
-    expect([told.length, table.keys, table.items]).toEqual([5, 0, 0]);
+    expect([reported.length, table.keys, table.items]).toEqual([5, 0, 0]);
   });
 
   test('does not grow by clients that come, read the same key and go', () => {

@@ -11,7 +11,7 @@ test('WAIT for more members than can have the writes answers what there is, with
   client.take();
   client.send('WAIT 100 0');
   expect(client.take()).toBe('');
-  node.tellStatus(true);
+  node.answerStatus(true);
   expect(client.take()).toBe(':2\r\n');
 });
 
@@ -21,7 +21,7 @@ test('WAIT does not wait for members that are away: a majority has the write', (
   client.send('SET key 1');
   node.commitAll();
   client.take();
-  node.tellStatus(false);
+  node.answerStatus(false);
   for (const command of ['WAIT 1 0', 'WAIT 0 0']) {
     client.send(command);
     expect(client.take()).toBe(':1\r\n');
@@ -41,7 +41,7 @@ test.each(['leader', 'follower'] as const)(
     expect(client.one('WAITAOF', 0, 9, 0)).toBe('*2\r\n:0\r\n:2\r\n');
     const poll = (ms: number): string => {
       node.clock.pass(ms);
-      node.tellStatus(true);
+      node.answerStatus(true);
       return client.socket.take();
     };
     client.socket.send('WAITAOF 1 1 50');
@@ -64,9 +64,9 @@ test("WAITAOF behind a pipelined script, as Redisson locks, waits for that scrip
   const node = ManualNode.leader();
   const client = node.connect();
   client.send("EVAL return(redis.call('HINCRBY','lock','me',1)) 0", 'WAITAOF 1 2 1000');
-  node.tellStatus(true);
+  node.answerStatus(true);
   expect(client.take()).toBe('');
   node.commitAll();
-  node.tellStatus(true);
+  node.answerStatus(true);
   expect(client.take()).toBe(':1\r\n*2\r\n:1\r\n:2\r\n');
 });

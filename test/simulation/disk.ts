@@ -154,7 +154,7 @@ export class SimDisk {
     return this.failNext || this.isFull;
   }
 
-  mend(): void {
+  recover(): void {
     this.failNext = false;
     this.isFull = false;
   }

@@ -10,7 +10,7 @@ const { describeFailure, runSeed } = await loadSimulation();
 const FIRST_SEED = Number(process.env['FATAL_SEED'] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env['FATAL_SEEDS'] ?? 1) }, (_, i) => FIRST_SEED + i);
 const AWAY = 2;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 const RETRY_PAUSE_MS = 300;
 /** Length of a run: enough for the pauses of two nodes, each of which restarts the other's. */
 const RUN_MS = 30_000;
@@ -40,7 +40,7 @@ function play({ seed, hasWitness, deaths, operate }: Case): void {
     fatal.retryPauseMs = RETRY_PAUSE_MS;
     let died = 0;
     let acknowledged = Infinity;
-    const look = (): void => {
+    const check = (): void => {
       if (fatal.counts['ended processes'] > died) acknowledged = history.counts.acknowledged;
       died = fatal.counts['ended processes'];
       hasRecovered = history.counts.acknowledged > acknowledged + WRITES_MIN;
@@ -50,12 +50,12 @@ function play({ seed, hasWitness, deaths, operate }: Case): void {
         return;
       }
       operate?.(sim);
-      scheduler.after(LOOK_MS, look);
+      scheduler.after(POLL_MS, check);
     };
     scheduler.after(1000, () => away.keepDown());
     scheduler.after(3000, () => {
       fatal.planted.push({ how: 'heap', nodes: others, deaths, isLate: seed % 2 === 0 });
-      look();
+      check();
     });
   };
   const options: RunOptions = {

@@ -177,7 +177,7 @@ export class Faults {
     for (const node of nodes) {
       node.disk.slowUntilMs = 0;
       if (node.disk.failNext) node.crash();
-      node.disk.mend();
+      node.disk.recover();
       // A node that is stopping cleanly finishes its stop; the simulator restarts it.
       if (node.life === undefined) node.bringBack();
     }
@@ -315,7 +315,7 @@ export class Faults {
             return;
           }
           node.crash();
-          node.disk.mend();
+          node.disk.recover();
           this.#restartLater(node);
         });
         return;

@@ -4,7 +4,7 @@ import type { SeededBug } from './seeded-bugs.ts';
 import { Violation } from './trace.ts';
 
 const LIMIT_SECONDS = 60;
-const OTHERS_TOLD = 3;
+const OTHERS_REPORTED = 3;
 
 export interface Catch {
   readonly seed: number;
@@ -41,6 +41,6 @@ export function hunt(
     others.push(`seed ${seed}: ${failure.stack}`);
   }
   throw new Error(
-    `${name}: not found by ${runs} seeds from ${firstSeed} on; others ended with\n${others.slice(0, OTHERS_TOLD).join('\n') || 'nothing'}`,
+    `${name}: not found by ${runs} seeds from ${firstSeed} on; others ended with\n${others.slice(0, OTHERS_REPORTED).join('\n') || 'nothing'}`,
   );
 }

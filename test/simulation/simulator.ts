@@ -317,7 +317,7 @@ export class Simulator {
 
   run(): RunResult {
     let failure: Error | undefined;
-    const mend = this.#breakMembership();
+    const recover = this.#breakMembership();
     try {
       this.#chaos();
       this.#liveness();
@@ -327,7 +327,7 @@ export class Simulator {
       failure = thrown instanceof Error ? thrown : new Error(String(thrown));
       this.note(`FAILED: ${failure.message}`);
     } finally {
-      mend();
+      recover();
     }
     return {
       seed: this.seed,

@@ -173,7 +173,7 @@ export class Snapshots {
       loaded: () => this.#loaded.get(life),
       chunk: (_request, done) => later(() => done({ absent: 'there is one object store for all' })),
       confirm: (wanted, done) => {
-        const look = (): void => {
+        const check = (): void => {
           const snapshot = wanted();
           later(() => {
             if (
@@ -181,10 +181,10 @@ export class Snapshots {
               (!this.#prng.chance(0.2) && !this.#isOut && this.#named(snapshot) !== undefined)
             )
               done(snapshot, this.#sim.witnesses.sharesStore);
-            else look();
+            else check();
           });
         };
-        look();
+        check();
       },
     };
   }

@@ -369,7 +369,7 @@ export class Client {
     for (let value = this.#parser.next(); value !== undefined; value = this.#parser.next()) {
       const reply = plain(value) as Plain;
       if (value.kind === 'push') {
-        sim.history.heard(this.#session!, reply as Plain[]);
+        sim.history.received(this.#session!, reply as Plain[]);
         continue;
       }
       const operation = this.#waiting.shift();

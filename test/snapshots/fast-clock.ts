@@ -11,7 +11,7 @@ export class FastClock implements Clock {
   #nowMs = 0;
   readonly #startMs: number;
   readonly #timers = new Set<Waiting>();
-  #looking = false;
+  #isTicking = false;
   #closed = false;
 
   constructor(startMs = 1_700_000_000_000) {
@@ -29,7 +29,7 @@ export class FastClock implements Clock {
   after(delayMs: number, callback: () => void): Timer {
     const timer = { atMs: this.#nowMs + delayMs, callback };
     this.#timers.add(timer);
-    this.#look();
+    this.#tick();
     return { cancel: () => void this.#timers.delete(timer) };
   }
 
@@ -44,19 +44,19 @@ export class FastClock implements Clock {
   }
 
   /** Two turns of the event loop are enough for promises and setImmediate to have had theirs. */
-  #look(): void {
-    if (this.#looking || this.#closed) return;
-    this.#looking = true;
+  #tick(): void {
+    if (this.#isTicking || this.#closed) return;
+    this.#isTicking = true;
     setImmediate(() =>
       setImmediate(() => {
-        this.#looking = false;
+        this.#isTicking = false;
         let next: Waiting | undefined;
         for (const timer of this.#timers) if (next === undefined || timer.atMs < next.atMs) next = timer;
         if (next === undefined) return;
         this.#timers.delete(next);
         this.#nowMs = Math.max(this.#nowMs, next.atMs);
         next.callback();
-        if (this.#timers.size > 0) this.#look();
+        if (this.#timers.size > 0) this.#tick();
       }),
     );
   }

@@ -289,7 +289,7 @@ describe('the snapshotter', () => {
   });
 
   test('a machine in which one bit has flipped never publishes: neither a manifest nor a record, whatever comes behind it', async () => {
-    for (const mends of [false, true]) {
+    for (const recovers of [false, true]) {
       const world = new World(freshSeed());
       await world.fill(40);
       const before = [...world.store.objects.keys()].filter((key) => key.includes('/snapshots/'));
@@ -304,7 +304,7 @@ describe('the snapshotter', () => {
         publish: (snapshot) => log.publisher.publish(snapshot),
         report: (progress) => {
           asked.add(progress.checkpointBehind);
-          if (mends && asked.size === 3) log.run(0, ['SET', 'flipped', 'anew']);
+          if (recovers && asked.size === 3) log.run(0, ['SET', 'flipped', 'anew']);
           return log.publisher.report(progress);
         },
       };
@@ -393,9 +393,9 @@ describe('the snapshotter', () => {
 
   test('tells who the members are as soon as the log says it, and at its start from what is archived', async () => {
     const world = new World(freshSeed());
-    const told: string[] = [];
+    const reported: string[] = [];
     const membersChanged = (members: readonly MemberAddress[]): void =>
-      void told.push(members.map(({ name }) => name).join(' '));
+      void reported.push(members.map(({ name }) => name).join(' '));
     let isStuck = false;
     const { store } = world;
     const sticking = withPut(store, (key, source, options) =>
@@ -406,25 +406,25 @@ describe('the snapshotter', () => {
     world.log.configure('n1', 'n2');
     world.order();
     await world.until('published', started, () => world.publishedIndex > 0);
-    expect(told).toEqual(['n1 n2']);
+    expect(reported).toEqual(['n1 n2']);
     await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
     // Also while nothing can be archived, and so nothing is applied.
     isStuck = true;
     world.log.configure('n2', 'n3');
-    await world.until('told', started, () => told.length === 2);
+    await world.until('told', started, () => reported.length === 2);
     await world.stop(started);
     // From the snapshot, then from the log.
     isStuck = false;
     started = world.start(sticking, world.log.publisher, { membersChanged });
-    await world.until('told', started, () => told.length === 4);
-    expect(told).toEqual(['n1 n2', 'n2 n3', 'n1 n2', 'n2 n3']);
+    await world.until('told', started, () => reported.length === 4);
+    expect(reported).toEqual(['n1 n2', 'n2 n3', 'n1 n2', 'n2 n3']);
     await world.stop(started);
     // The members of another cluster with the same id are nobody's business.
     const anew = new LogModel(new Prng(freshSeed()));
     anew.write(5);
     const another = world.start(store, anew.publisher, { openFeed: () => anew.feed(), membersChanged });
     await world.until('told', another, () => /ends at entry/.test(anew.progress?.fault ?? ''));
-    expect(told.length).toBe(4);
+    expect(reported.length).toBe(4);
     await world.stop(another);
   });
 

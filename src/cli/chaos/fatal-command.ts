@@ -7,7 +7,7 @@ import { NotDone, until } from './member-faults.ts';
 import type { ChaosNodes } from './nodes.ts';
 
 const DECISION_MS_MAX = 90_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 const ANSWER_MS_MAX = 1000;
 
 /** Reads before which poison record a node has stopped; undefined: it does not answer. */
@@ -68,7 +68,7 @@ function mayBeLogged(member: Member, words: readonly string[]): Promise<boolean>
 }
 
 async function untilPast(nodes: ChaosNodes, before: number): Promise<void> {
-  for (const untilMs = performance.now() + DECISION_MS_MAX; performance.now() < untilMs; await pause(LOOK_MS)) {
+  for (const untilMs = performance.now() + DECISION_MS_MAX; performance.now() < untilMs; await pause(POLL_MS)) {
     const all = await Promise.all(nodes.serving.map(poisonAt));
     if (all.every((poison) => poison !== undefined && poison.at === '' && poison.refused > before)) return;
     // After some refusals within an hour, the members leave the next to an operator.

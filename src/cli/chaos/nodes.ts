@@ -41,7 +41,7 @@ export class ChaosNodes implements Cluster {
   /** Addresses of the nodes for each other: host, peer port and client port. */
   readonly addresses: readonly string[];
   /** Client ports under which the members know each other. */
-  readonly #toldPorts: readonly number[];
+  readonly #announcedPorts: readonly number[];
   readonly #dir: string;
   readonly #plans: NodePlan[];
   readonly #running: RunningNode[] = [];
@@ -49,7 +49,7 @@ export class ChaosNodes implements Cluster {
   private constructor(dir: string, plans: NodePlan[], addresses: readonly string[], network: Network) {
     this.#dir = dir;
     this.addresses = addresses;
-    this.#toldPorts = addresses.map((address) => Number(address.slice(address.indexOf('/') + 1)));
+    this.#announcedPorts = addresses.map((address) => Number(address.slice(address.indexOf('/') + 1)));
     this.network = network;
     this.#plans = plans;
     this.members = plans.map(({ port }) => ({ host: HOST, port }));
@@ -66,8 +66,8 @@ export class ChaosNodes implements Cluster {
     for (let i = 0; i < count; i++) {
       // Raft ids start at 1, in the order of the names.
       network.identify(i, i + 1);
-      const toldPort = isLinked ? await network.leadFromOutside(i, port + i) : port + i;
-      addresses.push(`${host}:${await network.lead(i, port + i + PEER_PORT_OFFSET)}/${toldPort}`);
+      const announcedPort = isLinked ? await network.leadFromOutside(i, port + i) : port + i;
+      addresses.push(`${host}:${await network.lead(i, port + i + PEER_PORT_OFFSET)}/${announcedPort}`);
     }
     const peers = addresses.map((address, i) => `n${i + 1}=${address}`).join(',');
     const plans = planNodes({
@@ -110,7 +110,7 @@ export class ChaosNodes implements Cluster {
 
   /** Addresses of the members with data, for another cluster. */
   get outerAddresses(): string[] {
-    return this.serving.map((_, node) => `${this.network.host}:${this.#toldPorts[node]}`);
+    return this.serving.map((_, node) => `${this.network.host}:${this.#announcedPorts[node]}`);
   }
 
   get names(): string[] {
@@ -151,7 +151,9 @@ export class ChaosNodes implements Cluster {
     for (const member of this.members) {
       const port = await leaderPort(member);
       // A leader names itself by its own port.
-      const leader = this.#toldPorts.findIndex((told, node) => told === port || this.members[node]?.port === port);
+      const leader = this.#announcedPorts.findIndex(
+        (announced, node) => announced === port || this.members[node]?.port === port,
+      );
       if (leader >= 0) return leader;
     }
     return undefined;

@@ -45,7 +45,7 @@ const THINK_MS_MAX = 10;
 const BETWEEN_FAULTS_MS = { min: 500, max: 4000 };
 /** Time after a fault within which the cluster must serve again. */
 const RECOVERY_MS_MAX = 30_000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const TICK_MS = 1000;
 const FINDINGS_MAX = 100;
 
@@ -254,7 +254,7 @@ export class ChaosRun implements Notes {
   async #servesAfter(shard: number, ms: number): Promise<boolean> {
     while ((this.#answeredMs.get(shard) ?? 0) < ms) {
       if (performance.now() - ms > RECOVERY_MS_MAX) return false;
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
     }
     return true;
   }

@@ -14,7 +14,7 @@ import { END } from '../../snapshots/restore.ts';
 import { soundSnapshots } from '../../snapshots/stored-snapshot.ts';
 import { AuditedWriters } from '../audited-writers.ts';
 import { afterText, senderText } from '../change-rows.ts';
-import { Teller } from '../change-teller.ts';
+import { ChangeReporter } from '../change-teller.ts';
 import { PastKeys } from './past-keys.ts';
 import { ARCHIVE_WAIT_MS, type PastOrder, pastState } from './past-state.ts';
 
@@ -44,14 +44,14 @@ async function answer(
   if (store.isOwn && !fs.existsSync(store.url))
     return refusal('This node has no archive. Open the console of the node that runs the snapshotter.');
   const choice = await chooseStore(['--from', store.url, '--key-file', store.keyFile, '--cluster', clusterId]);
-  let toldMs = 0;
+  let reportedMs = 0;
   const order: Omit<PastOrder, 'target'> = {
     liveIndex: question.liveIndex,
     waitMs: ARCHIVE_WAIT_MS,
     logger: warningsTo(warn),
     progress: (phase, done, total) => {
-      if (performance.now() - toldMs < PROGRESS_EVERY_MS) return;
-      toldMs = performance.now();
+      if (performance.now() - reportedMs < PROGRESS_EVERY_MS) return;
+      reportedMs = performance.now();
       notify({ kind: 'progress', phase, done, total });
     },
   };
@@ -72,7 +72,7 @@ async function changesOf(
   const changes: PastChange[] = [];
   let count = 0;
   const from = isReached ? ({ kind: 'time', timeMs: fromMs } as const) : undefined;
-  const onlooker = new Teller(from, Buffer.from(key).toString('latin1'), writers, (row) => {
+  const observer = new ChangeReporter(from, Buffer.from(key).toString('latin1'), writers, (row) => {
     if ((row.db ?? db) !== db || Date.parse(String(row.time)) < fromMs) return;
     changes[count++ % CHANGES_MAX] = {
       time: String(row.time),
@@ -83,7 +83,7 @@ async function changesOf(
       sender: senderText(row),
     };
   });
-  const { machine, isComplete } = await pastState(choice, { ...order, target: END, onlooker });
+  const { machine, isComplete } = await pastState(choice, { ...order, target: END, observer });
   return {
     kind: 'changes',
     changes: changes.map((_, i) => changes[(count - 1 - i) % CHANGES_MAX]!),

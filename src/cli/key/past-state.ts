@@ -12,7 +12,7 @@ import { DEFINITION } from '../../features/all.ts';
 import type { StoreChoice } from '../../node/store-options.ts';
 import { dieFirstWithoutMemory, spareBytes } from '../../platform/spare-memory.ts';
 import { sizeText, timeText } from '../../platform/terminal.ts';
-import { type Onlooker, Restore, type RestorePlan, type RestoreTarget } from '../../snapshots/restore.ts';
+import { type ReplayObserver, Restore, type RestorePlan, type RestoreTarget } from '../../snapshots/restore.ts';
 
 /** Memory that is left to the other processes of the machine. */
 const LEFT_BYTES = 128 * MiB;
@@ -33,7 +33,7 @@ export interface PastOrder {
   readonly waitMs: number;
   /** Memory that the copy may take; undefined: what the machine can spare. */
   readonly bytesMax?: number | undefined;
-  readonly onlooker?: Onlooker;
+  readonly observer?: ReplayObserver;
   readonly logger: Logger;
   readonly progress: (phase: 'waiting' | 'loading' | 'replaying', done: number, total: number) => void;
 }
@@ -45,10 +45,10 @@ export interface PastState {
 }
 
 export async function pastState({ store, clusterId }: StoreChoice, order: PastOrder): Promise<PastState> {
-  const { bytesMax, liveIndex, logger, onlooker, progress, target, waitMs } = order;
+  const { bytesMax, liveIndex, logger, observer, progress, target, waitMs } = order;
   os.setPriority(Math.max(os.getPriority(), os.constants.priority.PRIORITY_BELOW_NORMAL));
   dieFirstWithoutMemory();
-  const restoring = new Restore(store, clusterId, DEFINITION, logger, timeText, onlooker);
+  const restoring = new Restore(store, clusterId, DEFINITION, logger, timeText, observer);
   const startedMs = performance.now();
   while (liveIndex !== undefined && !(await restoring.hasArchived(target, liveIndex))) {
     const waitedMs = performance.now() - startedMs;

@@ -76,13 +76,13 @@ async function fill(
 async function rename(client: RespClient, temporary: Uint8Array, key: Sending): Promise<Outcome> {
   const { deadlineMs, h, keyspace, name, replaces } = key;
   const lost = { error: 'its parts were evicted or changed while they were sent' };
-  const looks = await askAll(client, [
+  const checks = await askAll(client, [
     ['WATCH', temporary],
     [COUNTED_BY[keyspace.typeName(h)]!, temporary],
   ]);
-  const refused = firstError(looks);
+  const refused = firstError(checks);
   if (refused !== undefined) return { error: refused };
-  if (Number(textOf(looks[1]!)) !== keyspace.values(keyspace.type(h)).count(h)) return lost;
+  if (Number(textOf(checks[1]!)) !== keyspace.values(keyspace.type(h)).count(h)) return lost;
   const replies = await askAll(client, [
     ['MULTI'],
     deadlineMs === 0 ? ['PERSIST', temporary] : ['PEXPIREAT', temporary, deadlineMs],

@@ -13,8 +13,8 @@ import { addressText, type Layout, SlotsMoved } from './layout.ts';
 import { type Libraries, librariesOf, libraryChanges } from './libraries.ts';
 import { type Feed, LiveCopy, type LiveCopyOptions, otherDatabase, sleep } from './live-copy.ts';
 
-const LOOK_MS = 500;
-const PAUSED_LOOK_MS = 5;
+const POLL_MS = 500;
+const PAUSED_POLL_MS = 5;
 /** Interval of questions for the slots. */
 const CHECK_MS = 1000;
 /** Longest wait for the last writes. After that the source goes on, and so does the copy. */
@@ -163,7 +163,7 @@ class CutOver {
     const { cutsOver, operator } = this.#plan;
     const copy = this.#copy;
     while (!copy.isOver && !this.#isCalledOff) {
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
       const { feeds } = copy;
       if (feeds.length === 0) continue;
       let controls: RespClient[] | undefined;
@@ -277,7 +277,7 @@ class CutOver {
         if (performance.now() < untilMs) feeds[part]!.endAt = Number(info.get('master_repl_offset'));
       }
       copy.isHeld = false;
-      while (goesOn() && performance.now() < untilMs) await sleep(PAUSED_LOOK_MS);
+      while (goesOn() && performance.now() < untilMs) await sleep(PAUSED_POLL_MS);
     } finally {
       copy.isHeld = false;
       if (!copy.isOver) for (const feed of feeds) feed.endAt = Infinity;
@@ -319,7 +319,7 @@ class CutOver {
     const untilMs = performance.now() + CONFIRM_MS_MAX;
     let unconfirmed: string | undefined;
     while ((unconfirmed = await this.#whyUnconfirmed(this.#copy.feeds)) !== undefined && performance.now() < untilMs)
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     if (unconfirmed !== undefined)
       throw new OperationalError(
         'PEER',

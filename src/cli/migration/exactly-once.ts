@@ -65,7 +65,7 @@ export class ExactlyOnce {
     const target = new ExactlyOnce(addresses, key, events);
     const client = await RespClient.connect(addresses[0]!);
     try {
-      await target.#look(client);
+      await target.#readPosition(client);
     } catch (thrown) {
       client.close();
       throw thrown;
@@ -197,8 +197,8 @@ export class ExactlyOnce {
     const began = client.sendParts([MULTI]);
     const queued = all.map((command) => client.sendParts([command]));
     const outcome = client.sendParts([EXEC]);
-    const look = this.#look(client);
-    const replies = await Promise.all([began, ...queued, outcome, look.then(() => undefined)]);
+    const check = this.#readPosition(client);
+    const replies = await Promise.all([began, ...queued, outcome, check.then(() => undefined)]);
     const refused = replies.slice(1, -2).findIndex((reply) => reply !== undefined && errorOf(reply) !== undefined);
     if (refused >= 0) {
       const thrown = fault(
@@ -235,7 +235,7 @@ export class ExactlyOnce {
   }
 
   /** Watches and reads the position. */
-  async #look(client: RespClient): Promise<void> {
+  async #readPosition(client: RespClient): Promise<void> {
     const watch = commandFrame(['WATCH', this.#key]);
     const watched = client.sendParts([watch]);
     const value = client.send(['GET', this.#key]);
@@ -264,7 +264,7 @@ export class ExactlyOnce {
         try {
           client = await RespClient.connect(address, CONNECT_MS_MAX);
           client.limitSilence(SILENCE_MS_MAX);
-          await this.#look(client);
+          await this.#readPosition(client);
           client.limitSilence(0);
           this.#client = client;
           return client;

@@ -124,8 +124,8 @@ async function readMasters(named: RespAddress): Promise<Layout> {
     address: at(master),
   }));
   const check = async (): Promise<string | undefined> => {
-    const { lines: heard, silences } = await ask(parts.map(({ address }) => address));
-    const lines = heard.length > 0 ? heard : (await ask(known.map(at))).lines;
+    const { lines: received, silences } = await ask(parts.map(({ address }) => address));
+    const lines = received.length > 0 ? received : (await ask(known.map(at))).lines;
     if (lines.length > 0)
       known = [...new Map(lines.map((node) => [node.id, node])).values()].filter(({ host }) => host !== '');
     const moving = lines.find(({ movingSlot }) => movingSlot !== undefined);

@@ -19,8 +19,8 @@ import { StreamUnits, type StreamUnit } from './stream-units.ts';
 /** Size from which a step gets no more commands of a part. A transaction of the source is never cut. */
 const STEP_BYTES = 256 * KiB;
 const STEP_COMMANDS = 1024;
-const LOOK_MS = 50;
-const HELD_LOOK_MS = 2;
+const POLL_MS = 50;
+const HELD_POLL_MS = 2;
 const AGAIN_MS = 1000;
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -92,7 +92,7 @@ export class LiveCopy {
       else await this.#fullSync(true);
       while (!this.feeds.every(({ offset, endAt }) => offset >= endAt)) {
         await this.#step();
-        await this.#mend();
+        await this.#recover();
       }
       this.isOver = true;
     } catch (thrown) {
@@ -158,7 +158,7 @@ export class LiveCopy {
   }
 
   /** Replaces connections that are lost, or whose master is. The other streams wait in this process meanwhile. */
-  async #mend(): Promise<void> {
+  async #recover(): Promise<void> {
     const { source, waits } = this.#options;
     for (const [part, feed] of this.feeds.entries()) {
       const { address, link } = feed;
@@ -264,8 +264,8 @@ export class LiveCopy {
     const moved = feeds.filter(({ offset, takenOffset }) => takenOffset > offset);
     if (moved.length === 0) {
       const open = feeds.filter(({ link, offset, endAt }) => !link.isLost && offset < endAt);
-      if (this.isHeld || open.length === 0) return sleep(HELD_LOOK_MS);
-      return Promise.race(open.map(({ link }) => link.more(LOOK_MS)));
+      if (this.isHeld || open.length === 0) return sleep(HELD_POLL_MS);
+      return Promise.race(open.map(({ link }) => link.more(POLL_MS)));
     }
     await this.#destination.commit();
     for (const feed of moved) {

@@ -60,7 +60,7 @@ export class SourceLink {
     socket.on('close', () => end('the connection ended'));
     socket.on('timeout', () => socket.destroy(new Error('timed out waiting for data')));
     socket.setTimeout(SILENCE_MS_MAX);
-    this.#timer = setInterval(() => this.#tell(), ACKNOWLEDGE_MS);
+    this.#timer = setInterval(() => this.#notify(), ACKNOWLEDGE_MS);
   }
 
   /** `from` is the position of data that exist already. */
@@ -189,10 +189,10 @@ export class SourceLink {
   acknowledge(offset: number, atOnce = false): void {
     const isFirst = this.#acknowledged === undefined;
     this.#acknowledged = offset;
-    if (isFirst || atOnce) this.#tell();
+    if (isFirst || atOnce) this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     if (this.#acknowledged !== undefined && this.#ended === undefined)
       this.#socket.write(commandFrame(['REPLCONF', 'ACK', this.#acknowledged]));
   }

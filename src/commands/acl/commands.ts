@@ -18,7 +18,7 @@ import { ACL_CATEGORIES } from './categories.ts';
 import { CommandNames } from './command-names.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from './databases.ts';
 import { scopeOf } from './refusals.ts';
-import { tellingRules } from './rights.ts';
+import { effectiveRules } from './rights.ts';
 import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleFault, type Selector } from './selector.ts';
 import { applyRules, DEFAULT_USER, hashOf, UserState } from './user.ts';
 import { splitRules, tooManyRules, type UserLine, type Users } from './users.ts';
@@ -174,7 +174,7 @@ function save({ reply, server }: CommandContext): void {
 
 function replySelector(reply: Reply, selector: Selector, context: CommandContext, withDatabases: boolean): void {
   const texts = {
-    commands: commandsText(tellingRules(selector, tableOf(context))),
+    commands: commandsText(effectiveRules(selector, tableOf(context))),
     keys: keyRules(selector).join(' '),
     channels: channelRules(selector).join(' '),
     ...(withDatabases ? { databases: databaseRule(selector) } : {}),

@@ -92,7 +92,7 @@ class CommandRights {
 }
 
 /** Returns the rules that have an effect in this build, for ACL LIST and ACL GETUSER. */
-export function tellingRules({ commands }: Selector, table: Declarations): string[] {
+export function effectiveRules({ commands }: Selector, table: Declarations): string[] {
   const names = CommandNames.of(table);
   const rights = new CommandRights(names);
   const changes = commands.map((rule) => rights.take(rule));

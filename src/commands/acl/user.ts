@@ -4,7 +4,7 @@ import { sha256Hex } from '../../base/sha.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
 import { CommandNames } from './command-names.ts';
-import { type Denial, Rights, type Scope, tellingRules } from './rights.ts';
+import { type Denial, Rights, type Scope, effectiveRules } from './rights.ts';
 import { commandsText, type RuleCheck, RuleFault, Selector, selectorText } from './selector.ts';
 
 export const DEFAULT_USER = 'default';
@@ -185,7 +185,7 @@ export class User {
 
   /** Returns the line of ACL LIST and of an aclfile. */
   line(table: Declarations): string {
-    return `user ${this.name} ${this.#state.text((selector) => tellingRules(selector, table))}`;
+    return `user ${this.name} ${this.#state.text((selector) => effectiveRules(selector, table))}`;
   }
 }
 

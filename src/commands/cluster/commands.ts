@@ -55,7 +55,7 @@ const ofShards = (write: (reply: Reply, shards: readonly Shard[], argument: stri
   inCluster(({ args, server, session }) => {
     const argument = args.count > 2 ? args.latin1(2) : '';
     session.defer((finish) => {
-      server.topology.lookAtAll(session, (shards) => {
+      server.topology.describeAll(session, (shards) => {
         write(session.deferredReply, shards, argument);
         finish();
       });

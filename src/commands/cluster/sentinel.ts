@@ -125,7 +125,7 @@ function replyQuorum(reply: Reply, shard: Shard): void {
 
 function replyLater({ server, session }: CommandContext, write: (reply: Reply, shard: Shard) => void): void {
   session.defer((finish) => {
-    server.topology.look(session, 'last', (shard) => {
+    server.topology.describe(session, 'last', (shard) => {
       write(session.deferredReply, shard);
       finish();
     });

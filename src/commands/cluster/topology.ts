@@ -30,7 +30,7 @@ export interface ShardNode {
 
 export interface Shard {
   readonly epoch: number;
-  /** False while there is no leader: `master` is then a substitute (TopologyApi.look). */
+  /** False while there is no leader: `master` is then a substitute (TopologyApi.describe). */
   readonly isLed: boolean;
   readonly master: ShardNode;
   readonly replicas: readonly ShardNode[];
@@ -46,7 +46,7 @@ export interface RoleApi {
   /** True if this node names itself a master: it leads, or follower-role is master. */
   readonly isMaster: boolean;
   /** Returns `isMaster` to a session that may rely on it: one that is told false is closed once this node leads. */
-  tell(session: { readonly id: number }): boolean;
+  roleFor(session: { readonly id: number }): boolean;
   /** Returns the mode of the port by which this session came in. */
   modeOf(session: { readonly id: number } | undefined): ServerMode;
 }
@@ -62,9 +62,9 @@ export interface TopologyApi {
   /**
    * next: calls back once there is a leader. After a long wait it names this node as the master, which makes commands
    * wait for a leader. last: calls back at once, if need be with the last leader. Addresses are those for Sentinel's
-   * clients, while `lookAtAll` gives those for cluster mode.
+   * clients, while `describeAll` gives those for cluster mode.
    */
-  look(session: { readonly id: number }, leader: 'next' | 'last', done: (shard: Shard) => void): void;
+  describe(session: { readonly id: number }, leader: 'next' | 'last', done: (shard: Shard) => void): void;
   /** Calls back with all shards, this one first, once those that are electing a leader have one, or after a long wait. */
-  lookAtAll(session: { readonly id: number }, done: (shards: readonly Shard[]) => void): void;
+  describeAll(session: { readonly id: number }, done: (shards: readonly Shard[]) => void): void;
 }

@@ -43,9 +43,9 @@ export interface Running {
 export type Propagation = (effects: Effects, running: Running) => void;
 
 /** Publishes a keyspace event; the letter is its class. */
-export type Tell = (letter: NotificationClass, event: string, key: ChangedKey) => void;
+export type Notify = (letter: NotificationClass, event: string, key: ChangedKey) => void;
 /** Publishes the events of a write that has changed these keys. */
-export type EventRule = (tell: Tell, args: Args, keys: readonly ChangedKey[]) => void;
+export type EventRule = (notify: Notify, args: Args, keys: readonly ChangedKey[]) => void;
 
 /** Command that propagates a change: `Effects.frames` from `start` to `end`. */
 export interface Propagated {

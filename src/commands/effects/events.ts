@@ -5,28 +5,28 @@ import type { NotificationClass } from '../../base/notification-classes.ts';
 import { parseStringOptions, stringOptions } from '../arguments.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ChangedKey } from './changed-keys.ts';
-import type { EventRule, Tell } from './effects.ts';
+import type { EventRule, Notify } from './effects.ts';
 
 /** Publishes the event, and "del" after it if the key is gone. */
 export const eventThenDel =
   (letter: NotificationClass, event: string | ((args: Args) => string)): EventRule =>
-  (tell, args, keys) => {
+  (notify, args, keys) => {
     const name = typeof event === 'string' ? event : event(args);
     for (const key of keys) {
-      if (key.isNew) tell('n', 'new', key);
-      tell(letter, name, key);
-      if (key.isGone) tell('g', 'del', key);
+      if (key.isNew) notify('n', 'new', key);
+      notify(letter, name, key);
+      if (key.isGone) notify('g', 'del', key);
     }
   };
 
 /** Publishes the event, or only "del" if the key is gone. */
 export const eventOrDel =
   (letter: NotificationClass, event: string | ((args: Args) => string)): EventRule =>
-  (tell, args, keys) => {
+  (notify, args, keys) => {
     for (const key of keys) {
-      if (key.isNew) tell('n', 'new', key);
-      if (key.isGone) tell('g', 'del', key);
-      else tell(letter, typeof event === 'string' ? event : event(args), key);
+      if (key.isNew) notify('n', 'new', key);
+      if (key.isGone) notify('g', 'del', key);
+      else notify(letter, typeof event === 'string' ? event : event(args), key);
     }
   };
 
@@ -37,23 +37,23 @@ export const hasWord = (args: Args, from: number, ...words: string[]): boolean =
 
 const setEventsWhen =
   (expires: (args: Args) => boolean): EventRule =>
-  (tell, args, keys) => {
+  (notify, args, keys) => {
     for (const key of keys) {
-      if (key.isNew) tell('n', 'new', key);
-      tell('$', 'set', key);
-      if (expires(args)) tell('g', 'expire', key);
+      if (key.isNew) notify('n', 'new', key);
+      notify('$', 'set', key);
+      if (expires(args)) notify('g', 'expire', key);
     }
   };
 
-export const setFieldsEvents: EventRule = (tell, _args, keys) => {
+export const setFieldsEvents: EventRule = (notify, _args, keys) => {
   for (const key of keys) {
-    if (key.isNew) tell('n', 'new', key);
-    tell('h', 'hset', key);
+    if (key.isNew) notify('n', 'new', key);
+    notify('h', 'hset', key);
   }
 };
 
 /** Publishes an event for each value, even of the same key. MSETEX counts its pairs, and may set a deadline. */
-export const setManyEvents: EventRule = (tell, args, keys) => {
+export const setManyEvents: EventRule = (notify, args, keys) => {
   const byName = new Map(keys.map((key) => [key.name, key]));
   const known = new Set<ChangedKey>();
   const [from, to] = args.is(0, 'MSETEX') ? [2, 2 + 2 * args.integer(1)] : [1, args.count];
@@ -61,10 +61,10 @@ export const setManyEvents: EventRule = (tell, args, keys) => {
   for (let i = from; i < to; i += 2) {
     const key = byName.get(args.latin1(i));
     if (key === undefined) continue;
-    if (key.isNew && !known.has(key)) tell('n', 'new', key);
+    if (key.isNew && !known.has(key)) notify('n', 'new', key);
     known.add(key);
-    if (expires) tell('g', 'expire', key);
-    tell('$', 'set', key);
+    if (expires) notify('g', 'expire', key);
+    notify('$', 'set', key);
   }
 };
 
@@ -74,49 +74,49 @@ export const setManyEvents: EventRule = (tell, args, keys) => {
  */
 const listMoveEvents =
   (from: (args: Args) => string, to: (args: Args) => string): EventRule =>
-  (tell, args, keys) => {
+  (notify, args, keys) => {
     const target = keys.find(({ name }) => name === args.latin1(2));
     const source = keys.find(({ name }) => name === args.latin1(1));
     if (target === undefined || source === undefined) return;
-    if (target.isNew) tell('n', 'new', target);
-    tell('l', `${to(args)}push`, target);
-    tell('l', `${from(args)}pop`, source);
-    if (source.isGone) tell('g', 'del', source);
+    if (target.isNew) notify('n', 'new', target);
+    notify('l', `${to(args)}push`, target);
+    notify('l', `${from(args)}pop`, source);
+    if (source.isGone) notify('g', 'del', source);
   };
 
-const arrive = (tell: Tell, letter: NotificationClass, event: string, key: ChangedKey | undefined): void => {
+const arrive = (notify: Notify, letter: NotificationClass, event: string, key: ChangedKey | undefined): void => {
   if (key === undefined) return;
-  tell('n', 'new', key);
-  tell(letter, event, key);
+  notify('n', 'new', key);
+  notify(letter, event, key);
 };
 
-export const renameEvents: EventRule = (tell, args, keys) => {
+export const renameEvents: EventRule = (notify, args, keys) => {
   const target = keys.find(({ name }) => name === args.latin1(2));
   const source = keys.find(({ name }) => name === args.latin1(1));
   if (target === undefined || source === undefined || target === source) return;
-  tell('n', 'new', target);
-  tell('g', 'rename_from', source);
-  tell('g', 'rename_to', target);
+  notify('n', 'new', target);
+  notify('g', 'rename_from', source);
+  notify('g', 'rename_to', target);
 };
 
-export const moveEvents: EventRule = (tell, _args, keys) => {
+export const moveEvents: EventRule = (notify, _args, keys) => {
   const target = keys.find(({ isGone }) => !isGone);
   const source = keys.find(({ isGone }) => isGone);
   if (target === undefined || source === undefined) return;
-  tell('n', 'new', target);
-  tell('g', 'move_from', source);
-  tell('g', 'move_to', target);
+  notify('n', 'new', target);
+  notify('g', 'move_from', source);
+  notify('g', 'move_to', target);
 };
 
-export const setMoveEvents: EventRule = (tell, args, keys) => {
-  for (const key of keys) eventThenDel('s', key.name === args.latin1(1) ? 'srem' : 'sadd')(tell, args, [key]);
+export const setMoveEvents: EventRule = (notify, args, keys) => {
+  for (const key of keys) eventThenDel('s', key.name === args.latin1(1) ? 'srem' : 'sadd')(notify, args, [key]);
 };
 
 /** Publishes the events of an expired key, or of a hash with expired fields. The key is gone with the last field. */
-export const tellExpired = (tell: Tell, key: ChangedKey): void => {
-  if (key.isGone && key.hasDeadline) return tell('x', 'expired', key);
-  tell('h', 'hexpired', key);
-  if (key.isGone) tell('g', 'del', key);
+export const notifyExpired = (notify: Notify, key: ChangedKey): void => {
+  if (key.isGone && key.hasDeadline) return notify('x', 'expired', key);
+  notify('h', 'hexpired', key);
+  if (key.isGone) notify('g', 'del', key);
 };
 
 const left = (): string => 'l';
@@ -135,8 +135,8 @@ export const eventByEnd =
 export const noEvents: EventRule = () => undefined;
 
 /** Marks a write without events of its own, which may create a key. */
-export const onlyNewEvent: EventRule = (tell, _args, keys) => {
-  for (const key of keys) if (key.isNew) tell('n', 'new', key);
+export const onlyNewEvent: EventRule = (notify, _args, keys) => {
+  for (const key of keys) if (key.isNew) notify('n', 'new', key);
 };
 export const expireEvent = eventOrDel('g', 'expire');
 export const delEvent = eventOrDel('g', 'del');
@@ -144,28 +144,28 @@ export const delEvent = eventOrDel('g', 'del');
 /** Publishes the events of a value that a memcached client has stored. An exptime in the past deletes the key. */
 export const storeItemEvents =
   (event: string): EventRule =>
-  (tell, args, keys) => {
-    eventOrDel('$', event)(tell, args, keys);
-    for (const key of keys) if (event === 'set' && key.hasDeadline && !key.isGone) tell('g', 'expire', key);
+  (notify, args, keys) => {
+    eventOrDel('$', event)(notify, args, keys);
+    for (const key of keys) if (event === 'set' && key.hasDeadline && !key.isGone) notify('g', 'expire', key);
   };
 
 /** An item that is only marked stale has no event, unless the option T gives it a deadline. */
-export const removeItemEvents: EventRule = (tell, args, keys) => {
+export const removeItemEvents: EventRule = (notify, args, keys) => {
   const setsDeadline = [3, 4, 5].some((i) => i < args.count && args.latin1(i).startsWith('T'));
-  if (keys[0]?.isGone === true || setsDeadline) touchItemEvents(tell, args, keys);
+  if (keys[0]?.isGone === true || setsDeadline) touchItemEvents(notify, args, keys);
 };
 
-export const touchItemEvents: EventRule = (tell, args, keys) =>
-  eventOrDel('g', keys[0]?.hasDeadline === true ? 'expire' : 'persist')(tell, args, keys);
+export const touchItemEvents: EventRule = (notify, args, keys) =>
+  eventOrDel('g', keys[0]?.hasDeadline === true ? 'expire' : 'persist')(notify, args, keys);
 
-export const vivifyItemEvents: EventRule = (tell, args, keys) =>
-  (keys[0]?.isNew === true ? storeItemEvents('set') : touchItemEvents)(tell, args, keys);
+export const vivifyItemEvents: EventRule = (notify, args, keys) =>
+  (keys[0]?.isNew === true ? storeItemEvents('set') : touchItemEvents)(notify, args, keys);
 
 export const setEvents = setEventsWhen((args) => parseStringOptions(args, 3, 'set') && stringOptions.expireAt !== 0);
 export const setAndExpireEvents = setEventsWhen(() => true);
 export const plainSetEvents = setEventsWhen(() => false);
 export const lmoveEvents = listMoveEvents(side(3), side(4));
 export const rpoplpushEvents = listMoveEvents(right, left);
-export const copyEvents: EventRule = (tell, _args, keys) => arrive(tell, 'g', 'copy_to', keys[0]);
-export const restoreEvents: EventRule = (tell, args, keys) =>
-  keys[0]?.isGone === true ? delEvent(tell, args, keys) : arrive(tell, 'g', 'restore', keys[0]);
+export const copyEvents: EventRule = (notify, _args, keys) => arrive(notify, 'g', 'copy_to', keys[0]);
+export const restoreEvents: EventRule = (notify, args, keys) =>
+  keys[0]?.isGone === true ? delEvent(notify, args, keys) : arrive(notify, 'g', 'restore', keys[0]);

@@ -82,11 +82,11 @@ export class FieldChange {
     effects.add(context, ['HSET', key, ...pairs], Audience.redis);
   }
 
-  /** Ends the change of a command whose declaration states its effect. `isTold`: subscribers get the event. */
-  endUnstated(isTold: boolean): void {
+  /** Ends the change of a command whose declaration states its effect. `isNotified`: subscribers get the event. */
+  endUnstated(isNotified: boolean): void {
     if (!this.#isBegun) return;
     const { db, effects } = this.#context;
-    if (isTold) effects?.notify(this.#context, this.key, 'h', this.#event);
+    if (isNotified) effects?.notify(this.#context, this.key, 'h', this.#event);
     if (this.#hashes.count(this.key) === 0) effects?.notify(this.#context, this.key, 'g', 'del');
     this.#hashes.end(db, this.key);
   }

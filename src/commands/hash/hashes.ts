@@ -11,7 +11,7 @@ import type { FieldTable } from '../../store/keyspace/field-table.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { PackedValue } from '../../store/keyspace/packed.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
-import type { ExpiryHearer, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import type { ExpiryListener, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, writeEmptyListpack } from '../../store/memory/listpack.ts';
 
 /** RDB types; `dated`, since Redis 7.4, has field deadlines. */
@@ -338,7 +338,7 @@ export class Hashes implements TypeValues {
   }
 
   /** Deletes up to `max` expired fields, and the key with the last one. Returns how many. */
-  dropRunOut(db: Database, h: Handle, nowMs: number, max: number, hearer?: ExpiryHearer): number {
+  dropRunOut(db: Database, h: Handle, nowMs: number, max: number, listener?: ExpiryListener): number {
     if (!this.#internals.records.hasRunOut(h, nowMs)) return 0;
     const { records } = this.#internals;
     const [words, root] = [records.rootWords(h), records.rootAt(h)];
@@ -347,7 +347,7 @@ export class Hashes implements TypeValues {
     for (; dropped < max && this.#fields.hasRunOut(words, root, nowMs); dropped++) {
       const record = this.#fields.firstToRunOut(words, root);
       this.#fields.fieldSpan(record, this.#span);
-      hearer?.field(this.#span);
+      listener?.field(this.#span);
       this.#fields.remove(words, root, record);
     }
     this.end(db, h);

@@ -71,7 +71,7 @@ function part(context: CommandContext): string | undefined {
   if (number !== partsSoFar(context)) return PARTS_MISSING;
   // Another cluster's transfer ends by a record (Machine.endTransfer). A client may just go away.
   const deadlineMs = isFromCluster(context) ? NO_EXPIRY : context.nowMs + PARTS_IDLE_MS;
-  return hidden.unheard(() => {
+  return hidden.silently(() => {
     hidden.partCounts.setInteger(args.bytes, args.start(ID), args.end(ID), number + 1, deadlineMs);
     const error = aside(context, asCommand(args), () => {
       context.db = hidden.parts;
@@ -95,7 +95,7 @@ function install(context: CommandContext): string | undefined {
   const old = context.lookupWrite(KEY);
   if (old !== 0) db.remove(old);
   if (deadlineMs === NO_EXPIRY || deadlineMs >= context.overMs) {
-    hidden.unheard(() => hidden.parts.detach(h));
+    hidden.silently(() => hidden.parts.detach(h));
     db.takeIn(h, args.bytes, args.start(KEY), args.end(KEY), deadlineMs);
   }
   dropValue(keyspace, idOf(args));

@@ -45,7 +45,7 @@ export function runStaged(context: CommandContext, commands: Uint8Array): string
 
 /** Deletes the parts of a transfer, if there are any. */
 export function dropValue({ hidden }: Keyspace, { bytes, start, end }: ByteSpan): void {
-  hidden.unheard(() => {
+  hidden.silently(() => {
     for (const db of [hidden.parts, hidden.partCounts]) {
       const h = db.find(bytes, start, end);
       if (h !== 0) db.remove(h);

@@ -153,7 +153,7 @@ function placeOf(run: ScriptRun, message: string): string {
   while (at > 0 && run.frames[at]!.line === 0) at -= run.frames[at]!.weight;
   const { chunk, line, name } = run.frames[at]!;
   // A message given to error() may claim any position.
-  const told = name?.name === 'error' ? null : PLACE.exec(message);
-  if (told !== null) return `, on @${told[1]}`;
+  const place = name?.name === 'error' ? null : PLACE.exec(message);
+  if (place !== null) return `, on @${place[1]}`;
   return line === 0 ? '' : `, on ${chunk.startsWith('[') ? '' : '@'}${chunk}:${line}`;
 }

@@ -12,7 +12,7 @@ function info({ args, reply, server, session }: CommandContext): void {
   const sections: string[] = [];
   for (let i = 1; i < args.count; i++) sections.push(args.latin1(i).toLowerCase());
   // Libraries ask for this section alone; pages and monitors that ask for several don't choose where to write.
-  if (sections.length === 1 && sections[0] === 'replication') server.roles.tell(session);
+  if (sections.length === 1 && sections[0] === 'replication') server.roles.roleFor(session);
   reply.verbatim(server.info(session, sections.length === 0 ? ['default'] : sections), 'txt');
 }
 
@@ -26,7 +26,7 @@ export const offsetOf = ({ lastIndex, offset }: Pick<RaftStatus, 'lastIndex' | '
 
 function role({ reply, server, session }: CommandContext): void {
   const raft = server.group.status();
-  if (!server.roles.tell(session)) {
+  if (!server.roles.roleFor(session)) {
     const leader = masterOf(raft);
     reply.array(5);
     reply.bulkText('slave');

@@ -28,17 +28,17 @@ const MEMBERS_PER_SREM = 1000;
 /** Propagates what SPOP removed. */
 class TakenMembers {
   readonly #context: CommandContext;
-  readonly #isTold: boolean;
+  readonly #isPropagated: boolean;
   #words: Word[] = [];
 
-  /** `isTold`: replicas can't derive the members from the command. */
-  constructor(context: CommandContext, isTold: boolean) {
+  /** `isPropagated`: replicas can't derive the members from the command. */
+  constructor(context: CommandContext, isPropagated: boolean) {
     this.#context = context;
-    this.#isTold = isTold && context.effects !== undefined;
+    this.#isPropagated = isPropagated && context.effects !== undefined;
   }
 
   add(sets: ReturnType<typeof setsOf>): void {
-    if (!this.#isTold) return;
+    if (!this.#isPropagated) return;
     this.#words.push(memberOf(sets));
     if (this.#words.length === MEMBERS_PER_SREM) this.end();
   }

@@ -96,7 +96,7 @@ function waitForMore(
   context.waitsHere = {
     keys: names.map((name) => Buffer.from(name).toString('latin1')),
     timeoutMs: blockMs,
-    look: (later, i) => {
+    tryRead: (later, i) => {
       const name = names[i]!;
       const key = later.lookupReadOf(name, 0, name.length);
       if (key === 0 || later.keyspace.type(key) !== ValueType.stream) return false;

@@ -8,7 +8,7 @@ import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { ROOT_COUNT, ROOT_DIGEST_HIGH, ROOT_DIGEST_LOW } from '../../store/keyspace/value-kinds.ts';
-import type { ExpiryHearer, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import type { ExpiryListener, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { copyIn } from '../../store/memory/bytes.ts';
 import { Listpack } from '../../store/memory/listpack.ts';
@@ -483,12 +483,12 @@ export class Streams implements TypeValues {
     return writeStream(this.form, this.words(h), this.root(h), at, output, isPlain);
   }
 
-  dropRunOut(db: Database, h: Handle, nowMs: number, max: number, hearer?: ExpiryHearer): number {
+  dropRunOut(db: Database, h: Handle, nowMs: number, max: number, listener?: ExpiryListener): number {
     if (this.form.producers.firstExpired(this.words(h), this.root(h), nowMs) === 0) return 0;
     this.begin(db, h);
     const dropped = this.form.producers.dropExpired(this.#words, this.#root, nowMs, max);
     this.endQuietly(db, h);
-    hearer?.receipts(dropped);
+    listener?.receipts(dropped);
     return dropped;
   }
 

@@ -55,7 +55,7 @@ export interface WaitingSink {
 const isWaitedFor = (type: ValueType): boolean =>
   type === ValueType.list || type === ValueType.zset || type === ValueType.stream;
 /** Returns true for readers of a group, which are also notified when their stream is deleted or replaced. */
-const hearsOfEnd = ({ group }: Waiter): boolean => group !== undefined;
+const isNotifiedOfEnd = ({ group }: Waiter): boolean => group !== undefined;
 
 const nameOf = (db: number, key: string): string => `${db}:${key}`;
 
@@ -89,16 +89,16 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   /** Sets the keyspace to watch, from the next change on. It reports changes only while a client waits. */
   watch(keyspace: Keyspace | undefined): void {
     if (keyspace === this.#keyspace) return;
-    this.#keyspace?.hear(this, false);
+    this.#keyspace?.listen(this, false);
     this.#keyspace = keyspace;
-    if (this.#all.size > 0) keyspace?.hear(this, true);
+    if (this.#all.size > 0) keyspace?.listen(this, true);
   }
 
   add(waiter: Waiter, dueMs = 0): void {
     this.#all.add(waiter);
     if (waiter.claimMs !== undefined) this.#dueMs.set(waiter, dueMs);
     this.#keys += waiter.keys.length;
-    if (hearsOfEnd(waiter)) this.#groupReaders++;
+    if (isNotifiedOfEnd(waiter)) this.#groupReaders++;
     this.#bytes += waiter.command.length;
     this.#boots.set(waiter.node, waiter.boot);
     for (const [place, key] of waiter.keys) {
@@ -107,14 +107,14 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
       if (!waiting.has(waiter)) this.#byKey.set(name, waiting.set(waiter, place));
     }
     this.#bySession.set(waiter.session, [...(this.#bySession.get(waiter.session) ?? []), waiter]);
-    if (this.#all.size === 1) this.#keyspace?.hear(this, true);
+    if (this.#all.size === 1) this.#keyspace?.listen(this, true);
   }
 
   remove(waiter: Waiter): void {
     if (!this.#all.delete(waiter)) return;
     this.#dueMs.delete(waiter);
     this.#keys -= waiter.keys.length;
-    if (hearsOfEnd(waiter)) this.#groupReaders--;
+    if (isNotifiedOfEnd(waiter)) this.#groupReaders--;
     this.#bytes -= waiter.command.length;
     for (const [, key] of waiter.keys) {
       const name = nameOf(waiter.db, key);
@@ -125,7 +125,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
     const others = this.#bySession.get(waiter.session)!.filter((other) => other !== waiter);
     if (others.length > 0) this.#bySession.set(waiter.session, others);
     else this.#bySession.delete(waiter.session);
-    if (this.#all.size === 0) this.#keyspace?.hear(this, false);
+    if (this.#all.size === 0) this.#keyspace?.listen(this, false);
   }
 
   clear(): void {
@@ -234,21 +234,21 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   }
 
   cleared(db: number): void {
-    this.#lookAgain([db]);
+    this.#recheck([db]);
   }
 
   swapped(a: number, b: number): void {
-    this.#lookAgain([a, b]);
+    this.#recheck([a, b]);
   }
 
-  #lookAgain(databases: readonly number[]): void {
+  #recheck(databases: readonly number[]): void {
     // Follows the order of the waiters, which a snapshot keeps.
     for (const waiter of this.#all) {
       const { db, keys } = waiter;
       if (!databases.includes(db)) continue;
       for (const [, key] of keys) {
         const bytes = Buffer.from(key, 'latin1');
-        if (hearsOfEnd(waiter) || this.#keyspace!.database(db).find(bytes, 0, bytes.length) !== 0)
+        if (isNotifiedOfEnd(waiter) || this.#keyspace!.database(db).find(bytes, 0, bytes.length) !== 0)
           this.#ready.add(nameOf(db, key));
       }
     }
@@ -277,7 +277,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
         const found = db.find(key, 0, key.length);
         if (found === 0 && this.#groupReaders === 0) break;
         const isThere = found !== 0 && keyspace.type(found) === waiter.type;
-        if (!(isThere || hearsOfEnd(waiter))) continue;
+        if (!(isThere || isNotifiedOfEnd(waiter))) continue;
         const like = waiter.group === undefined ? undefined : `${waiter.claimMs ?? ''}:${waiter.group}`;
         const wait = (like === undefined ? undefined : idle.get(like)) ?? serve(waiter, place);
         if (wait === undefined) this.remove(waiter);

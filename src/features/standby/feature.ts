@@ -26,7 +26,7 @@ function start(server: ServerHost): Service {
   });
   return {
     betweenRecords: () => guarded(watch, replicas.failed),
-    applied: () => standbyServer.look(),
+    applied: () => standbyServer.reconcile(),
     tick: (nowMs) => standbyServer.cron(nowMs),
     stop: () => standbyServer.stop(),
     whyNotReady: () => (clusterRole.isCopying ? 'this cluster is loading a copy of its primary' : undefined),

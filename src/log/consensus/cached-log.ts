@@ -73,13 +73,13 @@ export class CachedLog implements RaftStorage {
   }
 
   entries(from: number, to: number, bytesMax: number): readonly Entry[] {
-    const entries = this.look(from, to, bytesMax);
+    const entries = this.peek(from, to, bytesMax);
     this.#share(entries);
     return entries;
   }
 
   /** Returns entries like `entries`, for callers that keep none of them. */
-  look(from: number, to: number, bytesMax: number): readonly Entry[] {
+  peek(from: number, to: number, bytesMax: number): readonly Entry[] {
     const entries = this.#stored(from, to, bytesMax);
     return this.refusals.isEmpty ? entries : entries.map((entry) => this.refusals.effective(entry));
   }

@@ -45,18 +45,18 @@ export class CommitNotifier {
   /** Notifies followers of a commit that the core holds back; returns true if there are messages to send. */
   held(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    let toldAny = false;
+    let notifiedAny = false;
     for (const [peer, atMs] of this.#forwardedAtMs) {
       if (atMs < nowMs - FORWARDING_MS) continue;
-      this.#raft.tellCommit(peer);
-      toldAny = true;
+      this.#raft.sendCommit(peer);
+      notifiedAny = true;
     }
     if (this.#raft.commit !== this.#commit) {
       this.#commit = this.#raft.commit;
       this.#dueMs = nowMs + (this.#isBusy ? BUSY_COMMIT_NEWS_MS : COMMIT_NEWS_MS);
     }
     if (!this.#timerRuns) this.#wake(nowMs);
-    return toldAny;
+    return notifiedAny;
   }
 
   #wake(nowMs: number): void {
@@ -66,7 +66,7 @@ export class CommitNotifier {
       // A later commit came meanwhile, so an entry has carried the earlier one.
       if (firedMs < this.#dueMs) return this.#wake(firedMs);
       this.#timerRuns = false;
-      this.#guard(() => this.#raft.tellCommit());
+      this.#guard(() => this.#raft.sendCommit());
     });
   }
 }

@@ -218,7 +218,7 @@ export class Consensus {
     });
     this.#memberNews.start();
     this.#maintenance.start();
-    if (!this.#log.refusals.isEmpty) this.#tellRefused();
+    if (!this.#log.refusals.isEmpty) this.#notifyRefused();
     this.#publish();
     this.#drain();
     // A single voter need not wait for anyone.
@@ -257,7 +257,7 @@ export class Consensus {
   #scheduleTick(): void {
     this.#options.clock.after(this.#options.tickMs, () => {
       if (this.#halted) return;
-      this.#lookForRoom();
+      this.#checkDiskSpace();
       if (!this.#isAway)
         this.#guard(() => {
           this.#raft.tick(this.#now());
@@ -293,7 +293,7 @@ export class Consensus {
   #connections(change: () => void): void {
     this.#guard(() => {
       change();
-      this.#leaderNotifier.tell();
+      this.#leaderNotifier.notify();
     });
   }
 
@@ -375,7 +375,7 @@ export class Consensus {
       case 'raft':
         if (this.#isAway) return;
         this.#raft.step(decoded.message, this.#now());
-        if (decoded.message.type === MessageType.preVote) this.#peers.tellMembers(from);
+        if (decoded.message.type === MessageType.preVote) this.#peers.sendMembers(from);
         return;
       case 'forward':
         this.#commitNotifier.forwarded(from);
@@ -396,13 +396,13 @@ export class Consensus {
         return;
       case 'member':
       case 'self':
-        this.#peers.told(from, decoded);
+        this.#peers.receive(from, decoded);
         return;
       case 'poison':
         this.#poison?.receive(from, decoded.message);
         return;
       case 'snapshot':
-        this.#maintenance.told(from, decoded.snapshot);
+        this.#maintenance.receive(from, decoded.snapshot);
         return;
     }
   }
@@ -521,7 +521,7 @@ export class Consensus {
       },
     );
     // The entries may contain the refused records.
-    if (refusals.length > 0) this.#tellRefused();
+    if (refusals.length > 0) this.#notifyRefused();
   }
 
   #written(error: Error | undefined, then: () => void): void {
@@ -565,9 +565,9 @@ export class Consensus {
       return;
     }
     // The snapshot stands for membership entries that the log after it lacks.
-    if (message.type === MessageType.snapshot) this.#peers.tellMembers(message.to);
+    if (message.type === MessageType.snapshot) this.#peers.sendMembers(message.to);
     // The follower's read waits until the commit index reaches it.
-    if (message.type === MessageType.readIndexResponse) this.#raft.tellCommit(message.to);
+    if (message.type === MessageType.readIndexResponse) this.#raft.sendCommit(message.to);
     const filled = this.#filled(message);
     this.#options.transport.send(message.to, encodeRaftHead(filled), raftBody(filled));
   }
@@ -605,12 +605,12 @@ export class Consensus {
   }): void {
     this.#publish();
     this.#peers.roleChanged();
-    this.#proposals.tellPlaces();
+    this.#proposals.notifyPlaces();
     this.#options.logger.info(
       { role: state.role, term: state.term, leader: state.leader === 0 ? 'none' : this.#peers.name(state.leader) },
       'raft state changed',
     );
-    this.#leaderNotifier.tell();
+    this.#leaderNotifier.notify();
     if (state.role === 'leader') this.#peers.lead();
   }
 
@@ -628,7 +628,7 @@ export class Consensus {
     const to = Math.min(this.#commit, this.#poison?.deliverTo ?? Infinity);
     while (!this.#raft.loading && this.#delivered < to && this.#unappliedBytes < this.#unappliedBytesMax) {
       const from = this.#delivered + 1;
-      const entries = this.#log.look(from, to, COMMITTED_MESSAGE_BYTES_MAX);
+      const entries = this.#log.peek(from, to, COMMITTED_MESSAGE_BYTES_MAX);
       const out: CommittedEntry[] = [];
       const committedMs = this.#proposals.isEmpty ? 0 : this.#now();
       for (const entry of entries) {
@@ -654,12 +654,12 @@ export class Consensus {
   }
 
   /** Gives the engine the refused records, so that it refuses the same commands from now on. */
-  #tellRefused(): void {
+  #notifyRefused(): void {
     this.#options.link.send({ type: 'refused-records', records: this.#log.refusedRecords() });
   }
 
   /** Leaves the cluster to the others while the disk is full, and returns once the waiting appends can be written. */
-  #lookForRoom(): void {
+  #checkDiskSpace(): void {
     const { store, logger, link } = this.#options;
     const reason = store.waitsForRoom;
     if (this.#isAway === (reason !== undefined)) return;
@@ -674,7 +674,7 @@ export class Consensus {
         'the disk is full: this node acknowledges nothing until there is space for the log; free some space',
       );
     }
-    this.#leaderNotifier.tell();
+    this.#leaderNotifier.notify();
     if (reason !== undefined) link.send({ type: 'log-failed', reason, isLasting: false });
   }
 

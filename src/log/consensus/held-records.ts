@@ -115,7 +115,7 @@ export interface PoisonRecordsOptions {
   readonly retryPauseMs?: number | undefined;
 }
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** Time for which an answer counts. */
 const FRESH_MS = 2000;
 /** First pause before a retry: longer than members that are present need for a decision. */
@@ -172,8 +172,8 @@ export class PoisonRecords {
   #tryAtMs: number | undefined;
   /** True once this process has given its engine that record without a decision. */
   #isTrying = false;
-  #lookAtMs = 0;
-  #told = '';
+  #nextCheckMs = 0;
+  #logged = '';
   state = NO_POISON;
 
   constructor(options: PoisonRecordsOptions) {
@@ -265,8 +265,8 @@ export class PoisonRecords {
   tick(): void {
     const { clock, marks, raft, refusals } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs < this.#lookAtMs) return;
-    this.#lookAtMs = nowMs + LOOK_MS;
+    if (nowMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = nowMs + POLL_MS;
     if (
       marks.ended === undefined &&
       marks.promises.length === 0 &&
@@ -284,7 +284,7 @@ export class PoisonRecords {
       this.#forgetReports();
       this.state = { at: this.#at, reason: '' };
       if (this.#at !== undefined && raft.leader !== 0)
-        this.#tell(raft.leader, { ...this.#at, promises: false, round: 0 });
+        this.#send(raft.leader, { ...this.#at, promises: false, round: 0 });
     }
     this.#log();
   }
@@ -323,7 +323,7 @@ export class PoisonRecords {
     );
   }
 
-  #tell(to: number, question: Question): void {
+  #send(to: number, question: Question): void {
     const { index, round } = question;
     this.#options.send(to, { what: 'stands', index, ...this.#standing(question), round });
   }
@@ -338,7 +338,7 @@ export class PoisonRecords {
       return;
     }
     if (from !== raft.leader || Math.floor(message.round / ROUNDS_A_TERM) !== raft.term) return;
-    if (message.what === 'ask') this.#tell(from, message);
+    if (message.what === 'ask') this.#send(from, message);
     else this.#goOn(message);
   }
 
@@ -467,7 +467,7 @@ export class PoisonRecords {
       // Nobody stays bound while the record can't be refused: the members show whether it can be applied. A question
       // without promises stays open for its answers, and only those of earlier rounds end.
       if (promises || some(Standing.waits)) this.#decideToGoOn(question, others, false);
-      else this.#tellToGoOn(question, others, false);
+      else this.#sendGoOn(question, others, false);
       return reason;
     }
     // A record that has ended only one member is left to the waiting ones.
@@ -509,11 +509,11 @@ export class PoisonRecords {
   #decideToGoOn(question: Question, others: readonly number[], retries: boolean): void {
     this.#forgetReports();
     this.#question = { ...NO_QUESTION, round: question.round };
-    this.#tellToGoOn(question, others, retries);
+    this.#sendGoOn(question, others, retries);
   }
 
   /** Ends all members' promises for the entry, up to those of this question's round. */
-  #tellToGoOn({ index, record, round }: Question, others: readonly number[], retries: boolean): void {
+  #sendGoOn({ index, record, round }: Question, others: readonly number[], retries: boolean): void {
     for (const member of others) this.#options.send(member, { what: 'goOn', index, record, retries, round });
     this.#goOn({ index, record, retries, round });
   }
@@ -543,15 +543,15 @@ export class PoisonRecords {
     this.#overruled = place;
     // A try before the promises are made would end this process, and lose the operator's decision.
     this.#tryAtMs = undefined;
-    this.#lookAtMs = 0;
+    this.#nextCheckMs = 0;
     return undefined;
   }
 
   #log(): void {
     const { at, reason } = this.state;
     const text = at === undefined ? '' : `${at.index} ${at.record} ${reason}`;
-    if (text === this.#told) return;
-    this.#told = text;
+    if (text === this.#logged) return;
+    this.#logged = text;
     if (at !== undefined) {
       this.#options.logger.error(
         { entry: at.index, record: at.record, ...(reason === '' ? {} : { undecided: reason }) },

@@ -210,12 +210,12 @@ export class Incarnations {
 
   /** Returns the content of all known committed membership entries. */
   known(): { node: number; incarnation: string; index: number }[] {
-    const told: { node: number; incarnation: string; index: number }[] = [];
+    const reported: { node: number; incarnation: string; index: number }[] = [];
     for (const [node, index] of this.#pinnedAt) {
       const incarnation = this.#pins.get(node);
-      if (incarnation !== undefined) told.push({ node, incarnation, index });
+      if (incarnation !== undefined) reported.push({ node, incarnation, index });
     }
-    return told;
+    return reported;
   }
 }
 

@@ -14,7 +14,7 @@ export interface LeaderNotifierOptions {
 
 export class LeaderNotifier {
   readonly #options: LeaderNotifierOptions;
-  #told: { readonly role: RaftRole; readonly term: number; readonly leader: number } = {
+  #reported: { readonly role: RaftRole; readonly term: number; readonly leader: number } = {
     role: 'follower',
     term: 0,
     leader: 0,
@@ -25,14 +25,14 @@ export class LeaderNotifier {
   }
 
   /** Notifies the engine of a change. Called after every change of role, term, leader or connections. */
-  tell(): void {
+  notify(): void {
     const { id, raft, link, isConnected, isAway } = this.#options;
     const { term, leader } = raft;
     const role = isAway() ? 'follower' : raft.role;
     const reachable = !isAway() && (leader === id || isConnected(leader)) && raft.hasData(leader) ? leader : 0;
-    const told = this.#told;
-    if (told.role === role && told.term === term && told.leader === reachable) return;
-    this.#told = { role, term, leader: reachable };
+    const reported = this.#reported;
+    if (reported.role === role && reported.term === term && reported.leader === reachable) return;
+    this.#reported = { role, term, leader: reachable };
     link.send({ type: 'state', role, leader: reachable, term });
   }
 }

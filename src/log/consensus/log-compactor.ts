@@ -40,7 +40,7 @@ const KEEP_SHARE = 0.5;
  */
 const START_KEEP_TIMES = 8;
 /** Ticks between checks of what may be cut. */
-const TICKS_BETWEEN_LOOKS = 20;
+const TICKS_BETWEEN_CHECKS = 20;
 
 interface Need {
   /** Follower that needs the most entries; 0: none. */
@@ -99,7 +99,7 @@ export class LogCompactor {
 
   tick(): void {
     this.#ticks++;
-    if (this.#ticks % TICKS_BETWEEN_LOOKS !== 0) return;
+    if (this.#ticks % TICKS_BETWEEN_CHECKS !== 0) return;
     this.#cut();
     this.#warn();
   }

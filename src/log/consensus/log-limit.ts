@@ -33,7 +33,7 @@ export class LogLimit {
   #bytesMax: number;
   #isFull = false;
   /** Level last reported: 0: nothing; 1: near the limit; 2: limit reached, as a follower; 3: as leader. */
-  #told = 0;
+  #logged = 0;
 
   constructor(options: LogLimitOptions) {
     this.#options = options;
@@ -46,7 +46,7 @@ export class LogLimit {
 
   set bytesMax(bytes: number) {
     this.#bytesMax = bytes;
-    this.look();
+    this.tick();
   }
 
   state(): LogState {
@@ -58,9 +58,9 @@ export class LogLimit {
     };
   }
 
-  look(): void {
+  tick(): void {
     const { link, sizeBytes, leads } = this.#options;
-    if (this.#bytesMax === 0 && this.#told === 0) return;
+    if (this.#bytesMax === 0 && this.#logged === 0) return;
     const bytes = sizeBytes();
     const share = this.#bytesMax === 0 ? 0 : bytes / this.#bytesMax;
     if (this.#isFull !== share >= 1) {
@@ -68,13 +68,13 @@ export class LogLimit {
       link.send({ type: 'log-room', isFull: this.#isFull });
     }
     const level = share < NEAR ? 0 : share < 1 ? 1 : leads() ? 3 : 2;
-    if (level === this.#told) return;
-    const before = this.#told;
-    this.#told = level;
-    this.#tell(before, level, bytes);
+    if (level === this.#logged) return;
+    const before = this.#logged;
+    this.#logged = level;
+    this.#log(before, level, bytes);
   }
 
-  #tell(before: number, level: number, bytes: number): void {
+  #log(before: number, level: number, bytes: number): void {
     const { logger, held, memberName } = this.#options;
     const { heldBy, heldAt, heldEntries, heldBytes } = held();
     const waitsFor = heldBy === 0 ? 'a snapshot after entry' : `${memberName(heldBy)}, which is at entry`;

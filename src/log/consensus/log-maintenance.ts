@@ -82,9 +82,9 @@ export class LogMaintenance {
   }
 
   /** Handles another member's report of its snapshot. */
-  told(from: number, snapshot: HeldSnapshot): void {
+  receive(from: number, snapshot: HeldSnapshot): void {
     const delivered = this.#host.delivered();
-    this.#holders?.told(from, snapshot, delivered);
+    this.#holders?.receive(from, snapshot, delivered);
     const chosen = this.#holders?.chosen;
     if (chosen !== undefined && chosen.index <= delivered) this.#compactor.published(chosen);
   }
@@ -119,7 +119,7 @@ export class LogMaintenance {
 
   tick(): void {
     this.#compactor.tick();
-    this.#limit.look();
+    this.#limit.tick();
     if (++this.#ticks % TICKS_BETWEEN_REPORTS === 0) this.#report();
   }
 }

@@ -64,7 +64,7 @@ export class WitnessEngine implements ConsensusLink {
 
   status(done: (status: ConsensusStatus) => void): void {
     this.#statusWaiters.push(done);
-    this.#tell({ type: 'status', id: 0 });
+    this.#send({ type: 'status', id: 0 });
   }
 
   /** Asks for the leader's commit index, which stays −1 in the result until it is known. */
@@ -73,7 +73,7 @@ export class WitnessEngine implements ConsensusLink {
     const id = ++this.#lastQuestion;
     this.#questions.set(id, question);
     this.#questions.delete(id - QUESTIONS_MAX);
-    this.#tell({ type: 'read-index', id });
+    this.#send({ type: 'read-index', id });
     return question;
   }
 
@@ -84,10 +84,10 @@ export class WitnessEngine implements ConsensusLink {
   }
 
   stop(): void {
-    this.#tell({ type: 'shutdown' });
+    this.#send({ type: 'shutdown' });
   }
 
-  #tell(message: EngineMessage): void {
+  #send(message: EngineMessage): void {
     if (this.#outbox.push(message) > 1) return;
     this.#options.clock.endOfTurn(() => {
       for (const next of this.#outbox.splice(0)) this.#toConsensus(next);
@@ -98,21 +98,21 @@ export class WitnessEngine implements ConsensusLink {
     const version = greatest(entries.map(({ bytes }) => entryMachineVersion(bytes)));
     if (version > this.logVersion) {
       this.logVersion = version;
-      this.#tell({ type: 'log-version', version });
+      this.#send({ type: 'log-version', version });
     }
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0);
-    this.#tell({ type: 'applied', index: entries.at(-1)?.index ?? 0, bytes });
+    this.#send({ type: 'applied', index: entries.at(-1)?.index ?? 0, bytes });
   }
 
   /** Begins the log anew after the leader's snapshot, without fetching it. */
   #skipTo({ index, term, reference }: SnapshotReference): void {
     const start = decodeLogStart(reference);
-    if (start === undefined) return this.#tell({ type: 'restore-failed', index });
+    if (start === undefined) return this.#send({ type: 'restore-failed', index });
     this.#options.logger.info(
       { index },
       "too far behind for the leader's log: this log begins anew after its snapshot",
     );
-    this.#tell({ type: 'restored', base: { index, term, timeMs: start.timeMs }, configuration: start.configuration });
-    this.#tell({ type: 'published', snapshot: { index, term, reference: start.reference } });
+    this.#send({ type: 'restored', base: { index, term, timeMs: start.timeMs }, configuration: start.configuration });
+    this.#send({ type: 'published', snapshot: { index, term, reference: start.reference } });
   }
 }

@@ -63,13 +63,13 @@ export class MemberNews {
   }
 
   start(): void {
-    this.#tell();
+    this.#announce();
     this.#checkSelf();
   }
 
   /** Returns the value to write to disk with the entries that changed the configurations. */
   changed(configurations: readonly ConfigurationAt[]): readonly [string, Uint8Array] {
-    this.#tell();
+    this.#announce();
     return [CONFIGURATIONS, encodeHistory(configurations)];
   }
 
@@ -94,7 +94,7 @@ export class MemberNews {
   }
 
   tick(): void {
-    if (this.addresses.forget(this.#options.clock.monotonicMs())) this.#tell();
+    if (this.addresses.forget(this.#options.clock.monotonicMs())) this.#announce();
   }
 
   /** Handles a newer committed configuration. */
@@ -114,7 +114,7 @@ export class MemberNews {
       this.addresses.parts(member, clock.monotonicMs() + PARTING_MS);
       this.meet(member.id);
     }
-    this.#tell();
+    this.#announce();
     this.#checkSelf();
     this.#options.onMembers?.(configuration);
   }
@@ -122,7 +122,7 @@ export class MemberNews {
   /** Members as last told to the transport. */
   #known: readonly MemberAddress[] = [];
 
-  #tell(): void {
+  #announce(): void {
     const { transport, link, id, localAddress } = this.#options;
     this.#known = this.addresses.all.map(localAddress);
     transport.setPeers(

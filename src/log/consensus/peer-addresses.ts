@@ -11,7 +11,7 @@ export type Standing = 'member' | 'removed' | 'unknown';
 export class PeerAddresses {
   readonly #raft: RaftNode;
   /** Committed configuration from a peer that was news here. */
-  #told: ConfigurationAt | undefined;
+  #reported: ConfigurationAt | undefined;
   /** Members removed a moment ago, and until when each is kept. */
   readonly #parting = new Map<number, { readonly address: MemberAddress; readonly untilMs: number }>();
 
@@ -22,13 +22,13 @@ export class PeerAddresses {
   /** Newest configuration known to be committed. */
   get newest(): ConfigurationAt {
     const own = this.#raft.committedConfiguration;
-    return this.#told !== undefined && this.#told.index > own.index ? this.#told : own;
+    return this.#reported !== undefined && this.#reported.index > own.index ? this.#reported : own;
   }
 
   /** Returns true when the configuration is news. */
   update(configuration: ConfigurationAt): boolean {
     if (configuration.index <= this.newest.index) return false;
-    this.#told = configuration;
+    this.#reported = configuration;
     return true;
   }
 

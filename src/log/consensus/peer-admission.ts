@@ -64,7 +64,7 @@ const REFUSALS_KEPT_MAX = 64;
 const TICKS_BETWEEN_NEWS = 20;
 const NO_BODY: readonly Uint8Array[] = [];
 /** First machine version whose members report whether they are ready; others count as ready. */
-const TELLS_READINESS_SINCE = 4;
+const REPORTS_READINESS_SINCE = 4;
 
 export class PeerAdmission {
   readonly #options: PeerAdmissionOptions;
@@ -77,7 +77,7 @@ export class PeerAdmission {
   readonly #welcomed = new Map<number, string>();
   /** Peers whose pin is being written to disk: their messages are dropped until then. */
   readonly #pinning = new Set<number>();
-  readonly #heardAtMs = new Map<number, number>();
+  readonly #lastContactMs = new Map<number, number>();
   readonly #refusalsQuietUntilMs = new Map<string, number>();
   #ticks = 0;
   /** Nodes for which this leader has proposed a membership entry in this term. */
@@ -89,7 +89,7 @@ export class PeerAdmission {
   /** True when this node could serve clients if it led. */
   #isReady = false;
   /** Member versions that the engine was last told, as JSON. */
-  #versionsTold = '';
+  #versionsReported = '';
 
   constructor(options: PeerAdmissionOptions, host: PeerAdmissionHost) {
     this.#options = options;
@@ -134,13 +134,13 @@ export class PeerAdmission {
   }
 
   markActive(node: number): void {
-    this.#heardAtMs.set(node, this.#now());
+    this.#lastContactMs.set(node, this.#now());
   }
 
   /** Returns the milliseconds since the last message from this member; -1 without any. */
   silentMs(node: number): number {
-    const heard = this.#heardAtMs.get(node);
-    return heard === undefined ? -1 : Math.round(this.#now() - heard);
+    const lastContactMs = this.#lastContactMs.get(node);
+    return lastContactMs === undefined ? -1 : Math.round(this.#now() - lastContactMs);
   }
 
   name(id: number): string {
@@ -233,14 +233,14 @@ export class PeerAdmission {
    */
   tick(): void {
     const { raft } = this.#host;
-    const tells = ++this.#ticks % TICKS_BETWEEN_NEWS === 0;
+    const isNewsDue = ++this.#ticks % TICKS_BETWEEN_NEWS === 0;
     for (const peer of this.#connected.values()) {
-      if (tells) this.#tell(peer);
+      if (isNewsDue) this.#announce(peer);
       if (!peer.rejoining && !raft.configuration.learners.includes(peer.nodeId)) continue;
       if (!this.#changesProposed.has(peer.nodeId)) this.#reconcile(peer);
-      else if (peer.rejoining) this.#tellTakenIn(peer);
+      else if (peer.rejoining) this.#notifyTakenIn(peer);
     }
-    this.#tellVersions();
+    this.#notifyVersions();
     this.#beginFirstTerm();
     // This node may have been the only member when it became the leader.
     if (raft.configuration.learners.length > 0 && raft.role === 'leader') this.#pinSelf();
@@ -267,11 +267,11 @@ export class PeerAdmission {
   lead(): void {
     for (const peer of this.#connected.values()) this.#reconcile(peer);
     this.#pinSelf();
-    this.#tellVersions();
+    this.#notifyVersions();
   }
 
   /** Tells the engine which machine versions the other members run, if that changed. */
-  #tellVersions(): void {
+  #notifyVersions(): void {
     const members = this.#host.memberNews.members.filter(({ id }) => id !== this.#options.id);
     const others = members.map(({ id, name }): MemberVersion => ({
       id,
@@ -280,8 +280,8 @@ export class PeerAdmission {
       hasData: this.hasData(id),
     }));
     const text = JSON.stringify(others);
-    if (text === this.#versionsTold) return;
-    this.#versionsTold = text;
+    if (text === this.#versionsReported) return;
+    this.#versionsReported = text;
     this.#options.link.send({ type: 'versions', others });
   }
 
@@ -309,7 +309,7 @@ export class PeerAdmission {
    * Tells a peer which data directories the members have: it may have missed a replacement, and would refuse that
    * member, even as its leader.
    */
-  tellMembers(to: number): void {
+  sendMembers(to: number): void {
     for (const member of this.#incarnations.known()) {
       this.#options.transport.send(to, encodeMember(member.node, member.incarnation, member.index), NO_BODY);
     }
@@ -382,32 +382,32 @@ export class PeerAdmission {
   }
 
   /** Handles a peer's report on itself, or on a member's data directory. */
-  told(from: number, word: SelfReport | MemberWord): void {
+  receive(from: number, word: SelfReport | MemberWord): void {
     if (word.kind === 'member') {
       this.attested(word.node, word.incarnation, word.index);
       return;
     }
     this.clocks.update(from, word.wallMs);
-    if (this.#tellsReadiness(from)) this.#host.raft.setReady(from, word.isReady);
+    if (this.#reportsReadiness(from)) this.#host.raft.setReady(from, word.isReady);
   }
 
-  #tellsReadiness(node: number): boolean {
-    return (this.#connected.get(node)?.machineVersion ?? 0) >= TELLS_READINESS_SINCE;
+  #reportsReadiness(node: number): boolean {
+    return (this.#connected.get(node)?.machineVersion ?? 0) >= REPORTS_READINESS_SINCE;
   }
 
   connected(peer: PeerIdentity): void {
     this.#connected.set(peer.nodeId, peer);
-    this.#host.raft.setReady(peer.nodeId, !this.#tellsReadiness(peer.nodeId));
+    this.#host.raft.setReady(peer.nodeId, !this.#reportsReadiness(peer.nodeId));
     this.markActive(peer.nodeId);
-    this.#tell(peer);
-    this.#tellVersions();
+    this.#announce(peer);
+    this.#notifyVersions();
     this.#reconcile(peer);
   }
 
   /** Notifies a peer of the members, their data directories, and the state of this node. */
-  #tell(peer: PeerIdentity): void {
+  #announce(peer: PeerIdentity): void {
     this.#host.memberNews.meet(peer.nodeId);
-    this.tellMembers(peer.nodeId);
+    this.sendMembers(peer.nodeId);
     this.#report(peer);
   }
 
@@ -421,7 +421,7 @@ export class PeerAdmission {
     this.#connected.delete(nodeId);
     this.#host.raft.setReady(nodeId, false);
     this.clocks.lost(nodeId);
-    this.#tellVersions();
+    this.#notifyVersions();
     this.#host.raft.unreachable(nodeId);
   }
 
@@ -429,7 +429,7 @@ export class PeerAdmission {
    * Notifies a peer of the committed entry that readmitted it. After a snapshot that stands for the entry, neither side
    * would see it.
    */
-  #tellTakenIn({ nodeId, incarnation }: PeerIdentity): void {
+  #notifyTakenIn({ nodeId, incarnation }: PeerIdentity): void {
     const { raft } = this.#host;
     const index = this.#incarnations.loggedAt(nodeId);
     if (

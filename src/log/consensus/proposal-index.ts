@@ -11,7 +11,7 @@ export interface OwnProposal {
   /** Monotonic time at which it was on this node's disk; Infinity until then. */
   persistedMs: number;
   /** True once the engine knows the proposal's place in the log. */
-  told: boolean;
+  isNotified: boolean;
 }
 
 export class ProposalIndex {
@@ -27,7 +27,7 @@ export class ProposalIndex {
   }
 
   add(index: number, term: number, id: number, takenMs: number): void {
-    this.#byIndex.set(index, { term, id, takenMs, persistedMs: Infinity, told: false });
+    this.#byIndex.set(index, { term, id, takenMs, persistedMs: Infinity, isNotified: false });
   }
 
   persisted(entries: readonly Entry[], nowMs: number): void {
@@ -51,10 +51,10 @@ export class ProposalIndex {
   }
 
   /** Tells the engine where its proposals are in the log. Needed only when they may be lost. */
-  tellPlaces(): void {
+  notifyPlaces(): void {
     for (const [index, own] of this.#byIndex) {
-      if (own.told) continue;
-      own.told = true;
+      if (own.isNotified) continue;
+      own.isNotified = true;
       this.#link.send({ type: 'appended', id: own.id, term: own.term, index });
     }
   }

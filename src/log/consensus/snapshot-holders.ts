@@ -62,15 +62,15 @@ export class SnapshotHolders {
   }
 
   /** Takes a member's report, and chooses a newer snapshot if there is one that ends at `indexMax` or before. */
-  told(from: number, report: HeldSnapshot, indexMax: number): void {
+  receive(from: number, report: HeldSnapshot, indexMax: number): void {
     this.#reports.set(from, report);
     const holders = this.#options.holders();
     const reports = holders.flatMap((id) => this.#reports.get(id) ?? []).sort((a, b) => a.index - b.index);
-    const haveAllTold = reports.length === holders.length;
-    if (haveAllTold && reports.every(({ reference }) => Buffer.compare(reference, report.reference) === 0))
+    const haveAllReported = reports.length === holders.length;
+    if (haveAllReported && reports.every(({ reference }) => Buffer.compare(reference, report.reference) === 0))
       this.#store({ ...this.#stored, sharers: holders.filter((id) => this.#reports.get(id)?.isInStore) });
     const isShared = this.#shareStore(holders);
-    const safe = reports.filter(({ isInStore }, i) => (haveAllTold && i === 0) || (isShared && isInStore));
+    const safe = reports.filter(({ isInStore }, i) => (haveAllReported && i === 0) || (isShared && isInStore));
     const newest = safe.findLast(({ index }) => index <= indexMax);
     if (newest !== undefined) this.choose(newest);
   }

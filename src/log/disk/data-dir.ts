@@ -27,7 +27,7 @@ import {
   identityPath,
   isIdentity,
   logIdentityOf,
-  mendIdentity,
+  fixIdentity,
   readIdentity,
   refuse,
   writeIdentity,
@@ -113,13 +113,13 @@ export class DataDir {
   readonly path: string;
   readonly logPath: string;
   /** Fault of identity.json, if its copy was used instead. */
-  readonly mended: string | undefined;
+  readonly identityError: string | undefined;
   #identity: DataDirIdentity;
   #unlock: (() => void) | undefined;
 
-  constructor(path: string, identity: DataDirIdentity, unlock: () => void, mended?: string) {
+  constructor(path: string, identity: DataDirIdentity, unlock: () => void, identityError?: string) {
     this.path = path;
-    this.mended = mended;
+    this.identityError = identityError;
     this.logPath = join(path, LOG);
     this.#identity = identity;
     this.#unlock = unlock;
@@ -189,7 +189,7 @@ export function openDataDir(dir: string, expected?: ExpectedOwner): DataDir {
           'new cluster and copy the keys over from the old program',
       );
     }
-    const dataDir = new DataDir(dir, identity, unlock, mendIdentity(dir, identity));
+    const dataDir = new DataDir(dir, identity, unlock, fixIdentity(dir, identity));
     if (identity.settingAside !== null) finishSettingAside(dataDir);
     return dataDir;
   } catch (thrown) {

@@ -91,7 +91,7 @@ function textOf(identity: DataDirIdentity): string {
 }
 
 /** Writes this identity, read from one of the two files, to both. Returns the fault of identity.json, if any. */
-export function mendIdentity(dir: string, identity: DataDirIdentity): string | undefined {
+export function fixIdentity(dir: string, identity: DataDirIdentity): string | undefined {
   const fault = faultOf(dir, identityPath(dir));
   const text = textOf(identity);
   for (const path of [copyPath(dir), identityPath(dir)]) {

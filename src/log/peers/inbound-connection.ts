@@ -41,7 +41,7 @@ export class InboundConnection implements ObserverConnection {
   /** Limit of the handshake; later the check for silence. */
   #timer: NodeJS.Timeout;
   #silentTicks = 0;
-  #isHeard = false;
+  #hasReceived = false;
   /** State of the connection. parting: a refusal is being sent, and incoming bytes are ignored. */
   #phase: 'handshake' | 'open' | 'parting' | 'closed' = 'handshake';
   /** Identity of the peer once the connection is open; undefined for an observer. */
@@ -114,8 +114,8 @@ export class InboundConnection implements ObserverConnection {
       this.#onFrames(chunk);
     }
     if (this.#phase !== 'handshake') return;
-    const isFirst = !this.#isHeard;
-    this.#isHeard = true;
+    const isFirst = !this.#hasReceived;
+    this.#hasReceived = true;
     if (isFirst && chunk[0] === TLS_FIRST_BYTE && this.#host.secure !== undefined) {
       this.#handOver(chunk, this.#host.secure);
       return;

@@ -4,7 +4,7 @@
 // What must hold: one question at a time. A faulty member ends at most this connection, and the owner gets the reason.
 import type { Socket } from 'node:net';
 import { assert, must } from '../../base/assert.ts';
-import { dialPeer, UNHEARD, type PeerTls } from './peer-dial.ts';
+import { dialPeer, CLOSED_SILENTLY, type PeerTls } from './peer-dial.ts';
 import { FrameDecoder, PING_FRAME, encodeMessage } from './peer-frame.ts';
 import { ANY_MEMBER, Handshake, type HandshakeFault } from './peer-handshake.ts';
 import { PeerWire } from './peer-wire.ts';
@@ -93,14 +93,14 @@ export class ObserverConnection {
   #onConnect(socket: Socket, isTls: boolean, options: ObserverOptions): void {
     this.#socket = socket;
     const take = this.#begin(socket, isTls, options);
-    let isHeard = false;
+    let hasReceived = false;
     socket.on('data', (chunk) => {
-      isHeard = true;
+      hasReceived = true;
       this.#silentTicks = 0;
       take(chunk);
     });
     socket.on('error', (error) => this.#lost(error.message || String(error)));
-    socket.on('close', () => this.#lost(isTls && !isHeard ? UNHEARD : 'the member closed the connection'));
+    socket.on('close', () => this.#lost(isTls && !hasReceived ? CLOSED_SILENTLY : 'the member closed the connection'));
   }
 
   /** Asks a question, one at a time. Never rejects. */

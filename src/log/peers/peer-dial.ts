@@ -26,7 +26,7 @@ export interface DialOptions {
 }
 
 /** Reason for a connection over TLS that ended before the peer sent a byte. */
-export const UNHEARD =
+export const CLOSED_SILENTLY =
   "the peer closed the connection after the TLS handshake: it may have rejected this node's certificate; " +
   'check its log';
 

@@ -13,7 +13,7 @@ import { NO_DIRECTORY } from '../../base/inquiry.ts';
 import { MiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import type { Entropy } from '../../base/interfaces/entropy.ts';
 import type { PeerAddress, PeerIdentity } from '../../base/interfaces/transport.ts';
-import { dialPeer, UNHEARD, unresolved, type PeerTls } from './peer-dial.ts';
+import { dialPeer, CLOSED_SILENTLY, unresolved, type PeerTls } from './peer-dial.ts';
 import { BulkEncoder, PEER_FRAME_HEADER_BYTES, FrameDecoder, PING_FRAME, encodeMessage } from './peer-frame.ts';
 import { Handshake, type HandshakeOptions, type HandshakeOutcome } from './peer-handshake.ts';
 import { PeerWire } from './peer-wire.ts';
@@ -153,12 +153,12 @@ export class PeerLink {
 
   #onConnect(socket: Socket, isTls: boolean): void {
     this.#socket = socket;
-    let isHeard = false;
+    let hasReceived = false;
     let error = 'the peer closed the connection';
     const take = this.#begin(socket, isTls);
     socket.on('data', (chunk) => {
       if (this.#socket !== socket) return;
-      isHeard = true;
+      hasReceived = true;
       this.#silentTicks = 0;
       take(chunk);
     });
@@ -167,10 +167,10 @@ export class PeerLink {
     });
     socket.on('close', () => {
       if (this.#socket !== socket) return;
-      if (isTls && !isHeard)
+      if (isTls && !hasReceived)
         this.#host.reportOnce(
           `unheard ${this.#nodeId}`,
-          { ...this.#fields(), reason: UNHEARD },
+          { ...this.#fields(), reason: CLOSED_SILENTLY },
           'handshake with peer failed',
         );
       this.drop(error);

@@ -180,7 +180,7 @@ export class RaftCore {
   }
 
   /** Renews the promise to the leader. */
-  heardLeader(): void {
+  onLeaderContact(): void {
     this.electionElapsed = 0;
     this.timeoutsLeft = 0;
     this.ticksSinceLeader = 0;

@@ -13,7 +13,7 @@ export function acceptLeader(core: RaftCore, m: Message): boolean {
   }
   if (core.role !== 'follower') core.becomeFollower(core.term, m.from);
   core.setLeader(m.from);
-  core.heardLeader();
+  core.onLeaderContact();
   return true;
 }
 

@@ -34,7 +34,7 @@ import {
   handleHeartbeatResponse,
   probeIfBehind,
   maybeCommit,
-  tellHeldCommit,
+  sendHeldCommit,
   tickLeader,
 } from './replication.ts';
 import { handleSnapshot, handleSnapshotResponse, offerSnapshot, restored, restoreFailed } from './snapshot.ts';
@@ -367,15 +367,15 @@ export class RaftNode {
     return leaseUntilMs(this.#core, leadership);
   }
 
-  /** True when a follower has not been notified of a commit: tellCommit is due soon. */
+  /** True when a follower has not been notified of a commit: sendCommit is due soon. */
   get holdsCommit(): boolean {
     return this.#core.leadership?.commitHeld === true;
   }
 
   /** Sends the commit index to a follower, or with 0 to all, unless entries have carried it. */
-  tellCommit(to: NodeId = 0): void {
+  sendCommit(to: NodeId = 0): void {
     const { leadership } = this.#core;
-    if (leadership !== undefined) tellHeldCommit(this.#core, leadership, to);
+    if (leadership !== undefined) sendHeldCommit(this.#core, leadership, to);
   }
 
   hasReady(): boolean {

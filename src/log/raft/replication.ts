@@ -48,14 +48,14 @@ export function broadcastAppend(core: RaftCore, leadership: Leadership): void {
 }
 
 function offerCommit(core: RaftCore, leadership: Leadership, to: NodeId, progress: Progress): void {
-  if (core.config.holdsCommit !== true) tellCommit(core, to, progress);
+  if (core.config.holdsCommit !== true) sendCommit(core, to, progress);
   else if (progress.wantsCommit(core.log.commit)) leadership.commitHeld = true;
 }
 
 /** Sends the commit index to `to`, or with 0 to all, unless entries have carried it meanwhile. */
-export function tellHeldCommit(core: RaftCore, leadership: Leadership, to: NodeId): void {
+export function sendHeldCommit(core: RaftCore, leadership: Leadership, to: NodeId): void {
   if (to === 0) leadership.commitHeld = false;
-  for (const [id, progress] of leadership.progress) if (to === 0 || to === id) tellCommit(core, id, progress);
+  for (const [id, progress] of leadership.progress) if (to === 0 || to === id) sendCommit(core, id, progress);
 }
 
 /** Sends the next entries, as many as fit in a message. Returns false when there are none or they may not leave now. */
@@ -91,7 +91,7 @@ function probe(core: RaftCore, to: NodeId, progress: Progress): void {
  * Sends the commit index without entries, at match and not at next − 1 (as in etcd). Small messages may overtake large
  * ones, and one that came before the entries it builds on would be refused and have them all sent again.
  */
-function tellCommit(core: RaftCore, to: NodeId, progress: Progress): void {
+function sendCommit(core: RaftCore, to: NodeId, progress: Progress): void {
   if (!progress.wantsCommit(core.log.commit)) return;
   const matchTerm = core.log.term(progress.match);
   if (matchTerm !== undefined) post(core, to, progress, progress.match, matchTerm, []);

@@ -172,7 +172,7 @@ export interface RaftConfig {
   /** Proof behind a read index: the lease if the leader holds one, or always a quorum round. */
   readonly readConsistency: 'lease' | 'quorum';
   /**
-   * Delays a new commit index until RaftNode.tellCommit, unless entries carry it first: under load that halves the
+   * Delays a new commit index until RaftNode.sendCommit, unless entries carry it first: under load that halves the
    * messages.
    */
   readonly holdsCommit?: boolean;

@@ -4,7 +4,7 @@ import type { DataDirInit } from '../../log/disk/data-dir.ts';
 import { WitnessEngine } from '../../log/consensus/log-only-engine.ts';
 import { PinoLogger } from '../../platform/logger.ts';
 import { NodeClock } from '../../platform/node-clock.ts';
-import { tellServiceManager } from '../../platform/service-manager.ts';
+import { notifyServiceManager } from '../../platform/service-manager.ts';
 import type { LoadedConfig } from '../../server/config/config-file.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { createClientListener } from '../../server/sockets/client-listener.ts';
@@ -16,7 +16,7 @@ import { consensusSettingsOf, loggerOptionsOf } from '../consensus-start.ts';
 import { die } from '../die.ts';
 import { listenerOptionsOf, tlsWayOf } from '../listening.ts';
 import type { NodeTls } from '../node-tls.ts';
-import { tellReady } from '../parent.ts';
+import { notifyReady } from '../parent.ts';
 import { probePages, STOPPING, type Probes } from '../probes.ts';
 import { logWaiting } from '../waiting-log.ts';
 import { InfoPort } from './info-port.ts';
@@ -95,8 +95,8 @@ export async function serveWitness(
     { port: listener.port ?? 'none', cluster: facts.clusterId, lastIndex: facts.lastIndex, pid: process.pid },
     'this member is a witness: it votes, and answers only INFO',
   );
-  tellServiceManager(logger);
-  tellReady();
+  notifyServiceManager(logger);
+  notifyReady();
 }
 
 function probesOf(

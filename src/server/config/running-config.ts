@@ -12,7 +12,7 @@ type Host = Pick<
 export class RunningConfig implements ConfigApi {
   readonly #server: Host;
   /** Machine version at which the cluster's settings were last compared with this node's. */
-  #overruledTold = 0;
+  #overruledReported = 0;
 
   constructor(server: Host) {
     this.#server = server;
@@ -84,15 +84,15 @@ export class RunningConfig implements ConfigApi {
 
   cron(): void {
     this.#tuneAccessClocks();
-    this.#tellOverruled();
+    this.#warnOfOverruled();
   }
 
   /** Warns of settings that the cluster overrules: once caught up, and again when a newer machine version adds some. */
-  #tellOverruled(): void {
+  #warnOfOverruled(): void {
     const { engine, options } = this.#server;
     const { machine } = engine;
-    if (engine.loading || engine.leader === 0 || machine.isOpen || machine.version === this.#overruledTold) return;
-    this.#overruledTold = machine.version;
+    if (engine.loading || engine.leader === 0 || machine.isOpen || machine.version === this.#overruledReported) return;
+    this.#overruledReported = machine.version;
     for (const fields of options.config.overruled())
       options.logger.warn(
         fields,

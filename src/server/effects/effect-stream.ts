@@ -13,13 +13,13 @@ import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 
-export interface EffectHearer {
+export interface EffectListener {
   /** Audiences whose commands it reads; 0: it needs only keys and events. `EffectStream.add` takes a change. */
   readonly audience: number;
   /** Size of one write's commands from which it has no use for them. */
   readonly commandBytesMax: number;
   /** Takes the effects of a write that has changed something. They are valid only during the call. */
-  hear(effects: Effects, context: CommandContext): void;
+  onEffects(effects: Effects, context: CommandContext): void;
   recordEnded?(): void;
   /** Reports that it has missed effects. */
   failed(thrown: unknown): void;
@@ -29,8 +29,8 @@ export class EffectStream implements ApplyListener {
   readonly #machine: () => ExpiryJudge;
   readonly #monotonicMs: () => number;
   /** Replaced by each change, since listeners leave while they are called. */
-  #hearers: readonly EffectHearer[] = [];
-  #hearing: KeyChanges | undefined;
+  #listeners: readonly EffectListener[] = [];
+  #changeListener: KeyChanges | undefined;
   #lapMs = 0;
   effects: Effects | undefined;
   /** Time that this node took to apply the last record; measured only while another cluster listens. */
@@ -42,36 +42,36 @@ export class EffectStream implements ApplyListener {
   }
 
   /** Adds a listener, or takes its new audience. A new one must come between two records. */
-  add(hearer: EffectHearer, keyspace: Keyspace): void {
-    if (!this.has(hearer)) this.#hearers = [...this.#hearers, hearer];
+  add(listener: EffectListener, keyspace: Keyspace): void {
+    if (!this.has(listener)) this.#listeners = [...this.#listeners, listener];
     this.#listenTo(keyspace);
   }
 
-  has(hearer: EffectHearer): boolean {
-    return this.#hearers.includes(hearer);
+  has(listener: EffectListener): boolean {
+    return this.#listeners.includes(listener);
   }
 
-  remove(hearer: EffectHearer): void {
-    this.#hearers = this.#hearers.filter((other) => other !== hearer);
-    this.#listenTo(this.#hearers.length === 0 ? undefined : this.effects?.keyspace);
+  remove(listener: EffectListener): void {
+    this.#listeners = this.#listeners.filter((other) => other !== listener);
+    this.#listenTo(this.#listeners.length === 0 ? undefined : this.effects?.keyspace);
   }
 
   #listenTo(keyspace: Keyspace | undefined): void {
     if (keyspace !== this.effects?.keyspace) {
-      if (this.#hearing !== undefined) this.effects?.keyspace.hear(this.#hearing, false);
+      if (this.#changeListener !== undefined) this.effects?.keyspace.listen(this.#changeListener, false);
       this.effects = keyspace && new Effects(keyspace, this.#machine(), this.#failAll);
-      this.#hearing = this.effects && new GuardedChanges(this.effects.keys, this.#failAll);
-      if (this.#hearing !== undefined) keyspace?.hear(this.#hearing, true);
+      this.#changeListener = this.effects && new GuardedChanges(this.effects.keys, this.#failAll);
+      if (this.#changeListener !== undefined) keyspace?.listen(this.#changeListener, true);
     }
     if (this.effects === undefined) return;
-    this.effects.audience = this.#hearers.reduce((all, { audience }) => all | audience, 0);
-    this.effects.bytesMax = this.#hearers.reduce((most, { commandBytesMax }) => Math.max(most, commandBytesMax), 0);
+    this.effects.audience = this.#listeners.reduce((all, { audience }) => all | audience, 0);
+    this.effects.bytesMax = this.#listeners.reduce((most, { commandBytesMax }) => Math.max(most, commandBytesMax), 0);
     this.#lapMs = this.#monotonicMs();
   }
 
   readonly #failAll = (thrown: unknown): void => {
     if (thrown instanceof LocalFault) throw thrown;
-    for (const hearer of this.#hearers) hearer.failed(thrown);
+    for (const listener of this.#listeners) listener.failed(thrown);
   };
 
   // --- ApplyListener
@@ -93,12 +93,12 @@ export class EffectStream implements ApplyListener {
       effects.clear();
       return this.#failAll(thrown);
     }
-    const hearers = this.#hearers;
-    for (let i = 0; i < hearers.length; i++) {
+    const listeners = this.#listeners;
+    for (let i = 0; i < listeners.length; i++) {
       try {
-        hearers[i]!.hear(effects, context);
+        listeners[i]!.onEffects(effects, context);
       } catch (thrown) {
-        hearers[i]!.failed(thrown);
+        listeners[i]!.failed(thrown);
       }
     }
     effects.clear();
@@ -111,12 +111,12 @@ export class EffectStream implements ApplyListener {
       this.recordMs = nowMs - this.#lapMs;
       this.#lapMs = nowMs;
     }
-    const hearers = this.#hearers;
-    for (let i = 0; i < hearers.length; i++) {
+    const listeners = this.#listeners;
+    for (let i = 0; i < listeners.length; i++) {
       try {
-        hearers[i]!.recordEnded?.();
+        listeners[i]!.recordEnded?.();
       } catch (thrown) {
-        hearers[i]!.failed(thrown);
+        listeners[i]!.failed(thrown);
       }
     }
   }

@@ -36,7 +36,7 @@ export class Auditor {
     this.#audit = audit;
   }
 
-  tell(session: SessionApi, user: string, event: AuditedEvent): void {
+  record(session: SessionApi, user: string, event: AuditedEvent): void {
     if (this.#audit === undefined) return;
     const {
       id,
@@ -48,15 +48,15 @@ export class Auditor {
   /**
    * Reports a connection's first write, and its first under a new name or in a new file: records hold only its number.
    */
-  tellWriter(session: SessionApi, user: string, file: string, boot: number, sequence: number): void {
+  recordWriter(session: SessionApi, user: string, file: string, boot: number, sequence: number): void {
     const { name } = session;
-    const told = this.#writers.get(session);
-    if (told?.name === name && told.file === file) return;
+    const reported = this.#writers.get(session);
+    if (reported?.name === name && reported.file === file) return;
     this.#writers.set(session, { name, file });
-    this.tell(session, user, { event: 'writer', name: shownText(name), boot, sequence });
+    this.record(session, user, { event: 'writer', name: shownText(name), boot, sequence });
   }
 
-  tellUsers(session: SessionApi, user: string, [, subcommand = '', ...words]: readonly string[]): void {
+  recordUsers(session: SessionApi, user: string, [, subcommand = '', ...words]: readonly string[]): void {
     const command = `ACL ${subcommand.toUpperCase()}`;
     const names =
       command === 'ACL LOAD'
@@ -65,6 +65,6 @@ export class Auditor {
           ? words.slice(0, 1)
           : words;
     const rules = command === 'ACL SETUSER' ? { rules: shownWords(words.slice(1)) } : {};
-    this.tell(session, user, { event: 'users', command, names: shownWords(names), ...rules });
+    this.record(session, user, { event: 'users', command, names: shownWords(names), ...rules });
   }
 }

@@ -122,7 +122,7 @@ export class CommandWatch implements CommandWatcher {
   ran(context: CommandContext): void {
     if (this.monitors.size > 0 && context.sessionId !== 0) this.monitors.ran(context);
     if (context.isInScript) {
-      if (this.usage.isObserved && context.sessionId !== 0) this.#tellUse(context, 0, 0, 0);
+      if (this.usage.isObserved && context.sessionId !== 0) this.#recordUse(context, 0, 0, 0);
       return;
     }
     if (this.#bytesBefore < 0) return;
@@ -138,7 +138,7 @@ export class CommandWatch implements CommandWatcher {
     const { isObserved } = this.usage;
     const mayBeLarge = args.end(args.count - 1) - args.start(0) + FRAMING_BYTES_MAX > this.#leastRequestBytes;
     const requestBytes = isObserved || mayBeLarge ? requestBytesOf(args) : 0;
-    if (isObserved) this.#tellUse(context, Math.max(0, elapsedMs), comeKey === 0 ? requestBytes : 0, replyBytes);
+    if (isObserved) this.#recordUse(context, Math.max(0, elapsedMs), comeKey === 0 ? requestBytes : 0, replyBytes);
     const isLargeRequest = comeKey === 0 && requestBytes >= this.#leastRequestBytes;
     const hasEnded = waits === undefined && waitsHere === undefined;
     const isLargeReply = hasEnded && replyBytes >= this.leastReplyBytes;
@@ -151,11 +151,11 @@ export class CommandWatch implements CommandWatcher {
     if (isLargeReply) this.#log('large-reply', session, command, words, replyBytes);
   }
 
-  #tellUse(context: CommandContext, elapsedMs: number, requestBytes: number, replyBytes: number): void {
+  #recordUse(context: CommandContext, elapsedMs: number, requestBytes: number, replyBytes: number): void {
     const { args, comeKey, command, db, isInScript } = context;
     if (command === undefined) return;
     const hasWaited = comeKey !== 0;
-    this.usage.tell({
+    this.usage.record({
       command,
       args,
       db: db.number,

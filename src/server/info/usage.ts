@@ -47,7 +47,7 @@ export class Usage {
     this.#changed();
   }
 
-  tell(use: CommandUse): void {
+  record(use: CommandUse): void {
     for (const observer of this.#observers) observer(use);
   }
 }

@@ -122,7 +122,7 @@ export class LeaderJobs {
   }
 
   /** Ends a job that is no longer wanted, and begins the one that is due. Must not run inside apply. */
-  look(): void {
+  reconcile(): void {
     if (this.#running?.isWanted() === true) return;
     this.#running?.task.cancel();
     this.#running = undefined;
@@ -132,13 +132,13 @@ export class LeaderJobs {
     const isWanted = (): boolean => this.#leads && this.#duty.subject?.() === subject;
     const onEnd = (): void => {
       this.#running = undefined;
-      this.look();
+      this.reconcile();
     };
     this.#running = { task: new Task(this.#server, job, isWanted, onEnd), isWanted };
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.look();
+    this.reconcile();
   }
 }

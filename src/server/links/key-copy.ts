@@ -9,7 +9,7 @@ import { commandFrame } from '../../resp/frame.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { KeyWalk } from '../replicas/key-walk.ts';
-import type { StreamReader, ReplicaStream, Told } from '../replicas/stream.ts';
+import type { StreamReader, ReplicaStream, Propagated } from '../replicas/stream.ts';
 import { keyAt, wholeKeyCommands } from '../replicas/whole-keys.ts';
 import { PAGE_BYTES, PAGE_WORK_MS } from './steps.ts';
 import { unitBytes } from './units.ts';
@@ -38,7 +38,7 @@ export class KeyCopy implements StreamReader {
   dump: KeyWalk | undefined;
   /** Full pages, oldest first, and the commands of the next one. */
   readonly #pages: Page[] = [];
-  #open: Told[] = [];
+  #open: Propagated[] = [];
   #openBytes = 0;
   #openChangeBytes = 0;
   #openWorkMs = 0;
@@ -80,11 +80,11 @@ export class KeyCopy implements StreamReader {
     this.#open = [];
   }
 
-  hearUnit(unit: readonly Told[], workMs: number): void {
-    for (const told of unit) {
-      this.#changeBytes += told.frame.length;
-      this.#openChangeBytes += told.frame.length;
-      this.#put(told);
+  onUnit(unit: readonly Propagated[], workMs: number): void {
+    for (const propagated of unit) {
+      this.#changeBytes += propagated.frame.length;
+      this.#openChangeBytes += propagated.frame.length;
+      this.#put(propagated);
     }
     this.#openWorkMs += workMs;
     if (this.#openWorkMs >= PAGE_WORK_MS) this.#endPage();
@@ -112,9 +112,9 @@ export class KeyCopy implements StreamReader {
       this.#put({ db, frame: commandFrame(words) });
   }
 
-  #put(told: Told): void {
-    this.#open.push(told);
-    this.#openBytes += told.frame.length;
+  #put(propagated: Propagated): void {
+    this.#open.push(propagated);
+    this.#openBytes += propagated.frame.length;
     if (this.#openBytes >= PAGE_BYTES) this.#endPage();
   }
 

@@ -55,7 +55,7 @@ export function makePubSub(server: Host): PubSub<SessionView> {
       );
       session.close();
     },
-    heard: (kind, channel, message) => {
+    onPublication: (kind, channel, message) => {
       if (server.replicas.stream.size > 0) server.replicas.stream.publish(kind, channel, message);
     },
   });

@@ -3,10 +3,10 @@
 // What must hold: nothing here influences the state. While no client of this node listens, no effects are gathered for it.
 import { hasClass } from '../../base/notification-classes.ts';
 import type { CommandContext } from '../../commands/context.ts';
-import type { Effects, Tell } from '../../commands/effects/effects.ts';
-import { tellExpired } from '../../commands/effects/events.ts';
+import type { Effects, Notify } from '../../commands/effects/effects.ts';
+import { notifyExpired } from '../../commands/effects/events.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { EffectHearer, EffectStream } from '../effects/effect-stream.ts';
+import type { EffectListener, EffectStream } from '../effects/effect-stream.ts';
 
 export interface KeyEventsHost {
   /** Returns whether a client of this node has a subscription or caches keys. */
@@ -20,15 +20,15 @@ export interface KeyEventsHost {
   /** Returns whether another shard has the key. That shard reports its changes. */
   isForeign(key: string): boolean;
   /** Publishes to the subscribers of this node, or of all nodes. */
-  tell(channel: Uint8Array, message: Uint8Array, everywhere: boolean): void;
+  publish(channel: Uint8Array, message: Uint8Array, everywhere: boolean): void;
   /** Called when a change could not be noted. */
   failed(thrown: unknown): void;
 }
 
 /** Commands that look at a key without reading it. */
-const LOOKS: ReadonlySet<string> = new Set(['encoding', 'freq', 'idletime', 'refcount']);
+const PEEKS: ReadonlySet<string> = new Set(['encoding', 'freq', 'idletime', 'refcount']);
 
-export class KeyEvents implements EffectHearer {
+export class KeyEvents implements EffectListener {
   readonly audience = 0;
   readonly commandBytesMax = 0;
   readonly #host: KeyEventsHost;
@@ -55,7 +55,7 @@ export class KeyEvents implements EffectHearer {
     this.#host.failed(thrown);
   }
 
-  hear({ cause, events, keys }: Effects, { args, sessionId, command }: CommandContext): void {
+  onEffects({ cause, events, keys }: Effects, { args, sessionId, command }: CommandContext): void {
     const host = this.#host;
     if (keys.areDatabases) host.allChanged();
     if (host.classes() === 0 && !host.hasCaches()) return;
@@ -63,30 +63,30 @@ export class KeyEvents implements EffectHearer {
     for (const { name } of keys.expired) host.changed(name, 0);
     for (const { name } of changed) host.changed(name, cause === undefined ? sessionId : 0);
     if (host.classes() === 0) return;
-    const tell = this.#tell;
-    for (const key of keys.expired) tellExpired(tell, key);
-    if (cause === 'expired') for (const key of changed) tellExpired(tell, key);
-    else if (cause === 'evicted') for (const key of changed) tell('e', 'evicted', key);
-    else if (changed.length > 0) command?.events?.(tell, args, changed);
-    for (const { letter, event, key } of events) tell(letter, event, key);
+    const notify = this.#notify;
+    for (const key of keys.expired) notifyExpired(notify, key);
+    if (cause === 'expired') for (const key of changed) notifyExpired(notify, key);
+    else if (cause === 'evicted') for (const key of changed) notify('e', 'evicted', key);
+    else if (changed.length > 0) command?.events?.(notify, args, changed);
+    for (const { letter, event, key } of events) notify(letter, event, key);
   }
 
   /** Reports a missing key. Only this node knows of a read, unless a script runs it, which all nodes do. */
   missed({ command, db, isInScript, mode }: CommandContext, bytes: Uint8Array, start: number, end: number): void {
-    if (!hasClass(this.#host.classes(), 'm') || LOOKS.has(command?.name ?? '')) return;
+    if (!hasClass(this.#host.classes(), 'm') || PEEKS.has(command?.name ?? '')) return;
     const key = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
     this.#publish('keymiss', db.number, key, mode === 'read' || !(isInScript || command?.class === 'write'));
   }
 
-  readonly #tell: Tell = (letter, event, { db, name }) => {
+  readonly #notify: Notify = (letter, event, { db, name }) => {
     if (hasClass(this.#host.classes(), letter) && !this.#host.isForeign(name)) this.#publish(event, db, name, false);
   };
 
   #publish(event: string, db: number, key: string, everywhere: boolean): void {
     const classes = this.#host.classes();
     if (hasClass(classes, 'K'))
-      this.#host.tell(Buffer.from(`__keyspace@${db}__:${key}`, 'latin1'), Buffer.from(event, 'latin1'), everywhere);
+      this.#host.publish(Buffer.from(`__keyspace@${db}__:${key}`, 'latin1'), Buffer.from(event, 'latin1'), everywhere);
     if (hasClass(classes, 'E'))
-      this.#host.tell(Buffer.from(`__keyevent@${db}__:${event}`, 'latin1'), Buffer.from(key, 'latin1'), everywhere);
+      this.#host.publish(Buffer.from(`__keyevent@${db}__:${event}`, 'latin1'), Buffer.from(key, 'latin1'), everywhere);
   }
 }

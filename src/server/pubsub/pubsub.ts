@@ -26,7 +26,7 @@ export interface PubSubOptions<S> extends Delivery<S> {
   readonly appliedIndex: () => number;
   readonly send: (to: number, bytes: Uint8Array) => void;
   /** Called for each publication on this node that did not come by the log. */
-  readonly heard: (kind: PublicationKind, channel: Uint8Array, message: Uint8Array) => void;
+  readonly onPublication: (kind: PublicationKind, channel: Uint8Array, message: Uint8Array) => void;
 }
 
 interface Question {
@@ -77,14 +77,14 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   }
 
   /** Publishes to this node's subscribers. Apply calls it on every node. */
-  tellOwn(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number {
+  publishLocally(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number {
     return this.local.clients === 0 ? 0 : this.local.deliver(kind, channel, message, this.#options);
   }
 
   publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): number {
     this.#out.add({ index: this.#options.seenIndex(), kind, channel, message });
-    this.#options.heard(kind, channel, message);
-    return this.tellOwn(kind, channel, message);
+    this.#options.onPublication(kind, channel, message);
+    return this.publishLocally(kind, channel, message);
   }
 
   count(wanted: SubscriptionQuery): ReadonlyMap<string, number> {
@@ -119,7 +119,7 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   }
 
   /** Handles a message of another node. Unreadable ones are from a later version and are ignored. */
-  told(from: number, bytes: Uint8Array): void {
+  receive(from: number, bytes: Uint8Array): void {
     const message = decodePubSubMessage(bytes);
     switch (message?.type) {
       case 'publications': {
@@ -151,8 +151,8 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   /** Delivers the publications that waited for the entries applied since. */
   applied(): void {
     this.#inbound.deliver(this.#options.appliedIndex(), ({ kind, channel, message }) => {
-      this.#options.heard(kind, channel, message);
-      this.tellOwn(kind, channel, message);
+      this.#options.onPublication(kind, channel, message);
+      this.publishLocally(kind, channel, message);
     });
   }
 

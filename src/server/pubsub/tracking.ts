@@ -191,7 +191,7 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
       if (!prefix.changed.has(key)) prefix.bytes += key.length + CHANGED_BYTES;
       prefix.changed.set(key, by);
       this.#changed.add(prefix);
-      if (prefix.bytes > CHANGED_BYTES_MAX) this.#tellChanged(prefix);
+      if (prefix.bytes > CHANGED_BYTES_MAX) this.#invalidatePrefix(prefix);
     }
     this.#invalidate(key, by);
   }
@@ -207,16 +207,16 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
       const client = this.#host.client(id);
       const state = client === undefined ? undefined : this.#states.get(client);
       if (state === undefined || state.isBroadcast || (state.isNoLoop && id === by)) continue;
-      this.#tell(client!, state, new Invalidation([key]));
+      this.#send(client!, state, new Invalidation([key]));
     }
   }
 
   /** Notifies the clients with prefixes of what the record has changed. */
   recordEnded(): void {
-    if (this.#changed.size > 0) for (const prefix of this.#changed) this.#tellChanged(prefix);
+    if (this.#changed.size > 0) for (const prefix of this.#changed) this.#invalidatePrefix(prefix);
   }
 
-  #tellChanged(prefix: Prefix<S>): void {
+  #invalidatePrefix(prefix: Prefix<S>): void {
     const { changed, clients } = prefix;
     const keys = [...changed.keys()];
     const authors = new Set(changed.values());
@@ -224,11 +224,11 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
     for (const client of clients) {
       const state = this.#states.get(client)!;
       if (!state.isNoLoop || !authors.has(client.id)) {
-        this.#tell(client, state, all);
+        this.#send(client, state, all);
         continue;
       }
       const others = keys.filter((key) => changed.get(key) !== client.id);
-      if (others.length > 0) this.#tell(client, state, new Invalidation(others));
+      if (others.length > 0) this.#send(client, state, new Invalidation(others));
     }
     changed.clear();
     prefix.bytes = 0;
@@ -238,10 +238,10 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
   invalidateAll(): void {
     this.#forgetAll();
     const all = new Invalidation(undefined);
-    for (const [client, state] of this.#states) this.#tell(client, state, all);
+    for (const [client, state] of this.#states) this.#send(client, state, all);
   }
 
-  #tell(client: S, state: State, invalidation: Invalidation): void {
+  #send(client: S, state: State, invalidation: Invalidation): void {
     const target = state.redirect === 0 ? client : this.#host.client(state.redirect);
     if (target === undefined) {
       state.isBroken = true;

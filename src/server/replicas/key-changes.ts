@@ -27,17 +27,17 @@ export interface KeyChange {
 }
 
 export class KeyChangeListener extends EffectStream {
-  readonly #tell: (change: KeyChange) => void;
+  readonly #notify: (change: KeyChange) => void;
   readonly #isWanted: () => boolean;
   readonly #args = new Args();
   /** Name of the client's command. */
   #sent = '';
 
   /** `isWanted` is asked before each entry until it returns true. */
-  constructor(machine: ExpiryJudge, isWanted: () => boolean, tell: (change: KeyChange) => void) {
+  constructor(machine: ExpiryJudge, isWanted: () => boolean, notify: (change: KeyChange) => void) {
     super(() => machine);
     this.#isWanted = isWanted;
-    this.#tell = tell;
+    this.#notify = notify;
   }
 
   override watch(keyspace: Keyspace): void {
@@ -46,34 +46,34 @@ export class KeyChangeListener extends EffectStream {
       throw thrown;
     };
     if (this.#isWanted())
-      this.add({ audience: Audience.feed, commandBytesMax: Infinity, hear: this.#hear, failed }, keyspace);
+      this.add({ audience: Audience.feed, commandBytesMax: Infinity, onEffects: this.#onEffects, failed }, keyspace);
   }
 
   override starts({ args }: CommandContext): void {
     if (this.effects !== undefined) this.#sent = args.latin1(0).toUpperCase();
   }
 
-  readonly #hear = (effects: Effects, { args, db, slots }: CommandContext): void => {
+  readonly #onEffects = (effects: Effects, { args, db, slots }: CommandContext): void => {
     const { all, areDatabases, expired } = effects.keys;
-    const tell = (key: ChangedKey, words: readonly Word[], cause: string): void =>
-      this.#tell({ db: key.db, name: key.name, words, cause, after: key.handle });
+    const notify = (key: ChangedKey, words: readonly Word[], cause: string): void =>
+      this.#notify({ db: key.db, name: key.name, words, cause, after: key.handle });
     const cause = effects.cause?.toUpperCase() ?? this.#sent;
-    for (const key of expired) tell(key, ['DEL', key.name], slots.isForeign(key.name) ? 'DEPARTED' : 'EXPIRED');
+    for (const key of expired) notify(key, ['DEL', key.name], slots.isForeign(key.name) ? 'DEPARTED' : 'EXPIRED');
     if (areDatabases) {
       const number = args.is(0, 'FLUSHDB') ? db.number : undefined;
-      return this.#tell({ db: number, name: undefined, words: wordsOf(args), cause, after: 0 });
+      return this.#notify({ db: number, name: undefined, words: wordsOf(args), cause, after: 0 });
     }
     for (const command of effects.commands.slice(0, effects.count)) {
       if (!isFor(command, Audience.feed)) continue;
       parseMultibulk(this.#args, effects.frames.bytes, command.start, command.end, Infinity, Infinity);
-      tell(command.key!, wordsOf(this.#args), cause);
+      notify(command.key!, wordsOf(this.#args), cause);
     }
     for (const key of all) {
       if ((key.wholeFor & Audience.feed) === 0) continue;
       if (slots.isForeign(key.name))
         for (const words of wholeKeyCommands(effects.keyspace, key, { kind: 'redis' }))
-          tell(key, words, key.isGone ? 'DEPARTED' : 'ARRIVED');
-      else tell(key, effects.cause === undefined ? wordsOf(args) : ['DEL', key.name], cause);
+          notify(key, words, key.isGone ? 'DEPARTED' : 'ARRIVED');
+      else notify(key, effects.cause === undefined ? wordsOf(args) : ['DEL', key.name], cause);
     }
   };
 }

@@ -62,13 +62,13 @@ interface Replica extends StreamReader {
   /** Bytes in `file` and `waiting`. */
   heldBytes: number;
   /** Stream offset after the last command, sent or held back. */
-  toldOffset: number;
+  propagatedOffset: number;
   /** Values in its dump that not every server reads. */
   readonly newerValues: Pick<Dump, 'datedHashes' | 'moduleValues'>;
   /** Offset that the replica has acknowledged. */
   acknowledgedOffset: number;
   /** Time of the last acknowledgement; 0: none. */
-  heardMs: number;
+  lastAckMs: number;
 }
 
 export class Replicas implements ReplicaApi<SessionView> {
@@ -122,7 +122,7 @@ export class Replicas implements ReplicaApi<SessionView> {
   acknowledged(session: SessionView, offset: number): void {
     const replica = this.#all.get(session);
     if (replica === undefined || Number.isNaN(offset)) return;
-    replica.heardMs = this.#server.monotonicMs();
+    replica.lastAckMs = this.#server.monotonicMs();
     replica.acknowledgedOffset = offset;
     if (replica.dump === undefined) this.#release(replica);
   }
@@ -157,11 +157,11 @@ export class Replicas implements ReplicaApi<SessionView> {
       file: [],
       waiting: [],
       heldBytes: 0,
-      toldOffset: offset,
+      propagatedOffset: offset,
       acknowledgedOffset: offset,
       newerValues: dump,
-      heardMs: 0,
-      hear: (frame) => this.#hear(replica, frame),
+      lastAckMs: 0,
+      onFrame: (frame) => this.#onFrame(replica, frame),
       takes: (bytes) => !server.clientMemory.closesForOutput(session, bytes),
     };
     this.#all.set(session, replica);
@@ -179,7 +179,7 @@ export class Replicas implements ReplicaApi<SessionView> {
     session.modes &= ~SessionMode.replica;
     if (this.#all.size === 0) this.#beyondIndex = this.#offset - this.#server.group.status().lastIndex;
     this.stream.remove(replica);
-    if (replica.heardMs !== 0 || replica.traits.isFileOnly === true) return;
+    if (replica.lastAckMs !== 0 || replica.traits.isFileOnly === true) return;
     const { datedHashes: hashes, moduleValues } = replica.newerValues;
     for (const [{ countField, neededServer, plural }, count] of moduleValues)
       this.#server.log.warn(
@@ -195,11 +195,11 @@ export class Replicas implements ReplicaApi<SessionView> {
   }
 
   get connected(): readonly StockReplica[] {
-    return Array.from(this.#all.values(), ({ acknowledgedOffset, heardMs, session, toldOffset, traits }) => ({
+    return Array.from(this.#all.values(), ({ acknowledgedOffset, lastAckMs, session, propagatedOffset, traits }) => ({
       address: session.socket.remoteAddr,
       port: traits.port ?? 0,
-      isOnline: heardMs !== 0,
-      behindBytes: Math.max(0, toldOffset - acknowledgedOffset),
+      isOnline: lastAckMs !== 0,
+      behindBytes: Math.max(0, propagatedOffset - acknowledgedOffset),
     }));
   }
 
@@ -224,11 +224,11 @@ export class Replicas implements ReplicaApi<SessionView> {
     const isPinging = nowMs - this.#pingedMs >= pingSeconds * 1000;
     if (isPinging) this.#pingedMs = nowMs;
     for (const replica of [...this.#all.values()]) {
-      const { dump, heardMs, mark, session, waiting } = replica;
-      if (isPinging && waiting === undefined) this.#hear(replica, PING);
+      const { dump, lastAckMs, mark, session, waiting } = replica;
+      if (isPinging && waiting === undefined) this.#onFrame(replica, PING);
       // Newlines keep the replica from timing out until the length of the RDB file is known, as in Redis.
       if (isPinging && dump !== undefined && mark === undefined) push(this.#server, session, NEWLINE);
-      if (heardMs === 0 || nowMs - heardMs <= silentSeconds * 1000) continue;
+      if (lastAckMs === 0 || nowMs - lastAckMs <= silentSeconds * 1000) continue;
       this.#server.log.warn(
         { client: session.socket.remoteAddr, id: session.id },
         'closing a replica that was silent for repl-timeout',
@@ -285,10 +285,10 @@ export class Replicas implements ReplicaApi<SessionView> {
 
   // --- commands behind the dump
 
-  #hear(replica: Replica, frame: Uint8Array): void {
-    replica.toldOffset += frame.length;
+  #onFrame(replica: Replica, frame: Uint8Array): void {
+    replica.propagatedOffset += frame.length;
     if (replica.waiting === undefined) {
-      this.#offset = Math.max(this.#offset, replica.toldOffset);
+      this.#offset = Math.max(this.#offset, replica.propagatedOffset);
       return push(this.#server, replica.session, frame);
     }
     replica.waiting.push(frame);
@@ -311,11 +311,11 @@ export class Replicas implements ReplicaApi<SessionView> {
    */
   #level(): void {
     const replicas = [...this.#all.values()].filter(({ waiting }) => waiting === undefined);
-    const furthest = replicas.reduce((most, { toldOffset }) => Math.max(most, toldOffset), this.#offset);
+    const furthest = replicas.reduce((most, { propagatedOffset }) => Math.max(most, propagatedOffset), this.#offset);
     this.#offset = furthest;
-    if (replicas.every(({ toldOffset }) => toldOffset === furthest)) return;
+    if (replicas.every(({ propagatedOffset }) => propagatedOffset === furthest)) return;
     for (const replica of replicas) {
-      for (const frame of pings(furthest + FILLER_BYTES_MIN - replica.toldOffset)) this.#hear(replica, frame);
+      for (const frame of pings(furthest + FILLER_BYTES_MIN - replica.propagatedOffset)) this.#onFrame(replica, frame);
     }
   }
 

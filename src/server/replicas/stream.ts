@@ -11,11 +11,11 @@ import { commandFrame } from '../../resp/frame.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { EffectHearer, EffectStream } from '../effects/effect-stream.ts';
+import type { EffectListener, EffectStream } from '../effects/effect-stream.ts';
 import type { KeyWalk } from './key-walk.ts';
 import { type KeyReceiver, wholeKeyCommands } from './whole-keys.ts';
 
-export interface Told {
+export interface Propagated {
   /** Undefined: any database. */
   readonly db: number | undefined;
   readonly frame: Uint8Array;
@@ -25,20 +25,20 @@ export interface StreamReader {
   /** Dump that is under way. Changes of keys that it does not contain yet are not sent. */
   dump: KeyWalk | undefined;
   /** Sends commands that belong together, in the form of a replication stream. */
-  hear?(frame: Uint8Array): void;
+  onFrame?(frame: Uint8Array): void;
   /** Takes commands that belong together, and the time that their record took here. For another Holdfast. */
-  hearUnit?(unit: readonly Told[], workMs: number): void;
+  onUnit?(unit: readonly Propagated[], workMs: number): void;
   /** Returns whether there is room for more bytes. If not, the reader gets nothing more and must begin anew. */
   takes(bytes: number): boolean;
 }
 
-interface Hearer {
+interface Subscription {
   readonly reader: StreamReader;
   readonly audience: number;
   readonly dump: KeyChanges | undefined;
   /** Database of the last command; -1 before the first. */
   db: number;
-  unit: Told[];
+  unit: Propagated[];
   /** Size of `unit`. */
   bytes: number;
 }
@@ -51,13 +51,13 @@ const WHOLE_BYTES_MAX = 4 * BULK_BYTES_DEFAULT;
 const MULTI = commandFrame(['MULTI']);
 const EXEC = commandFrame(['EXEC']);
 
-export class ReplicaStream implements EffectHearer {
+export class ReplicaStream implements EffectListener {
   audience = 0;
   readonly commandBytesMax = WHOLE_BYTES_MAX;
   /** Reports a change that could not be sent; the readers must then begin anew. */
   readonly failed: (thrown: unknown) => void;
   readonly #effects: EffectStream;
-  readonly #hearers = new Map<StreamReader, Hearer>();
+  readonly #subscriptions = new Map<StreamReader, Subscription>();
   #keyspace: Keyspace | undefined;
   #isInRecord = false;
 
@@ -67,11 +67,11 @@ export class ReplicaStream implements EffectHearer {
   }
 
   get size(): number {
-    return this.#hearers.size;
+    return this.#subscriptions.size;
   }
 
   has(reader: StreamReader): boolean {
-    return this.#hearers.has(reader);
+    return this.#subscriptions.has(reader);
   }
 
   /** Returns false once a snapshot has replaced the keyspace that the readers know. */
@@ -84,14 +84,14 @@ export class ReplicaStream implements EffectHearer {
     this.#keyspace = keyspace;
     this.#isInRecord = false;
     const dump = reader.dump && new GuardedChanges(reader.dump, this.failed);
-    if (dump !== undefined) keyspace.hear(dump, true);
-    const audience = reader.hearUnit === undefined ? Audience.redis : Audience.holdfast;
-    this.#hearers.set(reader, { reader, audience, dump, db: -1, unit: [], bytes: 0 });
+    if (dump !== undefined) keyspace.listen(dump, true);
+    const audience = reader.onUnit === undefined ? Audience.redis : Audience.holdfast;
+    this.#subscriptions.set(reader, { reader, audience, dump, db: -1, unit: [], bytes: 0 });
     this.#listen();
   }
 
   #listen(): void {
-    this.audience = [...this.#hearers.values()].reduce((all, { audience }) => all | audience, 0);
+    this.audience = [...this.#subscriptions.values()].reduce((all, { audience }) => all | audience, 0);
     if (this.audience !== 0) return this.#effects.add(this, this.#keyspace!);
     this.#effects.remove(this);
     this.#keyspace = undefined;
@@ -99,33 +99,34 @@ export class ReplicaStream implements EffectHearer {
 
   /** Ends the reader's dump, which has all keys. */
   dumped(reader: StreamReader): void {
-    const dump = this.#hearers.get(reader)?.dump;
-    if (reader.dump !== undefined && dump !== undefined) this.#keyspace?.hear(dump, false);
+    const dump = this.#subscriptions.get(reader)?.dump;
+    if (reader.dump !== undefined && dump !== undefined) this.#keyspace?.listen(dump, false);
     reader.dump = undefined;
   }
 
   /** Puts a SELECT before each reader's next command, so that all get the same bytes from there on. */
   selectAgain(): void {
-    for (const hearer of this.#hearers.values()) hearer.db = -1;
+    for (const subscription of this.#subscriptions.values()) subscription.db = -1;
   }
 
   remove(reader: StreamReader): void {
     this.dumped(reader);
-    if (this.#hearers.delete(reader)) this.#listen();
+    if (this.#subscriptions.delete(reader)) this.#listen();
   }
 
   /** Removes all readers, which have missed changes. */
   clear(): void {
-    for (const reader of [...this.#hearers.keys()]) this.remove(reader);
+    for (const reader of [...this.#subscriptions.keys()]) this.remove(reader);
   }
 
   /** Removes the reader if it has no room for its unit. */
-  #gather(hearer: Hearer, told: Told): void {
-    const before = hearer.bytes;
-    hearer.unit.push(told);
-    hearer.bytes += told.frame.length;
-    const isAsked = Math.floor(before / ASKED_BYTES) !== Math.floor(hearer.bytes / ASKED_BYTES);
-    if (isAsked && this.has(hearer.reader) && !hearer.reader.takes(hearer.bytes)) this.remove(hearer.reader);
+  #gather(subscription: Subscription, propagated: Propagated): void {
+    const before = subscription.bytes;
+    subscription.unit.push(propagated);
+    subscription.bytes += propagated.frame.length;
+    const isAsked = Math.floor(before / ASKED_BYTES) !== Math.floor(subscription.bytes / ASKED_BYTES);
+    if (isAsked && this.has(subscription.reader) && !subscription.reader.takes(subscription.bytes))
+      this.remove(subscription.reader);
   }
 
   // --- Called by apply
@@ -134,22 +135,23 @@ export class ReplicaStream implements EffectHearer {
     this.#isInRecord = true;
   }
 
-  hear(effects: Effects, context: CommandContext): void {
-    for (const hearer of this.#hearers.values()) {
+  onEffects(effects: Effects, context: CommandContext): void {
+    for (const subscription of this.#subscriptions.values()) {
       // A replica gets a unit of its own for a client that has waited, and for each key that expires, as from Redis.
-      const isApart = hearer.audience === Audience.redis && (context.comeKey !== 0 || effects.cause !== undefined);
-      if (isApart) this.#endUnit(hearer);
-      this.#tell(hearer, effects, context);
-      if (isApart) this.#endUnit(hearer);
+      const isApart =
+        subscription.audience === Audience.redis && (context.comeKey !== 0 || effects.cause !== undefined);
+      if (isApart) this.#endUnit(subscription);
+      this.#propagate(subscription, effects, context);
+      if (isApart) this.#endUnit(subscription);
     }
   }
 
-  #tell(hearer: Hearer, effects: Effects, { machineVersion }: CommandContext): void {
+  #propagate(subscription: Subscription, effects: Effects, { machineVersion }: CommandContext): void {
     const { keyspace } = effects;
-    const { audience, reader } = hearer;
+    const { audience, reader } = subscription;
     const { dump } = reader;
     const endKey = (): void => {
-      if (audience === Audience.redis && effects.cause !== undefined) this.#endUnit(hearer);
+      if (audience === Audience.redis && effects.cause !== undefined) this.#endUnit(subscription);
     };
     const whole = (key: ChangedKey): void => {
       if (!this.has(reader)) return;
@@ -158,12 +160,12 @@ export class ReplicaStream implements EffectHearer {
       const to: KeyReceiver =
         audience === Audience.redis ? { kind: 'redis' } : { kind: 'holdfast', machineVersion, id: 'change' };
       for (const words of wholeKeyCommands(keyspace, key, to))
-        this.#gather(hearer, { db: key.db, frame: commandFrame(words) });
+        this.#gather(subscription, { db: key.db, frame: commandFrame(words) });
       endKey();
     };
     const command: EffectSink['command'] = (db, { bytes }, start, end) => {
       if (!this.has(reader)) return;
-      this.#gather(hearer, { db, frame: Buffer.from(bytes.subarray(start, end)) });
+      this.#gather(subscription, { db, frame: Buffer.from(bytes.subarray(start, end)) });
       endKey();
     };
     const has = dump && ((key: ChangedKey): boolean => dump.isKnown(key.db, key.handle));
@@ -173,33 +175,33 @@ export class ReplicaStream implements EffectHearer {
   /** Sends publications, since replicas have their own subscribers. */
   publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): void {
     const frame = commandFrame([kind === 'shard' ? 'SPUBLISH' : 'PUBLISH', channel, message]);
-    for (const hearer of this.#hearers.values()) {
-      if (hearer.audience !== Audience.redis) continue;
-      this.#gather(hearer, { db: undefined, frame });
-      if (!this.#isInRecord) this.#endUnit(hearer);
+    for (const subscription of this.#subscriptions.values()) {
+      if (subscription.audience !== Audience.redis) continue;
+      this.#gather(subscription, { db: undefined, frame });
+      if (!this.#isInRecord) this.#endUnit(subscription);
     }
   }
 
   recordEnded(): void {
-    for (const hearer of this.#hearers.values()) this.#endUnit(hearer);
+    for (const subscription of this.#subscriptions.values()) this.#endUnit(subscription);
     this.#isInRecord = false;
   }
 
   /** Sends what was gathered since the last call. */
-  #endUnit(hearer: Hearer): void {
-    const { reader, unit } = hearer;
+  #endUnit(subscription: Subscription): void {
+    const { reader, unit } = subscription;
     if (unit.length === 0 || !this.has(reader)) return;
-    hearer.unit = [];
-    hearer.bytes = 0;
-    if (reader.hearUnit !== undefined) return reader.hearUnit(unit, this.#effects.recordMs);
+    subscription.unit = [];
+    subscription.bytes = 0;
+    if (reader.onUnit !== undefined) return reader.onUnit(unit, this.#effects.recordMs);
     const frames: Uint8Array[] = [];
-    unit.forEach(({ db = Math.max(0, hearer.db), frame }, i) => {
-      if (db !== hearer.db) frames.push(commandFrame(['SELECT', db]));
-      hearer.db = db;
+    unit.forEach(({ db = Math.max(0, subscription.db), frame }, i) => {
+      if (db !== subscription.db) frames.push(commandFrame(['SELECT', db]));
+      subscription.db = db;
       if (i === 0 && unit.length > 1) frames.push(MULTI);
       frames.push(frame);
     });
     if (unit.length > 1) frames.push(EXEC);
-    reader.hear?.(frames.length === 1 ? frames[0]! : Buffer.concat(frames));
+    reader.onFrame?.(frames.length === 1 ? frames[0]! : Buffer.concat(frames));
   }
 }

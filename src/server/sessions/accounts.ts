@@ -174,14 +174,14 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
         object: command,
         username,
       });
-      this.#auditor.tell(session, username, { event: 'login-failed', by, reason });
+      this.#auditor.record(session, username, { event: 'login-failed', by, reason });
       // The owner of a token may learn its fault; someone who guesses passwords may not.
       return by === 'token' ? `WRONGPASS the token is refused: ${reason}` : Errors.wrongPass;
     }
     connection.account = found.user;
     connection.authenticated = true;
     this.#tokens.loggedIn(connection, found.endsMs);
-    this.#auditor.tell(session, found.user.name, { event: 'login', by });
+    this.#auditor.record(session, found.user.name, { event: 'login', by });
     return undefined;
   }
 
@@ -191,13 +191,13 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const { name: username } = LINK_USER;
     if (!isProven) {
       this.#note(session, { reason: 'auth', context: 'toplevel', object: 'HOLDFAST SHARDLOGIN', username });
-      this.#auditor.tell(session, username, { event: 'login-failed', by: 'cluster-secret', reason: 'wrong proof' });
+      this.#auditor.record(session, username, { event: 'login-failed', by: 'cluster-secret', reason: 'wrong proof' });
       return;
     }
     connection.account = LINK_USER;
     connection.authenticated = true;
     this.#tokens.left(connection);
-    this.#auditor.tell(session, username, { event: 'login', by: 'cluster-secret' });
+    this.#auditor.record(session, username, { event: 'login', by: 'cluster-secret' });
   }
 
   #byPassword(name: string, password: string): Login | Refusal {
@@ -223,18 +223,18 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   // --- audit log
 
   audit(session: SessionApi, event: AuditedEvent): void {
-    this.#auditor.tell(session, this.userOf(session).name, event);
+    this.#auditor.record(session, this.userOf(session).name, event);
   }
 
   /** Called before each record of a client. */
   writes(session: SessionView, sequence: number): void {
     const { engine, options } = this.#server;
     const file = options.config.values['audit-log'];
-    if (file !== '') this.#auditor.tellWriter(session, session.account.name, file, engine.origin.boot, sequence);
+    if (file !== '') this.#auditor.recordWriter(session, session.account.name, file, engine.origin.boot, sequence);
   }
 
   changesUsers(session: SessionApi, words: readonly string[]): void {
-    this.#auditor.tellUsers(session, this.userOf(session).name, words);
+    this.#auditor.recordUsers(session, this.userOf(session).name, words);
   }
 
   loggedOut(session: SessionView): void {
@@ -254,14 +254,14 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
    * Returns whether a refusal must wait until this node has caught up: an answered ACL SETUSER may not be applied here
    * yet.
    */
-  looksAgain(session: SessionView): boolean {
+  refreshesUsers(session: SessionView): boolean {
     const { engine } = this.#server;
-    if (session.usersLook !== undefined) return !session.usersLook.isOver;
+    if (session.usersRefresh !== undefined) return !session.usersRefresh.isOver;
     if (engine.leader === 0 || engine.loading || engine.reads.admit(LINEARIZABLE)) return false;
-    const look = { isOver: false };
-    session.usersLook = look;
+    const refresh = { isOver: false };
+    session.usersRefresh = refresh;
     engine.reads.take(LINEARIZABLE, () => {
-      look.isOver = true;
+      refresh.isOver = true;
       this.#server.resumeSoon(session);
     });
     return true;
@@ -276,9 +276,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     return this.#refused.newest(count, this.#server.monotonicMs());
   }
 
-  #note(session: SessionApi, told: Omit<Told, 'client'>): void {
+  #note(session: SessionApi, denial: Omit<Denial, 'client'>): void {
     this.#refused.add(
-      { ...told, client: clientLine(session.info) },
+      { ...denial, client: clientLine(session.info) },
       this.#server.monotonicMs(),
       this.#server.options.clock.wallMs(),
     );
@@ -442,7 +442,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 }
 
-type Told = Pick<RefusedEntry, 'reason' | 'context' | 'object' | 'username' | 'client'>;
+type Denial = Pick<RefusedEntry, 'reason' | 'context' | 'object' | 'username' | 'client'>;
 type Counted = Pick<RefusedEntry, 'count' | 'id' | 'createdMs' | 'updatedMs'>;
 
 /** Limits for counting repetitions, as in Redis: within a minute, among the newest ten. */
@@ -458,7 +458,7 @@ const shortened = (text: string): string =>
 /** Keeps ACL LOG: the newest refusals of this node. */
 class RefusedLog {
   /** Newest first. */
-  #entries: { told: Told; counted: Counted; atMs: number }[] = [];
+  #entries: { denial: Denial; counted: Counted; atMs: number }[] = [];
   #nextId = 0;
   readonly #lengthMax: () => number;
 
@@ -466,28 +466,28 @@ class RefusedLog {
     this.#lengthMax = lengthMax;
   }
 
-  add(all: Told, nowMs: number, wallMs: number): void {
-    const told = { ...all, object: shortened(all.object), username: shortened(all.username) };
+  add(all: Denial, nowMs: number, wallMs: number): void {
+    const denial = { ...all, object: shortened(all.object), username: shortened(all.username) };
     const same = this.#entries
       .slice(0, COMPARED)
       .find(
-        ({ told: { reason, context, object, username }, atMs }) =>
-          reason === told.reason &&
-          context === told.context &&
-          object === told.object &&
-          username === told.username &&
+        ({ denial: { reason, context, object, username }, atMs }) =>
+          reason === denial.reason &&
+          context === denial.context &&
+          object === denial.object &&
+          username === denial.username &&
           nowMs - atMs <= MERGE_WINDOW_MS,
       );
     const rest = this.#entries.filter((entry) => entry !== same);
     const before = same?.counted ?? { count: 0, id: this.#nextId++, createdMs: wallMs };
     const counted = { ...before, count: before.count + 1, updatedMs: wallMs };
-    this.#entries = [{ told, counted, atMs: nowMs }, ...rest].slice(0, this.#lengthMax());
+    this.#entries = [{ denial, counted, atMs: nowMs }, ...rest].slice(0, this.#lengthMax());
   }
 
   newest(count: number, nowMs: number): readonly RefusedEntry[] {
     return this.#entries
       .slice(0, count)
-      .map(({ told, counted, atMs }) => ({ ...told, ...counted, ageSeconds: (nowMs - atMs) / 1000 }));
+      .map(({ denial, counted, atMs }) => ({ ...denial, ...counted, ageSeconds: (nowMs - atMs) / 1000 }));
   }
 
   reset(): void {

@@ -33,7 +33,7 @@ assert(
 );
 
 /** Interval between warnings of a possible attack, as in Redis. */
-const ATTACK_TOLD_MS = 60_000;
+const ATTACK_WARNING_MS = 60_000;
 const MAX_CLIENTS = 'ERR max number of clients reached';
 const PROTECTED =
   'DENIED Holdfast is running in protected mode because protected mode is enabled and no password is set for the default user. ' +
@@ -44,7 +44,7 @@ export class Admission {
   readonly #server: Host;
   readonly #guests = new Set<SessionView>();
   readonly #snapshotters = new Set<SessionView>();
-  #attackToldUntilMs = -Infinity;
+  #attackWarnedUntilMs = -Infinity;
 
   constructor(server: Host) {
     this.#server = server;
@@ -99,7 +99,7 @@ export class Admission {
   }
 
   /** Checks the commands of guests, and HOLDFAST commands. Returns the refusal, if any. */
-  look(session: SessionView, spec: CommandSpec | undefined): string | undefined {
+  check(session: SessionView, spec: CommandSpec | undefined): string | undefined {
     if (
       session.authenticated &&
       (session.isLink || isSnapshotters(spec)) &&
@@ -131,8 +131,8 @@ export class Admission {
   closesForHttp(session: SessionView, args: Args): boolean {
     if (!args.is(0, 'POST') && !args.is(0, 'HOST:')) return false;
     const now = this.#server.monotonicMs();
-    if (now >= this.#attackToldUntilMs) {
-      this.#attackToldUntilMs = now + ATTACK_TOLD_MS;
+    if (now >= this.#attackWarnedUntilMs) {
+      this.#attackWarnedUntilMs = now + ATTACK_WARNING_MS;
       this.#server.log.warn(
         { client: session.socket.remoteAddr },
         'possible attack: closing a client that speaks HTTP; a web page may be trying to send commands',

@@ -45,7 +45,7 @@ export class BlockedReads implements KeyChanges {
   readonly #ready = new Set<BlockedRead>();
   #keyspace: Keyspace | undefined;
   #isLeaving = false;
-  readonly #hearing = new GuardedChanges(this, (thrown) => {
+  readonly #changeListener = new GuardedChanges(this, (thrown) => {
     if (thrown instanceof LocalFault) throw thrown;
     for (const { session } of [...this.#all.values()]) this.#server.failed(session, thrown);
   });
@@ -75,7 +75,7 @@ export class BlockedReads implements KeyChanges {
     });
     if (this.#isLeaving) this.#end(read, Errors.waitLost);
     else if (wait.timeoutMs > 0) this.#time(read, wait.timeoutMs);
-    if (wait.keys.length > 0) this.#hear();
+    if (wait.keys.length > 0) this.#onChange();
     const run = (): boolean => {
       if (!this.#answer(read, writer)) return false;
       this.#forget(read);
@@ -95,7 +95,7 @@ export class BlockedReads implements KeyChanges {
     const places = [...changed];
     changed.clear();
     return places.some((i) =>
-      this.#server.local.look(session, writer(), db, (context: CommandContext) => wait.look(context, i)),
+      this.#server.local.retryRead(session, writer(), db, (context: CommandContext) => wait.tryRead(context, i)),
     );
   }
 
@@ -112,7 +112,7 @@ export class BlockedReads implements KeyChanges {
     }
     // Waiting doesn't count as idleness for `timeout`.
     session.lastActiveMs = this.#server.monotonicMs();
-    if (this.#byKey.size === 0) this.#keyspace?.hear(this.#hearing, false);
+    if (this.#byKey.size === 0) this.#keyspace?.listen(this.#changeListener, false);
   }
 
   #time(read: BlockedRead, leftMs: number): void {
@@ -170,7 +170,7 @@ export class BlockedReads implements KeyChanges {
   stateChanged(): void {
     if (this.#byKey.size === 0 || !this.#server.engine.machine.bootstrapped || this.#keyspace === this.#server.keyspace)
       return;
-    this.#hear();
+    this.#onChange();
     for (const read of this.#all.values()) read.wait.keys.forEach((_, i) => this.#come(read, i));
   }
 
@@ -189,11 +189,11 @@ export class BlockedReads implements KeyChanges {
     return foreign === undefined ? undefined : slots.redirect(foreign, session.id);
   }
 
-  #hear(): void {
+  #onChange(): void {
     const { keyspace } = this.#server;
-    if (this.#keyspace !== keyspace) this.#keyspace?.hear(this.#hearing, false);
+    if (this.#keyspace !== keyspace) this.#keyspace?.listen(this.#changeListener, false);
     this.#keyspace = keyspace;
-    keyspace.hear(this.#hearing, true);
+    keyspace.listen(this.#changeListener, true);
   }
 
   #come(read: BlockedRead, i: number): void {

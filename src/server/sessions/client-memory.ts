@@ -23,7 +23,7 @@ export const OUTPUT_ALLOWANCE_BYTES = 16 * MiB;
 const MACHINE_SHARE = 1 / 4;
 
 /** Growth of unsent bytes that causes a check of all connections, besides the regular ones. */
-const LOOK_BYTES = 64 * MiB;
+const CHECK_BYTES = 64 * MiB;
 
 export class ClientMemory {
   readonly #server: Host;
@@ -68,7 +68,7 @@ export class ClientMemory {
   /** Counts new unsent bytes. One transaction or script can cause very many messages. */
   grew(bytes: number): void {
     this.#grownBytes += bytes;
-    if (this.#grownBytes < LOOK_BYTES) return;
+    if (this.#grownBytes < CHECK_BYTES) return;
     this.#grownBytes = 0;
     this.#evict(this.roomBytes);
   }

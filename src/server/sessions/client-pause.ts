@@ -8,7 +8,7 @@ import type { SessionView } from './session-view.ts';
 type Host = Pick<ServerHost, 'blocked' | 'engine' | 'flush' | 'monotonicMs' | 'options' | 'resumeSoon' | 'sessions'>;
 
 /** Interval between checks for writes under way. */
-const LOOK_MS = 5;
+const POLL_MS = 5;
 
 export class ClientPause {
   readonly #server: Host;
@@ -43,7 +43,7 @@ export class ClientPause {
     for (const session of sessions.values()) {
       if (session.order.pendingWrites === 0 || blocked.has(session.id)) continue;
       if (this.#server.monotonicMs() >= untilMs) break;
-      clock.after(LOOK_MS, () => this.#whenAnswered(untilMs, done));
+      clock.after(POLL_MS, () => this.#whenAnswered(untilMs, done));
       return;
     }
     done();

@@ -30,7 +30,7 @@ export class CommandGate {
   refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined {
     const { checks, table } = this.#server;
     if ((session.modes & SessionMode.guest) !== 0 || spec?.group === 'holdfast') {
-      const turnedAway = this.#admission.look(session, spec);
+      const turnedAway = this.#admission.check(session, spec);
       if (turnedAway !== undefined) return turnedAway;
     }
     if (spec === undefined) return this.#admission.closesForHttp(session, args) ? '' : table.unknownFault(args);
@@ -88,7 +88,7 @@ export class CommandGate {
     const { account, transaction } = session;
     if (!session.authenticated && !accounts.isOpen) {
       if (!accounts.knowsUsers) return accounts.noUsersError;
-      accounts.looksAgain(session);
+      accounts.refreshesUsers(session);
       return Errors.noAuth;
     }
     // Linearizable reads are judged when they run.
@@ -98,7 +98,7 @@ export class CommandGate {
     const refused = refusalOf(account, table, spec, args, 'toplevel', accounts.scopeOf(session));
     if (refused === undefined) return undefined;
     if (!accounts.knowsUsers) return accounts.noUsersError;
-    if (!accounts.looksAgain(session))
+    if (!accounts.refreshesUsers(session))
       accounts.refused(session.id, account, refused, transaction.active ? 'multi' : 'toplevel');
     return refused.text;
   }

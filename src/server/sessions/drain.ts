@@ -12,7 +12,7 @@ import type { SessionView } from './session-view.ts';
 
 type Host = Pick<ServerHost, 'flush' | 'monotonicMs' | 'options' | 'sessions'>;
 
-const LOOK_MS = 10;
+const POLL_MS = 10;
 const PATIENCE_MS = 1000;
 /** Replicas and monitors write nothing, and should see the last writes. */
 const MODES_KEPT = SessionMode.monitor | SessionMode.replica;
@@ -29,14 +29,14 @@ export function drain(server: Host, waitMs: number, done: () => void): void {
     quietAfterMs.set(session, session.lastActiveMs);
     return wasQuiet;
   };
-  const look = (): void => {
+  const check = (): void => {
     const spentMs = server.monotonicMs() - beganMs;
     const isDue = spentMs >= Math.min(PATIENCE_MS, waitMs / 2);
     const open = sessions.filter(({ id }) => server.sessions.has(id));
     for (const session of open) if (isDue || isPausing(session)) session.drain();
     server.flush();
-    if (open.length > 0 && spentMs < waitMs) server.options.clock.after(LOOK_MS, look);
+    if (open.length > 0 && spentMs < waitMs) server.options.clock.after(POLL_MS, check);
     else done();
   };
-  look();
+  check();
 }

@@ -56,12 +56,12 @@ export class LocalCommands {
     const context = this.#prepare(session, reply, timeMs, db);
     if (context.slots.isPartial && this.#isElsewhere(context, session, slotOfKeys(spec, args))) return false;
     const mark = markOf(reply);
-    const told = this.#server.watching.monitors.mark;
+    const monitorMark = this.#server.watching.monitors.mark;
     context.mayWait = true;
     this.#runCounted(context, spec, args);
     if (context.expiredSeen) {
       truncate(reply, mark);
-      this.#server.watching.monitors.takeBack(told);
+      this.#server.watching.monitors.takeBack(monitorMark);
       return true;
     }
     context.listener?.ran(context);
@@ -73,9 +73,9 @@ export class LocalCommands {
     return false;
   }
 
-  /** Shows a waiting read the present state. Returns the result of `look`. */
-  look(session: SessionView, reply: Reply, db: number, look: (context: CommandContext) => boolean): boolean {
-    return look(this.#prepare(session, reply, this.#server.engine.machine.timeMs, db));
+  /** Shows a waiting read the present state. Returns the result of `tryRead`. */
+  retryRead(session: SessionView, reply: Reply, db: number, tryRead: (context: CommandContext) => boolean): boolean {
+    return tryRead(this.#prepare(session, reply, this.#server.engine.machine.timeMs, db));
   }
 
   runReadOnlyExec(session: SessionView, queued: QueuedCommands, reply: Reply, timeMs: number, db: number): boolean {
@@ -94,7 +94,7 @@ export class LocalCommands {
     }
     reply.array(queued.count);
     const args = this.#readArgs;
-    const told = this.#server.watching.monitors.mark;
+    const monitorMark = this.#server.watching.monitors.mark;
     session.inExec = true;
     try {
       for (let at = 0, i = 0; i < queued.count; i++) {
@@ -108,7 +108,7 @@ export class LocalCommands {
           continue;
         }
         truncate(reply, mark);
-        this.#server.watching.monitors.takeBack(told);
+        this.#server.watching.monitors.takeBack(monitorMark);
         session.db = db;
         return true;
       }
@@ -144,7 +144,7 @@ export class LocalCommands {
     this.#runCounted(this.#prepare(session, reply, this.#server.engine.machine.timeMs, session.db), spec, args);
     this.runningSession = undefined;
     const { monitors } = this.#server.watching;
-    if (monitors.size > 0) monitors.tellInTurn(session, spec, args);
+    if (monitors.size > 0) monitors.feedInTurn(session, spec, args);
     if (spec.group !== 'connection' && !session.transaction.active) this.#server.tracking.choose(session, false);
   }
 

@@ -66,12 +66,12 @@ export class Monitors {
     const session = this.#host.sessions.get(sessionId);
     // A command that waited was shown when its wait began.
     if (session === undefined || command === undefined || comeKey !== 0) return;
-    if (!isInScript) return this.tell(session, command, args, db.number);
+    if (!isInScript) return this.feed(session, command, args, db.number);
     this.#called.simple(this.#line(`${db.number} lua`, command, args));
     this.#ask();
   }
 
-  tell(session: SessionView, command: CommandDeclaration, args: Args, db: number): void {
+  feed(session: SessionView, command: CommandDeclaration, args: Args, db: number): void {
     const called = this.#called.take();
     if (!command.flags.includes('admin')) {
       const { isUnix, remoteAddr } = session.socket;
@@ -92,12 +92,12 @@ export class Monitors {
   }
 
   /** Shows a session command after earlier ones whose replies are not known yet. */
-  tellInTurn(session: SessionView, command: CommandDeclaration, args: Args): void {
+  feedInTurn(session: SessionView, command: CommandDeclaration, args: Args): void {
     const { db, order } = session;
-    if (order.idle) return this.tell(session, command, args, db);
+    if (order.idle) return this.feed(session, command, args, db);
     const copy = copyOf(args);
     const run = (): boolean => {
-      this.tell(session, command, copy, db);
+      this.feed(session, command, copy, db);
       return true;
     };
     order.wait({ after: order.sent, run, giveUp: run });

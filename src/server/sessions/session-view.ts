@@ -10,7 +10,7 @@ import type { HasModes } from './session-modes.ts';
 import type { Transaction } from './transaction.ts';
 
 /** Wait of one command for the cluster's current users. Once it is over, a refusal is final. */
-export interface UsersLook {
+export interface UsersRefresh {
   isOver: boolean;
 }
 
@@ -25,7 +25,7 @@ export interface SessionView extends SessionApi, HasModes {
   account: User;
   readonly lastSpec: CommandSpec | undefined;
   inExec: boolean;
-  usersLook: UsersLook | undefined;
+  usersRefresh: UsersRefresh | undefined;
   readonly closing: boolean;
   readonly closingWhenAnswered: boolean;
   drain(): void;

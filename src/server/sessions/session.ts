@@ -29,7 +29,7 @@ import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
 import { SessionMode } from './session-modes.ts';
-import type { UsersLook } from './session-view.ts';
+import type { UsersRefresh } from './session-view.ts';
 import { TransactionRunner } from './transaction-runner.ts';
 import { loggedForm, recordFault, Transaction } from './transaction.ts';
 import { LINEARIZABLE, WaitingReads, type Ticket, type WaitingReadsHost } from './waiting-reads.ts';
@@ -37,7 +37,7 @@ import { LINEARIZABLE, WaitingReads, type Ticket, type WaitingReadsHost } from '
 /** Bytes of waiting input above which the socket is not read. */
 const INPUT_PAUSE_BYTES = 1024 * 1024;
 /** Commands between two looks at the clock. */
-const COMMANDS_PER_LOOK = 16;
+const COMMANDS_PER_CLOCK_CHECK = 16;
 /** Arguments that a connection keeps room for. */
 const ARGUMENTS_KEPT = 1024;
 
@@ -76,7 +76,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   closing = false;
   modes = 0;
   /** Set while a command waits because its refusal may rest on outdated users (accounts.ts). */
-  usersLook: UsersLook | undefined;
+  usersRefresh: UsersRefresh | undefined;
   inExec = false;
   /** In the server's list of sessions to flush, or to resume. */
   dirty = false;
@@ -144,12 +144,12 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.decoder.bulkBytesMax = this.isLink ? RECORD_BYTES_MAX : settings['proto-max-bulk-len'];
     this.decoder.authenticated = this.authenticated || this.#server.accounts.isOpen;
     this.decoder.feed(chunk);
-    this.#look(this.lastActiveMs);
+    this.#yieldIfDue(this.lastActiveMs);
     this.process();
   }
 
   /** Postpones the remaining input if this turn's time is over. */
-  #look(nowMs: number): void {
+  #yieldIfDue(nowMs: number): void {
     if (this.#heldOver || !this.#server.inputScheduler.isOver(nowMs)) return;
     this.#heldOver = true;
     this.#server.inputScheduler.leave(this);
@@ -164,13 +164,13 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   process(): void {
     if (this.#processing || this.closing) return;
     this.#processing = true;
-    this.#reads.look();
+    this.#reads.requireAdmission();
     const outputRoom = this.outputAllowance - this.socket.bufferedBytes;
     let commands = 0;
     try {
       while (!this.closing && !this.#deferred && !this.#closeWhenAnswered) {
         if (this.#isDrained) break;
-        if (++commands % COMMANDS_PER_LOOK === 0) this.#look(this.monotonicMs());
+        if (++commands % COMMANDS_PER_CLOCK_CHECK === 0) this.#yieldIfDue(this.monotonicMs());
         this.#isOutputStalled = this.writer.pendingBytes > outputRoom;
         if (this.#isOutputStalled || this.#heldOver) break;
         if (this.#stalled !== undefined) {
@@ -178,7 +178,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
           this.#stalled = undefined;
           assert(parseRequestInto(this.#args, bytes, 0, bytes.length), 'a stalled command must parse again');
           if (!this.#tryCommand(this.#args, 0, bytes.length)) break;
-          this.usersLook = undefined;
+          this.usersRefresh = undefined;
           continue;
         }
         const result = this.decoder.next(this.#args);
@@ -373,7 +373,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
 
   /** Stalls the command instead while its refusal may rest on outdated users. */
   #refuse(spec: CommandSpec | undefined, text: string): boolean {
-    return this.usersLook?.isOver !== false && this.#reject(spec, text);
+    return this.usersRefresh?.isOver !== false && this.#reject(spec, text);
   }
 
   #reject(spec: CommandSpec | undefined, text: string): true {
@@ -500,7 +500,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   // --- session commands
 
   #runSession(spec: CommandSpec, args: Args): void {
-    this.#reads.look();
+    this.#reads.requireAdmission();
     const before = this.replyMode;
     const silent = before !== 'on' && this.#takeSilence() && spec.name !== 'reply';
     this.#silentCommand = silent;

@@ -47,7 +47,7 @@ export class WaitingReads {
   }
 
   /** Requires a new admission: a new run over the input begins, or a command may have changed what reads may see. */
-  look(): void {
+  requireAdmission(): void {
     this.admittedMs = -1;
   }
 

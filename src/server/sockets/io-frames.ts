@@ -6,7 +6,7 @@ export const Event = {
   connected: 1,
   data: 2,
   ended: 3,
-  /** The kernel has taken all output up to a writeAndTell. */
+  /** The kernel has taken all output up to a writeAndNotify. */
   taken: 4,
   /** Connection closed. Bytes: code and text of the error, if any. */
   closed: 5,
@@ -19,7 +19,7 @@ export const Event = {
 export const Order = {
   write: 1,
   /** Writes, and asks for `taken` once the kernel has these bytes. */
-  writeAndTell: 2,
+  writeAndNotify: 2,
   pause: 3,
   resume: 4,
   end: 5,

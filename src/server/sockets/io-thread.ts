@@ -46,7 +46,7 @@ export class IoThread implements ClientEvents {
     receiveHandles(handles, (text, handle) => {
       const [number, slot, ...unixPath] = text.split(' ');
       this.#next = { number: Number(number), slot: Number(slot) };
-      if (handle === undefined) return this.#tell(Event.refused, this.#next.number, NO_BYTES);
+      if (handle === undefined) return this.#send(Event.refused, this.#next.number, NO_BYTES);
       this.#connections.keepAliveSeconds = this.#taken[KEEP_ALIVE_AT]!;
       this.#connections.take(handle, unixPath.length === 0 ? undefined : unixPath.join(' '));
     });
@@ -61,7 +61,7 @@ export class IoThread implements ClientEvents {
     this.#bySocket.set(socket, served);
     Atomics.store(this.#taken, served.slot, 0);
     const { remoteAddr, localAddr, fd, isUnix, isLoopback } = socket;
-    this.#tellText(
+    this.#sendText(
       Event.connected,
       served.number,
       JSON.stringify({ remoteAddr, localAddr, fd, isUnix, isLoopback } satisfies SocketFacts),
@@ -69,13 +69,13 @@ export class IoThread implements ClientEvents {
   }
 
   data(socket: ClientSocket, chunk: Uint8Array): void {
-    this.#tell(Event.data, this.#bySocket.get(socket)!.number, chunk);
+    this.#send(Event.data, this.#bySocket.get(socket)!.number, chunk);
     // PAUSE may be among the orders, and Node.js reads on as long as there is data.
     if (!this.#orders.isEmpty) this.#carryOut();
   }
 
   ended(socket: ClientSocket): void {
-    this.#tell(Event.ended, this.#bySocket.get(socket)!.number, NO_BYTES);
+    this.#send(Event.ended, this.#bySocket.get(socket)!.number, NO_BYTES);
   }
 
   drained(): void {
@@ -86,7 +86,7 @@ export class IoThread implements ClientEvents {
     const { number } = this.#bySocket.get(socket)!;
     this.#bySocket.delete(socket);
     this.#byNumber.delete(number);
-    this.#tellText(
+    this.#sendText(
       Event.closed,
       number,
       error === undefined ? '' : `${(error as NodeJS.ErrnoException).code ?? ''} ${error.message}`,
@@ -94,14 +94,14 @@ export class IoThread implements ClientEvents {
   }
 
   trouble(text: string): void {
-    this.#tellText(Event.trouble, 0, text);
+    this.#sendText(Event.trouble, 0, text);
   }
 
-  #tellText(kind: number, number: number, text: string): void {
-    this.#tell(kind, number, Buffer.from(text).subarray(0, FRAME_BYTES_MAX));
+  #sendText(kind: number, number: number, text: string): void {
+    this.#send(kind, number, Buffer.from(text).subarray(0, FRAME_BYTES_MAX));
   }
 
-  #tell(kind: number, number: number, bytes: Uint8Array): void {
+  #send(kind: number, number: number, bytes: Uint8Array): void {
     const events = this.#events;
     while (!events.write(kind, number, bytes, 0, bytes.length)) {
       events.askForRoom();
@@ -141,7 +141,7 @@ export class IoThread implements ClientEvents {
     switch (this.#orders.kind) {
       case Order.write:
         return this.#write(served, false);
-      case Order.writeAndTell:
+      case Order.writeAndNotify:
         return this.#write(served, true);
       case Order.pause:
         return socket.pause();
@@ -156,7 +156,7 @@ export class IoThread implements ClientEvents {
     }
   }
 
-  #write(served: Served, tells: boolean): void {
+  #write(served: Served, notifies: boolean): void {
     const { socket } = served;
     const orders = this.#orders;
     const length = orders.end - orders.start;
@@ -165,12 +165,12 @@ export class IoThread implements ClientEvents {
     socket.writeShort(this.#chunk, length);
     if (socket.bufferedBytes === 0) {
       this.#note(served);
-      if (tells) this.#tell(Event.taken, served.number, NO_BYTES);
+      if (notifies) this.#send(Event.taken, served.number, NO_BYTES);
       return;
     }
     socket.write([NO_BYTES], () => {
       this.#note(served);
-      if (tells && this.#byNumber.has(served.number)) this.#tell(Event.taken, served.number, NO_BYTES);
+      if (notifies && this.#byNumber.has(served.number)) this.#send(Event.taken, served.number, NO_BYTES);
     });
   }
 

@@ -327,7 +327,7 @@ class ThreadSocket implements ClientSocket {
   #sent = 0;
   #parts: Part[] = [];
   #queuedBytes = 0;
-  /** Number of writeAndTell without an answer. */
+  /** Number of writeAndNotify without an answer. */
   #asked = 0;
   /** True if `drained` must be called later. */
   #wasFull = false;
@@ -414,9 +414,9 @@ class ThreadSocket implements ClientSocket {
     while (part.from < bytes.length) {
       const to = Math.min(bytes.length, part.from + CHUNK_BYTES);
       if (this.sendingBytes > 0 && this.sendingBytes + to - part.from > WINDOW_BYTES) return false;
-      const tells = this.#wasFull;
-      if (!this.#thread.order(this, tells ? Order.writeAndTell : Order.write, bytes, part.from, to)) return false;
-      if (tells) this.#asked++;
+      const notifies = this.#wasFull;
+      if (!this.#thread.order(this, notifies ? Order.writeAndNotify : Order.write, bytes, part.from, to)) return false;
+      if (notifies) this.#asked++;
       this.#sent = (this.#sent + to - part.from) | 0;
       this.#queuedBytes -= to - part.from;
       part.from = to;
@@ -424,7 +424,7 @@ class ThreadSocket implements ClientSocket {
     return true;
   }
 
-  /** Notes that the kernel has taken all output up to a writeAndTell. */
+  /** Notes that the kernel has taken all output up to a writeAndNotify. */
   taken(): void {
     this.#asked--;
     this.push();
@@ -432,7 +432,7 @@ class ThreadSocket implements ClientSocket {
     if (this.bufferedBytes > 0) {
       // Output sent since then was not marked: ask again.
       this.#asked++;
-      this.#order(Order.writeAndTell);
+      this.#order(Order.writeAndNotify);
       return;
     }
     this.#wasFull = false;

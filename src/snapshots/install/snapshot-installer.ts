@@ -43,8 +43,8 @@ const SLICE_MS = 4;
 const CHUNK_BYTES = 32 * KiB;
 const REPORT_MS = 5000;
 /** Failed searches for a published snapshot that are all logged, and interval for later ones. */
-const CONFIRM_FAILURES_TOLD = 3;
-const CONFIRM_TOLD_EVERY = 20;
+const CONFIRM_FAILURES_LOGGED = 3;
+const CONFIRM_LOG_EVERY = 20;
 /** Failed searches, or failed attempts to start from an unreachable store, after which a peer is asked. */
 const FETCH_AFTER_FAILURES = 3;
 /** Consecutive failures without a byte after which a download for consensus is given up. */
@@ -173,7 +173,7 @@ export class StoredSnapshots implements SnapshotInstaller {
           'object-store as on the other nodes',
       );
     }
-    const look = async (failures: number): Promise<void> => {
+    const check = async (failures: number): Promise<void> => {
       const snapshot = wanted();
       const reason = await this.#missing(snapshot, failures);
       if (reason === undefined) {
@@ -181,16 +181,16 @@ export class StoredSnapshots implements SnapshotInstaller {
         return;
       }
       const seconds = backoffMs(failures) / 1000;
-      const isTold = failures <= CONFIRM_FAILURES_TOLD || failures % CONFIRM_TOLD_EVERY === 0;
-      if (isTold)
+      const isLogged = failures <= CONFIRM_FAILURES_LOGGED || failures % CONFIRM_LOG_EVERY === 0;
+      if (isLogged)
         logger.warn(
           { index: snapshot.index, reason, seconds },
           "a published snapshot is missing from this node's object store: its log is not compacted, and grows " +
             'until the snapshot is found',
         );
-      clock.after(seconds * 1000, () => void look(failures + 1));
+      clock.after(seconds * 1000, () => void check(failures + 1));
     };
-    void look(1);
+    void check(1);
   }
 
   /** Returns why this node could not start from the snapshot, as far as a quick check tells. */

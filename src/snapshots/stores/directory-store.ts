@@ -45,7 +45,7 @@ const TEMPORARY = /^\.put-(.*)-(\d+)-[0-9a-f]{16}$/;
 const HOST = hostname();
 
 /** Bytes written between checks of the free space. */
-const LOOK_BYTES = 16 * MiB;
+const CHECK_BYTES = 16 * MiB;
 
 export interface DirectoryStoreOptions {
   /** Space to leave free for others: a share of the disk, or `bytesMax` if that is less. */
@@ -109,13 +109,13 @@ export class DirectoryStore implements ObjectStore {
     try {
       const check = new ContentCheck(options);
       const sliced = new SlicedFile(file);
-      let lookAt = 0;
+      let checkAt = 0;
       // Translate only errors of the file, not of the source.
       for await (const chunk of source) {
         check.update(chunk);
-        if (check.bytes >= lookAt) {
+        if (check.bytes >= checkAt) {
           await translated(what, () => this.#leaveRoom(what));
-          lookAt = check.bytes + LOOK_BYTES;
+          checkAt = check.bytes + CHECK_BYTES;
         }
         await translated(what, async () => {
           this.#before('write', key);

@@ -7,7 +7,7 @@
 //   2N           values whose parts are arriving, by the ids of their transfers
 //   2N + 1       number of parts that each of these has
 //
-// What must hold: hidden databases are changed only inside `unheard`, so no listener learns of them.
+// What must hold: hidden databases are changed only inside `silently`, so no listener learns of them.
 import { Database } from './database.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
 
@@ -48,7 +48,7 @@ export class HiddenDatabases {
   }
 
   /** Runs changes of which no listener is notified. */
-  unheard<Result>(run: () => Result): Result {
+  silently<Result>(run: () => Result): Result {
     const internals = this.#internals;
     const { changes } = internals;
     internals.changes = undefined;
@@ -63,7 +63,7 @@ export class HiddenDatabases {
   inStaged<Result>(run: () => Result): Result {
     this.#exchange();
     try {
-      return this.unheard(run);
+      return this.silently(run);
     } finally {
       this.#exchange();
     }
@@ -83,7 +83,7 @@ export class HiddenDatabases {
   }
 
   dropStaged(): void {
-    this.unheard(() => {
+    this.silently(() => {
       for (let number = 0; number < this.#visible; number++)
         if (this.staged(number).size > 0) this.staged(number).clear();
     });

@@ -39,34 +39,34 @@ export interface KeyChanges {
 
 /** Passes changes on to several listeners. */
 export class AllChanges implements KeyChanges {
-  readonly #hearers: readonly KeyChanges[];
+  readonly #listeners: readonly KeyChanges[];
 
-  constructor(hearers: readonly KeyChanges[]) {
-    this.#hearers = hearers;
+  constructor(listeners: readonly KeyChanges[]) {
+    this.#listeners = listeners;
   }
 
   added(db: number, key: Handle): void {
-    for (const hearer of this.#hearers) hearer.added(db, key);
+    for (const listener of this.#listeners) listener.added(db, key);
   }
 
   changed(db: number, key: Handle): void {
-    for (const hearer of this.#hearers) hearer.changed(db, key);
+    for (const listener of this.#listeners) listener.changed(db, key);
   }
 
   changedQuietly(db: number, key: Handle): void {
-    for (const hearer of this.#hearers) hearer.changedQuietly?.(db, key);
+    for (const listener of this.#listeners) listener.changedQuietly?.(db, key);
   }
 
   removed(db: number, key: Handle): void {
-    for (const hearer of this.#hearers) hearer.removed(db, key);
+    for (const listener of this.#listeners) listener.removed(db, key);
   }
 
   cleared(db: number): void {
-    for (const hearer of this.#hearers) hearer.cleared(db);
+    for (const listener of this.#listeners) listener.cleared(db);
   }
 
   swapped(a: number, b: number): void {
-    for (const hearer of this.#hearers) hearer.swapped(a, b);
+    for (const listener of this.#listeners) listener.swapped(a, b);
   }
 }
 

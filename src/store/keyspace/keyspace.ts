@@ -13,7 +13,7 @@ import { HiddenDatabases } from './hidden.ts';
 import { AllChanges, KeyspaceContext, type KeyChanges } from './keyspace-context.ts';
 import type { ByteSpan, Digest, Encoding, Handle, ValueType } from './types.ts';
 import { EVACUATE_FROM_START } from './value-kinds.ts';
-import type { ExpiryHearer, TypeValues, ValueTypeDefinition } from './value-type.ts';
+import type { ExpiryListener, TypeValues, ValueTypeDefinition } from './value-type.ts';
 
 export interface KeyspaceOptions {
   databases: number;
@@ -48,7 +48,7 @@ export class Keyspace {
   readonly #span: ByteSpan = { bytes: new Uint8Array(0), start: 0, end: 0 };
   /** Databases by number, the visible ones first; SWAPDB exchanges two of them. */
   readonly #all: Database[] = [];
-  #hearers: readonly KeyChanges[] = [];
+  #listeners: readonly KeyChanges[] = [];
   /** Position of the defragmentation cycle, which goes from the last key to the first in each database in turn. */
   #defragging = false;
   #defragDatabase = 0;
@@ -163,10 +163,10 @@ export class Keyspace {
   }
 
   /** Adds or removes a listener for changes of keys. */
-  hear(hearer: KeyChanges, isHearing: boolean): void {
-    const others = this.#hearers.filter((other) => other !== hearer);
-    this.#hearers = isHearing ? [...others, hearer] : others;
-    this.#internals.changes = this.#hearers.length > 1 ? new AllChanges(this.#hearers) : this.#hearers[0];
+  listen(listener: KeyChanges, isListening: boolean): void {
+    const others = this.#listeners.filter((other) => other !== listener);
+    this.#listeners = isListening ? [...others, listener] : others;
+    this.#internals.changes = this.#listeners.length > 1 ? new AllChanges(this.#listeners) : this.#listeners[0];
   }
 
   /**
@@ -243,8 +243,8 @@ export class Keyspace {
   }
 
   /** Deletes up to `max` elements whose deadline has passed, and the key if none is left. Returns how many. */
-  dropRunOut(db: Database, h: Handle, nowMs: number, max: number, hearer?: ExpiryHearer): number {
-    return this.values(this.type(h)).dropRunOut?.(db, h, nowMs, max, hearer) ?? 0;
+  dropRunOut(db: Database, h: Handle, nowMs: number, max: number, listener?: ExpiryListener): number {
+    return this.values(this.type(h)).dropRunOut?.(db, h, nowMs, max, listener) ?? 0;
   }
 
   /** False only if no value has elements with deadlines. Set to false by a search of all keys that finds none. */

@@ -92,7 +92,7 @@ export interface TypeValues {
   enlarge(db: Database, h: Handle): void;
 
   /** Deletes up to `max` elements whose deadline has passed, and the key if none is left. Returns how many. */
-  dropRunOut?(db: Database, h: Handle, nowMs: number, max: number, hearer?: ExpiryHearer): number;
+  dropRunOut?(db: Database, h: Handle, nowMs: number, max: number, listener?: ExpiryListener): number;
   /**
    * Creates a key, which must be absent, as a copy of another keyspace's value, in the form that the settings ask for.
    * For RESTORE.
@@ -101,7 +101,7 @@ export interface TypeValues {
 }
 
 /** Listener for the elements that `dropRunOut` deletes, so that their deletion can be propagated. */
-export interface ExpiryHearer {
+export interface ExpiryListener {
   /** Reports a hash's field that is about to go. The span is valid only during the call. */
   field(name: ByteSpan): void;
   /** Reports the number of a stream's oldest receipts that have gone. */

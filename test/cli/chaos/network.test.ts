@@ -37,13 +37,13 @@ async function connected(): Promise<{
   socket.on('error', () => undefined);
   socket.on('data', (chunk) => {
     bytes += chunk.length;
-    for (const look of lookers) look();
+    for (const check of lookers) check();
   });
   const echoed = (wanted: number): Promise<void> =>
     new Promise((resolve) => {
-      const look = (): void => void (bytes >= wanted && resolve());
-      lookers.add(look);
-      look();
+      const check = (): void => void (bytes >= wanted && resolve());
+      lookers.add(check);
+      check();
     });
   socket.write(hello(1));
   await echoed(20);

@@ -61,14 +61,14 @@ class Shard {
 
 function open(shards: readonly Shard[], source = SOURCE): ImportTarget {
   const lanes: Lane[] = shards.map((cluster, place) => ({ cluster, slots: TARGET.parts[place]!.slots }));
-  const unheard = (): void => undefined;
+  const ignore = (): void => undefined;
   return new ImportTarget(lanes, 1, {
     source,
     target: TARGET,
     flushes: false,
     skips: false,
-    waits: unheard,
-    crossesSlots: unheard,
+    waits: ignore,
+    crossesSlots: ignore,
   });
 }
 

@@ -31,7 +31,7 @@ export class Client {
       node.commitAll();
       for (const forward of node.forwards) node.commitForward(forward);
       if (node.outbox.some(({ type }) => type === 'read-index')) node.answerRead();
-      node.tellStatus(true);
+      node.answerStatus(true);
     }
     return this.socket.take();
   }
@@ -62,7 +62,7 @@ export function onBothRoles(
 /** Starts a leader whose peers run an older build. */
 export function leaderAtVersion(machineVersion: number): ManualNode {
   const node = new ManualNode();
-  node.tell({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
+  node.deliver({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
   node.state('leader', 1, 1);
   node.noop();
   node.commitAll();

@@ -17,17 +17,17 @@ const EVENTS = ['--notify-keyspace-events', 'KAn'];
 /** Returns the events of each command, as one text. A publication marks where each command's events end. */
 async function eventsOf(
   writer: Wire,
-  hearer: { wire(commands: readonly Command[], more?: number): Promise<string[]> },
+  listener: { wire(commands: readonly Command[], more?: number): Promise<string[]> },
   commands: readonly Command[],
 ): Promise<string[]> {
   const last = '$4\r\nlast\r\n';
   await writer.wire([['FLUSHALL']]);
-  await hearer.wire([['PSUBSCRIBE', '__keyspace*']]);
+  await listener.wire([['PSUBSCRIBE', '__keyspace*']]);
   const mark = (word: string): Command => ['PUBLISH', '__keyspace', word];
   await writer.wire([...commands.flatMap((command) => [command, mark('next')]), mark('last')]);
-  let heard = '';
-  while (!heard.endsWith(last)) heard += (await hearer.wire([], 1))[0]!;
-  return heard.split('$4\r\nnext\r\n');
+  let received = '';
+  while (!received.endsWith(last)) received += (await listener.wire([], 1))[0]!;
+  return received.split('$4\r\nnext\r\n');
 }
 
 for (const family of STRING_FAMILIES) {
@@ -154,7 +154,7 @@ describe('in a log of the version before', () => {
 
   function replyAtGate(line: string): string {
     const node = new ManualNode();
-    node.tell({ type: 'versions', others: [{ id: 2, name: 'n2', machineVersion: BEFORE }] });
+    node.deliver({ type: 'versions', others: [{ id: 2, name: 'n2', machineVersion: BEFORE }] });
     node.state('leader', 1, 1);
     node.noop();
     node.commitAll();

@@ -49,7 +49,7 @@ export class Browser {
     (this.#process.stdio[4] as Readable).setEncoding('utf8').on('data', (chunk: string) => {
       const messages = (rest + chunk).split('\0');
       rest = messages.pop() ?? '';
-      for (const text of messages) this.#hear(JSON.parse(text) as Message);
+      for (const text of messages) this.#receive(JSON.parse(text) as Message);
     });
   }
 
@@ -71,7 +71,7 @@ export class Browser {
     return browser;
   }
 
-  #hear({ id, method, params, result, error }: Message): void {
+  #receive({ id, method, params, result, error }: Message): void {
     const entry = method === 'Log.entryAdded' ? (params?.['entry'] as { level: string; source: string }) : undefined;
     if (method === 'Runtime.exceptionThrown' || (entry?.level === 'error' && entry.source !== 'network'))
       this.complaints.push(JSON.stringify(params));

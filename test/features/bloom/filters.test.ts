@@ -247,8 +247,8 @@ describe('on a node', () => {
 
   test('only a new key has an event, and only a change invalidates a cache', async () => {
     const node = await start('--notify-keyspace-events', 'EAn');
-    const [writer, hearer, cache] = [node.connect(), node.connect(), node.connect()];
-    await ask(hearer, 'PSUBSCRIBE __keyevent@0__:*');
+    const [writer, listener, cache] = [node.connect(), node.connect(), node.connect()];
+    await ask(listener, 'PSUBSCRIBE __keyevent@0__:*');
     await ask(writer, 'BF.ADD k x');
     await ask(cache, 'HELLO 3', 'CLIENT TRACKING ON', 'BF.EXISTS k y');
     await ask(writer, 'BF.ADD k x');
@@ -256,7 +256,7 @@ describe('on a node', () => {
     await ask(writer, 'BF.ADD k y');
     expect((await cache.wire([], 1)).map(parseReply)).toEqual([['invalidate', ['k']]]);
     await ask(writer, 'DEL k');
-    const events = (await hearer.wire([], 2)).map((text) => (parseReply(text) as string[])[2]);
+    const events = (await listener.wire([], 2)).map((text) => (parseReply(text) as string[])[2]);
     expect(events).toEqual(['__keyevent@0__:new', '__keyevent@0__:del']);
   });
 

@@ -222,7 +222,7 @@ describe('errors of the cluster', () => {
     const socket = node.connect(MEMCACHED_PORT);
     socket.sendBytes(bytesOf('set a 0 0 1 noreply\r\nx\r\nincr a 1\r\nmn\r\n'));
     node.clock.pass(1);
-    for (const { id } of node.proposals) node.tell({ type: 'appended', id, term: 1, index: 9 });
+    for (const { id } of node.proposals) node.deliver({ type: 'appended', id, term: 1, index: 9 });
     node.state('follower', 0, 2);
     node.clock.pass(5000);
     expect(socket.take()).toMatch(/^SERVER_ERROR UNCERTAIN [^\n]*\nMN\r\n$/);
@@ -361,7 +361,7 @@ describe('memcached-maxmemory', () => {
       client.ask(call, 'MULTI', call, 'EXEC');
       for (const forward of peer.forwards) {
         const { count, records } = forward;
-        node.tell({ type: 'forwarded', from: 2, id: ++forwards, term: 1, count, records: sentBy(2, records) });
+        node.deliver({ type: 'forwarded', from: 2, id: ++forwards, term: 1, count, records: sentBy(2, records) });
         peer.commitForward(forward);
       }
       node.commitAll();

@@ -37,13 +37,13 @@ class ManualConnection implements Connection {
   }
 }
 
-/** `look`: the leader's answer to the question how much has arrived. */
-function link(look: (nowMs: number) => Promise<RespValue>) {
+/** `check`: the leader's answer to the question how much has arrived. */
+function link(check: (nowMs: number) => Promise<RespValue>) {
   const clock = new ManualClock();
   const connections: ManualConnection[] = [];
   const connect = (): Promise<Connection> =>
     Promise.resolve(connections[connections.push(new ManualConnection()) - 1]!);
-  const sender = new StepSender({ ask: () => look(clock.nowMs), connect }, clock);
+  const sender = new StepSender({ ask: () => check(clock.nowMs), connect }, clock);
   const pass = async (seconds: number): Promise<void> => {
     await nextTurn();
     for (let i = 0; i < seconds; i++) {
@@ -71,8 +71,8 @@ test.each<[string, (nowMs: number) => Promise<RespValue>]>([
   ['another member leads, whose client has that id', (nowMs) => Promise.resolve(line(5001, nowMs))],
   ['the shard cannot be reached', () => Promise.reject(new Error('no answer'))],
   ['the shard is silent', () => new Promise(() => undefined)],
-])('a step fails within seconds if %s', async (_, look) => {
-  const { pass, send } = link(look);
+])('a step fails within seconds if %s', async (_, check) => {
+  const { pass, send } = link(check);
   const sent = send();
   await pass(5);
   expect(await Promise.race([sent, nextTurn('waits')])).toBe('failed');

@@ -25,7 +25,7 @@ test('the replicas of both shards end with the keys of their shard', () => {
   const shards = pair();
   const replicas = NAMES.map((name) => {
     const replica = new Harness();
-    const hear = (frame: Uint8Array): void => {
+    const onFrame = (frame: Uint8Array): void => {
       for (const command of parseReplies(frame)) {
         const words =
           command.kind === 'array' ? command.items.flatMap((item) => ('bytes' in item ? item.bytes : [])) : [];
@@ -33,7 +33,7 @@ test('the replicas of both shards end with the keys of their shard', () => {
       }
     };
     const { server } = shards.node(name);
-    server.replicas.stream.add({ dump: undefined, hear, takes: () => true }, server.keyspace);
+    server.replicas.stream.add({ dump: undefined, onFrame, takes: () => true }, server.keyspace);
     return replica;
   });
   moveKeys(shards);
@@ -63,14 +63,14 @@ test('the change stream tells keys that move apart from the changes of clients',
 test('the history of a key names its arrival', () => {
   const shards = pair();
   const { machine } = shards.node('to');
-  const told: string[] = [];
+  const reported: string[] = [];
   machine.listener = new KeyChangeListener(
     machine,
     () => true,
-    ({ name, cause, words }) => void told.push(`${cause} ${name} ${String(words?.[0])}`),
+    ({ name, cause, words }) => void reported.push(`${cause} ${name} ${String(words?.[0])}`),
   );
   moveKeys(shards);
-  expect(told).toEqual(expect.arrayContaining(['ARRIVED {b}list RESTORE', 'DEPARTED {b}deleted DEL']));
+  expect(reported).toEqual(expect.arrayContaining(['ARRIVED {b}list RESTORE', 'DEPARTED {b}deleted DEL']));
 });
 
 test('keys that move cause no notification', () => {

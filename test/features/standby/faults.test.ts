@@ -8,7 +8,7 @@ import { pair, type Region, type Regions } from './regions.ts';
 /** Gives the node a Follow that has not asked its standbys yet, as after a start. */
 function restartStandby(server: Server): void {
   const standby = new StandbyServer(server);
-  server.services = [...server.services, { applied: () => standby.look(), tick: () => standby.look() }];
+  server.services = [...server.services, { applied: () => standby.reconcile(), tick: () => standby.reconcile() }];
 }
 
 const SEEDS = Array.from({ length: Number(process.env['STANDBY_SEEDS'] ?? 4) }, (_, i) => i + 1);
@@ -18,7 +18,7 @@ function expectOnePrimaryAtMost({ all }: Regions): void {
 }
 
 /** Has A yield to B, and cuts both off before B hears of it. */
-async function yieldUnheard(regions: Regions, a: Region, b: Region): Promise<void> {
+async function yieldUnnoticed(regions: Regions, a: Region, b: Region): Promise<void> {
   regions.breaksAt = (words, before) => {
     if (!words.includes('YIELD') || before !== 'reply') return false;
     regions.unreachable.add(a.address).add(b.address);
@@ -62,7 +62,7 @@ describe('a switchover', () => {
 
   test('ends after its deadline if the primary has yielded', async () => {
     const { regions, a, b } = await pair();
-    await yieldUnheard(regions, a, b);
+    await yieldUnnoticed(regions, a, b);
     regions.unreachable.clear();
     await regions.caughtUp(a, b);
     expect(b.ask('INCR k')).toBe(2);
@@ -81,7 +81,7 @@ describe('a switchover', () => {
 
   test('is taken back by force on the old primary', async () => {
     const { regions, a, b } = await pair();
-    await yieldUnheard(regions, a, b);
+    await yieldUnnoticed(regions, a, b);
     regions.check = () => expectOnePrimaryAtMost(regions);
     expect(a.ask('HOLDFAST PROMOTE')).toMatch(/only with FORCE/);
     expect([a.ask('HOLDFAST PROMOTE FORCE'), a.ask('INCR k')]).toEqual(['OK', 2]);
@@ -92,7 +92,7 @@ describe('a switchover', () => {
 
   test('fences a successor which had taken over, if it was taken back', async () => {
     const { regions, a, b } = await pair();
-    await yieldUnheard(regions, a, b);
+    await yieldUnnoticed(regions, a, b);
     regions.unreachable.delete(a.address);
     await regions.until('the takeover', () => b.role === 'primary');
     a.ask('HOLDFAST PROMOTE FORCE');
@@ -103,7 +103,7 @@ describe('a switchover', () => {
 
   test('can be forced on the successor: the old primary is fenced, and keeps its data', async () => {
     const { regions, a, b } = await pair();
-    await yieldUnheard(regions, a, b);
+    await yieldUnnoticed(regions, a, b);
     b.ask('HOLDFAST PROMOTE FORCE');
     b.ask('INCR k');
     regions.unreachable.delete(b.address);
@@ -193,7 +193,7 @@ describe('a forced failover', () => {
 
   test('on both sides of a planned change leaves the old primary with the writes, and no alarm', async () => {
     const { regions, a, b } = await pair();
-    await yieldUnheard(regions, a, b);
+    await yieldUnnoticed(regions, a, b);
     for (const region of [a, b]) region.ask('HOLDFAST PROMOTE FORCE');
     regions.unreachable.delete(a.address);
     await regions.until('the alarm', () => /was promoted too/.test(b.info('follow_problem') ?? ''));

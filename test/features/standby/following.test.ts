@@ -165,16 +165,17 @@ describe('a standby', () => {
 
   test('tells its lag, and why the link is down', async () => {
     const { regions, a, b } = await pair();
-    const told = (): unknown[] => ['follow_link', 'follow_lag_seconds', 'follow_problem'].map((name) => b.info(name));
-    expect([...told(), a.info('follow_followers')]).toEqual(['up', '0', undefined, '1']);
+    const reported = (): unknown[] =>
+      ['follow_link', 'follow_lag_seconds', 'follow_problem'].map((name) => b.info(name));
+    expect([...reported(), a.info('follow_followers')]).toEqual(['up', '0', undefined, '1']);
     regions.cut(a);
     await regions.pass(3000);
-    expect(told()).toEqual(['down', '3', 'no connection to a:6379']);
+    expect(reported()).toEqual(['down', '3', 'no connection to a:6379']);
     for (const prefix of 'xyz') fill(a, prefix);
     regions.unreachable.clear();
     await regions.until('a part', () => Number(b.info('follow_lag_entries')) > 10);
     await regions.caughtUp(b, a);
-    expect([...told(), b.info('follow_lag_entries')]).toEqual(['up', '0', undefined, '0']);
+    expect([...reported(), b.info('follow_lag_entries')]).toEqual(['up', '0', undefined, '0']);
   });
 
   test('applies a step once, however often it is logged', async () => {
@@ -259,7 +260,7 @@ test('HOLDFAST FOLLOW changes nothing unless the cluster can be a standby of the
 test('each role is in snapshots and in the digest, and a cluster restored from any is a primary on its own', async () => {
   const { regions, a, b } = await pair();
   const roles: string[] = [];
-  const look = ({ node, state, role }: Region): void => {
+  const check = ({ node, state, role }: Region): void => {
     const machine = restored(snapshotOf(node.machine));
     expect(clusterRoleOf(machine).state).toEqual(state);
     clusterRoleOf(machine).restore({ ...state, epoch: 99 });
@@ -268,16 +269,16 @@ test('each role is in snapshots and in the digest, and a cluster restored from a
     expect([clusterRoleOf(machine).record, clusterRoleOf(machine).writeRefusal]).toEqual([undefined, undefined]);
     roles.push(state.fencing === undefined ? role : 'fencing');
   };
-  look(a);
-  look(b);
+  check(a);
+  check(b);
   regions.cut(a);
   a.ask('HOLDFAST LINK YIELD b PLAIN b:6379 0 0');
-  look(a);
+  check(a);
   b.ask('HOLDFAST PROMOTE FORCE');
-  look(b);
+  check(b);
   regions.unreachable.clear();
   await regions.until('the fence', () => a.role === 'fenced');
-  look(a);
+  check(a);
   expect(roles).toEqual(['primary', 'follower', 'yielded', 'fencing', 'fenced']);
 });
 

@@ -70,7 +70,7 @@ export class Region {
   /** Ends the work of the leader, and has it begin anew. Its proposals may still be committed. */
   changeLeader(): void {
     this.node.engine.role = 'follower';
-    standbyOf(this.node.server).look();
+    standbyOf(this.node.server).reconcile();
     this.node.engine.role = 'leader';
   }
 }

@@ -28,10 +28,10 @@ function stateOf(machine: Machine): unknown {
   ];
 }
 
-function beforeEntries({ node: { machine } }: Region, look: (entry: Uint8Array) => void): void {
+function beforeEntries({ node: { machine } }: Region, check: (entry: Uint8Array) => void): void {
   const begin = machine.begin.bind(machine);
   machine.begin = (entry, index, term, timeMs) => {
-    look(entry);
+    check(entry);
     begin(entry, index, term, timeMs);
   };
 }

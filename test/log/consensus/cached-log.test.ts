@@ -61,7 +61,7 @@ describe('entries that the cache has no room for', () => {
     write(1, 2);
     log.entries(2, 2, 1000);
     write(3, 3);
-    log.look(3, 3, 1000);
+    log.peek(3, 3, 1000);
     write(4, 5);
     expect(discarded).toEqual([1, 3, 4]);
   });

@@ -21,12 +21,12 @@ test('the engine is told that a snapshot is in place when its index is the commi
   const node = new Follower();
   node.append(2, 1, 0, 0, [entry(1, 1, 'a')], 1);
   node.fromEngine({ type: 'restored', base: { index: 40, term: 1, timeMs: 1040 }, configuration: undefined });
-  const installed = node.told.find(({ message }) => message.type === 'installed');
+  const installed = node.reported.find(({ message }) => message.type === 'installed');
   expect(installed).toEqual({ message: { type: 'installed', index: 40, accepted: true }, cellCommit: 40 });
   node.clock.pass(5);
   node.append(2, 1, 40, 1, [entry(41, 1, 'b')], 41);
   expect(node.fetch(41)).toEqual(['b']);
-  const committed = node.told.flatMap(({ message }) =>
+  const committed = node.reported.flatMap(({ message }) =>
     message.type === 'committed' ? message.entries.map(({ index }) => index) : [],
   );
   expect(committed).toEqual([1, 41]);
@@ -57,11 +57,13 @@ test('a node alone that starts from a snapshot hands the engine what the log has
   });
   node.clock.pass(5000);
   const delivered = (): number[] =>
-    node.told.flatMap(({ message }) => (message.type === 'committed' ? message.entries.map(({ index }) => index) : []));
+    node.reported.flatMap(({ message }) =>
+      message.type === 'committed' ? message.entries.map(({ index }) => index) : [],
+    );
   expect(delivered()).toEqual([]);
   node.fromEngine({ type: 'restored', base: { index: 40, term: 1, timeMs: 1040 }, configuration: undefined });
   node.clock.pass(5000);
   expect(delivered()).toEqual([41, 42, 43]);
-  const types = node.told.map(({ message }) => message.type);
+  const types = node.reported.map(({ message }) => message.type);
   expect(types.indexOf('installed')).toBeLessThan(types.indexOf('committed'));
 });

@@ -17,7 +17,7 @@ function loading(names: readonly string[]): Follower {
 test('not at its timeout, nor told to by a leader that hands over', () => {
   const node = loading(['n1', 'n2', 'n3']);
   node.clock.pass(5000);
-  node.hear(MessageType.timeoutNow, 2, { term: 1 });
+  node.receive(MessageType.timeoutNow, 2, { term: 1 });
   node.clock.pass(5000);
   expect([...node.sentOf(MessageType.preVote), ...node.sentOf(MessageType.vote)]).toEqual([]);
   expect(node.consensus.raft.role).toBe('follower');
@@ -34,7 +34,7 @@ test('not at its timeout, nor told to by a leader that hands over', () => {
 test('and votes meanwhile', () => {
   const node = loading(['n1', 'n2', 'n3']);
   node.clock.pass(5000);
-  node.hear(MessageType.vote, 2, { term: 2, index: 41, logTerm: 1 });
+  node.receive(MessageType.vote, 2, { term: 2, index: 41, logTerm: 1 });
   expect(node.sentOf(MessageType.voteResponse)).toEqual([expect.objectContaining({ to: 2, term: 2, reject: false })]);
 });
 

@@ -12,7 +12,7 @@ import type { Entry } from '../../../src/log/raft/types.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 
 const LAST_INDEX = 100;
-const LOOKS_MS = 1000;
+const CHECKS_MS = 1000;
 
 export interface Sent {
   readonly from: number;
@@ -176,7 +176,7 @@ export class Group {
   }
 
   /** Time passes, and what members say to one another arrives. */
-  talk(ms = LOOKS_MS): void {
+  talk(ms = CHECKS_MS): void {
     for (let passed = 0; passed < ms; passed += 50) {
       this.clock.pass(50);
       for (const member of this.members) if (!member.isAway) member.poison.tick();

@@ -279,7 +279,7 @@ describe('beside a witness', () => {
 });
 
 describe('a node that nobody can help', () => {
-  const LOOK_MS = 500;
+  const POLL_MS = 500;
 
   /** Two members with data, of which the second is away, and a witness. The first was killed at the record. */
   function alone(): { readonly group: Group; readonly member: Member } {
@@ -301,9 +301,9 @@ describe('a node that nobody can help', () => {
   test('tries again, with pauses that double up to five minutes, and keeps its time limit', () => {
     const { group, member } = alone();
     for (const seconds of [5, 10, 20, 40, 80, 160, 300, 300]) {
-      group.talk(seconds * 1000 - LOOK_MS);
+      group.talk(seconds * 1000 - POLL_MS);
       expect([tries(member), member.poison.state.reason]).toEqual([false, 'n2 cannot be asked']);
-      group.talk(2 * LOOK_MS);
+      group.talk(2 * POLL_MS);
       expect([tries(member), member.marks.retriedIndex]).toEqual([true, 0]);
       kill(member);
     }
@@ -330,9 +330,9 @@ describe('a node that nobody can help', () => {
     group.leader = 0;
     group.talk(60_000);
     group.leader = 1;
-    group.talk(5000 - LOOK_MS);
+    group.talk(5000 - POLL_MS);
     expect(tries(member)).toBe(false);
-    group.talk(2 * LOOK_MS);
+    group.talk(2 * POLL_MS);
     expect(tries(member)).toBe(true);
   });
 

@@ -71,20 +71,20 @@ function make(options: {
     diskBytesMax: () => options.diskMax ?? 0,
   });
   const published = (index: number, term = 1): void => keeper.published({ index, term, reference: new Uint8Array(1) });
-  const look = (): void => {
+  const check = (): void => {
     for (let i = 0; i < 20; i++) keeper.tick();
   };
-  return { cuts, offers, state, lines, published, look, keeper };
+  return { cuts, offers, state, lines, published, check, keeper };
 }
 
 describe('the log is cut', () => {
   test('not without a published snapshot, and never beyond the newest', () => {
-    const { cuts, offers, published, look } = make({});
-    look();
+    const { cuts, offers, published, check } = make({});
+    check();
     expect(cuts).toEqual([]);
     published(500);
     published(400);
-    look();
+    check();
     expect(cuts).toEqual([500]);
     expect(offers).toEqual([500]);
     published(950);
@@ -92,31 +92,31 @@ describe('the log is cut', () => {
   });
 
   test('not for a snapshot that was only loaded, which is offered until the log continues a published one', () => {
-    const { cuts, offers, state, published, look, keeper } = make({});
+    const { cuts, offers, state, published, check, keeper } = make({});
     state.base = 300;
     keeper.loaded({ index: 500, term: 1, reference: new Uint8Array(1) });
     published(200);
-    look();
+    check();
     expect([cuts, offers]).toEqual([[], [500, 500]]);
     published(400);
     expect(offers.at(-1)).toBe(400);
   });
 
   test('not beyond what is on this disk', () => {
-    const { cuts, state, published, look } = make({ persisted: 300 });
+    const { cuts, state, published, check } = make({ persisted: 300 });
     published(500);
     expect(cuts).toEqual([300]);
     state.persisted = 1000;
-    look();
+    check();
     expect(cuts).toEqual([300, 500]);
   });
 
   test('not beyond what a connected follower needs, up to a limit', () => {
-    const { cuts, state, published, look } = make({ peers: [peer(2, 700), peer(3, 990)] });
+    const { cuts, state, published, check } = make({ peers: [peer(2, 700), peer(3, 990)] });
     published(950);
     expect(cuts).toEqual([700]);
     state.peers = [peer(2, 990), peer(3, 990)];
-    look();
+    check();
     expect(cuts).toEqual([700, 900]);
     const far = make({ peers: [peer(2, 10), peer(3, 990)] });
     far.published(950);
@@ -163,25 +163,25 @@ describe('the log is cut', () => {
 });
 
 test('a log that grows is told of each time that it has doubled, and anew once it was cut', () => {
-  const { lines, state, published, look } = make({ keepMax: 400 });
-  const told = (): number => lines.splice(0).filter((line) => line.startsWith('the log is growing')).length;
+  const { lines, state, published, check } = make({ keepMax: 400 });
+  const reported = (): number => lines.splice(0).filter((line) => line.startsWith('the log is growing')).length;
   state.last = 800;
-  look();
-  expect(told()).toBe(0);
+  check();
+  expect(reported()).toBe(0);
   state.last = 801;
-  look();
-  look();
-  expect(told()).toBe(1);
+  check();
+  check();
+  expect(reported()).toBe(1);
   state.last = 7000;
-  for (let i = 0; i < 5; i++) look();
-  expect(told()).toBe(3);
+  for (let i = 0; i < 5; i++) check();
+  expect(reported()).toBe(3);
   state.persisted = 7000;
   published(6950);
-  look();
-  expect([state.base, told()]).toEqual([6900, 0]);
+  check();
+  expect([state.base, reported()]).toEqual([6900, 0]);
   state.last = 8000;
-  look();
-  expect(told()).toBe(1);
+  check();
+  expect(reported()).toBe(1);
 });
 
 describe('the log for a follower that starts from a snapshot', () => {
@@ -190,22 +190,22 @@ describe('the log for a follower that starts from a snapshot', () => {
     void Object.assign(state, { last, persisted: last });
 
   test('is kept while it loads and until it has caught up, however much that is, and then no longer', () => {
-    const { state, published, look } = make({ peers: [loading(900), peer(3, 1000)] });
+    const { state, published, check } = make({ peers: [loading(900), peer(3, 1000)] });
     published(900);
     grown(state, 3000);
     published(2900);
-    look();
+    check();
     expect(state.base).toBe(900);
     // It is there, and far behind: what it asks for next is there as well.
     state.peers = [peer(2, 900), peer(3, 3000)];
-    look();
+    check();
     expect(state.base).toBe(900);
     state.peers = [peer(2, 2000), peer(3, 3000)];
-    look();
+    check();
     expect(state.base).toBe(2000);
     // Near the end it is a follower like others: slow again, it is left behind.
     state.peers = [peer(2, 2800), peer(3, 3000)];
-    look();
+    check();
     expect(state.base).toBe(2800);
     grown(state, 4000);
     state.peers = [peer(2, 2800), peer(3, 4000)];

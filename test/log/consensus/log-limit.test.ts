@@ -17,7 +17,7 @@ const size = (node: Follower, bytes: number): void => {
   node.clock.pass(100);
 };
 const rooms = (node: Follower): boolean[] =>
-  node.told.flatMap(({ message }) => (message.type === 'log-room' ? [message.isFull] : []));
+  node.reported.flatMap(({ message }) => (message.type === 'log-room' ? [message.isFull] : []));
 const said = (node: Follower): string[] =>
   node.lines.splice(0).flatMap((line) => /^the log [^{]*log-disk-bytes-max[^{]*(?= )/.exec(line) ?? []);
 
@@ -75,7 +75,7 @@ test('the state of the log tells what it waits for', () => {
   const node = alone(LIMIT);
   size(node, 100 * MiB);
   node.fromEngine({ type: 'status', id: 1 });
-  const status = node.told.map(({ message }) => message).find((message) => message.type === 'status');
+  const status = node.reported.map(({ message }) => message).find((message) => message.type === 'status');
   expect(status).toMatchObject({
     log: { bytes: 100 * MiB, bytesMax: LIMIT, isFull: true, heldBy: 0, heldAt: 0, heldEntries: node.store.lastIndex },
   });
@@ -84,7 +84,7 @@ test('the state of the log tells what it waits for', () => {
 test('a node whose disk is full is away until there is room, then goes on by itself', () => {
   const node = alone(0);
   const news = (): unknown[] =>
-    node.told.splice(0).flatMap(({ message }): unknown[] => {
+    node.reported.splice(0).flatMap(({ message }): unknown[] => {
       if (message.type === 'state') return [[message.role, message.leader]];
       return message.type === 'log-failed'
         ? [[message.reason, message.isLasting]]

@@ -25,7 +25,7 @@ test('a connected peer is told of the members again', () => {
       () => undefined,
     );
   });
-  const told = () => ({
+  const reported = () => ({
     members: node.sent.filter(
       (sent) => typeof sent !== 'string' && sent.kind === 'configuration' && sent.at.index === 2,
     ).length,
@@ -33,16 +33,16 @@ test('a connected peer is told of the members again', () => {
       .length,
   });
   node.connect(2);
-  expect(told()).toEqual({ members: 1, directories: 1 });
+  expect(reported()).toEqual({ members: 1, directories: 1 });
   node.clock.pass(2500);
-  expect(told()).toEqual({ members: 3, directories: 3 });
+  expect(reported()).toEqual({ members: 3, directories: 3 });
 });
 
 test('a member that is taken in again is shown as rejoining until it says itself that it votes', () => {
   const node = new Follower();
   const isRejoining = (): boolean | undefined => {
     node.fromEngine({ type: 'status', id: 7 });
-    const { message } = node.told.findLast((told) => told.message.type === 'status')!;
+    const { message } = node.reported.findLast((reported) => reported.message.type === 'status')!;
     return message.type === 'status' ? message.members.find(({ id }) => id === 2)?.rejoining : undefined;
   };
   node.connect(2, true);

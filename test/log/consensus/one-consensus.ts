@@ -103,7 +103,7 @@ export class Follower {
   /** What goes to peers. */
   readonly sent: (PeerMessage | string)[] = [];
   /** What the engine is told, and the commit index in the shared cell at that moment. */
-  readonly told: { readonly message: ConsensusMessage; readonly cellCommit: number }[] = [];
+  readonly reported: { readonly message: ConsensusMessage; readonly cellCommit: number }[] = [];
   fromEngine!: (message: EngineMessage) => void;
   /** Warnings and errors. */
   readonly lines: string[] = [];
@@ -145,7 +145,7 @@ export class Follower {
         dropObserver: (_observer, reason) => expect.fail(reason),
       },
       link: {
-        send: (message) => void this.told.push({ message, cellCommit: this.#cellCommit }),
+        send: (message) => void this.reported.push({ message, cellCommit: this.#cellCommit }),
         onMessage: (handler) => (this.fromEngine = handler),
       },
       clock: this.clock,
@@ -166,17 +166,17 @@ export class Follower {
 
   /** `from` leads `term`, and sends these entries behind `index`. */
   append(from: number, term: number, index: number, logTerm: number, entries: readonly Entry[], commit: number): void {
-    this.hear(MessageType.append, from, { term, index, logTerm, entries, commit });
+    this.receive(MessageType.append, from, { term, index, logTerm, entries, commit });
   }
 
-  hear(type: MessageType, from: number, fields: Partial<Message>): void {
+  receive(type: MessageType, from: number, fields: Partial<Message>): void {
     const message = makeMessage(type, from, 1, 0, fields);
     this.#events.message(from, encodeRaftHead(message), raftBody(message));
     this.clock.pass(5);
   }
 
   /** A whole peer message, as it comes. */
-  hearBytes(from: number, head: Uint8Array, body: readonly Uint8Array[]): void {
+  receiveBytes(from: number, head: Uint8Array, body: readonly Uint8Array[]): void {
     this.#events.message(from, head, body);
     this.clock.pass(5);
   }

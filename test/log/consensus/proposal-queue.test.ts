@@ -11,10 +11,10 @@ function leader(): Follower {
   const node = new Follower();
   node.connect(2);
   node.clock.pass(ELECTION_MS);
-  node.hear(MessageType.preVoteResponse, 2, { term: 1 });
-  node.hear(MessageType.voteResponse, 2, { term: 1 });
+  node.receive(MessageType.preVoteResponse, 2, { term: 1 });
+  node.receive(MessageType.voteResponse, 2, { term: 1 });
   acknowledge(node);
-  expect(node.told.findLast(({ message }) => message.type === 'state')?.message).toMatchObject({
+  expect(node.reported.findLast(({ message }) => message.type === 'state')?.message).toMatchObject({
     role: 'leader',
     term: 1,
   });
@@ -24,7 +24,11 @@ function leader(): Follower {
 /** Node 2 has everything that it was sent. */
 function acknowledge(node: Follower): void {
   const last = node.sentOf(MessageType.append).findLast(({ to }) => to === 2)!;
-  node.hear(MessageType.appendResponse, 2, { term: 1, index: last.index + last.entries.length, context: last.context });
+  node.receive(MessageType.appendResponse, 2, {
+    term: 1,
+    index: last.index + last.entries.length,
+    context: last.context,
+  });
 }
 
 const propose = (node: Follower, id: number): void =>
@@ -35,8 +39,8 @@ const propose = (node: Follower, id: number): void =>
     entry: makeEntry(EntryKind.commands, 1, 1, 1000 + id, Buffer.from(`entry ${id}`)),
   });
 
-const refusals = ({ told }: Follower): unknown[] =>
-  told.flatMap(({ message }) => (message.type === 'refused' ? [[message.id, message.reason]] : []));
+const refusals = ({ reported }: Follower): unknown[] =>
+  reported.flatMap(({ message }) => (message.type === 'refused' ? [[message.id, message.reason]] : []));
 
 const texts = ({ store }: Follower): string[] =>
   store.entries.map((bytes) => Buffer.from(bytes.subarray(40)).toString()).filter((text) => text.startsWith('entry'));
@@ -50,7 +54,7 @@ test('a handover that comes to nothing costs them its time, and no more', () => 
   expect(texts(node)).toEqual([]);
   for (let ms = 0; ms < 2 * ELECTION_MS; ms += 50) {
     node.clock.pass(50);
-    node.hear(MessageType.heartbeatResponse, 2, {
+    node.receive(MessageType.heartbeatResponse, 2, {
       term: 1,
       context: node.sentOf(MessageType.heartbeat).at(-1)?.context ?? 0,
     });
@@ -63,7 +67,7 @@ test('a transfer that succeeds refuses them, for another term has begun', () => 
   const node = leader();
   node.fromEngine({ type: 'transfer', id: 1, target: 2 });
   propose(node, 1);
-  node.hear(MessageType.vote, 2, { term: 2, index: 1, logTerm: 1, transfer: true });
+  node.receive(MessageType.vote, 2, { term: 2, index: 1, logTerm: 1, transfer: true });
   expect(refusals(node)).toEqual([[1, 'the term is over']]);
   expect(texts(node)).toEqual([]);
 });

@@ -15,21 +15,22 @@ function leader(versions: readonly number[] = [VERSION, VERSION]): Follower {
   });
   versions.forEach((version, i) => node.connect(i + 2, false, version));
   while (node.sentOf(MessageType.preVote).length === 0) node.clock.pass(50);
-  node.hear(MessageType.preVoteResponse, 2, { term: 2 });
-  node.hear(MessageType.voteResponse, 2, { term: 2 });
+  node.receive(MessageType.preVoteResponse, 2, { term: 2 });
+  node.receive(MessageType.voteResponse, 2, { term: 2 });
   expect(node.consensus.raft.role).toBe('leader');
   const { lastIndex } = node.consensus.raft;
-  node.hear(MessageType.appendResponse, 2, { term: 2, index: lastIndex });
-  node.hear(MessageType.appendResponse, 3, { term: 2, index: lastIndex - 1 });
+  node.receive(MessageType.appendResponse, 2, { term: 2, index: lastIndex });
+  node.receive(MessageType.appendResponse, 3, { term: 2, index: lastIndex - 1 });
   return node;
 }
 
 const say = (node: Follower, from: number, isReady: boolean): void =>
-  node.hearBytes(from, encodeSelfReport(1000, isReady), []);
+  node.receiveBytes(from, encodeSelfReport(1000, isReady), []);
 
 /** Whom it tells to take over, once that one has the whole log. */
 function successor(node: Follower): number | undefined {
-  for (const id of [2, 3]) node.hear(MessageType.appendResponse, id, { term: 2, index: node.consensus.raft.lastIndex });
+  for (const id of [2, 3])
+    node.receive(MessageType.appendResponse, id, { term: 2, index: node.consensus.raft.lastIndex });
   return node.sentOf(MessageType.timeoutNow)[0]?.to;
 }
 
@@ -66,12 +67,12 @@ test('a transfer to a member that is not ready waits a moment for it, and is ref
   const node = leader();
   say(node, 3, true);
   const outcome = (id: number): unknown =>
-    node.told.find(({ message }) => message.type === 'transferred' && message.id === id)?.message;
+    node.reported.find(({ message }) => message.type === 'transferred' && message.id === id)?.message;
   node.fromEngine({ type: 'transfer', id: 7, target: 2 });
   expect(outcome(7)).toBeUndefined();
   for (let ms = 0; ms < 1200; ms += 50) {
     for (const id of [2, 3])
-      node.hear(MessageType.heartbeatResponse, id, {
+      node.receive(MessageType.heartbeatResponse, id, {
         term: 2,
         context: node.sentOf(MessageType.heartbeat).at(-1)!.context,
       });

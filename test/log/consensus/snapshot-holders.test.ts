@@ -20,52 +20,52 @@ class LogMember {
   }
 
   /** Returns the index of the chosen snapshot afterwards. */
-  hears(from: number, index: number, isInStore: boolean, indexMax = Infinity): number | undefined {
-    this.holders.told(from, { index, term: 1, reference: Buffer.from(`s${index}`), isInStore }, indexMax);
+  receives(from: number, index: number, isInStore: boolean, indexMax = Infinity): number | undefined {
+    this.holders.receive(from, { index, term: 1, reference: Buffer.from(`s${index}`), isInStore }, indexMax);
     return this.holders.chosen?.index;
   }
 }
 
 test('snapshots on their own disks count once every member with data has them', () => {
   const member = new LogMember();
-  expect([member.hears(1, 10, false), member.holders.laggard]).toEqual([undefined, 2]);
-  expect([member.hears(2, 10, false), member.holders.laggard]).toEqual([10, 0]);
-  expect([member.hears(1, 30, false), member.holders.laggard]).toEqual([10, 2]);
-  expect(member.hears(2, 20, false)).toBe(20);
+  expect([member.receives(1, 10, false), member.holders.laggard]).toEqual([undefined, 2]);
+  expect([member.receives(2, 10, false), member.holders.laggard]).toEqual([10, 0]);
+  expect([member.receives(1, 30, false), member.holders.laggard]).toEqual([10, 2]);
+  expect(member.receives(2, 20, false)).toBe(20);
 });
 
 test('a member that is away holds the log after a restart too, until it is removed', () => {
   const member = new LogMember();
-  for (const from of [1, 2]) member.hears(from, 10, false);
+  for (const from of [1, 2]) member.receives(from, 10, false);
   member.restart();
   expect(member.holders.chosen).toEqual({ index: 10, term: 1, reference: Buffer.from('s10') });
-  expect(member.hears(1, 20, false)).toBe(10);
+  expect(member.receives(1, 20, false)).toBe(10);
   member.voters = [1];
-  expect(member.hears(1, 20, false)).toBe(20);
+  expect(member.receives(1, 20, false)).toBe(20);
 });
 
 test('a single report suffices once all have found the same snapshot in their store', () => {
   const member = new LogMember();
-  for (const from of [1, 2]) member.hears(from, 10, true);
+  for (const from of [1, 2]) member.receives(from, 10, true);
   member.restart();
-  expect([member.hears(1, 20, true), member.holders.laggard]).toEqual([20, 0]);
+  expect([member.receives(1, 20, true), member.holders.laggard]).toEqual([20, 0]);
   // This one came from a peer while the store was down.
-  expect(member.hears(1, 30, false)).toBe(20);
+  expect(member.receives(1, 30, false)).toBe(20);
   member.voters = [1, 2, 4];
-  expect(member.hears(1, 40, true)).toBe(20);
+  expect(member.receives(1, 40, true)).toBe(20);
 });
 
 test('stores that each hold only their own snapshots are not shared', () => {
   const member = new LogMember();
-  member.hears(1, 10, true);
-  member.hears(2, 10, false);
-  member.hears(2, 20, true);
-  expect(member.hears(2, 30, true)).toBe(10);
+  member.receives(1, 10, true);
+  member.receives(2, 10, false);
+  member.receives(2, 20, true);
+  expect(member.receives(2, 30, true)).toBe(10);
 });
 
 test('a snapshot beyond the committed log waits', () => {
   const member = new LogMember();
-  member.hears(1, 10, false, 9);
-  expect(member.hears(2, 10, false, 9)).toBeUndefined();
-  expect(member.hears(2, 10, false, 10)).toBe(10);
+  member.receives(1, 10, false, 9);
+  expect(member.receives(2, 10, false, 9)).toBeUndefined();
+  expect(member.receives(2, 10, false, 10)).toBe(10);
 });

@@ -14,7 +14,7 @@ test('a peer’s records in the open batch go with the term that they were sent 
   client.send('SET first 1');
   expect(node.proposals.map(({ term }) => term)).toEqual([1]);
   // Behind the proposal in flight, both wait in the batch.
-  node.tell({ type: 'forwarded', from: 2, id: 1, term: 1, count: 1, records: foreign });
+  node.deliver({ type: 'forwarded', from: 2, id: 1, term: 1, count: 1, records: foreign });
   client.send('SET second 1');
   expect(node.proposals.length).toBe(1);
   // Deposed and elected again; the entry in flight was lost on the way.
@@ -22,7 +22,7 @@ test('a peer’s records in the open batch go with the term that they were sent 
   node.outbox.length = 0;
   node.state('follower', 0, 2);
   node.state('leader', 1, 3);
-  node.tell({ type: 'refused', id: lost!.id, reason: 'the term is over' });
+  node.deliver({ type: 'refused', id: lost!.id, reason: 'the term is over' });
   expect(node.proposals.map(({ term, entry }) => [term, entryRecordCount(entry)])).toEqual([[3, 1]]);
   node.commitAll();
   expect(client.take()).toMatch(/^-CLUSTERDOWN [^\n]*\n\+OK\r\n$/);

@@ -113,7 +113,7 @@ describe('the data directory', () => {
         const opened = openDataDir(dir);
         opened.release();
         expect(opened.identity).toEqual(identity);
-        expect(opened.mended === undefined).toBe(path === copy);
+        expect(opened.identityError === undefined).toBe(path === copy);
         for (const each of [own, copy]) expect(fs.readFileSync(each)).toEqual(whole);
       }
     }

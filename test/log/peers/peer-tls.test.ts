@@ -35,10 +35,10 @@ const framesOf = (node: Node): string[] =>
 
 /** What one hears until its connection is ended. */
 function ended(socket: Socket): Promise<string> {
-  const heard: Buffer[] = [];
+  const received: Buffer[] = [];
   closers.push(() => socket.destroy());
-  socket.on('data', (chunk) => heard.push(chunk)).on('error', () => undefined);
-  return new Promise((resolve) => void socket.on('close', () => resolve(Buffer.concat(heard).toString('latin1'))));
+  socket.on('data', (chunk) => received.push(chunk)).on('error', () => undefined);
+  return new Promise((resolve) => void socket.on('close', () => resolve(Buffer.concat(received).toString('latin1'))));
 }
 
 test('two nodes with certificates of one authority speak, small and large', async () => {

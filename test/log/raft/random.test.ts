@@ -204,7 +204,7 @@ class World {
       if (next === undefined) break;
       this.#nowMs = Math.max(this.#nowMs, must(this.#nextTickMs.get(next.id)));
       next.raft.tick(this.#nowMs);
-      if (next.raft.holdsCommit && this.prng.chance(0.5)) next.raft.tellCommit(this.prng.pick([0, 0, 1, 2]));
+      if (next.raft.holdsCommit && this.prng.chance(0.5)) next.raft.sendCommit(this.prng.pick([0, 0, 1, 2]));
       this.#nextTickMs.set(next.id, this.#nowMs + TICK_MS + this.prng.pick([0, 0, 0, 3, 20]));
       this.settle();
     }
@@ -506,7 +506,7 @@ describe('random groups', () => {
 
 describe('seeded bugs are found', () => {
   test.each(MEMBERSHIP_BUGS.map(({ name, breaks }) => [name, breaks] as const))('%s', (_name, breaks) => {
-    const mend = breaks();
+    const recover = breaks();
     try {
       const found = (): boolean => {
         for (let seed = 1; seed <= BUG_SEEDS_MAX; seed++) {
@@ -520,7 +520,7 @@ describe('seeded bugs are found', () => {
       };
       expect(found()).toBe(true);
     } finally {
-      mend();
+      recover();
     }
   });
 });

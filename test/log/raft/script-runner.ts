@@ -143,7 +143,7 @@ export class ScriptRunner {
     replace: ([id]) => this.#restart(this.#node(id), true),
     rejoined: ([id]) => this.#node(id).raft.setRejoining(false),
     'read-index': ([id, context]) => this.#node(id).raft.readIndex(Number(context), this.#nowMs),
-    'tell-commit': ([id, to = '0']) => this.#node(id).raft.tellCommit(Number(to)),
+    'tell-commit': ([id, to = '0']) => this.#node(id).raft.sendCommit(Number(to)),
     transfer: ([id, to]) => this.#answer(this.#node(id).raft.transferLeadership(Number(to))),
     /** `unready 2 3`: node 2 hears that member 3, which may be itself, could serve nobody yet. */
     unready: ([id, member]) => this.#node(id).raft.setReady(Number(member), false),

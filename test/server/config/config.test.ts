@@ -197,8 +197,8 @@ describe('maxmemory and its policy', () => {
 describe('CONFIG SET', () => {
   test('changes all of them or none, and tells listeners once', () => {
     const { set, get, config } = node();
-    const heard: string[][] = [];
-    config.onChange((changed) => heard.push([...changed].sort()));
+    const received: string[][] = [];
+    config.onChange((changed) => received.push([...changed].sort()));
     expect(set('maxmemory', '1mb', 'Timeout', '5')).toBeUndefined();
     expect(get('maxmemory', 'timeout')).toEqual({ maxmemory: '1048576', timeout: '5' });
     expect(set('maxmemory', '2mb', 'timeout', 'x')).toMatch(/possibly related to argument 'timeout'/);
@@ -207,7 +207,7 @@ describe('CONFIG SET', () => {
     );
     expect(get('maxmemory')).toEqual({ maxmemory: '1048576' });
     expect(set('timeout', '5')).toBeUndefined();
-    expect(heard).toEqual([['maxmemory', 'timeout']]);
+    expect(received).toEqual([['maxmemory', 'timeout']]);
   });
 
   test('machine state is only checked and handed on', () => {

@@ -461,7 +461,7 @@ test("the samples of the other nodes come with this one's, where they are asked 
   const asked = node.outbox.find((message) => message.type === 'to-engine')!;
   const other = new PeerQuestions(node.clock, (_, payload) => node.server.fromEngine(2, payload));
   other.answerWith('samples', (query) => JSON.stringify({ query }));
-  other.told(1, asked.payload);
+  other.receive(1, asked.payload);
   expect((await answer).json['others']).toEqual({ n2: { query: 'since=0&others=' } });
   // The others' pages look for alarms in this node's INFO.
   node.server.fromEngine(2, Buffer.from('["ask",9,"info","raft"]'));

@@ -112,7 +112,7 @@ test('alarms are those that the fields of a node tell of, the worst first', () =
     snapshotter_state: 'following',
   };
   expect(alarmsOf(status, calm)).toEqual([]);
-  const told = alarmsOf(
+  const reported = alarmsOf(
     { ...status, leader: '', members: [member('n1', 1), member('n2', 0), member('n3', 0)] },
     {
       ...calm,
@@ -123,7 +123,7 @@ test('alarms are those that the fields of a node tell of, the worst first', () =
       tls_server_cert_expires_in_seconds: '86400',
     },
   );
-  expect(told.map(({ text }) => text)).toEqual([
+  expect(reported.map(({ text }) => text)).toEqual([
     'No leader: writes wait until a majority of the nodes is up',
     'n2, n3 do not answer; the other nodes keep serving',
     'The log uses 80 B of 100 B: it waits for n2',

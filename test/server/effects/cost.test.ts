@@ -30,7 +30,7 @@ interface Cost {
   readonly changes: number;
   readonly replyBytes: number;
   readonly bytes: Record<keyof typeof Audience, number>;
-  readonly hearersMs: number;
+  readonly listenersMs: number;
 }
 
 /** Node whose keys all have values of one size. */
@@ -63,16 +63,16 @@ class Sized {
     };
     const from = machine.place;
     let redis = 0;
-    const replica = { dump: undefined, takes: () => true, hear: (frame: Uint8Array) => (redis += frame.length) };
+    const replica = { dump: undefined, takes: () => true, onFrame: (frame: Uint8Array) => (redis += frame.length) };
     const backlog = new Backlog(machine, effects, () => Infinity, fail);
     const recorder = new ChangeRecorder(machine, new ChangeBuffer(from, 0, () => Infinity, 2 ** 22), fail);
     replicas.stream.add(replica, machine.keyspace);
     effects.add(recorder, machine.keyspace);
-    let hearersMs = 0;
+    let listenersMs = 0;
     effects.ran = (context, cause) => {
       const startedMs = performance.now();
       EffectStream.prototype.ran.call(effects, context, cause);
-      hearersMs += performance.now() - startedMs;
+      listenersMs += performance.now() - startedMs;
     };
     const { dirty } = machine;
     const client = this.node.connect();
@@ -87,11 +87,11 @@ class Sized {
     backlog.end();
     replicas.stream.remove(replica);
     effects.remove(recorder);
-    return { changes, replyBytes, bytes: { redis, holdfast, feed }, hearersMs };
+    return { changes, replyBytes, bytes: { redis, holdfast, feed }, listenersMs };
   }
 }
 
-const least = (costs: readonly Cost[]): number => Math.min(...costs.map(({ hearersMs }) => hearersMs));
+const least = (costs: readonly Cost[]): number => Math.min(...costs.map(({ listenersMs }) => listenersMs));
 
 test('a write that changes as much of a value 100 times as large costs no more', () => {
   const seed = Number(process.env['EFFECTS_SEED'] ?? 1);

@@ -8,31 +8,31 @@ afterEach(() => (ManualNode.tokens = undefined));
 test('logins, failures, and changes of users, configuration and members', () => {
   const node = ManualNode.leader();
   const client = node.connect();
-  const told = (...commands: string[]): object[] => {
+  const reported = (...commands: string[]): object[] => {
     for (const command of commands) {
       client.send(command);
       node.commitAll();
     }
     return node.audited.splice(0);
   };
-  expect(told('SET key value', 'GET key', 'CONFIG GET *', 'ACL LIST', 'ACL SETUSER x secret')).toEqual([]);
-  expect(told('ACL SETUSER alice on >geheim ~app:* +@all')).toEqual([
+  expect(reported('SET key value', 'GET key', 'CONFIG GET *', 'ACL LIST', 'ACL SETUSER x secret')).toEqual([]);
+  expect(reported('ACL SETUSER alice on >geheim ~app:* +@all')).toEqual([
     { event: 'users', command: 'ACL SETUSER', names: ['alice'], rules: ['on', '#***', '~app:*', '+@all'], ...who },
   ]);
-  expect(told('AUTH alice falsch', 'AUTH nobody falsch', 'AUTH alice geheim')).toEqual([
+  expect(reported('AUTH alice falsch', 'AUTH nobody falsch', 'AUTH alice geheim')).toEqual([
     { event: 'login-failed', by: 'password', reason: 'wrong password', ...who, user: 'alice' },
     { event: 'login-failed', by: 'password', reason: 'there is no such user', ...who, user: 'nobody' },
     { event: 'login', by: 'password', ...who, user: 'alice' },
   ]);
   const alice = { ...who, user: 'alice' };
-  expect(told('HELLO 3 AUTH alice geheim')).toEqual([{ event: 'login', by: 'password', ...alice }]);
+  expect(reported('HELLO 3 AUTH alice geheim')).toEqual([{ event: 'login', by: 'password', ...alice }]);
   expect(
-    told('CONFIG SET requirepass geheim maxclients 100', 'CONFIG SET maxclients no', 'CONFIG SET maxmemory 1gb'),
+    reported('CONFIG SET requirepass geheim maxclients 100', 'CONFIG SET maxclients no', 'CONFIG SET maxmemory 1gb'),
   ).toEqual([
     { event: 'config', directives: ['requirepass', 'maxclients'], ...alice },
     { event: 'config', directives: ['maxmemory'], ...alice },
   ]);
-  expect(told('HOLDFAST ADDNODE n4 10.0.0.4:16379/6379')).toEqual([
+  expect(reported('HOLDFAST ADDNODE n4 10.0.0.4:16379/6379')).toEqual([
     { event: 'members', change: 'add', member: 'n4', at: '10.0.0.4:16379/6379', ...alice },
   ]);
 });
@@ -52,7 +52,7 @@ test('a change of users is told before it has an effect: whoever leaves at once 
 test('a connection is told at its first write, and again under another name or in another file', () => {
   const node = ManualNode.leader();
   const client = node.connect();
-  const told = (...commands: string[]): object[] => {
+  const reported = (...commands: string[]): object[] => {
     for (const command of commands) {
       client.send(command);
       node.commitAll();
@@ -60,11 +60,11 @@ test('a connection is told at its first write, and again under another name or i
     return node.audited.splice(0).filter((one) => (one as { event: string }).event === 'writer');
   };
   const writer = (name: string): object => expect.objectContaining({ event: 'writer', name, ...who }) as object;
-  expect(told('SET a 1', 'CONFIG SET audit-log one', 'GET a')).toEqual([]);
-  expect(told('SET a 1', 'SET a 2')).toEqual([writer('')]);
-  expect(told('CLIENT SETNAME shop', 'MULTI', 'SET a 1', 'EXEC')).toEqual([writer('shop')]);
-  expect(told('SET a 1', 'CONFIG SET audit-log two', 'SET a 1')).toEqual([writer('shop')]);
-  expect(told('CLIENT SETNAME till', `HOLDFAST ONCE ${node.clock.wallMs()}-1 INCR a`)).toEqual([writer('till')]);
+  expect(reported('SET a 1', 'CONFIG SET audit-log one', 'GET a')).toEqual([]);
+  expect(reported('SET a 1', 'SET a 2')).toEqual([writer('')]);
+  expect(reported('CLIENT SETNAME shop', 'MULTI', 'SET a 1', 'EXEC')).toEqual([writer('shop')]);
+  expect(reported('SET a 1', 'CONFIG SET audit-log two', 'SET a 1')).toEqual([writer('shop')]);
+  expect(reported('CLIENT SETNAME till', `HOLDFAST ONCE ${node.clock.wallMs()}-1 INCR a`)).toEqual([writer('till')]);
 });
 
 test('input from clients is recorded as text, of bounded length', () => {

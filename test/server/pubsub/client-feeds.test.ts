@@ -41,13 +41,17 @@ const publication = (index: number, text: string): Publication => ({
   message: Buffer.from(text),
 });
 
-function hear(
+function receive(
   node: ManualNode,
   first: number,
   publications: Publication[],
   { boot = 1, floor = 1, from = 2 } = {},
 ): void {
-  node.tell({ type: 'from-engine', from, payload: encodePublications(boot, floor, first, encodeBatch(publications)) });
+  node.deliver({
+    type: 'from-engine',
+    from,
+    payload: encodePublications(boot, floor, first, encodeBatch(publications)),
+  });
 }
 
 describe('clients of one node', () => {
@@ -179,7 +183,7 @@ describe('pushes and replies', () => {
 });
 
 describe('changes of keys', () => {
-  const heard = (socket: ManualSocket): string[] =>
+  const received = (socket: ManualSocket): string[] =>
     Array.from(
       socket.take().matchAll(/__keyevent@0__:(.*)\r\n\$\d+\r\n(.*)\r\n/g),
       ([, event, key]) => `${event} ${key}`,
@@ -189,9 +193,9 @@ describe('changes of keys', () => {
     const node = ManualNode.follower();
     const listener = subscriber(node, 'PSUBSCRIBE __key*');
     node.connect().send('CONFIG SET notify-keyspace-events Eg$', 'SET k v', 'DEL k');
-    expect(heard(listener)).toEqual([]);
+    expect(received(listener)).toEqual([]);
     while (node.forwards.length > 0) node.commitForward(node.forwards[0]!);
-    expect(heard(listener)).toEqual(['set k', 'del k']);
+    expect(received(listener)).toEqual(['set k', 'del k']);
     expect(said(node).filter(({ message: each }) => each?.type === 'publications')).toEqual([]);
   });
 
@@ -218,7 +222,7 @@ describe('changes of keys', () => {
     node.connect().sendBytes(...Array.from({ length: 1000 }, (_, i) => resp(['SET', `k${i}`, 'x'.repeat(200)])));
     for (let idle = 0; idle < 3;) idle = node.commitAll().length === 0 ? idle + 1 : 0;
     const { size } = node.machine.keyspace.database(0);
-    expect(heard(listener)).toHaveLength(1000 - size);
+    expect(received(listener)).toHaveLength(1000 - size);
     expect(size).toBeLessThan(1000);
   });
 });
@@ -234,10 +238,10 @@ describe('other nodes', () => {
     const publications = [publication(index, 'one'), { ...publication(index, 'two'), kind: 'shard' as const }];
     const expected = { type: 'publications', boot: 7, floor: 1, first: 1, publications };
     expect(said(node)).toEqual([2, 3].map((to) => ({ to, message: expected })));
-    node.tell({ type: 'from-engine', from: 2, payload: encodeReceived(7, 2) });
+    node.deliver({ type: 'from-engine', from: 2, payload: encodeReceived(7, 2) });
     node.clock.pass(1000);
     expect(said(node)).toEqual([{ to: 3, message: expected }]);
-    node.tell({ type: 'from-engine', from: 3, payload: encodeReceived(7, 2) });
+    node.deliver({ type: 'from-engine', from: 3, payload: encodeReceived(7, 2) });
     node.clock.pass(1000);
     expect(said(node)).toEqual([]);
   });
@@ -245,7 +249,7 @@ describe('other nodes', () => {
   test('a node that comes back gets what it missed; one that was down for long does not, nor one that is new', () => {
     const node = ManualNode.leader();
     const there = (...ids: number[]): void =>
-      node.tell({
+      node.deliver({
         type: 'versions',
         others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion: ids.includes(id) ? 3 : 0 })),
       });
@@ -268,11 +272,15 @@ describe('other nodes', () => {
     const node = ManualNode.leader();
     const listener = subscriber(node, 'SUBSCRIBE c');
     const { appliedIndex } = node.machine;
-    hear(node, 2, [publication(appliedIndex, 'b')]);
+    receive(node, 2, [publication(appliedIndex, 'b')]);
     expect(listener.take()).toBe('');
-    hear(node, 1, [publication(appliedIndex, 'a')]);
-    hear(node, 1, [publication(appliedIndex, 'a')]);
-    hear(node, 1, [publication(appliedIndex, 'a'), publication(appliedIndex, 'b'), publication(appliedIndex + 1, 'c')]);
+    receive(node, 1, [publication(appliedIndex, 'a')]);
+    receive(node, 1, [publication(appliedIndex, 'a')]);
+    receive(node, 1, [
+      publication(appliedIndex, 'a'),
+      publication(appliedIndex, 'b'),
+      publication(appliedIndex + 1, 'c'),
+    ]);
     expect(listener.take()).toBe(message('c', 'a') + message('c', 'b'));
     node.connect().send('SET k v');
     node.commitAll();
@@ -284,10 +292,10 @@ describe('other nodes', () => {
   test('a sender that has started anew counts anew, and what it has dropped is not waited for', () => {
     const node = ManualNode.leader();
     const listener = subscriber(node, 'SUBSCRIBE c');
-    hear(node, 5, [publication(0, 'a')], { floor: 5, boot: 2 });
-    hear(node, 9, [publication(0, 'b')], { floor: 9, boot: 2 });
-    hear(node, 1, [publication(0, 'c')]);
-    hear(node, 10, [publication(0, 'd')], { floor: 9, boot: 2 });
+    receive(node, 5, [publication(0, 'a')], { floor: 5, boot: 2 });
+    receive(node, 9, [publication(0, 'b')], { floor: 9, boot: 2 });
+    receive(node, 1, [publication(0, 'c')]);
+    receive(node, 10, [publication(0, 'd')], { floor: 9, boot: 2 });
     expect(listener.take()).toBe(message('c', 'a') + message('c', 'b') + message('c', 'c'));
   });
 
@@ -301,7 +309,7 @@ describe('other nodes', () => {
     const [question] = said(node);
     if (question?.message?.type !== 'count') throw new Error('nobody is asked');
     const { id } = question.message;
-    node.tell({
+    node.deliver({
       type: 'from-engine',
       from: 2,
       payload: encodeCounted(
@@ -312,15 +320,15 @@ describe('other nodes', () => {
         ]),
       ),
     });
-    node.tell({ type: 'from-engine', from: 2, payload: encodeCounted(id, new Map([['c', 2]])) });
+    node.deliver({ type: 'from-engine', from: 2, payload: encodeCounted(id, new Map([['c', 2]])) });
     expect(client.take()).toBe('');
-    node.tell({ type: 'from-engine', from: 3, payload: encodeCounted(id, new Map([['e', 1]])) });
+    node.deliver({ type: 'from-engine', from: 3, payload: encodeCounted(id, new Map([['e', 1]])) });
     expect(client.take()).toBe('*4\r\n$1\r\nc\r\n:3\r\n$1\r\ne\r\n:6\r\n');
     client.send('PUBSUB NUMPAT', 'PUBSUB CHANNELS ?');
     node.clock.pass(1500);
     node.clock.pass(1500);
     expect(client.take()).toBe(':1\r\n*2\r\n$1\r\nc\r\n$1\r\nd\r\n');
-    node.tell({ type: 'from-engine', from: 2, payload: encodeCount(9, { kind: 'channel', glob: '[d-e]' }) });
+    node.deliver({ type: 'from-engine', from: 2, payload: encodeCount(9, { kind: 'channel', glob: '[d-e]' }) });
     expect(said(node).at(-1)).toEqual({ to: 2, message: { type: 'counted', id: 9, counts: new Map([['d', 1]]) } });
   });
 
@@ -343,7 +351,7 @@ describe('other nodes', () => {
       Buffer.from([0x91, 0xc1]),
       encodePublications(1, 1, 1, Buffer.from('x')),
     ])
-      node.tell({ type: 'from-engine', from: 2, payload });
+      node.deliver({ type: 'from-engine', from: 2, payload });
     expect(said(node).filter(({ message: each }) => each?.type === 'received')).toEqual([]);
   });
 });
@@ -360,7 +368,7 @@ describe('while a node applies what was committed before it started', () => {
     // As a client of node 2 would have sent it.
     records[8] = 2;
     const apply = (id: number): void => {
-      node.tell({ type: 'forwarded', from: 2, id, term: 1, count, records: records.slice() });
+      node.deliver({ type: 'forwarded', from: 2, id, term: 1, count, records: records.slice() });
       node.commitAll();
     };
     ManualNode.replayTo = 100;

@@ -111,9 +111,9 @@ test('a replica is sent what SPOP has taken, however much that is', () => {
   node.commitAll();
   const replica = connectReplica(node);
   write(node, 'SPOP s 130000');
-  const told = replica.take();
-  expect(told.match(/\$4\r\nSREM\r\n/g)).toHaveLength(130);
-  expect(told.endsWith('\r\nEXEC\r\n')).toBe(true);
+  const reported = replica.take();
+  expect(reported.match(/\$4\r\nSREM\r\n/g)).toHaveLength(130);
+  expect(reported.endsWith('\r\nEXEC\r\n')).toBe(true);
   expect(node.threw).toEqual([]);
 });
 

@@ -74,14 +74,14 @@ class Replica extends Harness implements StreamReader {
     if (!dump.isEnded) return;
     this.#reader.end();
     source.stream.dumped(this);
-    for (const frame of this.#waiting.splice(0)) this.hear(frame);
+    for (const frame of this.#waiting.splice(0)) this.onFrame(frame);
   }
 
   takes(): boolean {
     return true;
   }
 
-  hear(frame: Uint8Array): void {
+  onFrame(frame: Uint8Array): void {
     if (this.dump !== undefined) return void this.#waiting.push(frame);
     const args = new Args();
     for (let at = 0; at < frame.length;) {
@@ -131,10 +131,10 @@ test.each([...REGRESSIONS, ...Array.from({ length: 4 }, () => freshSeed())])(
 
 test('a hash whose fields have deadlines goes to replicas in words that Redis and Valkey both know, and to Valkey in its own form', () => {
   const source = new Source();
-  const told: string[] = [];
+  const propagated: string[] = [];
   const reader: StreamReader = {
     dump: undefined,
-    hear: (frame) => void told.push(Buffer.from(frame).toString('latin1')),
+    onFrame: (frame) => void propagated.push(Buffer.from(frame).toString('latin1')),
     takes: () => true,
   };
   source.stream.add(reader, source.keyspace);
@@ -144,7 +144,7 @@ test('a hash whose fields have deadlines goes to replicas in words that Redis an
     ['HINCRBY', 'h', 'b', 1],
   ])
     source.write(words);
-  expect(told.join('')).not.toContain('RESTORE');
+  expect(propagated.join('')).not.toContain('RESTORE');
   const dump = new Dump(source.keyspace, { aux: [], hasKeys: true, isForValkey: true });
   while (!dump.isEnded) dump.writeSome(9);
   const file = Buffer.from(dump.take()!).toString('latin1');
@@ -156,11 +156,11 @@ test('a hash whose fields have deadlines goes to replicas in words that Redis an
 test('a replica gets HSET for HPERSIST, which Redis ignores once the old deadline has passed there', () => {
   const source = new Source();
   source.write(['HSETEX', 'h', 'PX', 1500, 'FIELDS', 2, 'a', 1, 'b', 2]);
-  const told: string[] = [];
-  const hear = (frame: Uint8Array): void => void told.push(Buffer.from(frame).toString('latin1'));
-  source.stream.add({ dump: undefined, hear, takes: () => true }, source.keyspace);
+  const propagated: string[] = [];
+  const onFrame = (frame: Uint8Array): void => void propagated.push(Buffer.from(frame).toString('latin1'));
+  source.stream.add({ dump: undefined, onFrame, takes: () => true }, source.keyspace);
   source.write(['HPERSIST', 'h', 'FIELDS', 3, 'a', 'b', 'missing']);
-  expect(told.join('').replace(/[*$]\d+\r\n/g, '')).toBe('SELECT\r\n0\r\nHSET\r\nh\r\na\r\n1\r\nb\r\n2\r\n');
+  expect(propagated.join('').replace(/[*$]\d+\r\n/g, '')).toBe('SELECT\r\n0\r\nHSET\r\nh\r\na\r\n1\r\nb\r\n2\r\n');
 });
 
 test('replicas get no COPY of a Bloom filter, which Redis refuses, and no item that was refused', () => {

@@ -180,7 +180,7 @@ test('CONFIG SET changes the password of default on all nodes beside a setting o
 test('users of the configuration wait for a log that can have some, and large commands for nothing', () => {
   const node = new ManualNode('--user', 'default', 'on', 'nopass', '~*', '&*', '+@all');
   const others = (machineVersion: number): void =>
-    node.tell({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
+    node.deliver({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
   others(2);
   node.state('leader', 1, 1);
   node.noop();

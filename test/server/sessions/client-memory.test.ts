@@ -29,8 +29,8 @@ describe('a client that does not read', () => {
     const client = node.connect();
     const more = ask(node, client);
     expect(client.bufferedBytes).toBeLessThan(OUTPUT_ALLOWANCE_BYTES + 2 * MiB);
-    for (let looks = 0; !more(); looks++) {
-      expect(looks, 'it waits for ever').toBeLessThan(20);
+    for (let checks = 0; !more(); checks++) {
+      expect(checks, 'it waits for ever').toBeLessThan(20);
       node.clock.pass(100);
     }
     node.clock.pass(1000);
@@ -57,7 +57,7 @@ describe('a client that does not read', () => {
     const node = ManualNode.leader('--client-output-buffer-limit', 'normal', '40mb', '0', '0');
     const client = node.connect();
     const more = ask(node, client);
-    for (let looks = 0; !client.closing && looks < 20; looks++) {
+    for (let checks = 0; !client.closing && checks < 20; checks++) {
       node.clock.pass(100);
       more();
     }

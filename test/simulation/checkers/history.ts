@@ -36,9 +36,9 @@ export interface SessionHistory {
   /** Highest log position of the session's replies so far. */
   lastPosition: number;
   /** Highest log position that the received messages were sent after. */
-  heardPosition: number;
+  receivedPosition: number;
   /** Publisher → number of the last message of it that was heard. */
-  readonly heard: Map<string, number>;
+  readonly received: Map<string, number>;
   published: number;
   readonly operations: Operation[];
 }
@@ -56,7 +56,7 @@ export interface Operation {
   /** Highest position of anything answered before this operation was invoked. */
   readonly after: number;
   /** Highest position implied by the messages that its connection had received. */
-  readonly heard: number;
+  readonly received: number;
   /** EXEC: the values of the watched keys, as read after WATCH. */
   readonly watched: ReadonlyMap<string, string | null>;
   completedMs: number;
@@ -94,7 +94,7 @@ export class History implements ApplySink {
   readonly #waiting = new Map<string, Operation>();
   readonly #waitingWriter = new ReplyWriter();
   /** Replies that the current record has given to blocked clients. */
-  #told: { readonly origin: string; readonly reply: Plain }[] = [];
+  #reported: { readonly origin: string; readonly reply: Plain }[] = [];
   readonly #open = new Map<string, Operation>();
   /** Every operation of the run, for the final check. */
   readonly operations: Operation[] = [];
@@ -106,7 +106,7 @@ export class History implements ApplySink {
   #shown: LogPlace = { index: 0, record: 0 };
   #entryTimeMs = 0;
   /** Highest position of anything that a client has been told by a linearizable answer. */
-  #toldPosition = 0;
+  #reportedPosition = 0;
   readonly counts = {
     writes: 0,
     reads: 0,
@@ -120,7 +120,7 @@ export class History implements ApplySink {
     evicted: 0,
     waited: 0,
     served: 0,
-    heard: 0,
+    received: 0,
     dropped: 0,
   };
 
@@ -153,7 +153,7 @@ export class History implements ApplySink {
   }
 
   newSession(origin: string, level: 'linearizable' | 'eventual'): SessionHistory {
-    return { origin, level, lastPosition: 0, heardPosition: 0, heard: new Map(), published: 0, operations: [] };
+    return { origin, level, lastPosition: 0, receivedPosition: 0, received: new Map(), published: 0, operations: [] };
   }
 
   invoke(
@@ -171,8 +171,8 @@ export class History implements ApplySink {
       commands,
       payload,
       invokedMs: nowMs,
-      after: this.#toldPosition,
-      heard: session.heardPosition,
+      after: this.#reportedPosition,
+      received: session.receivedPosition,
       watched,
       completedMs: Infinity,
       reply: undefined,
@@ -221,7 +221,7 @@ export class History implements ApplySink {
     const payload = latin1(record.bytes, record.payload, record.end);
     this.#waiting.set(originOf(record), this.#found(record, payload, undefined));
     this.counts.waited++;
-    this.#tellWaiting();
+    this.#notifyWaiting();
   }
 
   beginWaiting(waiter: WaitingSession & { readonly protocol: 2 | 3 }): ReplyWriter {
@@ -230,12 +230,12 @@ export class History implements ApplySink {
   }
 
   endWaiting(waiter: WaitingSession): void {
-    this.#told.push({ origin: originOf(waiter), reply: replyOf(this.#waitingWriter)! });
+    this.#reported.push({ origin: originOf(waiter), reply: replyOf(this.#waitingWriter)! });
   }
 
   /** Handles the replies to blocked clients, after the record's own effects. */
-  #tellWaiting(): void {
-    for (const { origin, reply } of this.#told.splice(0)) {
+  #notifyWaiting(): void {
+    for (const { origin, reply } of this.#reported.splice(0)) {
       const operation = this.#waiting.get(origin);
       if (operation === undefined)
         throw new Violation('waiting', `${origin} does not wait, and is given ${text(reply)}`);
@@ -269,7 +269,7 @@ export class History implements ApplySink {
       throw new Violation('machine', `a record of kind ${record.kind} has no reply`);
     this.model.advance(this.#entryTimeMs);
     this.#record(record, reply);
-    this.#tellWaiting();
+    this.#notifyWaiting();
   }
 
   #record(record: RecordView, reply: Plain | undefined): void {
@@ -469,13 +469,17 @@ export class History implements ApplySink {
     }
     session.lastPosition = position;
     if (operation.kind === 'write' || operation.kind === 'exec' || session.level === 'linearizable') {
-      this.#toldPosition = Math.max(this.#toldPosition, position);
+      this.#reportedPosition = Math.max(this.#reportedPosition, position);
     }
   }
 
   #read(operation: Operation, reply: Plain): void {
     const { session } = operation;
-    const low = Math.max(session.lastPosition, operation.heard, session.level === 'linearizable' ? operation.after : 0);
+    const low = Math.max(
+      session.lastPosition,
+      operation.received,
+      session.level === 'linearizable' ? operation.after : 0,
+    );
     let high = this.model.position;
     for (const other of session.operations) {
       // A read must not see a write that follows it in the pipeline.
@@ -509,15 +513,15 @@ export class History implements ApplySink {
     return ['PUBLISH', CHANNEL, `${session.origin} ${++session.published} ${session.lastPosition}`];
   }
 
-  heard(session: SessionHistory, [kind, , message]: readonly Plain[]): void {
+  received(session: SessionHistory, [kind, , message]: readonly Plain[]): void {
     if (kind !== 'message') return;
     const [publisher = '', number, position] = String(message).split(' ');
-    const before = session.heard.get(publisher) ?? 0;
+    const before = session.received.get(publisher) ?? 0;
     if (Number(number) <= before)
       throw new Violation('messages', `${session.origin} hears message ${number} of ${publisher} after ${before}`);
-    session.heard.set(publisher, Number(number));
-    session.heardPosition = Math.max(session.heardPosition, Number(position));
-    this.counts.heard++;
+    session.received.set(publisher, Number(number));
+    session.receivedPosition = Math.max(session.receivedPosition, Number(position));
+    this.counts.received++;
   }
 
   /** Called when the connection is lost: its open operations get no reply. */

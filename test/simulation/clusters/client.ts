@@ -229,7 +229,7 @@ export abstract class Client<W extends World> {
   *#useKeys(tag: string): Steps {
     const ledger = this.ledgerOf(tag);
     const recent = [...ledger.written.keys()].filter((key) => key.startsWith(tag)).slice(-6);
-    if (recent.length > 0 && this.prng.chance(0.6)) return yield* this.#look(tag, recent, false);
+    if (recent.length > 0 && this.prng.chance(0.6)) return yield* this.#read(tag, recent, false);
     const key = `${tag}k${this.value()}`;
     const expires = this.prng.chance(0.5);
     const deadline = expires ? ['PX', 1 + this.prng.below(300)] : [];
@@ -237,7 +237,7 @@ export abstract class Client<W extends World> {
     ledger.written.set(key, { fate, expires, goneMs: Infinity });
   }
 
-  *#look(tag: string, keys: readonly string[], insists: boolean): Steps {
+  *#read(tag: string, keys: readonly string[], insists: boolean): Steps {
     const calledMs = this.nowMs;
     const commands = [['MGET', ...keys]];
     const { fate, reply } = insists
@@ -245,7 +245,7 @@ export abstract class Client<W extends World> {
       : yield* this.ask(tag, commands);
     if (fate !== 'done') return;
     for (const [i, key] of keys.entries())
-      this.ledgerOf(tag).looked(key, (reply as Plain[])[i] !== null, calledMs, this.nowMs);
+      this.ledgerOf(tag).noteRead(key, (reply as Plain[])[i] !== null, calledMs, this.nowMs);
   }
 
   /** Reads every key. */
@@ -260,7 +260,7 @@ export abstract class Client<W extends World> {
       for (const element of (yield* this.insist(tag, [['LRANGE', `${tag}q`, 0, -1]])) as string[])
         ledger.found(`${tag}q`, element);
       const keys = [...ledger.written.keys()].filter((key) => key.startsWith(tag));
-      if (keys.length > 0) yield* this.#look(tag, keys, true);
+      if (keys.length > 0) yield* this.#read(tag, keys, true);
     }
   }
 }

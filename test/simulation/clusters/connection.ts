@@ -12,7 +12,7 @@ import { SimSocket, type SocketPeer } from '../workload.ts';
 
 /** Time after which a connection without replies is given up, and the interval of checks for a dead node. */
 const PATIENCE_MS = 1500;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 /** Gets all replies, or undefined if the connection ended first. */
 type Done = (replies: readonly Plain[] | undefined) => void;
@@ -57,12 +57,12 @@ export class Connection implements SocketPeer {
       if (!this.#socket.closing) server.data(this.#socket, bytes);
     });
     const untilMs = this.scheduler.nowMs + PATIENCE_MS;
-    const look = (): void => {
+    const check = (): void => {
       if (this.#asked !== asked) return;
-      if (this.isOpen && engineThread.alive && this.scheduler.nowMs < untilMs) this.scheduler.after(LOOK_MS, look);
+      if (this.isOpen && engineThread.alive && this.scheduler.nowMs < untilMs) this.scheduler.after(POLL_MS, check);
       else this.close();
     };
-    this.scheduler.after(LOOK_MS, look);
+    this.scheduler.after(POLL_MS, check);
   }
 
   received(_socket: SimSocket, bytes: Uint8Array): void {

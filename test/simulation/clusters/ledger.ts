@@ -73,7 +73,7 @@ export class Ledger {
   }
 
   /** Notes a read of a key that is written once. It began after the write had ended. */
-  looked(key: string, isThere: boolean, calledMs: number, nowMs: number): void {
+  noteRead(key: string, isThere: boolean, calledMs: number, nowMs: number): void {
     const written = this.written.get(key)!;
     if (isThere && written.fate === 'refused') throw new Violation('once', `${key} was refused, and exists`);
     if (written.fate !== 'done') return;

@@ -270,7 +270,7 @@ export class FoundingSimulator {
       const { raft } = process.consensus!;
       const { members, size = members.length } = raft.configuration;
       if (size !== this.#wanted)
-        process.writer.tell({ type: 'change-members', id: 0, change: { kind: 'resize', size: this.#wanted } });
+        process.writer.deliver({ type: 'change-members', id: 0, change: { kind: 'resize', size: this.#wanted } });
       else if (this.#wanted < this.#replicas && this.#hasShrunk()) {
         this.trace(`--- the pods beyond ${this.#wanted} are deleted`);
         this.counts.resizes++;

@@ -30,17 +30,22 @@ export class Writer implements ConsensusLink {
 
   onMessage(handler: (message: EngineMessage) => void): void {
     this.#toConsensus = handler;
-    this.tell({ type: 'readiness', isReady: true });
+    this.deliver({ type: 'readiness', isReady: true });
   }
 
-  tell(message: EngineMessage): void {
+  deliver(message: EngineMessage): void {
     this.#thread.post(0, () => this.#toConsensus(message));
   }
 
   write(number: number): void {
     const bytes = new Uint8Array(4);
     writeUint32(bytes, 0, number);
-    this.tell({ type: 'propose', id: number, term: this.#term, entry: makeEntry(EntryKind.commands, 1, 1, 0, bytes) });
+    this.deliver({
+      type: 'propose',
+      id: number,
+      term: this.#term,
+      entry: makeEntry(EntryKind.commands, 1, 1, 0, bytes),
+    });
   }
 
   send(message: ConsensusMessage): void {

@@ -11,7 +11,7 @@ import { Client, type Steps } from '../clusters/client.ts';
 import type { Ledger } from '../clusters/ledger.ts';
 import type { Shard, ShardSimulator } from './shard-simulator.ts';
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 /** Clusters in one run, since each costs as much as a run of one. */
 const CLUSTERS_MAX = 8;
 
@@ -68,7 +68,7 @@ export class SecondDay extends Client<ShardSimulator> {
   *takeOrphans(): Steps {
     for (const { orphans } = this.world; !orphans.without(this.world.opened).isEmpty;) {
       yield* this.#send(this.#shards[0]!, 'TAKESLOTS', orphans.text);
-      yield* this.sleep(LOOK_MS);
+      yield* this.sleep(POLL_MS);
     }
   }
 
@@ -81,7 +81,7 @@ export class SecondDay extends Client<ShardSimulator> {
   }
 
   *#until(condition: () => boolean): Steps {
-    while (!condition()) yield* this.sleep(LOOK_MS);
+    while (!condition()) yield* this.sleep(POLL_MS);
   }
 
   *#agreed(): Steps {
@@ -120,7 +120,7 @@ export class SecondDay extends Client<ShardSimulator> {
     while (ownership.standing !== 'removed') {
       if (ownership.owned.isEmpty) yield* this.#send(shard, 'REMOVESHARD', shard.name);
       else yield* this.#send(shard, 'MOVESLOTS', heir.name, ownership.owned.without(ordered(ownership)).text);
-      yield* this.sleep(LOOK_MS);
+      yield* this.sleep(POLL_MS);
     }
     this.counts.removals++;
     this.world.production.delete(shard.name);
@@ -166,7 +166,7 @@ export class SecondDay extends Client<ShardSimulator> {
     const hasPlace = ({ log }: Shard): boolean => ownershipOf(log).standing === undefined;
     while (!copies.some(hasPlace)) {
       for (const copy of copies) yield* this.#send(copy, 'REPLACESHARD', old.id, ...(isForced ? ['FORCE'] : []));
-      yield* this.sleep(LOOK_MS);
+      yield* this.sleep(POLL_MS);
     }
     this.world.promote(copies.find(hasPlace)!);
   }
@@ -178,7 +178,7 @@ export class SecondDay extends Client<ShardSimulator> {
     lost.isForcedOut = true;
     this.world.production.delete(lost.name);
     this.counts.forgotten++;
-    while (!(yield* this.#send(other, 'REMOVESHARD', lost.name, 'FORCE'))) yield* this.sleep(LOOK_MS);
+    while (!(yield* this.#send(other, 'REMOVESHARD', lost.name, 'FORCE'))) yield* this.sleep(POLL_MS);
   }
 
   *#restoreAll(): Steps {

@@ -117,7 +117,7 @@ export class StandbyClient extends Client<StandbyWorld> {
   *#useFields(tag: string): Steps {
     const ledger = this.ledgerOf(tag);
     const recent = [...ledger.written.keys()].filter((name) => name.startsWith('field')).slice(-6);
-    if (recent.length > 0 && this.prng.chance(0.5)) return yield* this.#lookAtFields(tag, recent);
+    if (recent.length > 0 && this.prng.chance(0.5)) return yield* this.#readFields(tag, recent);
     const [key, field] = [`${tag}h`, `field-${this.value()}`];
     const ttlMs = 1 + this.prng.below(300);
     const expires = this.prng.chance(0.6);
@@ -129,7 +129,7 @@ export class StandbyClient extends Client<StandbyWorld> {
     ledger.written.set(field, { fate, expires, goneMs: Infinity });
   }
 
-  *#lookAtFields(tag: string, fields: readonly string[], insists = false): Steps {
+  *#readFields(tag: string, fields: readonly string[], insists = false): Steps {
     const calledMs = this.nowMs;
     const read = [['HMGET', `${tag}h`, ...fields]];
     const { fate, reply } = insists
@@ -137,7 +137,7 @@ export class StandbyClient extends Client<StandbyWorld> {
       : yield* this.ask(tag, read);
     if (fate !== 'done') return;
     for (const [i, field] of fields.entries())
-      this.ledgerOf(tag).looked(field, (reply as Plain[])[i] !== null, calledMs, this.nowMs);
+      this.ledgerOf(tag).noteRead(field, (reply as Plain[])[i] !== null, calledMs, this.nowMs);
   }
 
   /** Sends a write whose effect depends on time or chance. Only the comparison of the regions' data judges it. */
@@ -220,6 +220,6 @@ export class StandbyClient extends Client<StandbyWorld> {
     yield* super.readAll();
     const [tag] = this.tags as [string];
     const fields = [...this.ledgerOf(tag).written.keys()].filter((name) => name.startsWith('field'));
-    if (fields.length > 0) yield* this.#lookAtFields(tag, fields, true);
+    if (fields.length > 0) yield* this.#readFields(tag, fields, true);
   }
 }

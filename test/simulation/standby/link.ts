@@ -13,7 +13,7 @@ import { Violation } from '../trace.ts';
 import { SimSocket, type SocketPeer } from '../workload.ts';
 
 const FAULTS = ['reset', 'stall', 'stall one way', 'refuse', 'refuse one way', 'slow'] as const;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 const LATE_MS_MAX = 2500;
 /** Chance that a request which changes a role arrives after its sender has given up. */
 const LATE_CHANCE = 0.2;
@@ -139,7 +139,7 @@ class LinkConnection implements Connection, SocketPeer {
   readonly #waiting: Array<{ readonly text: string; readonly done: Done }> = [];
   /** Arrival of the last bytes in each direction. */
   readonly #lastMs = { there: 0, back: 0 };
-  #heardMs: number;
+  #lastContactMs: number;
   #failure: OperationalError | undefined;
 
   constructor(link: Link, ends: Ends) {
@@ -150,9 +150,9 @@ class LinkConnection implements Connection, SocketPeer {
     this.from = from;
     this.localHost = `host${dialler.node.id}`;
     this.scheduler = link.world.scheduler;
-    this.#heardMs = this.scheduler.nowMs;
+    this.#lastContactMs = this.scheduler.nowMs;
     link.connections.add(this);
-    this.#look();
+    this.#tick();
     if (life === undefined) {
       // A machine that is down may also say nothing.
       if (link.prng.chance(0.8)) this.#back(() => this.fail('no connection'));
@@ -162,15 +162,15 @@ class LinkConnection implements Connection, SocketPeer {
     this.#there(() => life.server.connected(socket));
   }
 
-  #look(): void {
-    this.scheduler.after(LOOK_MS, () => {
+  #tick(): void {
+    this.scheduler.after(POLL_MS, () => {
       if (this.#failure !== undefined) return;
       const { dialler, life } = this.#ends;
       if (!dialler.engineThread.alive) this.close();
       else if (life?.engineThread.alive === false && this.#link.prng.chance(0.5)) this.fail('it was reset');
-      else if (this.#waiting.length > 0 && this.scheduler.nowMs - this.#heardMs > this.#link.silenceMs)
+      else if (this.#waiting.length > 0 && this.scheduler.nowMs - this.#lastContactMs > this.#link.silenceMs)
         this.fail('no answer');
-      else this.#look();
+      else this.#tick();
     });
   }
 
@@ -192,7 +192,7 @@ class LinkConnection implements Connection, SocketPeer {
   ask(words: readonly Word[], done: Done): void {
     if (this.#failure !== undefined) return this.#answer(done, this.#failure);
     const link = this.#link;
-    if (this.#waiting.length === 0) this.#heardMs = this.scheduler.nowMs;
+    if (this.#waiting.length === 0) this.#lastContactMs = this.scheduler.nowMs;
     const text = words.slice(1).join(' ');
     this.#waiting.push({ text, done });
     const decides = /^LINK (YIELD|FENCE)/.test(text);
@@ -216,7 +216,7 @@ class LinkConnection implements Connection, SocketPeer {
   received(_socket: SimSocket, bytes: Uint8Array): void {
     this.#back(() => {
       if (this.#failure !== undefined) return;
-      this.#heardMs = this.scheduler.nowMs;
+      this.#lastContactMs = this.scheduler.nowMs;
       this.#parser.feed(bytes);
       for (let reply = this.#parser.next(); reply !== undefined; reply = this.#parser.next()) {
         if (this.#link.breaks()) return this.fail('the reply is lost');

@@ -6,7 +6,7 @@ import type { Steps } from '../clusters/client.ts';
 import { StandbyClient } from './clients.ts';
 import type { RegionLog } from './region-log.ts';
 
-const LOOK_MS = 30;
+const POLL_MS = 30;
 /** Errors of HOLDFAST FOLLOW and PROMOTE when the link is down, or the roles have changed meanwhile. */
 const UNTIMELY = /is lost: |answered HOLDFAST FOLLOWING|is no primary|only with FORCE|only a part of its copy|has keys/;
 
@@ -51,7 +51,7 @@ export class Operator extends StandbyClient {
     const standby = this.world.logs[1]!;
     while (standby.role === 'primary' && standby.state.epoch === 0) {
       yield* this.#becomeStandby(standby, false);
-      yield* this.sleep(LOOK_MS);
+      yield* this.sleep(POLL_MS);
     }
   }
 
@@ -60,7 +60,7 @@ export class Operator extends StandbyClient {
     yield* this.#connect();
     while (!this.world.isCalm) {
       const untilMs = this.nowMs + this.prng.unit() * 2 * habits.gapMs;
-      while (this.nowMs < untilMs && !(logs.some(isInBetween) && this.prng.chance(0.3))) yield* this.sleep(LOOK_MS);
+      while (this.nowMs < untilMs && !(logs.some(isInBetween) && this.prng.chance(0.3))) yield* this.sleep(POLL_MS);
       const others = logs.filter(({ role }) => role !== 'primary');
       if (others.length > 0 && !this.world.isCalm) yield* this.#actOn(this.prng.pick(others), habits);
     }
@@ -84,7 +84,7 @@ export class Operator extends StandbyClient {
     while (standby.role !== 'primary') {
       if (standby.role === 'fenced') yield* this.#becomeStandby(standby, true);
       else yield* this.#order(standby, ['PROMOTE']);
-      yield* this.sleep(5 * LOOK_MS);
+      yield* this.sleep(5 * POLL_MS);
     }
   }
 }

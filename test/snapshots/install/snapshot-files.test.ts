@@ -10,24 +10,24 @@ const META = { clusterId: 'c', index: 7, term: 2, timeMs: 5, digest: '0123456789
 
 test('restore.json is read alike wherever it stands, and one that cannot be read is told of and passed over', () => {
   const dir = tempDir();
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   const logger = {
     debug: () => {},
     info: () => {},
     warn: () => {},
-    error: (fields: object, text: string): void => void told.push({ ...fields, text }),
+    error: (fields: object, text: string): void => void reported.push({ ...fields, text }),
   };
   const usable = (): unknown => usableMeta(dir, 'c', logger);
-  expect([usable(), readMeta(path.join(dir, 'none')), told]).toEqual([undefined, undefined, []]);
+  expect([usable(), readMeta(path.join(dir, 'none')), reported]).toEqual([undefined, undefined, []]);
   fs.writeFileSync(metaFile(dir), encodeRestoreMeta(META));
   expect(usable()).toEqual(META);
   expect(usableMeta(dir, 'another', logger)).toBeUndefined();
   // A file where a folder was expected is no snapshot.
   expect(usableMeta(metaFile(dir), 'c', logger)).toBeUndefined();
-  expect(told).toEqual([]);
+  expect(reported).toEqual([]);
   fs.writeFileSync(metaFile(dir), '{');
   expect(usable()).toBeUndefined();
-  expect(told).toEqual([
+  expect(reported).toEqual([
     {
       folder: dir,
       reason: expect.stringMatching(/restore\.json is damaged .* check this disk/) as string,

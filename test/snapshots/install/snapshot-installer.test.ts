@@ -334,7 +334,7 @@ describe('a snapshot that the leader names', () => {
 });
 
 describe('a snapshot that the log says is published', () => {
-  const looked = async (world: World, text: string): Promise<void> => {
+  const checked = async (world: World, text: string): Promise<void> => {
     while (!world.lines.some((line) => line.includes(text))) await new Promise((resolve) => setImmediate(resolve));
   };
 
@@ -346,7 +346,7 @@ describe('a snapshot that the log says is published', () => {
     const whole = world.store.objects.get(key)!;
     world.store.objects.set(key, { ...whole, content: whole.content.subarray(1) });
     const confirmed = new Promise<SnapshotReference>((resolve) => world.installer.confirm(() => snapshot, resolve));
-    await looked(world, 'its log is not compacted');
+    await checked(world, 'its log is not compacted');
     world.store.objects.set(key, whole);
     expect(await confirmed).toBe(snapshot);
   });
@@ -379,7 +379,7 @@ describe('a snapshot that the log says is published', () => {
       world.lines.length = 0;
       let wanted = reference;
       const found = new Promise<SnapshotReference>((resolve) => world.installer.confirm(() => wanted, resolve));
-      await looked(world, reason === '' ? 'its log is not compacted' : reason);
+      await checked(world, reason === '' ? 'its log is not compacted' : reason);
       // It goes on with what is published meanwhile.
       wanted = whole;
       expect(await found).toBe(whole);

@@ -284,13 +284,13 @@ describe.skipIf(swiftMissing !== undefined)(
         return process.memoryUsage().arrayBuffers;
       };
       const before = liveBytes();
-      const look = (): void => void (peak.bytes = Math.max(peak.bytes, liveBytes() - before));
+      const check = (): void => void (peak.bytes = Math.max(peak.bytes, liveBytes() - before));
       await store.put(
         'k',
         (function* () {
           for (let i = 0; i < 64; i++) {
             yield chunk;
-            look();
+            check();
           }
         })(),
       );
@@ -300,7 +300,7 @@ describe.skipIf(swiftMissing !== undefined)(
       peak.bytes = 0;
       let bytes = 0;
       for await (const part of await store.get('k')) {
-        if (Math.floor(bytes / chunk.length) !== Math.floor((bytes += part.length) / chunk.length)) look();
+        if (Math.floor(bytes / chunk.length) !== Math.floor((bytes += part.length) / chunk.length)) check();
       }
       expect(bytes).toBe(64_000_000);
       expect(peak.bytes).toBeLessThan(9 * PART_BYTES_MIN);

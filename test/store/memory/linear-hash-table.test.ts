@@ -124,14 +124,14 @@ describe('table of members', () => {
     let records = 0;
     let before = 0;
     let longest = 0;
-    const look = (handles: number): void => {
+    const check = (handles: number): void => {
       longest = Math.max(longest, Math.abs(table.memory.usedBytes - before - handles));
       before = table.memory.usedBytes;
     };
     for (let i = 0; i < count; i++) {
       const bytes = table.memory.usableBytes(table.add(`key:${i}`));
       records += bytes;
-      look(bytes);
+      check(bytes);
     }
     // A chunk of the pages' handles, or the list of such chunks made twice as long.
     expect(longest).toBeLessThan(5000);
@@ -143,7 +143,7 @@ describe('table of members', () => {
       const bytes = table.memory.usableBytes(handle);
       records -= bytes;
       table.remove(handle);
-      look(-bytes);
+      check(-bytes);
     }
     expect(longest).toBeLessThan(5000);
     expect(table.memory.usedBytes - records).toBeLessThan(500 * 9 + 5000);

@@ -32,7 +32,7 @@ import { ChangeReplay, precedes } from '../server/replay.ts';
 const TURN_MS = 30_000;
 /** Silence after which a consumer loses its turn. */
 const PATIENCE_MS = 1000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 /** Longest wait for the next entry from the members. */
 const SILENCE_MS = 20_000;
 /** Memory for the buffer of changes, and for entries on their way. */
@@ -107,7 +107,7 @@ export class PastLog {
         this.#running === undefined || nowMs - this.#turnBeganMs > TURN_MS || nowMs - this.#answeredMs > PATIENCE_MS;
       const at = isTurnOver ? 0 : this.#queue.findIndex(({ request }) => this.#running?.replay.isNear(request.start));
       if (at < 0) {
-        await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
+        await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
         continue;
       }
       const { request, done } = this.#queue.splice(at, 1)[0]!;

@@ -31,7 +31,7 @@ type Host = Pick<
 
 /** Topic by which a node tells the others that it has a consumer. */
 const READ_MARK = 'changes-followed';
-const TELL_MS = 1000;
+const NOTIFY_MS = 1000;
 /** Longest wait for older changes without BLOCK. */
 const OLDER_WAIT_MS = 5000;
 /** Longest delay that a timer supports. */
@@ -59,7 +59,7 @@ export class ChangeStream implements ChangesApi {
   /** Time of the last call on this node, and on any. */
   #askedMs = -Infinity;
   #readMs = -Infinity;
-  #toldMs = -Infinity;
+  #notifiedMs = -Infinity;
   /** Undefined while nobody reads. */
   recorder: ChangeRecorder | undefined;
 
@@ -124,7 +124,7 @@ export class ChangeStream implements ChangesApi {
     context.waitsHere = {
       keys: [],
       timeoutMs: 0,
-      look: (now) => {
+      tryRead: (now) => {
         const isAnswered = this.#answer(now, call);
         if (isAnswered) this.#forget(session);
         return isAnswered;
@@ -145,7 +145,7 @@ export class ChangeStream implements ChangesApi {
     for (const session of this.#waiting.keys()) if (!this.#server.blocked.has(session)) this.#forget(session);
     if (this.#waiting.size > 0) this.#asked(nowMs);
     this.#older.cron(nowMs);
-    this.#tell(nowMs);
+    this.#notify(nowMs);
     if (this.#isRead(this.#readMs)) return;
     this.#stop();
     this.#older.clear();
@@ -153,19 +153,19 @@ export class ChangeStream implements ChangesApi {
 
   /** Notifies a node that has just started at once, so that it records while it catches up. */
   peersMet(): void {
-    this.#toldMs = -Infinity;
-    this.#tell(this.#server.monotonicMs());
+    this.#notifiedMs = -Infinity;
+    this.#notify(this.#server.monotonicMs());
   }
 
   #asked(nowMs: number): void {
     this.#askedMs = nowMs;
     this.#readMs = nowMs;
-    this.#tell(nowMs);
+    this.#notify(nowMs);
   }
 
-  #tell(nowMs: number): void {
-    if (nowMs - this.#toldMs < TELL_MS || !this.#isRead(this.#askedMs)) return;
-    this.#toldMs = nowMs;
+  #notify(nowMs: number): void {
+    if (nowMs - this.#notifiedMs < NOTIFY_MS || !this.#isRead(this.#askedMs)) return;
+    this.#notifiedMs = nowMs;
     void this.#server.questions.ask(READ_MARK, String(Math.round(nowMs - this.#askedMs)));
   }
 

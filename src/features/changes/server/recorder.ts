@@ -14,7 +14,7 @@ import { stringsOf } from '../../../commands/string/values.ts';
 import type { Machine } from '../../../engine/machine/machine.ts';
 import type { Args } from '../../../resp/args.ts';
 import { FrameBuffer } from '../../../resp/frame-buffer.ts';
-import type { EffectHearer } from '../../../server/effects/effect-stream.ts';
+import type { EffectListener } from '../../../server/effects/effect-stream.ts';
 import { wholeKeyCommands } from '../../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
 import { type Handle, ValueType } from '../../../store/keyspace/types.ts';
@@ -56,7 +56,7 @@ function areTooLarge({ commands, count, frames, isCut }: Effects): boolean {
   return own.reduce((sum, { start, end }) => sum + end - start, 0) > COMMANDS_BYTES_MAX;
 }
 
-export class ChangeRecorder implements EffectHearer {
+export class ChangeRecorder implements EffectListener {
   readonly audience = Audience.feed;
   readonly commandBytesMax = COMMANDS_BYTES_MAX;
   readonly buffer: ChangeBuffer;
@@ -78,7 +78,7 @@ export class ChangeRecorder implements EffectHearer {
     this.failed = failed;
   }
 
-  hear(effects: Effects, { args, comeKey, db }: CommandContext): void {
+  onEffects(effects: Effects, { args, comeKey, db }: CommandContext): void {
     const { cause, commands, count, frames, keys } = effects;
     this.#args = args;
     this.#user = undefined;

@@ -16,7 +16,7 @@ import { addressOfMember, askShards, connectShard, takeOnlyTarget, wrongUse } fr
 
 const MARK_TRIES_MAX = 10;
 const ANSWER_MS_MAX = 5000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 /** Longest time for which an archive may make no progress, beyond its own interval. */
 const ARCHIVE_PATIENCE_MS = 60_000;
 
@@ -70,7 +70,7 @@ async function mark(target: RespAddress): Promise<Backup & { heldMs: number }> {
       return await markOnce(target, await askShards(target));
     } catch (thrown) {
       if (tries === MARK_TRIES_MAX || !(thrown instanceof OperationalError)) throw thrown;
-      await pause(tries * LOOK_MS);
+      await pause(tries * POLL_MS);
     }
   }
 }
@@ -111,7 +111,7 @@ async function untilArchived(
   while (reached < index) {
     const archived = await archivedIn(target, report);
     if ((archived ?? 0) > reached) [reached, progressMs] = [archived!, performance.now()];
-    else if (performance.now() - progressMs < patienceMs) await pause(LOOK_MS);
+    else if (performance.now() - progressMs < patienceMs) await pause(POLL_MS);
     else
       throw new OperationalError(
         'SNAPSHOT',

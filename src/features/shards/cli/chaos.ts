@@ -14,7 +14,7 @@ import type { OwnershipRecord } from '../machine/record.ts';
 import { slotProblems } from './list.ts';
 import { shardName, shardPlan } from './local.ts';
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 /** Part of its first slots that a shard always keeps, so that its clients show whether it serves. */
 const KEPT_SHARE = 0.25;
 
@@ -87,14 +87,14 @@ export class ChaosShards implements Pick<Cluster, 'members' | 'serving' | 'names
       } catch (thrown) {
         // The run causes such faults. An order that is in the log is carried out all the same.
         ended(move, errorText(thrown));
-        await pause(10 * LOOK_MS);
+        await pause(10 * POLL_MS);
       }
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
     }
   }
 
   async #untilMoved(shard: number, isOver: () => boolean): Promise<Pick<OwnershipRecord, 'fault'>> {
-    for (; !isOver(); await pause(LOOK_MS)) {
+    for (; !isOver(); await pause(POLL_MS)) {
       const slots = await this.#slotsOf(shard).catch(() => undefined);
       if (slots !== undefined && slots.move === undefined && slots.giving === undefined) return slots;
     }

@@ -10,7 +10,7 @@ import { askShards, takeOnlyTarget } from './reach.ts';
 
 const RANGES_SHOWN = 4;
 /** Looks at the slots before a fault counts: reports are of different moments, so a moving slot may be in none or two. */
-const LOOKS = 3;
+const CHECKS = 3;
 
 export function briefly(ranges: readonly SlotRange[]): string {
   const more = ranges.length - RANGES_SHOWN;
@@ -54,7 +54,8 @@ export async function listShards(args: readonly string[]): Promise<void> {
   const isJson = takeFlag(words, 'json');
   const target = await takeOnlyTarget(words, 'list');
   let shards = await askShards(target);
-  for (let look = 1; look < LOOKS && shardProblems(shards).length > 0; look++) shards = await askShards(target);
+  for (let attempt = 1; attempt < CHECKS && shardProblems(shards).length > 0; attempt++)
+    shards = await askShards(target);
   const problems = shardProblems(shards);
   if (problems.length > 0) process.exitCode = 1;
   if (isJson) return print(JSON.stringify({ problems, shards }));

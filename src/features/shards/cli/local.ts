@@ -13,7 +13,7 @@ import { ownClientAddress } from '../../../node/snapshotter-members.ts';
 export const LOCAL_SHARDS_MAX = 16;
 
 const MEETING_MS_MAX = 10_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 export const shardName = (place: number): string => `s${place + 1}`;
 
@@ -81,6 +81,6 @@ export async function untilShardsMeet(plans: readonly NodePlan[]): Promise<void>
     // A node that refuses this login can't be asked; its own log says if it finds no other shard.
     const ask = (): Promise<string | undefined> =>
       RespClient.during(address, MEETING_MS_MAX, (client) => client.askText('CLUSTER', 'INFO')).catch(() => undefined);
-    while (performance.now() < untilMs && (await ask())?.includes('cluster_state:fail') === true) await pause(LOOK_MS);
+    while (performance.now() < untilMs && (await ask())?.includes('cluster_state:fail') === true) await pause(POLL_MS);
   }
 }

@@ -4,13 +4,13 @@ import type { Progress } from './orders.ts';
 import type { Order } from './rebalance-plan.ts';
 
 /** Reports each order's progress whenever its line changes. */
-export function progressLines(tell: (line: string) => void): Progress {
-  const told = new Map<Order, string>();
+export function progressLines(report: (line: string) => void): Progress {
+  const reported = new Map<Order, string>();
   return (order, moved, hindrance) => {
     const { from, to, slots } = order;
     const line = `${from} to ${to}: ${moved} of ${slots.size} slots${hindrance === undefined ? '' : `; ${hindrance}`}`;
-    if (line !== told.get(order)) tell(line);
-    told.set(order, line);
+    if (line !== reported.get(order)) report(line);
+    reported.set(order, line);
   };
 }
 

@@ -11,7 +11,7 @@ import { askShards, takeOnlyTarget, unknownShard, wrongUse } from './reach.ts';
 import type { Order } from './rebalance-plan.ts';
 
 /** Looks at the slots before one counts as nobody's: reports are of different moments, so a moving slot may be in none. */
-const LOOKS = 3;
+const CHECKS = 3;
 
 /** Slots that the receiver still has get no order, so an earlier order would take them away unnoticed. */
 function demandNoneLeaving({ moves = [], name }: ShardReport, slots: SlotSet): void {
@@ -27,7 +27,7 @@ function demandNoneLeaving({ moves = [], name }: ShardReport, slots: SlotSet): v
 
 /** Finds the shards that have the slots, and returns an order for each. */
 async function ordersFor(target: RespAddress, into: string, slots: SlotSet): Promise<{ ask: Ask; orders: Order[] }> {
-  for (let look = 1; ; look++) {
+  for (let attempt = 1; ; attempt++) {
     const shards = await shardsInService(target);
     const receiver = shards.find(({ name }) => name === into);
     if (receiver === undefined) throw unknownShard(into, shards);
@@ -36,7 +36,7 @@ async function ordersFor(target: RespAddress, into: string, slots: SlotSet): Pro
     const nobodys = parts.reduce((left, part) => left.without(part.slots), slots);
     const orders = parts.filter((part) => part.from !== into && !part.slots.isEmpty);
     if (nobodys.isEmpty) return { ask: askingMembers(target, shards), orders };
-    if (look === LOOKS)
+    if (attempt === CHECKS)
       throw new OperationalError(
         'PEER',
         `no shard has the slots ${nobodys.text}; HOLDFAST TAKESLOTS on a shard takes them, without keys`,
@@ -44,15 +44,15 @@ async function ordersFor(target: RespAddress, into: string, slots: SlotSet): Pro
   }
 }
 
-/** Moves slots to the shard `into`, from whichever shards have them. `tell` gets lines of progress. */
+/** Moves slots to the shard `into`, from whichever shards have them. `report` gets lines of progress. */
 export async function moveSlots(
   target: RespAddress,
   into: string,
   slots: SlotSet,
-  tell: (line: string) => void = () => undefined,
+  report: (line: string) => void = () => undefined,
 ): Promise<void> {
   const { ask, orders } = await ordersFor(target, into, slots);
-  await carryOut(ask, orders, progressLines(tell));
+  await carryOut(ask, orders, progressLines(report));
 }
 
 /** Ends a shard's moves, and its claim to slots that it takes without keys. Returns a line for each. */

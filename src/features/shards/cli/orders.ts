@@ -112,7 +112,7 @@ class SourceShard {
   }
 
   /** Gives the orders that the shard lacks. Returns true once all slots have left and their keys are deleted. */
-  async look(progress: Progress): Promise<boolean> {
+  async advance(progress: Progress): Promise<boolean> {
     const record = await ownershipOf(this.#ask, this.#name);
     const owned = SlotSet.ofText(record.owned);
     for (const order of this.#orders) demandNoRival(order, record);
@@ -154,7 +154,7 @@ async function watch(ask: Ask, orders: readonly Order[], progress: Progress, are
     const own = orders.filter(({ from }) => from === name);
     const source = new SourceShard(ask, name, own, areTaken);
     try {
-      while (!(await source.look(progress)) && faults.length === 0) await sleep(POLL_MS);
+      while (!(await source.advance(progress)) && faults.length === 0) await sleep(POLL_MS);
     } catch (thrown) {
       faults.push(thrown);
     }

@@ -17,8 +17,8 @@ import { type Holding, type Order, planByMemory, planBySlots, planDrain, weightO
 import { estimateSlots, measureSlots, type Owner } from './slot-memory.ts';
 
 /** Looks at the shards before a fault counts: a move may just be ending, a leader be elected, or a shard be joining. */
-const LOOKS = 25;
-const LOOK_MS = 200;
+const CHECKS = 25;
+const POLL_MS = 200;
 const ANSWER_MS_MAX = 10_000;
 
 interface Request {
@@ -59,11 +59,11 @@ async function surveyOnce({ target, leaving }: Request): Promise<Survey | string
 }
 
 async function survey(request: Request): Promise<Survey> {
-  for (let look = 1; ; look++) {
+  for (let attempt = 1; ; attempt++) {
     const found = await surveyOnce(request);
     if (typeof found !== 'string') return found;
-    if (look === LOOKS) throw new OperationalError('PEER', `${found}; fix that first`);
-    await sleep(LOOK_MS);
+    if (attempt === CHECKS) throw new OperationalError('PEER', `${found}; fix that first`);
+    await sleep(POLL_MS);
   }
 }
 

@@ -16,7 +16,7 @@ import { addressOfMember, askShards, connectShard, takeOnlyTarget, wrongUse } fr
 import { type Member, type Place, planSpread, type Step } from './spread-plan.ts';
 
 const HOST = /^(?:[A-Za-z0-9._-]+|[0-9A-Fa-f:.]+)$/;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** Longest time for a change of members, and for which the shards may be out of reach. */
 const PATIENCE_MS = 60_000;
 
@@ -51,7 +51,7 @@ class Watch {
 
   /** Repeats `attempt` until it returns true. Gives up once it has thrown for PATIENCE_MS. Returns the last report. */
   async until(shard: string, attempt: (report: ShardReport) => boolean | Promise<boolean>): Promise<ShardReport> {
-    for (let soundMs = performance.now(); ; await pause(LOOK_MS)) {
+    for (let soundMs = performance.now(); ; await pause(POLL_MS)) {
       try {
         const report = (await this.reports()).find(({ name }) => name === shard);
         if (report === undefined || report.leader === 0) throw new Error('it has no leader that answers');

@@ -11,7 +11,7 @@ import { idOf, type ShardReport } from '../server/report.ts';
 import { askingMembers, ownershipOf, refusal } from './orders.ts';
 import { askReports, askShards, takeOnlyTarget, unknownShard, wrongUse } from './reach.ts';
 
-const LOOK_MS = 100;
+const POLL_MS = 100;
 const WAIT_SECONDS_DEFAULT = 60;
 
 const failure = (text: string): OperationalError => new OperationalError('PEER', text);
@@ -23,7 +23,7 @@ async function order(target: RespAddress, shard: ShardReport, ...words: string[]
 
 /** Asks until `obstacle` returns undefined. Returns the last obstacle if the time is up. */
 async function lastObstacle(waitMs: number, obstacle: () => Promise<string | undefined>): Promise<string | undefined> {
-  for (const untilMs = performance.now() + waitMs; ; await pause(LOOK_MS)) {
+  for (const untilMs = performance.now() + waitMs; ; await pause(POLL_MS)) {
     const text = await obstacle();
     if (text === undefined || performance.now() >= untilMs) return text;
   }

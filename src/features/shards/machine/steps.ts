@@ -42,7 +42,7 @@ export const TIME_BEHIND = "TRYAGAIN the log's time is being raised";
 /** Largest difference between the log times of two shards in a move. Keys may expire this much too early. */
 const TIMES_APART_MS_MAX = 2 * CLOCK_AHEAD_MS_MAX;
 /** Keys that one sweep examines, and keys that it deletes: a few milliseconds. */
-const SWEEP_LOOKS_MAX = 32_768;
+const SWEEP_SCANS_MAX = 32_768;
 const SWEEP_KEYS_MAX = 2048;
 const REASON_BYTES_MAX = 512;
 const OUTCOMES: readonly Outcome[] = ['opened', 'refused', 'unknown'];
@@ -116,7 +116,7 @@ function sweep(context: CommandContext): void {
   const { slots, left } = ownership.strays;
   const db = keyspace.database(0);
   let position = Math.min(left, db.size);
-  const stop = Math.max(0, position - SWEEP_LOOKS_MAX);
+  const stop = Math.max(0, position - SWEEP_SCANS_MAX);
   for (let deleted = 0; position > stop && deleted < SWEEP_KEYS_MAX;) {
     const key = db.at(--position);
     const { bytes, start, end } = keyspace.keySpan(key);
@@ -260,7 +260,7 @@ function installLarge(context: CommandContext, slots: SlotSet): string | undefin
     if (!slots.has(keySlot(name, 0, name.length))) return FOREIGN_KEY;
     const old = db.find(name, 0, name.length);
     if (old !== 0) db.remove(old);
-    keyspace.hidden.unheard(() => staged.detach(h));
+    keyspace.hidden.silently(() => staged.detach(h));
     db.takeIn(h, name, 0, name.length, keyspace.expiryMs(h));
     context.dirty++;
   }

@@ -212,11 +212,11 @@ export class CommonItems {
   /** Returns whether all was taken that this shard should have of the other's list. */
   async #takeFrom({ name: shard, slots }: Report): Promise<boolean> {
     const lines = (await this.#ask(shard, 'items')) as readonly Line[];
-    const told = lines.find(([kind]) => kind === 'origin');
-    const origin = told !== undefined && told[2] > 0 ? { name: told[1], timeMs: told[2] } : undefined;
+    const line = lines.find(([kind]) => kind === 'origin');
+    const origin = line !== undefined && line[2] > 0 ? { name: line[1], timeMs: line[2] } : undefined;
     const ownOrigin = this.#server.engine.machine.stamps.origin;
     // An older shard tells no origin, so its seeds count only until this one has any.
-    const isRunningOlder = told === undefined && slots.length > 0 && ownOrigin === undefined;
+    const isRunningOlder = line === undefined && slots.length > 0 && ownOrigin === undefined;
     const adopts = this.#hasOrigins && (origin === undefined ? isRunningOlder : isEarlier(origin, ownOrigin));
     let isWhole = true;
     for (const [kind, name] of this.#wantedOf(lines, adopts)) {
@@ -234,7 +234,7 @@ export class CommonItems {
     if (isWhole && adopts && origin !== undefined)
       isWhole = (await this.#log('origin', origin.name, 0, origin.timeMs, 'TAKEN')) === undefined;
     if (isWhole)
-      this.#taken.set(shard, { digest: digestOf(lines), isOlder: told === undefined || told[3] === WAS_OLDER });
+      this.#taken.set(shard, { digest: digestOf(lines), isOlder: line === undefined || line[3] === WAS_OLDER });
     return isWhole;
   }
 

@@ -46,7 +46,7 @@ export interface OwnShard {
   slots(): readonly SlotRange[];
   roster(): Roster;
   id(): string;
-  /** Asks the other members what they `tell`. */
+  /** Asks the other members for their `knownReports`. */
   askMembers(): Promise<Iterable<string>>;
   /** Returns the host of a client. */
   hostOf(session: number): string;
@@ -106,7 +106,7 @@ export class OtherShards implements OtherShardsApi {
     this.answerWith('report', async (words, from) => {
       for (const report of parseReports(words.at(-1)?.toString('utf8') ?? '', from))
         this.#take(seenAt(report, from), true);
-      return JSON.stringify([await this.#own.report(), ...this.#worthTelling]);
+      return JSON.stringify([await this.#own.report(), ...this.#reportsToShare]);
     });
     this.answerWith('cluster', () => own.id());
   }
@@ -129,18 +129,18 @@ export class OtherShards implements OtherShardsApi {
     return this.#listed.keys();
   }
 
-  get #hasLooked(): boolean {
+  get #hasPolled(): boolean {
     return this.#hasMet || (this.#links.size === 0 && this.hasAllSeeds);
   }
 
   /** Returns the names of the other shards; undefined until a seed or a remembered address has answered. */
   names(): string[] | undefined {
-    return this.#hasLooked ? this.reports.map(({ name }) => name) : undefined;
+    return this.#hasPolled ? this.reports.map(({ name }) => name) : undefined;
   }
 
   clusters(): ShardId[] | undefined {
     const all = Array.from(this.#links.values(), ({ report }) => ({ name: report.name, id: idOf(report) }));
-    return this.#hasLooked || all.length > 0 ? all : undefined;
+    return this.#hasPolled || all.length > 0 ? all : undefined;
   }
 
   get hasAllSeeds(): boolean {
@@ -209,14 +209,14 @@ export class OtherShards implements OtherShardsApi {
     return areRelated(this.#own.roster().lines, lines);
   }
 
-  get #worthTelling(): ShardReport[] {
+  get #reportsToShare(): ShardReport[] {
     const links = [...this.#links.values()].filter((link) => !this.#isDispensable(link));
     return links.map(({ report }) => report).filter((report) => this.#isRelated(report));
   }
 
   /** Returns what this node knows, for the other members of its shard: other shards call only the leader. */
-  tell(): string {
-    return JSON.stringify(this.#worthTelling);
+  knownReports(): string {
+    return JSON.stringify(this.#reportsToShare);
   }
 
   #take(report: ShardReport, isDirect: boolean): void {
@@ -343,7 +343,7 @@ export class OtherShards implements OtherShardsApi {
       ({ name }) => name !== this.name && !this.#listed.has(name),
     );
     const isAnyLost = listed.length === 0 || isAnyUnknown || listed.some(({ lostMs }) => lostMs !== undefined);
-    if (isAnyLost) void this.#inTurn('', () => this.#hearMembers());
+    if (isAnyLost) void this.#inTurn('', () => this.#askMembers());
     // Seeds that have answered are called again only once a new leader is overdue: they may lead elsewhere by now.
     const seeds = isAnyLost && !this.isSeeking ? this.#options.config.values['shard-seeds'] : this.#unmetSeeds;
     for (const seed of seeds) void this.#inTurn(endpointText(seed), () => this.#greet(seed));
@@ -406,7 +406,7 @@ export class OtherShards implements OtherShardsApi {
     }
   }
 
-  async #hearMembers(): Promise<void> {
+  async #askMembers(): Promise<void> {
     try {
       for (const json of await this.#own.askMembers())
         for (const report of parseReports(json, 'a member')) this.#take(report, false);

@@ -66,19 +66,19 @@ export class Shards implements ShardsApi {
       hostOf: (session) => addressOf(server.sessions.get(session)?.socket.remoteAddr ?? '').host,
       flush: () => server.flush(),
     });
-    server.questions.answerWith('shards', () => others.tell());
+    server.questions.answerWith('shards', () => others.knownReports());
     const items: CommonItems = new CommonItems(server, others);
     return { others, items, publications: new ShardPublications(server, others), mark: new BackupMark(server) };
   }
 
   applied(): void {
     this.gate.applied();
-    this.keeper?.look();
+    this.keeper?.reconcile();
   }
 
   tick(nowMs: number): void {
     this.gate.cron(nowMs);
-    this.keeper?.look();
+    this.keeper?.reconcile();
     this.links?.others.cron(nowMs);
     this.links?.items.cron(nowMs);
   }

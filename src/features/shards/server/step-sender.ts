@@ -13,11 +13,11 @@ import { askNow, bulkTextOf } from './replies.ts';
 /** Largest command on the shared connection. */
 const SHARED_BYTES_MAX = 8 * KiB;
 /** Interval between questions about a step that is not answered yet. */
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** Ticks without progress after which a step has failed. They are counted, so a stall of this process is no failure. */
-const STILL_LOOKS_MAX = 4;
+const STILL_CHECKS_MAX = 4;
 /** Ticks that the receiver gets besides, for each of these bytes that it must log and apply. */
-const BYTES_PER_LOOK = 2 * MiB;
+const BYTES_PER_CHECK = 2 * MiB;
 /** Time after which an unused connection is closed. */
 const IDLE_MS = 2000;
 
@@ -44,7 +44,7 @@ export class StepSender {
     // Only questions go to a certain cluster, and they are short.
     if (bytes <= SHARED_BYTES_MAX || typeof shard !== 'string') return this.#others.ask(shard, words);
     const channel = this.#takeIdle(shard) ?? (await this.#open(shard));
-    const watch = this.#watch(shard, channel, STILL_LOOKS_MAX + Math.floor(bytes / BYTES_PER_LOOK));
+    const watch = this.#watch(shard, channel, STILL_CHECKS_MAX + Math.floor(bytes / BYTES_PER_CHECK));
     try {
       const reply = await askNow(channel.connection, words);
       // After an error another member may lead.
@@ -59,7 +59,7 @@ export class StepSender {
   async #open(shard: string): Promise<Channel> {
     const connection = await this.#others.connect(shard);
     try {
-      connection.limitSilence(STILL_LOOKS_MAX * LOOK_MS);
+      connection.limitSilence(STILL_CHECKS_MAX * POLL_MS);
       const line = bulkTextOf(await askNow(connection, ['CLIENT', 'INFO']), `shard ${shard}`);
       connection.limitSilence(0);
       return { connection, id: line.slice('id='.length, line.indexOf(' ')), head: line.slice(0, line.indexOf(' fd=')) };
@@ -83,20 +83,20 @@ export class StepSender {
   }
 
   /** Closes the connection once the receiver has got no byte of it for this many ticks. */
-  #watch(shard: string, channel: Channel, stillLooksMax: number): Timer {
-    let [arrivedBytes, stillLooks, isAsking] = [0, 0, false];
+  #watch(shard: string, channel: Channel, stillChecksMax: number): Timer {
+    let [arrivedBytes, stillChecks, isAsking] = [0, 0, false];
     const ask = async (): Promise<void> => {
       isAsking = true;
       const bytes = (await this.#arrivedBytes(shard, channel)) ?? arrivedBytes;
-      if (bytes !== arrivedBytes) [arrivedBytes, stillLooks] = [bytes, 0];
+      if (bytes !== arrivedBytes) [arrivedBytes, stillChecks] = [bytes, 0];
       isAsking = false;
     };
-    const look = (): void => {
-      if (++stillLooks >= stillLooksMax) return channel.connection.close();
+    const check = (): void => {
+      if (++stillChecks >= stillChecksMax) return channel.connection.close();
       if (!isAsking) void ask();
-      timer = this.#clock.after(LOOK_MS, look);
+      timer = this.#clock.after(POLL_MS, check);
     };
-    let timer = this.#clock.after(LOOK_MS, look);
+    let timer = this.#clock.after(POLL_MS, check);
     return { cancel: () => timer.cancel() };
   }
 

@@ -16,7 +16,7 @@ const BETWEEN_SWITCHOVERS_MS = { min: 1000, max: 10_000 };
 /** Time within which the standby may ask its primary to yield. */
 const PROMOTE_MS = 5000;
 const ANSWER_MS_MAX = 5000;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 /** The two clusters between switchovers. */
 interface Roles {
@@ -128,21 +128,21 @@ export class ChaosPair implements Pick<Cluster, 'members' | 'serving' | 'names' 
   async keepSwitching(random: Prng, isOver: () => boolean, ended: Switched): Promise<void> {
     while (!isOver()) {
       const dueMs = performance.now() + random.between(BETWEEN_SWITCHOVERS_MS.min, BETWEEN_SWITCHOVERS_MS.max);
-      while (!isOver() && performance.now() < dueMs) await pause(LOOK_MS);
+      while (!isOver() && performance.now() < dueMs) await pause(POLL_MS);
       if (!isOver()) await this.#switchOver(isOver, ended);
     }
   }
 
   async #switchOver(isOver: () => boolean, ended: Switched): Promise<void> {
     // The run causes the faults that keep a cluster from answering.
-    const look = (): Promise<Roles | undefined> => this.#roles().catch(() => undefined);
-    const before = await look();
+    const check = (): Promise<Roles | undefined> => this.#roles().catch(() => undefined);
+    const before = await check();
     if (before === undefined) return;
     const name = must(NAMES[before.standby]);
     // An order whose reply is lost may be in the log all the same.
     const error = await this.#promote(before).then(() => undefined, errorText);
-    for (; !isOver(); await pause(LOOK_MS)) {
-      const roles = await look();
+    for (; !isOver(); await pause(POLL_MS)) {
+      const roles = await check();
       if (roles === undefined) continue;
       if (roles.standby !== before.standby) return ended(name);
       if (!roles.isPromoting) return ended(name, error ?? 'the standby has not caught up in time');

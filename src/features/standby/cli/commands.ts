@@ -23,8 +23,8 @@ import { jsonIn } from '../server/remote.ts';
 
 /** Errors that end by themselves. All commands here may be sent again. */
 const PASSING = /^(ERR )?(UNCERTAIN|CLUSTERDOWN|LOADING|TRYAGAIN|MOVED|READONLY) /;
-const LOOK_MS = 20;
-const COPY_LOOK_MS = 100;
+const POLL_MS = 20;
+const COPY_POLL_MS = 100;
 /** Longest time for which the cluster may be out of reach, or a node silent. */
 const PATIENCE_MS = 60_000;
 /** Wait beyond the deadline of a promotion, for a request that left just before it. */
@@ -81,7 +81,7 @@ class AnyMember {
       const passes = reply === undefined ? !error.includes('answered AUTH') : PASSING.test(error);
       if (!passes || performance.now() > untilMs) throw new OperationalError('PEER', error.replace(/^ERR /, ''));
       this.#client.close();
-      await pause(COPY_LOOK_MS);
+      await pause(COPY_POLL_MS);
     }
   }
 
@@ -101,12 +101,12 @@ class AnyMember {
 
   /** Asks until `isOver` accepts a report. Reports each new problem meanwhile. */
   async watch(everyMs: number, isOver: (report: StandbyReport) => boolean): Promise<StandbyReport> {
-    for (let told: string | undefined; ; await pause(everyMs)) {
+    for (let reported: string | undefined; ; await pause(everyMs)) {
       const report = await this.report();
       if (isOver(report)) return report;
       const { problem } = report.state;
-      if (problem !== undefined && problem !== told) process.stderr.write(`waiting: ${problem}\n`);
-      told = problem;
+      if (problem !== undefined && problem !== reported) process.stderr.write(`waiting: ${problem}\n`);
+      reported = problem;
     }
   }
 }
@@ -121,7 +121,7 @@ export async function standbyCommand(args: readonly string[]): Promise<void> {
     await cluster.ask(['FOLLOW', primary, ...options]);
     print(`this cluster is now a standby of ${primary}, also if you end this command. Waiting until it has all data.`);
     const { state, nowMs } = await cluster.watch(
-      COPY_LOOK_MS,
+      COPY_POLL_MS,
       ({ state: { role } }) =>
         role.kind !== 'yielded' &&
         (role.kind !== 'follower' ||
@@ -158,7 +158,7 @@ export async function promote(args: readonly string[]): Promise<void> {
     // A cluster that has just yielded can be promoted again once it is a standby.
     const untilMs = performance.now() + (ways.length === 0 ? OTHER_SIDE_MS : 0);
     const { state, machineVersion } = await cluster.watch(
-      LOOK_MS,
+      POLL_MS,
       (each) => each.state.role.kind !== 'yielded' || performance.now() > untilMs,
     );
     const older = state.role.kind === 'follower' ? olderText(state.role.primary, machineVersion) : undefined;
@@ -193,7 +193,7 @@ function olderText(other: OtherCluster, ownVersion: number): string | undefined 
 
 async function untilPrimary(cluster: AnyMember): Promise<Primary> {
   const { state } = await cluster.watch(
-    LOOK_MS,
+    POLL_MS,
     ({ state: { role }, nowMs }) => role.kind !== 'follower' || nowMs > role.promoteUntilMs + LATE_MS,
   );
   const { role, problem } = state;
@@ -222,7 +222,7 @@ async function otherSideText(cluster: AnyMember, { kind, of }: Takeover): Promis
   // An older cluster never reports, so there is nothing to wait for.
   const untilMs = performance.now() + (kind === 'planned' && older !== undefined ? 0 : OTHER_SIDE_MS);
   const report = await cluster.watch(
-    LOOK_MS,
+    POLL_MS,
     (each) => isSettled(each) || each.state.problem !== undefined || performance.now() > untilMs,
   );
   const name = nameOf(of);

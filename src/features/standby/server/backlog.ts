@@ -11,7 +11,7 @@ import { Audience, type Effects, type EffectSink } from '../../../commands/effec
 import type { Machine } from '../../../engine/machine/machine.ts';
 import { FrameBuffer } from '../../../resp/frame-buffer.ts';
 import { commandFrame } from '../../../resp/frame.ts';
-import type { EffectHearer, EffectStream } from '../../../server/effects/effect-stream.ts';
+import type { EffectListener, EffectStream } from '../../../server/effects/effect-stream.ts';
 import { PAGE_BYTES, PAGE_WORK_MS, STEP_BYTES_MAX } from '../../../server/links/steps.ts';
 import { isPart, wholeKeyCommands } from '../../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
@@ -92,7 +92,7 @@ function countUpTo(count: number, placeAt: (n: number) => LogPlace, place: LogPl
   return low;
 }
 
-export class Backlog implements EffectHearer, EffectSink {
+export class Backlog implements EffectListener, EffectSink {
   readonly audience = Audience.holdfast;
   readonly commandBytesMax = RECORD_BYTES_MAX;
   readonly #machine: Machine;
@@ -163,7 +163,7 @@ export class Backlog implements EffectHearer, EffectSink {
     this.#db = db;
   }
 
-  hear(effects: Effects): void {
+  onEffects(effects: Effects): void {
     effects.propagate(Audience.holdfast, this);
   }
 

@@ -20,7 +20,7 @@ import { clusterRoleOf } from '../machine/part.ts';
 import { ALONE, type StandbyReport, type StandbyState, nameOf, type OtherCluster } from '../machine/state.ts';
 import { replicateFromPrimary } from './link.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
-import { reportOf, tell, withAnyNode, withNode } from './remote.ts';
+import { reportOf, send, withAnyNode, withNode } from './remote.ts';
 import { StandbySource } from './source.ts';
 
 type Host = Pick<
@@ -56,7 +56,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
   /** Progress of the question to the standbys after the start. */
   #asking: 'not-yet' | 'now' | 'over' = 'not-yet';
   /** Role at the last tick; undefined before the first. */
-  #toldRole: string | undefined;
+  #lastRole: string | undefined;
   #isStopped = false;
 
   constructor(server: Host) {
@@ -87,20 +87,20 @@ export class StandbyServer implements CommandCheck, StandbyApi {
   }
 
   /** Acts on the machine's state. Must not run inside apply. */
-  look(): void {
+  reconcile(): void {
     if (this.#server.engine.loading || this.#isStopped) return;
     if (this.#asking === 'not-yet') this.#beginAsking();
     const { role } = this.#state;
-    if (role.kind !== this.#toldRole && this.#state !== ALONE) {
+    if (role.kind !== this.#lastRole && this.#state !== ALONE) {
       const primary = role.kind === 'primary' ? {} : { primary: nameOf(role.primary) };
       this.#server.log.info({ role: role.kind, ...primary }, 'role of this cluster towards others');
-      this.#toldRole = role.kind;
+      this.#lastRole = role.kind;
     }
-    for (const jobs of this.#jobs) jobs.look();
+    for (const jobs of this.#jobs) jobs.reconcile();
   }
 
   cron(nowMs: number): void {
-    this.look();
+    this.reconcile();
     this.source.cron(nowMs);
   }
 
@@ -205,7 +205,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     yield* withAnyNode(server.options, addresses, isTls, function* (remote): Job {
       yield* reportOf(remote, id);
       const own = clusterWords(ownCluster(server, remote.localHost, isTls));
-      yield* tell(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
+      yield* send(remote, ['LINK', 'FENCE', ...own, fencing.epoch]);
       server.log.info({ cluster: remote.address }, 'the replaced primary takes no more writes');
     });
     yield* this.#log(['LINK', 'FORGET', id]);
@@ -229,7 +229,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
   /** Returns whether the command must wait for the standbys' answer. Its session is resumed then. */
   stalls(_session: SessionView, spec: CommandSpec): boolean {
     if ((spec.class !== 'write' && spec.name !== 'exec') || spec.essential === true) return false;
-    this.look();
+    this.reconcile();
     return this.#asking === 'now';
   }
 

@@ -27,7 +27,7 @@ type Host = JobHost & Pick<ServerHost, 'ceiling'>;
 const PAGES_AHEAD = 8;
 /** Memory of deleted data above which a copy waits, so that a node never needs room for both. */
 const UNFREED_BYTES_MAX = 64 * MiB;
-const UNFREED_LOOK_MS = 20;
+const UNFREED_POLL_MS = 20;
 /** Memory of the machine that a staged copy leaves free, and the share of the data that it adds for snapshots. */
 const SPARE_BYTES_MIN = 256 * MiB;
 const SPARE_SHARE = 0.25;
@@ -62,7 +62,7 @@ export function* loadFullCopy(server: Host, link: CopyLink): Job {
     log.warn({ primary }, 'loading a full copy of the primary; keys are not served meanwhile');
     yield* link.step({ kind: 'copy' }, first!.commands);
   }
-  while (engine.machine.keyspace.pendingFreeBytes > UNFREED_BYTES_MAX) yield* sleep(server, UNFREED_LOOK_MS);
+  while (engine.machine.keyspace.pendingFreeBytes > UNFREED_BYTES_MAX) yield* sleep(server, UNFREED_POLL_MS);
   while (link.position === undefined) yield* link.apply([yield* pages.next()]);
 }
 

@@ -28,7 +28,7 @@ import {
 } from '../machine/state.ts';
 import { type CopyLink, loadFullCopy } from './full-copy.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
-import { pagesOf, Refusal, reportOf, tell, withAnyNode, withNode } from './remote.ts';
+import { pagesOf, Refusal, reportOf, send, withAnyNode, withNode } from './remote.ts';
 
 type Host = JobHost & Pick<ServerHost, 'ceiling' | 'group'>;
 
@@ -163,7 +163,7 @@ class Visit implements CopyLink {
   /** Notifies the primary of this standby, so that it keeps a backlog, and learns its members and version. */
   *#report({ addresses: members, machineVersion }: StandbyReport): Job {
     const primary = this.primary;
-    yield* tell(this.remote, ['LINK', 'JOIN', ...this.#ownWords]);
+    yield* send(this.remote, ['LINK', 'JOIN', ...this.#ownWords]);
     this.#reportedMs = this.#server.monotonicMs();
     const learned = [...new Set([...primary.addresses.slice(0, 1), ...members])].slice(0, ADDRESSES_MAX);
     const addresses = primary.learns ? learned : primary.addresses;
@@ -235,7 +235,7 @@ class Visit implements CopyLink {
 
   *#askToYield(): Job {
     const nowMs = this.#server.engine.logClock.nowMs();
-    if (this.#wantsPromotion) yield* tell(this.remote, ['LINK', 'YIELD', ...this.#ownWords, this.#state.epoch, nowMs]);
+    if (this.#wantsPromotion) yield* send(this.remote, ['LINK', 'YIELD', ...this.#ownWords, this.#state.epoch, nowMs]);
   }
 
   /** Takes over from a primary that has yielded, or turns to the cluster that does. */

@@ -67,7 +67,7 @@ export class Refusal extends OperationalError {
 }
 
 /** Sends a subcommand of HOLDFAST at once. The job waits for the reply, and throws if that is an error. */
-export function tell(remote: Connection, words: ReadonlyArray<string | number>): Job<RespValue> {
+export function send(remote: Connection, words: ReadonlyArray<string | number>): Job<RespValue> {
   return begun((done) =>
     remote.ask(['HOLDFAST', ...words], (reply) => {
       const isRefused = !(reply instanceof OperationalError) && reply.kind === 'error';
@@ -93,14 +93,14 @@ export function jsonIn<T>(address: string, reply: RespValue | undefined, isValid
 
 /** Throws if the node is of another cluster than `id`. */
 export function* reportOf(remote: Connection, id?: string): Job<StandbyReport> {
-  const report = jsonIn(remote.address, yield* tell(remote, ['FOLLOWING']), isStandbyReport);
+  const report = jsonIn(remote.address, yield* send(remote, ['FOLLOWING']), isStandbyReport);
   if (id === undefined || report.cluster === id) return report;
   throw new OperationalError('PEER', `${remote.address} is a node of cluster ${report.cluster}, not of ${id}`);
 }
 
 /** Asks for pages at once, so that they can travel while earlier ones are logged. The job returns at least one. */
 export function pagesOf(remote: Connection, request: ReadonlyArray<string | number>): Job<PulledPage[]> {
-  return pagesIn(remote, tell(remote, ['PULL', ...request]));
+  return pagesIn(remote, send(remote, ['PULL', ...request]));
 }
 
 function* pagesIn(remote: Connection, asked: Job<RespValue>): Job<PulledPage[]> {

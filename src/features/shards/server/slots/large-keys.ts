@@ -9,7 +9,7 @@ import type { ChangedKey } from '../../../../commands/effects/changed-keys.ts';
 import { Audience, type Effects } from '../../../../commands/effects/effects.ts';
 import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
 import { commandFrame } from '../../../../resp/frame.ts';
-import type { EffectHearer } from '../../../../server/effects/effect-stream.ts';
+import type { EffectListener } from '../../../../server/effects/effect-stream.ts';
 import { cutMs, wholeKeyCommands } from '../../../../server/replicas/whole-keys.ts';
 import type { Keyspace } from '../../../../store/keyspace/keyspace.ts';
 
@@ -28,7 +28,7 @@ export interface LargeKeysOwner {
   failed(thrown: unknown): void;
 }
 
-export class LargeKeys implements EffectHearer {
+export class LargeKeys implements EffectListener {
   readonly audience = Audience.holdfast;
   readonly commandBytesMax = EFFECT_BYTES_MAX;
   readonly #keyspace: Keyspace;
@@ -126,9 +126,9 @@ export class LargeKeys implements EffectHearer {
     this.#cuts.set(name, (this.#cuts.get(name) ?? 0) + 1);
   }
 
-  // --- EffectHearer
+  // --- EffectListener
 
-  hear(effects: Effects): void {
+  onEffects(effects: Effects): void {
     if (this.#staged.size === 0) return;
     const isStaged = ({ name }: ChangedKey): boolean => this.#staged.has(name);
     // A whole key is not cut here, since apply waits for this.

@@ -13,7 +13,7 @@ export interface Surroundings {
   readonly all: readonly OwnershipRecord[];
   readonly related: readonly OwnershipRecord[];
   /** True if a shard that the copies descend from may still run. */
-  readonly isAnyHeardOf: boolean;
+  readonly mayAnyRun: boolean;
   /** Names of known clusters that do not answer, and are not on the copy's roster. */
   readonly later: readonly string[];
 }
@@ -21,12 +21,11 @@ export interface Surroundings {
 /** Returns the lines of the new set, or why there is none yet. */
 export function regrouped(
   own: OwnershipRecord,
-  { all, related, isAnyHeardOf, later }: Surroundings,
+  { all, related, mayAnyRun, later }: Surroundings,
 ): readonly Line[] | string {
   const first = all.find(({ lines = [] }) => holderOf(lines, own.name) === own.id);
   if (first !== undefined) return first.lines!;
-  if (isAnyHeardOf || related.some((record) => standingIn(record) === undefined))
-    return 'the original shards still run';
+  if (mayAnyRun || related.some((record) => standingIn(record) === undefined)) return 'the original shards still run';
   const copies = [own, ...related.filter(({ copy, id }) => copy !== undefined && id !== undefined)];
   const twice = copies.find(({ name }, i) => copies.findIndex((other) => other.name === name) !== i);
   if (twice !== undefined) return `there are two copies of shard ${twice.name}`;

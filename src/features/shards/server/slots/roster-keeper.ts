@@ -40,7 +40,7 @@ interface Contact {
   readonly knownSinceMs: number;
   isAsked: boolean;
   askedMs: number;
-  heardMs: number;
+  lastContactMs: number;
   record?: OwnershipRecord;
 }
 
@@ -84,14 +84,14 @@ export class RosterKeeper {
     const { unconfirmed, name, roster } = this.#ownership;
     const waits = isEager({ ...roster.record, name, doubt: unconfirmed });
     const known = new Set(clusters.map(clusterKey));
-    for (const [key, { heardMs }] of this.#contacts)
-      if (!known.has(key) && nowMs - heardMs > ABSENT_MS) this.#contacts.delete(key);
+    for (const [key, { lastContactMs }] of this.#contacts)
+      if (!known.has(key) && nowMs - lastContactMs > ABSENT_MS) this.#contacts.delete(key);
     for (const cluster of clusters) {
       const contact = this.#contacts.get(clusterKey(cluster)) ?? {
         knownSinceMs: nowMs,
         isAsked: false,
         askedMs: -Infinity,
-        heardMs: -Infinity,
+        lastContactMs: -Infinity,
       };
       this.#contacts.set(clusterKey(cluster), contact);
       const { record } = contact;
@@ -103,7 +103,7 @@ export class RosterKeeper {
         contact.isAsked = false;
         const answer = parseOwnership(reply);
         if (answer?.name === cluster.name && (answer.id ?? cluster.id) === cluster.id)
-          [contact.record, contact.heardMs] = [answer, this.#server.monotonicMs()];
+          [contact.record, contact.lastContactMs] = [answer, this.#server.monotonicMs()];
       });
     }
   }
@@ -111,7 +111,9 @@ export class RosterKeeper {
   *#act(clusters: readonly ShardId[]): Job {
     const { name, roster } = this.#ownership;
     const sinceMs = this.#server.monotonicMs() - FRESH_MS;
-    const all = [...this.#contacts.values()].flatMap(({ heardMs, record }) => (heardMs > sinceMs && record) || []);
+    const all = [...this.#contacts.values()].flatMap(
+      ({ lastContactMs, record }) => (lastContactMs > sinceMs && record) || [],
+    );
     const related: OwnershipRecord[] = [];
     let lines = roster.lines;
     for (const record of all) {
@@ -163,14 +165,14 @@ export class RosterKeeper {
 
   *#regroup(clusters: readonly ShardId[], all: readonly OwnershipRecord[], related: readonly OwnershipRecord[]): Job {
     const sinceMs = this.#server.monotonicMs() - GONE_MS;
-    const isAnyHeardOf = holdersOf(this.#ownership.roster.lines).some((holder) => {
+    const mayAnyRun = holdersOf(this.#ownership.roster.lines).some((holder) => {
       const contact = this.#contacts.get(clusterKey(holder));
-      return contact !== undefined && Math.max(contact.knownSinceMs, contact.heardMs) > sinceMs;
+      return contact !== undefined && Math.max(contact.knownSinceMs, contact.lastContactMs) > sinceMs;
     });
     // A shard that joined after the backup is on no copy's roster.
     const silent = clusters.filter(({ id }) => !all.some((record) => record.id === id));
     const later = silent.flatMap(({ name }) => (this.#ownership.roster.holderOf(name) === undefined ? name : []));
-    const lines = regrouped(this.#ownership.record!, { all, related, isAnyHeardOf, later });
+    const lines = regrouped(this.#ownership.record!, { all, related, mayAnyRun, later });
     this.obstacle = typeof lines === 'string' ? lines : undefined;
     if (typeof lines === 'string') return;
     if (lines.length === 1 && this.#server.monotonicMs() - this.#leads.sinceMs < ALONE_MS) return;
@@ -191,8 +193,11 @@ export class RosterKeeper {
       const isAbsent = roster.absent.includes(name);
       if (isAbsent && records.some(({ id }) => id === holder.id))
         return yield* logHandover(this.#server, 'ABSENT', changes, name, 0);
-      const heardMs = Math.max(this.#leads.sinceMs, this.#contacts.get(clusterKey(holder))?.heardMs ?? -Infinity);
-      if (isAbsent || name === own || heardMs > sinceMs) continue;
+      const lastContactMs = Math.max(
+        this.#leads.sinceMs,
+        this.#contacts.get(clusterKey(holder))?.lastContactMs ?? -Infinity,
+      );
+      if (isAbsent || name === own || lastContactMs > sinceMs) continue;
       if (records.reduce((slots, record) => slots.with(SlotSet.ofText(record.open)), open).size === SLOTS)
         return yield* logHandover(this.#server, 'ABSENT', changes, name, 1);
     }

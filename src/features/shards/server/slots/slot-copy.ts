@@ -25,9 +25,9 @@ export interface StepSize {
   readonly bytes: number;
   readonly keys: number;
   /** Keys of any slot that the pass examines. */
-  readonly looks: number;
+  readonly scans: number;
 }
-export const STEP_SIZE: StepSize = { bytes: 512 * KiB, keys: 2048, looks: 32_768 };
+export const STEP_SIZE: StepSize = { bytes: 512 * KiB, keys: 2048, scans: 32_768 };
 
 /** Memory for the names of changed keys, and the share of each beyond its bytes. */
 const CHANGED_BYTES_MAX = 32 * MiB;
@@ -56,7 +56,7 @@ export class SlotCopy implements KeyChanges {
   readonly #keyspace: Keyspace;
   readonly #slots: SlotSet;
   readonly #size: StepSize;
-  readonly #hearing: KeyChanges;
+  readonly #changeListener: KeyChanges;
   /** Positions that the pass has yet to examine. */
   #left: number;
   /** Names, as latin1, of the keys that have changed since they were last sent. */
@@ -75,14 +75,14 @@ export class SlotCopy implements KeyChanges {
     this.#size = size;
     this.#left = this.#keyspace.database(0).size;
     const failed = (thrown: unknown): void => this.#fail(`a change was not noted: ${String(thrown)}`);
-    this.#hearing = new GuardedChanges(this, failed);
+    this.#changeListener = new GuardedChanges(this, failed);
     this.#effects = effects;
     this.#large = new LargeKeys(this.#keyspace, size.bytes, { dropped: (name) => this.#note(name), failed });
-    this.#keyspace.hear(this.#hearing, true);
+    this.#keyspace.listen(this.#changeListener, true);
   }
 
   end(): void {
-    this.#keyspace.hear(this.#hearing, false);
+    this.#keyspace.listen(this.#changeListener, false);
     if (this.#effects?.has(this.#large) === true) this.#effects.remove(this.#large);
   }
 
@@ -141,7 +141,7 @@ export class SlotCopy implements KeyChanges {
       } else this.#add(file, key);
     }
     this.#left = Math.min(this.#left, db.size);
-    for (let looks = this.#size.looks; looks > 0 && this.#left > 0 && large.hasRoom; looks--) {
+    for (let scans = this.#size.scans; scans > 0 && this.#left > 0 && large.hasRoom; scans--) {
       const key = db.at(--this.#left);
       if (!this.#moves(key)) continue;
       this.#add(file, key);

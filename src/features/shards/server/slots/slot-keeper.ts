@@ -33,7 +33,7 @@ export class SlotKeeper {
   #outsideSinceMs: number | undefined;
   /** Progress of the attempt that this shard takes part in, and when it was first seen. */
   #taking = { attempt: 0, steps: 0, seenMs: 0 };
-  #told = '';
+  #logged = '';
 
   constructor(server: MoveSourceHost, shard: ShardOptions, gate: SlotGate) {
     this.#server = server;
@@ -55,7 +55,7 @@ export class SlotKeeper {
   }
 
   /** Must be called after entries are applied, and regularly. */
-  look(): void {
+  reconcile(): void {
     const { engine } = this.#server;
     const { timeMs, version } = engine.machine;
     const ownership = ownershipOf(engine.machine);
@@ -63,7 +63,7 @@ export class SlotKeeper {
     if (!engine.isLeader || engine.loading || version < SHARDS_SINCE) return;
     if (ownership.isSharded && ownership.name !== this.#shard.name && this.#isNews(ownership.name))
       this.#server.log.error({ shard: ownership.name }, 'the directive shard differs from the name in the log');
-    for (const jobs of this.#jobs) jobs.look();
+    for (const jobs of this.#jobs) jobs.reconcile();
     this.#warnIfOutside();
   }
 
@@ -171,8 +171,8 @@ export class SlotKeeper {
   }
 
   #isNews(reason: string): boolean {
-    const isNews = reason !== this.#told;
-    this.#told = reason;
+    const isNews = reason !== this.#logged;
+    this.#logged = reason;
     return isNews;
   }
 }
