@@ -1,3 +1,3 @@
 export function satisfies(version: string, range: string): boolean;
-export function nodeVersionFault(version?: string): string | undefined;
+export function nodeVersionError(version?: string): string | undefined;
 export function demandNodeVersion(): void;

@@ -29,7 +29,7 @@ export function satisfies(version, range) {
 }
 
 /** Returns an error message if this version of Node.js is not supported, otherwise undefined. */
-export function nodeVersionFault(version = process.versions.node) {
+export function nodeVersionError(version = process.versions.node) {
   if (satisfies(version, manifest.engines.node)) return undefined;
   return (
     'Node.js ' + version + ' cannot run Holdfast: it needs 20.19 or a later 20, 22.13 or a later 22, or 24 and later'
@@ -38,8 +38,8 @@ export function nodeVersionFault(version = process.versions.node) {
 
 /** Exits the process if this version of Node.js cannot run Holdfast. */
 export function demandNodeVersion() {
-  const fault = nodeVersionFault();
-  if (fault === undefined) return;
-  console.error('holdfast: ' + fault);
+  const error = nodeVersionError();
+  if (error === undefined) return;
+  console.error('holdfast: ' + error);
   process.exit(1);
 }

@@ -88,7 +88,7 @@ export function sealEntry(entry: Uint8Array, term: number, index: number, timeMs
 }
 
 /** Returns why these bytes are no sealed entry, or undefined. Never throws. */
-export function entryFault(entry: Uint8Array): string | undefined {
+export function entryError(entry: Uint8Array): string | undefined {
   if (entry.length < ENTRY_HEADER_BYTES) return `entry of ${entry.length} bytes is shorter than its header`;
   if (entry[4] !== ENTRY_FORMAT_VERSION) return `entry format version ${entry[4]} is not ${ENTRY_FORMAT_VERSION}`;
   if (entryRecordBytes(entry) !== entry.length - ENTRY_HEADER_BYTES) {

@@ -160,12 +160,12 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
     );
   else {
     const clusterId = values['cluster-id'];
-    const fault = otherOwner(dir, identity, {
+    const error = otherOwner(dir, identity, {
       nodeName: values['node-id'],
       hasData: values['member-data'],
       ...(clusterId === '' ? {} : { clusterId }),
     });
-    if (fault !== undefined) found.push(problem(check, fault));
+    if (error !== undefined) found.push(problem(check, error));
     if (identity.rejoining !== null)
       found.push(
         note(
@@ -197,10 +197,10 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
   );
 }
 
-function encryption({ running, keys: { ids, fileIds, currentId, fault } }: Facts): Finding[] {
+function encryption({ running, keys: { ids, fileIds, currentId, error } }: Facts): Finding[] {
   const check = 'encryption';
   const needed = [...new Set([...ids, ...fileIds])].filter((id) => id !== undefined);
-  if (fault !== undefined) return [problem(check, fault)];
+  if (error !== undefined) return [problem(check, error)];
   if (currentId === undefined && needed.length === 0) return [];
   const keys = `this directory needs ${needed.length === 0 ? 'no key so far' : `${needed.length === 1 ? 'key' : 'keys'} ${needed.join(', ')}`}`;
   const how = (id: string | undefined): string => (id === undefined ? 'unencrypted' : `with ${id}`);
@@ -581,8 +581,8 @@ function objectStore({ values, configuredStore, store }: Facts): Finding[] {
           'directory or a bucket',
       ),
     ];
-  const { location, isOwn, isMissing, fault } = store;
-  if (fault !== undefined) return [problem(check, fault)];
+  const { location, isOwn, isMissing, error } = store;
+  if (error !== undefined) return [problem(check, error)];
   if (isOwn)
     return [
       note(

@@ -8,7 +8,7 @@ import { errorText } from '../base/errors.ts';
 import { KiB } from '../base/limits.ts';
 import { DATA_FILE_HEADER_BYTES, dataFileKeyId } from '../log/disk/data-files.ts';
 import { type DataDirIdentity, identityPath, readIdentity } from '../log/disk/identity-file.ts';
-import { isKeyFault, type LogKeys } from '../log/disk/log-keys.ts';
+import { isKeyError, type LogKeys } from '../log/disk/log-keys.ts';
 import { openSegment, segmentPlaces } from '../log/disk/wal-segment.ts';
 import { groupLimits } from '../platform/control-group.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
@@ -149,18 +149,18 @@ export interface KeyFacts {
   /** Key for new segments. */
   readonly currentId: string | undefined;
   /** Reason why the available keys don't suffice. */
-  readonly fault: string | undefined;
+  readonly error: string | undefined;
 }
 
 export function keyFacts(dir: string, keys: LogKeys): KeyFacts {
   const ids: (string | undefined)[] = [];
-  let fault: string | undefined;
+  let error: string | undefined;
   const attempt = <T>(work: () => T): T | undefined => {
     try {
       return work();
     } catch (thrown) {
       // Other faults are for the node to report, and a segment may just have been removed.
-      if (isKeyFault(thrown)) fault ??= errorText(thrown);
+      if (isKeyError(thrown)) error ??= errorText(thrown);
       return undefined;
     }
   };
@@ -182,10 +182,10 @@ export function keyFacts(dir: string, keys: LogKeys): KeyFacts {
   const fileIds = [...new Set(['objects', 'fetched'].flatMap((name) => keyIdsBelow(path.join(dir, name))))];
   const missing = fileIds.find((id) => attempt(() => keys.has(id)) !== true);
   if (missing !== undefined)
-    fault ??=
+    error ??=
       `snapshots in ${dir} are encrypted with key ${JSON.stringify(missing)}, which is missing; set ` +
       'object-store-key-file to the file that has it';
-  return { ids, fileIds, currentId, fault };
+  return { ids, fileIds, currentId, error };
 }
 
 function keyIdsBelow(dir: string): string[] {

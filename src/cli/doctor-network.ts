@@ -73,7 +73,7 @@ export interface StoreFacts {
   readonly isOwn: boolean;
   /** Directory that is made when it is first used. */
   readonly isMissing: boolean;
-  readonly fault: string | undefined;
+  readonly error: string | undefined;
   readonly newestSnapshotBytes: number | undefined;
 }
 
@@ -200,7 +200,7 @@ export async function portFacts(values: Readonly<ConfigValues>): Promise<PortFac
   for (const [directive, port, addresses] of wanted.filter(([, number]) => number !== 0)) {
     for (const entry of addresses) {
       const { host, shown, isOptional } = bindAddress(entry);
-      const error = await listenFault(host, port);
+      const error = await listenError(host, port);
       found.push({
         directive,
         address: `${shown}:${port}`,
@@ -211,7 +211,7 @@ export async function portFacts(values: Readonly<ConfigValues>): Promise<PortFac
   return found;
 }
 
-function listenFault(host: string, port: number): Promise<NodeJS.ErrnoException | undefined> {
+function listenError(host: string, port: number): Promise<NodeJS.ErrnoException | undefined> {
   return new Promise((resolve) => {
     const server = net.createServer();
     server.once('error', resolve);
@@ -233,10 +233,10 @@ export async function storeFacts(
       if (!fs.existsSync(location)) {
         let above = path.dirname(location);
         while (!fs.existsSync(above)) above = path.dirname(above);
-        const fault = isWritable(above)
+        const error = isWritable(above)
           ? undefined
           : `${location} does not exist, and this user cannot create it in ${above}`;
-        return { location, isOwn, isMissing: true, fault, newestSnapshotBytes: undefined };
+        return { location, isOwn, isMissing: true, error, newestSnapshotBytes: undefined };
       }
     }
     // Opening a directory would make it and tidy up in it.
@@ -249,9 +249,9 @@ export async function storeFacts(
     const opened = keys === undefined ? plain : new EncryptedStore(plain, keys, isOwn ? 'readable' : keys.plain);
     location = opened.location;
     const newestSnapshotBytes = await within(STORE_MS, () => tryStore(opened, isOwn ? clusterId : undefined));
-    return { location, isOwn, isMissing: false, fault: undefined, newestSnapshotBytes };
+    return { location, isOwn, isMissing: false, error: undefined, newestSnapshotBytes };
   } catch (thrown) {
-    return { location, isOwn, isMissing: false, fault: errorText(thrown), newestSnapshotBytes: undefined };
+    return { location, isOwn, isMissing: false, error: errorText(thrown), newestSnapshotBytes: undefined };
   } finally {
     store?.close();
   }

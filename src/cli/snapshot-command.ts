@@ -22,7 +22,7 @@ import {
 import { ReplayReport } from '../snapshots/replay.ts';
 import { replaySegment } from '../snapshots/restore.ts';
 import {
-  isSnapshotFault,
+  isSnapshotError,
   loadSnapshot,
   partOf,
   soundSnapshots,
@@ -186,7 +186,7 @@ class Verification {
             { store: this.#store, clusterId: this.#clusterId, report, onBytes },
           );
       } catch (thrown) {
-        if (!isSnapshotFault(thrown)) throw thrown;
+        if (!isSnapshotError(thrown)) throw thrown;
         // Later entries can't be applied: only read the rest.
         machine = undefined;
         if (!this.#broken.has(segment.key)) this.fault(`${segment.key}: verification failed: ${thrown.message}`);
@@ -216,7 +216,7 @@ class Verification {
       print(`${folder}: loaded, ${sizeText(bytes)}, digest ${manifest.digest} as written (${rateOf(bytes)})`);
       return machine;
     } catch (thrown) {
-      if (!isSnapshotFault(thrown)) throw thrown;
+      if (!isSnapshotError(thrown)) throw thrown;
       this.fault(`${folder}: verification failed: ${thrown.message}`);
       return undefined;
     }

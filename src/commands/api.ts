@@ -322,7 +322,7 @@ export interface ConfigApi {
    */
   set(pairs: ReadonlyArray<readonly [string, string]>, done: (error: string | undefined) => void): void;
   /** Returns an error text for a faulty CONFIG SET, without doing any of it. */
-  fault(pairs: ReadonlyArray<readonly [string, string]>): string | undefined;
+  errorOf(pairs: ReadonlyArray<readonly [string, string]>): string | undefined;
   /** Returns an error text, or undefined once the file is written. */
   rewrite(): string | undefined;
   resetStats(): void;
@@ -340,7 +340,7 @@ export interface DebugApi {
   /** Stops or resumes the node's periodic tasks. */
   pauseCron(isPaused: boolean): void;
   /** Writes and reads every value as in a snapshot. Returns what is wrong with the first that changes. */
-  valuesFault(): string | undefined;
+  valuesError(): string | undefined;
 }
 
 export interface ServerApi {

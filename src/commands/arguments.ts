@@ -91,7 +91,7 @@ export function positiveDeadline(args: Args, i: number, unitMs: number, baseMs: 
 }
 
 /** Returns an error text for a DEADLINE_ fault. Checks before the log have no `machineVersion`. */
-export function deadlineFault(whenMs: number, command: string, machineVersion = Infinity): string | undefined {
+export function deadlineError(whenMs: number, command: string, machineVersion = Infinity): string | undefined {
   if (Number.isNaN(whenMs)) return Errors.notInteger;
   if (whenMs === DEADLINE_INVALID) return invalidExpire(command);
   return whenMs === DEADLINE_TOO_LATE && machineVersion >= 2 ? lateExpire(command, DEADLINE_MS_MAX) : undefined;

@@ -24,7 +24,7 @@ export function timeoutAt(args: Args, i: number): number | string {
   return ms < 0 ? timeoutNegative : ms;
 }
 
-export function timeoutFault(args: Args, i: number): string | undefined {
+export function timeoutError(args: Args, i: number): string | undefined {
   const timeout = timeoutAt(args, i);
   return typeof timeout === 'string' ? timeout : undefined;
 }
@@ -96,9 +96,9 @@ export function multiPopOrWait<Parsed extends { readonly keys: number }>(
   if (!waitFor(context, type, 3, end, timeoutMs)) reply.nullArray();
 }
 
-export function multiPopFault(args: Args, parse: ParseMultiPop<object>): string | undefined {
-  const fault = timeoutFault(args, 1);
-  if (fault !== undefined) return fault;
+export function multiPopError(args: Args, parse: ParseMultiPop<object>): string | undefined {
+  const error = timeoutError(args, 1);
+  if (error !== undefined) return error;
   const parsed = parse(args, 2);
   return typeof parsed === 'string' ? parsed : undefined;
 }

@@ -29,7 +29,7 @@ export interface MachinePart {
   /** Text that differs if the state does; '' while the part is empty. */
   readonly digestText: string;
   save(): SavedParts;
-  /** Replaces the state. Throws `sidecarFault` for damaged fields. */
+  /** Replaces the state. Throws `sidecarError` for damaged fields. */
   load(source: PartSource): void;
   /** Takes over the state of a machine that is discarded, where saving and loading would copy too much. */
   takeOver?(other: this): void;
@@ -43,6 +43,6 @@ export interface MachinePart {
   readonly dependentKind?: string | undefined;
 }
 
-export function sidecarFault(what: string): OperationalError {
+export function sidecarError(what: string): OperationalError {
   return new OperationalError('SNAPSHOT', `the state file of the snapshot cannot be used: ${what}`);
 }

@@ -8,7 +8,7 @@
 //   deletions within DELETED_BYTES_MAX, so no flood of libraries makes the machine forget a deleted user.
 // - There is at most one origin, and it gives way only to an earlier one.
 import { MiB } from '../base/limits.ts';
-import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from './machine-part.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarError } from './machine-part.ts';
 
 export const STAMPS_SINCE = 6;
 export const ORIGINS_SINCE = 8;
@@ -124,7 +124,7 @@ export class Stamps implements Iterable<Stamp>, MachinePart {
   }
 
   load({ fields: { stamps = [] } }: PartSource): void {
-    if (!Array.isArray(stamps) || !stamps.every(isStamp)) throw sidecarFault('its times of changes are damaged');
+    if (!Array.isArray(stamps) || !stamps.every(isStamp)) throw sidecarError('its times of changes are damaged');
     this.#kinds = noStamps();
     this.changes++;
     for (const stamp of stamps) this.put(stamp);

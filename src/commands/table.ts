@@ -111,7 +111,7 @@ export class CommandTable implements Declarations {
 
   /**
    * Returns the declaration, for a container with a second argument the subcommand's. Undefined for an unknown one (see
-   * `unknownFault`). Ignores the arity.
+   * `unknownError`). Ignores the arity.
    */
   lookup(args: Args): CommandSpec | undefined {
     if (args.count === 0) return undefined;
@@ -138,7 +138,7 @@ export class CommandTable implements Declarations {
     return must(this.#fullNames.get(spec), () => `'${spec.name}' is not in this table`);
   }
 
-  unknownFault(args: Args): string {
+  unknownError(args: Args): string {
     const name = printed(args, 0);
     if (args.count > 1 && this.#commands.find(args.bytes, args.start(0), args.end(0)) !== undefined) {
       return unknownSubcommand(printed(args, 1), name);
@@ -150,18 +150,18 @@ export class CommandTable implements Declarations {
   }
 
   /** Returns an error text for a wrong number of arguments or a long key. */
-  argumentsFault(spec: CommandSpec, args: Args): string | undefined {
+  argumentsError(spec: CommandSpec, args: Args): string | undefined {
     const { arity } = spec;
     if (arity >= 0 ? args.count !== arity : args.count < -arity) return wrongArity(this.fullName(spec));
-    return args.end(args.count - 1) - args.start(0) > KEY_BYTES_MAX ? longKeyFault(spec, args) : undefined;
+    return args.end(args.count - 1) - args.start(0) > KEY_BYTES_MAX ? longKeyError(spec, args) : undefined;
   }
 }
 
-function longKeyFault(spec: CommandSpec, args: Args): string | undefined {
-  let fault: string | undefined;
+function longKeyError(spec: CommandSpec, args: Args): string | undefined {
+  let error: string | undefined;
   pushKeyPositions(spec, args, (position) => {
     const bytes = args.end(position) - args.start(position);
-    if (bytes > KEY_BYTES_MAX) fault ??= longKey(bytes, KEY_BYTES_MAX);
+    if (bytes > KEY_BYTES_MAX) error ??= longKey(bytes, KEY_BYTES_MAX);
   });
-  return fault;
+  return error;
 }

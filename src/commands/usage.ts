@@ -52,13 +52,13 @@ export function parseUsage(usage: string): Argument[] {
     .replace(/\.\.\.|[[\]()|]/g, ' $& ')
     .split(' ')
     .filter((word) => word !== '');
-  const fault = (): string => `bad usage '${usage}' before '${words.join(' ')}'`;
+  const error = (): string => `bad usage '${usage}' before '${words.join(' ')}'`;
 
   function sequence(): Argument[] {
     const items: Argument[] = [];
     while (words.length > 0 && !['|', ']', ')'].includes(words[0]!)) {
       const word = words.shift()!;
-      assert(word !== '...', fault);
+      assert(word !== '...', error);
       let item = word === '(' ? group(')') : word === '[' ? { ...group(']'), optional: true } : single(word);
       if (words[0] === '...') {
         words.shift();
@@ -73,17 +73,17 @@ export function parseUsage(usage: string): Argument[] {
     const choices: Argument[] = [];
     for (;;) {
       const items = sequence();
-      assert(items.length > 0, fault);
+      assert(items.length > 0, error);
       choices.push(blockOf(items));
       const next = words.shift();
       if (next === closing) break;
-      assert(next === '|', fault);
+      assert(next === '|', error);
     }
     return choices.length === 1 ? choices[0]! : parentOf('oneof', choices);
   }
 
   const items = sequence();
-  assert(words.length === 0, fault);
+  assert(words.length === 0, error);
   return withTokensJoined(items);
 }
 

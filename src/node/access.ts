@@ -4,13 +4,13 @@ import { OperationalError } from '../base/errors.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ConfigMistake, ConfigValues, DirectiveName } from '../server/config/directives.ts';
-import { AuditFile, auditFileFault } from '../server/sockets/audit-file.ts';
+import { AuditFile, auditFileError } from '../server/sockets/audit-file.ts';
 import { TokenKeys } from './token-keys.ts';
 
 const hasTokens = (names: readonly string[]): boolean => names.some((name) => name.startsWith('token-'));
 
 function auditMistake({ 'audit-log': file }: Readonly<ConfigValues>): ConfigMistake | undefined {
-  const problem = file === '' ? undefined : auditFileFault(file);
+  const problem = file === '' ? undefined : auditFileError(file);
   return problem === undefined ? undefined : { directive: 'audit-log', problem };
 }
 

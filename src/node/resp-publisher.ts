@@ -100,7 +100,7 @@ export class RespPublisher implements Publisher {
     await within(REPORT_MS_MAX, Promise.all(reporting.map((member) => member.report(json))));
     const recent = reporting.filter(({ answeredMs }) => answeredMs > beganMs - ORDERS_MS_MAX);
     if (recent.length === 0) {
-      const reason = reporting.find(({ fault }) => fault !== '')?.fault ?? 'none has answered yet';
+      const reason = reporting.find(({ fault: error }) => error !== '')?.fault ?? 'none has answered yet';
       if (!this.#silent) this.#logger.warn({ reason }, 'no node answers the snapshotter; it keeps retrying');
       this.#silent = true;
       throw new OperationalError('PEER', reason);

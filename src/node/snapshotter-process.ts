@@ -229,11 +229,11 @@ class Watch {
     this.#line?.show(() => lineOf(progress));
     const nowMs = performance.now();
     if (nowMs - this.#loggedMs < LOG_INTERVAL_MS) return;
-    const { state, archiveLagMs, archivedIndex, commitIndex, bytesDone, bytesTotal, fault } = progress;
+    const { state, archiveLagMs, archivedIndex, commitIndex, bytesDone, bytesTotal, fault: error } = progress;
     if (archiveLagMs > this.#lateMs) {
       this.#loggedMs = nowMs;
       this.#logger.warn(
-        { seconds: Math.round(archiveLagMs / 1000), archivedIndex, commitIndex, fault },
+        { seconds: Math.round(archiveLagMs / 1000), archivedIndex, commitIndex, fault: error },
         'the archive is behind: the log on the nodes grows until it has caught up',
       );
     } else if (state === 'writing' || state === 'verifying') {
@@ -244,8 +244,17 @@ class Watch {
 }
 
 function lineOf(progress: SnapshotterProgress): string {
-  const { state, bytesDone, bytesTotal, appliedIndex, archivedIndex, commitIndex, logBytes, snapshotIndex, fault } =
-    progress;
+  const {
+    state,
+    bytesDone,
+    bytesTotal,
+    appliedIndex,
+    archivedIndex,
+    commitIndex,
+    logBytes,
+    snapshotIndex,
+    fault: error,
+  } = progress;
   if (bytesDone > 0) return bar(bytesDone, bytesTotal, `${state} ${sizeText(bytesDone)}`);
-  return `${state}: committed ${commitIndex}, archived ${archivedIndex}, applied ${appliedIndex}; last snapshot ${snapshotIndex}, ${sizeText(logBytes)} of log since${fault === '' ? '' : `; ${fault}`}`;
+  return `${state}: committed ${commitIndex}, archived ${archivedIndex}, applied ${appliedIndex}; last snapshot ${snapshotIndex}, ${sizeText(logBytes)} of log since${error === '' ? '' : `; ${error}`}`;
 }

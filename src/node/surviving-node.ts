@@ -9,7 +9,7 @@ import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { lockDirectory } from '../log/disk/directory-lock.ts';
 import { type DataDirIdentity, readIdentity } from '../log/disk/identity-file.ts';
-import { isKeyFault, LogKeys } from '../log/disk/log-keys.ts';
+import { isKeyError, LogKeys } from '../log/disk/log-keys.ts';
 import { SurvivingLogFile } from '../log/disk/surviving-log.ts';
 import { timeText } from '../platform/terminal.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
@@ -78,7 +78,7 @@ function chooseLog(
     try {
       found.push(new SurvivingLogFile(path.join(dir, place), keys));
     } catch (thrown) {
-      if (!(thrown instanceof OperationalError) || isKeyFault(thrown)) throw thrown;
+      if (!(thrown instanceof OperationalError) || isKeyError(thrown)) throw thrown;
       account.push(`${place} cannot be read: ${thrown.message}`);
     }
   }

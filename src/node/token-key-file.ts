@@ -16,7 +16,7 @@ export interface TokenKey {
   readonly algorithms: readonly string[];
 }
 
-export class KeyFileFault extends Error {}
+export class KeyFileError extends Error {}
 
 const FILE_BYTES_MAX = MiB;
 const RSA_BITS_MIN = 2048;
@@ -38,12 +38,12 @@ type Jwk = JsonWebKey & {
 };
 
 export function readTokenKeys(file: string, bytes: Uint8Array): readonly TokenKey[] {
-  if (bytes.length > FILE_BYTES_MAX) throw new KeyFileFault(`${file} is larger than 1 MiB: it is not a key file`);
+  if (bytes.length > FILE_BYTES_MAX) throw new KeyFileError(`${file} is larger than 1 MiB: it is not a key file`);
   const text = savedText(bytes);
   const keys = /^\s*[{[]/.test(text) ? fromJson(file, text) : fromPem(file, text);
-  if (keys.length === 0) throw new KeyFileFault(`${file} has no public key: expected a JWKS, or PEM`);
+  if (keys.length === 0) throw new KeyFileError(`${file} has no public key: expected a JWKS, or PEM`);
   if (keys.length > TOKEN_KEYS_MAX)
-    throw new KeyFileFault(`${file} has ${keys.length} keys; the maximum is ${TOKEN_KEYS_MAX}`);
+    throw new KeyFileError(`${file} has ${keys.length} keys; the maximum is ${TOKEN_KEYS_MAX}`);
   return keys;
 }
 
@@ -62,18 +62,18 @@ function fromPem(file: string, text: string): TokenKey[] {
   }
   const ssh = /^(ssh-|ecdsa-sha2-)/m.exec(lines);
   if (ssh !== null)
-    throw new KeyFileFault(
+    throw new KeyFileError(
       `${file}:${lineAt(lines, ssh.index)} is an SSH key: convert it to PEM with ssh-keygen -e -m PKCS8 -f FILE`,
     );
   const torn = lines.indexOf('-----BEGIN ', end);
-  if (torn >= 0) throw new KeyFileFault(`${file}:${lineAt(lines, torn)}: this key is truncated`);
+  if (torn >= 0) throw new KeyFileError(`${file}:${lineAt(lines, torn)}: this key is truncated`);
   return found;
 }
 
 const lineAt = (text: string, at: number): number => text.slice(0, at).split('\n').length;
 
 function pemKey(where: string, pem: string, id: string | undefined): TokenKey {
-  if (/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(pem)) throw new KeyFileFault(`${where} ${PRIVATE}`);
+  if (/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(pem)) throw new KeyFileError(`${where} ${PRIVATE}`);
   return usable(
     where,
     imported(where, () => createPublicKey(pem)),
@@ -85,7 +85,7 @@ function imported(where: string, run: () => KeyObject): KeyObject {
   try {
     return run();
   } catch {
-    throw new KeyFileFault(`${where} is not a public key that OpenSSL can read`);
+    throw new KeyFileError(`${where} is not a public key that OpenSSL can read`);
   }
 }
 
@@ -98,20 +98,20 @@ function fromJson(file: string, text: string): TokenKey[] {
   } catch (thrown) {
     // The message may quote the file, so only its position is used.
     const at = /position (\d+)/.exec(String(thrown))?.[1];
-    throw new KeyFileFault(`${file}:${lineAt(text, at === undefined ? text.length : Number(at))} is not valid JSON`);
+    throw new KeyFileError(`${file}:${lineAt(text, at === undefined ? text.length : Number(at))} is not valid JSON`);
   }
   const { keys, kty } = json as { keys?: unknown; kty?: unknown };
   const list = Array.isArray(json) ? json : Array.isArray(keys) ? keys : kty === undefined ? undefined : [json];
   if (list !== undefined) return list.flatMap((jwk: unknown, i) => jwkKey(`${file}: key ${i + 1}`, jwk));
   return Object.entries(json as object).map(([id, pem]) => {
     if (typeof pem !== 'string' || !pem.includes('-----BEGIN '))
-      throw new KeyFileFault(`${file} is JSON, but not a JWKS: expected {"keys": [...]}`);
+      throw new KeyFileError(`${file} is JSON, but not a JWKS: expected {"keys": [...]}`);
     return pemKey(`${file}: ${JSON.stringify(id.slice(0, 100))}`, pem, id);
   });
 }
 
 function jwkKey(where: string, given: unknown): TokenKey[] {
-  if (typeof given !== 'object' || given === null) throw new KeyFileFault(`${where} is not a JWK`);
+  if (typeof given !== 'object' || given === null) throw new KeyFileError(`${where} is not a JWK`);
   const jwk = given as Jwk;
   if (
     jwk.use === 'enc' ||
@@ -121,11 +121,11 @@ function jwkKey(where: string, given: unknown): TokenKey[] {
   const id = typeof jwk.kid === 'string' ? jwk.kid : undefined;
   const named = id === undefined ? where : `${where} (kid ${JSON.stringify(id.slice(0, 100))})`;
   if (jwk.kty === 'oct')
-    throw new KeyFileFault(
+    throw new KeyFileError(
       `${named} is a shared secret, with which anybody who reads this file could sign tokens: sign them with a ` +
         'private key instead',
     );
-  if (jwk.d !== undefined) throw new KeyFileFault(`${named} ${PRIVATE}`);
+  if (jwk.d !== undefined) throw new KeyFileError(`${named} ${PRIVATE}`);
   const key = usable(
     named,
     imported(named, () => createPublicKey({ key: jwk, format: 'jwk' })),
@@ -134,7 +134,7 @@ function jwkKey(where: string, given: unknown): TokenKey[] {
   if (jwk.alg === undefined) return [key];
   const algorithms = key.algorithms.filter((algorithm) => algorithm === jwk.alg);
   if (algorithms.length === 0)
-    throw new KeyFileFault(`${named} has an alg that does not match the key: expected ${key.algorithms.join(', ')}`);
+    throw new KeyFileError(`${named} has an alg that does not match the key: expected ${key.algorithms.join(', ')}`);
   return [{ ...key, algorithms }];
 }
 
@@ -145,13 +145,13 @@ function usable(where: string, key: KeyObject, id: string | undefined): TokenKey
   if (type === 'rsa') {
     const bits = details?.modulusLength ?? 0;
     if (bits < RSA_BITS_MIN)
-      throw new KeyFileFault(`${where} is an RSA key of ${bits} bits: it needs at least ${RSA_BITS_MIN}`);
+      throw new KeyFileError(`${where} is an RSA key of ${bits} bits: it needs at least ${RSA_BITS_MIN}`);
     return { key, id, algorithms: OF_RSA };
   }
   const algorithms =
     type === 'ed25519' ? ['EdDSA', 'Ed25519'] : type === 'ec' ? OF_CURVES[details?.namedCurve ?? ''] : undefined;
   if (algorithms === undefined)
-    throw new KeyFileFault(
+    throw new KeyFileError(
       `${where} has an unsupported key type (${details?.namedCurve ?? type}): expected RSA, P-256, P-384, ` +
         'P-521 or Ed25519',
     );

@@ -11,7 +11,7 @@ import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { TokenVerifier, TokenVerdict } from '../base/interfaces/tokens.ts';
 import type { ConfigMistake, ConfigValues } from '../server/config/directives.ts';
-import { KeyFileFault, readTokenKeys, type TokenKey } from './token-key-file.ts';
+import { KeyFileError, readTokenKeys, type TokenKey } from './token-key-file.ts';
 import { pollRegularly, WatchedFiles } from './watched-files.ts';
 
 /** Possible lead of the issuer's clock, for tokens that are valid from their signing on. */
@@ -20,7 +20,7 @@ const NAME_BYTES_MAX = 1024;
 const EXPIRED = 'it has expired';
 const DAMAGED = 'it is damaged';
 
-const isFault = (found: readonly TokenKey[] | ConfigMistake): found is ConfigMistake => 'problem' in found;
+const isError = (found: readonly TokenKey[] | ConfigMistake): found is ConfigMistake => 'problem' in found;
 
 /** Returns no keys without a file. */
 export function tokenKeysOf({ 'token-key-file': file }: Readonly<ConfigValues>): readonly TokenKey[] | ConfigMistake {
@@ -30,7 +30,7 @@ export function tokenKeysOf({ 'token-key-file': file }: Readonly<ConfigValues>):
   } catch (thrown) {
     return {
       directive: 'token-key-file',
-      problem: thrown instanceof KeyFileFault ? thrown.message : `${file} cannot be read: ${errorText(thrown)}`,
+      problem: thrown instanceof KeyFileError ? thrown.message : `${file} cannot be read: ${errorText(thrown)}`,
     };
   }
 }
@@ -44,7 +44,7 @@ export class TokenKeys implements TokenVerifier {
   /** Throws if the file has a fault. */
   constructor(values: Readonly<ConfigValues>, clock: Clock) {
     const keys = tokenKeysOf(values);
-    if (isFault(keys)) throw new OperationalError('CONFIG', `${keys.directive}: ${keys.problem}`);
+    if (isError(keys)) throw new OperationalError('CONFIG', `${keys.directive}: ${keys.problem}`);
     this.#clock = clock;
     this.#values = values;
     this.#keys = keys;
@@ -57,13 +57,13 @@ export class TokenKeys implements TokenVerifier {
   /** Returns the mistake in values that CONFIG SET would set. */
   verify(values: Readonly<ConfigValues>): ConfigMistake | undefined {
     const keys = tokenKeysOf(values);
-    return isFault(keys) ? keys : undefined;
+    return isError(keys) ? keys : undefined;
   }
 
   read(values: Readonly<ConfigValues>, logger: Logger): void {
     this.#values = values;
     const keys = tokenKeysOf(values);
-    if (isFault(keys)) {
+    if (isError(keys)) {
       logger.warn(
         { problem: keys.problem },
         'the token key file has changed but cannot be used; the previous keys stay in use',
@@ -125,7 +125,7 @@ export class TokenKeys implements TokenVerifier {
         if (thrown instanceof errors.JWSSignatureVerificationFailed) continue;
         if (thrown instanceof errors.JWTExpired) return EXPIRED;
         if (thrown instanceof errors.JWTClaimValidationFailed)
-          return CLAIM_FAULTS[`${thrown.claim} ${thrown.reason}`] ?? CLAIM_FAULTS[thrown.claim] ?? DAMAGED;
+          return CLAIM_ERRORS[`${thrown.claim} ${thrown.reason}`] ?? CLAIM_ERRORS[thrown.claim] ?? DAMAGED;
         return thrown instanceof errors.JOSEError ? DAMAGED : `it could not be checked: ${errorText(thrown)}`;
       }
     }
@@ -133,7 +133,7 @@ export class TokenKeys implements TokenVerifier {
   }
 }
 
-const CLAIM_FAULTS: Readonly<Record<string, string>> = {
+const CLAIM_ERRORS: Readonly<Record<string, string>> = {
   aud: 'it is for another audience',
   'exp missing': 'it has no expiry (exp)',
   iss: 'it is from another issuer',

@@ -31,7 +31,7 @@ export interface TlsAcceptorOptions {
   readonly room: () => number;
   readonly admit: (socket: TLSSocket) => void;
   /** Tells a client why it is refused. The connection ends a moment later. */
-  readonly refuse: (socket: TLSSocket, fault: string) => void;
+  readonly refuse: (socket: TLSSocket, error: string) => void;
   /** Reports a problem to the log. */
   readonly trouble: (text: string) => void;
   readonly handshakeMsMax?: number;
@@ -119,22 +119,22 @@ export class TlsAcceptor {
       socket.destroy();
       return;
     }
-    const fault = this.#certificateFault(socket, identity);
-    if (fault === undefined) {
+    const error = this.#certificateError(socket, identity);
+    if (error === undefined) {
       this.#left(addresses);
       this.#options.admit(socket);
       return;
     }
-    this.#options.trouble(`TLS: ${socket.remoteAddress} is rejected: ${fault}`);
+    this.#options.trouble(`TLS: ${socket.remoteAddress} is rejected: ${error}`);
     const entering = this.#entering.get(addresses)!;
     clearTimeout(entering.timer);
     entering.timer = setTimeout(() => this.#drop(addresses), REFUSAL_MS_MAX);
     socket.on('error', () => this.#drop(addresses));
-    this.#options.refuse(socket, fault);
+    this.#options.refuse(socket, error);
   }
 
   /** Returns why the client's certificate is not accepted. */
-  #certificateFault(socket: TLSSocket, identity: TlsIdentity): string | undefined {
+  #certificateError(socket: TLSSocket, identity: TlsIdentity): string | undefined {
     const asks = this.#asks(identity);
     if (asks === 'no') return undefined;
     const shown = socket.getPeerX509Certificate();
@@ -154,12 +154,12 @@ export class TlsAcceptor {
  * Sends the reason as the reply to each command: client libraries ignore unrequested data, and the result of their own
  * first command.
  */
-export function refuseInReplies(socket: TLSSocket, fault: string): void {
+export function refuseInReplies(socket: TLSSocket, error: string): void {
   let left = REFUSALS_MAX;
   socket.on('data', (chunk: Buffer) => {
     const commands = Math.min(left, chunk.toString('latin1').match(/^\*\d/gm)?.length ?? 1);
     left -= commands;
-    if (socket.writable) socket.write(`-DENIED ${fault}\r\n`.repeat(commands));
+    if (socket.writable) socket.write(`-DENIED ${error}\r\n`.repeat(commands));
     if (left === 0) socket.end();
   });
 }

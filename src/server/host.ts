@@ -224,7 +224,7 @@ export interface ServerHost extends ServerApi {
     readonly ownBytes: number;
     readonly lowest: { readonly bytes: number; readonly member: string };
     readonly isReached: boolean;
-    copyFault(dataBytes?: number): string | undefined;
+    copyError(dataBytes?: number): string | undefined;
     findLowest(): void;
   };
   readonly profiles: {

@@ -71,7 +71,7 @@ export class MemoryCeiling {
   }
 
   /** Returns why this cluster cannot hold this much of a primary's data; by default, more than it has. */
-  copyFault(dataBytes = this.#heldBytes): string | undefined {
+  copyError(dataBytes = this.#heldBytes): string | undefined {
     const { bytes } = this.lowest;
     if (bytes === 0 || dataBytes <= bytes + copySlackBytes(bytes)) return undefined;
     return `the primary's data exceed ${this.#name}: give that node more memory`;

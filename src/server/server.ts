@@ -13,7 +13,7 @@ import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_COUNT_MAX } from '../base/limits.ts';
 import { Registry } from '../base/registry.ts';
 import type { DebugApi, ServerApi, SessionApi } from '../commands/api.ts';
-import { valuesFault } from '../commands/dump/check.ts';
+import { valuesError } from '../commands/dump/check.ts';
 import { Errors } from '../commands/errors.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import type { MemoryFigures } from '../commands/server/memory-figures.ts';
@@ -377,9 +377,9 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly debug: DebugApi = {
     setActiveExpire: (enabled) => void (this.expiry.active = enabled),
     pauseCron: (isPaused) => void (this.#isCronPaused = isPaused),
-    valuesFault: () => {
+    valuesError: () => {
       const { keyspace, settings, version } = this.engine.machine;
-      return valuesFault({ keyspace, settings, machineVersion: version });
+      return valuesError({ keyspace, settings, machineVersion: version });
     },
   };
 

@@ -12,7 +12,7 @@ import type { Machine } from '../engine/machine/machine.ts';
 /** Silence after which a snapshotter counts as gone. */
 export const SNAPSHOTTER_SILENT_MS = 30_000;
 /** Time after a SAVE from which a reported fault ends it: an earlier report may be about an older fault. */
-export const SAVE_FAULT_AFTER_MS = 3000;
+export const SAVE_ERROR_AFTER_MS = 3000;
 /** Interval of counting changes for rdb_changes_since_last_save, and counts kept. */
 const COUNT_EVERY_MS = 1000;
 const COUNTS_MAX = 4096;
@@ -295,9 +295,9 @@ export class Snapshots implements SnapshotApi {
 
   #failure(waitedMs: number): string | undefined {
     if (this.#silentMs() > SNAPSHOTTER_SILENT_MS) return 'ERR the snapshotter has stopped reporting: check its log';
-    const fault = this.#report?.fault ?? '';
-    return fault !== '' && waitedMs > SAVE_FAULT_AFTER_MS
-      ? `ERR the snapshot is not finished: ${fault.replace(/[\r\n]/g, ' ')}`
+    const error = this.#report?.fault ?? '';
+    return error !== '' && waitedMs > SAVE_ERROR_AFTER_MS
+      ? `ERR the snapshot is not finished: ${error.replace(/[\r\n]/g, ' ')}`
       : undefined;
   }
 
@@ -344,8 +344,8 @@ function reportFrom(json: string): { readonly name: string; readonly report: Sna
   }
   if (typeof value !== 'object' || value === null) return undefined;
   const given = value as Partial<Record<keyof SnapshotterProgress | 'name', unknown>>;
-  const { name, state, fault } = given;
-  if (typeof state !== 'string' || typeof fault !== 'string') return undefined;
+  const { name, state, fault: error } = given;
+  if (typeof state !== 'string' || typeof error !== 'string') return undefined;
   const numbers = Object.fromEntries(
     COUNTS.map((name) => {
       const number = given[name];
@@ -355,7 +355,7 @@ function reportFrom(json: string): { readonly name: string; readonly report: Sna
       ];
     }),
   ) as Record<(typeof COUNTS)[number], number>;
-  const report = { ...numbers, state: clean(state) as SnapshotterProgress['state'], fault: clean(fault) };
+  const report = { ...numbers, state: clean(state) as SnapshotterProgress['state'], fault: clean(error) };
   return { name: typeof name === 'string' ? clean(name) : '', report };
 }
 

@@ -22,7 +22,7 @@
 // a later fault: publish nothing from a segment whose end was not reached.
 import { assert } from '../base/assert.ts';
 import { crc32 } from '../base/crc32.ts';
-import { ENTRY_HEADER_BYTES, entryFault, entryIndex, entryTerm, entryTimeMs } from '../base/entry.ts';
+import { ENTRY_HEADER_BYTES, entryError, entryIndex, entryTerm, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import { ENTRY_BYTES_MAX } from '../base/limits.ts';
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../base/uint.ts';
@@ -150,7 +150,7 @@ export async function readSegmentHeader(source: AsyncIterable<Uint8Array>, where
   return header;
 }
 
-function fault(where: string, offset: number, what: string): OperationalError {
+function error(where: string, offset: number, what: string): OperationalError {
   return new OperationalError(
     'OBJECT_DAMAGED',
     `${where}, byte ${offset}: ${what}; it was changed or truncated in the store or in transit`,
@@ -160,21 +160,21 @@ function fault(where: string, offset: number, what: string): OperationalError {
 function decodeHeader(bytes: Uint8Array, where: string): SegmentHeader {
   assertNotSealed(bytes, where);
   if (!MAGIC.subarray(0, -1).every((byte, at) => bytes[at] === byte))
-    throw fault(where, 0, 'this is not a log segment');
+    throw error(where, 0, 'this is not a log segment');
   if (bytes[7] !== MAGIC[7])
     throw new OperationalError(
       'OBJECT_DAMAGED',
       `${where} has segment format ${bytes[7]}, this release reads ${MAGIC[7]}; use the release that wrote it`,
     );
   if (readUint32(bytes, HEADER_CRC_AT) !== crc32(bytes, 0, HEADER_CRC_AT))
-    throw fault(where, HEADER_CRC_AT, "the header's checksum does not match");
+    throw error(where, HEADER_CRC_AT, "the header's checksum does not match");
   const [firstIndex = 0, lastIndex = 0, firstTerm = 0, lastTerm = 0, firstTimeMs = 0, lastTimeMs = 0] = NUMBERS.map(
     (_, i) => readUint53(bytes, 8 + 8 * i),
   );
   const length = bytes[CLUSTER_ID_AT] ?? 0;
   const clusterId = Buffer.from(bytes.subarray(CLUSTER_ID_AT + 1, CLUSTER_ID_AT + 1 + length)).toString('latin1');
   if (firstIndex < 1 || lastIndex < firstIndex || length === 0 || length > CLUSTER_ID_BYTES_MAX)
-    throw fault(where, 8, `a header of entries ${firstIndex} to ${lastIndex}`);
+    throw error(where, 8, `a header of entries ${firstIndex} to ${lastIndex}`);
   return { clusterId, firstIndex, lastIndex, firstTerm, lastTerm, firstTimeMs, lastTimeMs };
 }
 
@@ -188,10 +188,10 @@ async function* readEntries(bytes: Bytes, header: SegmentHeader, where: string):
       const length = readUint32(await bytes.take(4, 'the length of an entry'), 0);
       if (length === 0) break;
       if (length < ENTRY_HEADER_BYTES || length > ENTRY_BYTES_MAX)
-        throw fault(where, offset, `an entry of ${length} bytes`);
+        throw error(where, offset, `an entry of ${length} bytes`);
       const entry = await bytes.take(length, `entry ${index}`);
       const wrong =
-        entryFault(entry) ??
+        entryError(entry) ??
         (index > header.lastIndex ? `an entry after the last one, ${header.lastIndex}` : undefined) ??
         (entryIndex(entry) === index ? undefined : `entry ${entryIndex(entry)} where ${index} was expected`) ??
         (index === header.firstIndex && (entryTerm(entry) !== term || entryTimeMs(entry) !== timeMs)
@@ -199,13 +199,13 @@ async function* readEntries(bytes: Bytes, header: SegmentHeader, where: string):
           : undefined) ??
         (entryTerm(entry) < term ? `entry ${index} of term ${entryTerm(entry)} after term ${term}` : undefined) ??
         (entryTimeMs(entry) < timeMs ? `entry ${index} of time ${entryTimeMs(entry)} after ${timeMs}` : undefined);
-      if (wrong !== undefined) throw fault(where, offset, wrong);
+      if (wrong !== undefined) throw error(where, offset, wrong);
       [index, term, timeMs] = [index + 1, entryTerm(entry), entryTimeMs(entry)];
       yield entry;
     }
     await readFooter(bytes, header, where, index - header.firstIndex);
     if (term !== header.lastTerm || timeMs !== header.lastTimeMs)
-      throw fault(where, 0, 'the last entry does not match the header');
+      throw error(where, 0, 'the last entry does not match the header');
   } finally {
     await bytes.stop();
   }
@@ -216,11 +216,11 @@ async function readFooter(bytes: Bytes, header: SegmentHeader, where: string, en
   const count = readUint32(await bytes.take(4, 'the number of entries'), 0);
   const expected = header.lastIndex - header.firstIndex + 1;
   if (entries !== expected || count !== expected)
-    throw fault(where, offset, `${entries} entries (it says ${count}) where the header says ${expected}`);
+    throw error(where, offset, `${entries} entries (it says ${count}) where the header says ${expected}`);
   const crc = bytes.crc;
   if (readUint32(await bytes.take(4, 'the checksum'), 0) !== crc)
-    throw fault(where, bytes.offset - 4, "the segment's checksum does not match");
-  if (!(await bytes.isAtEnd())) throw fault(where, bytes.offset, 'extra bytes after the end');
+    throw error(where, bytes.offset - 4, "the segment's checksum does not match");
+  if (!(await bytes.isAtEnd())) throw error(where, bytes.offset, 'extra bytes after the end');
 }
 
 /** Reads chunks of any length, and tracks the offset and the CRC. */
@@ -242,7 +242,7 @@ class Bytes {
     for (let missing = length; missing > 0;) {
       if (this.#rest.length === 0) {
         const step = await this.#iterator.next();
-        if (step.done === true) throw fault(this.#where, this.offset + length - missing, `it ends in ${what}`);
+        if (step.done === true) throw error(this.#where, this.offset + length - missing, `it ends in ${what}`);
         this.#rest = step.value;
       }
       const part = this.#rest.subarray(0, missing);

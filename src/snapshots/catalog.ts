@@ -119,8 +119,8 @@ async function readSnapshot(
     if (entry.storedBytes > 2 * MANIFEST_BYTES_MAX)
       return { ...base, manifest: undefined, fault: `${entry.key} has ${entry.storedBytes} bytes` };
     const manifest = decodeManifest(await readObject(store, entry.key), entry.key);
-    const fault = snapshotFault(manifest, clusterId, index, objects);
-    return { ...base, manifest: fault === undefined ? manifest : undefined, fault };
+    const error = snapshotError(manifest, clusterId, index, objects);
+    return { ...base, manifest: error === undefined ? manifest : undefined, fault: error };
   } catch (thrown) {
     const { code } = thrown as { code?: string };
     // Other errors mean that the store failed, and say nothing about the snapshot.
@@ -129,7 +129,7 @@ async function readSnapshot(
   }
 }
 
-function snapshotFault(
+function snapshotError(
   manifest: SnapshotManifest,
   clusterId: string,
   index: number,

@@ -46,7 +46,7 @@ export class AwaitedCheckpoint {
   }
 
   /** Returns a fault if the record is late although everything before the request is applied; else an empty text. */
-  fault(appliedIndex: number, nowMs: number): string {
+  errorOf(appliedIndex: number, nowMs: number): string {
     if (this.#behind === 0 || appliedIndex < this.#behind) return '';
     this.#lateSinceMs ??= nowMs;
     if (nowMs - this.#lateSinceMs < LATE_MS) return '';

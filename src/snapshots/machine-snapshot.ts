@@ -9,7 +9,7 @@
 import { assert } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Sums } from '../base/interfaces/byte-sums.ts';
-import { sidecarFault } from '../commands/machine-part.ts';
+import { sidecarError } from '../commands/machine-part.ts';
 import { BASE_REDIS_VERSION } from '../commands/server/redis-version.ts';
 import { fitsItem, isItem, setTrailer, trailerOf } from '../commands/string/items.ts';
 import type { MachineDefinition } from '../engine/machine/definition.ts';
@@ -171,7 +171,7 @@ export class SnapshotRestore {
     this.#sidecar = decodeSidecar(sidecar);
     const { machineVersion } = this.#sidecar.state;
     if (machineVersion > MACHINE_VERSION) {
-      throw sidecarFault(
+      throw sidecarError(
         `it needs machine version ${machineVersion}, and this release runs ${MACHINE_VERSION}: upgrade this node`,
       );
     }
@@ -247,15 +247,15 @@ export class SnapshotRestore {
     ] as const;
     for (const [name, value] of pairs) {
       const own = report.aux.get(name);
-      if (own !== value) throw sidecarFault(`its ${name} is ${value}, but the RDB file's is ${own ?? 'missing'}`);
+      if (own !== value) throw sidecarError(`its ${name} is ${value}, but the RDB file's is ${own ?? 'missing'}`);
     }
     if (report.bytes !== rdbBytes)
-      throw sidecarFault(`it belongs to an RDB file of ${rdbBytes} bytes, not ${report.bytes}`);
+      throw sidecarError(`it belongs to an RDB file of ${rdbBytes} bytes, not ${report.bytes}`);
   }
 
   #keyAt(database: number, position: number): Handle {
     const db = this.#machine.keyspace.allDatabases[database];
-    if (db === undefined || position >= db.size) throw sidecarFault('it names a key that does not exist');
+    if (db === undefined || position >= db.size) throw sidecarError('it names a key that does not exist');
     return db.at(position);
   }
 
@@ -275,7 +275,7 @@ export class SnapshotRestore {
       const [flags = 0, cas = 0, marks = 0] = list.numbers;
       const h = this.#keyAt(list.database, list.position);
       if (keyspace.type(h) !== ValueType.string || !fitsItem(keyspace, h))
-        throw sidecarFault('it has flags for a key that cannot have any');
+        throw sidecarError('it has flags for a key that cannot have any');
       bytes += keyspace.memoryUsage(h);
       setTrailer(keyspace, keyspace.allDatabases[list.database]!, h, { flags, cas, marks });
       if (keys % KEYS_IN_A_STEP !== 0 && bytes < BYTES_IN_A_STEP) continue;
@@ -301,7 +301,7 @@ export class SnapshotRestore {
       const bucket = varints.take();
       const version = this.#version(varints.take(), varints.take());
       if (!(bucket < VERSION_BUCKETS) || Number.isNaN(version))
-        throw sidecarFault('a version of absent keys is damaged');
+        throw sidecarError('a version of absent keys is damaged');
       keyspace.restoreAbsentVersion(bucket, version * 2 + 1);
     }
   }

@@ -8,7 +8,7 @@
 import { isCount, isRecord } from '../base/checks.ts';
 import { crc32Hex } from '../base/crc32.ts';
 import { OperationalError, errorText } from '../base/errors.ts';
-import { objectKeyFault } from '../base/interfaces/object-store.ts';
+import { objectKeyError } from '../base/interfaces/object-store.ts';
 import { assertNotSealed } from './sealed.ts';
 
 export const MANIFEST_FORMAT_VERSION = 2;
@@ -43,8 +43,8 @@ export interface SnapshotManifest {
 }
 
 export function encodeManifest(manifest: SnapshotManifest): Uint8Array {
-  const fault = manifestFault(manifest);
-  if (fault !== undefined) throw new OperationalError('SNAPSHOT', `invalid manifest: ${fault}`);
+  const error = manifestError(manifest);
+  if (error !== undefined) throw new OperationalError('SNAPSHOT', `invalid manifest: ${error}`);
   const { clusterId, index, term, timeMs, machineVersion, digest, createdMs, release, encryptionKeyId } = manifest;
   const parts = manifest.parts.map(({ name, key, bytes, sha256 }) => ({ name, key, bytes, sha256 }));
   const snapshot = JSON.stringify({
@@ -80,8 +80,8 @@ export function decodeManifest(bytes: Uint8Array, where: string): SnapshotManife
     );
   }
   const manifest = file['snapshot'];
-  const fault = manifestFault(manifest);
-  if (fault !== undefined) throw damaged(where, fault);
+  const error = manifestError(manifest);
+  if (error !== undefined) throw damaged(where, error);
   if (!Buffer.from(encodeManifest(manifest as SnapshotManifest)).equals(bytes))
     throw damaged(where, 'its checksum does not match');
   return manifest as SnapshotManifest;
@@ -96,7 +96,7 @@ const isHex =
   (x: unknown): boolean =>
     typeof x === 'string' && x.length === digits && /^[0-9a-f]+$/.test(x);
 const isText = (x: unknown): boolean => typeof x === 'string' && x !== '' && x.length <= 200;
-const isKey = (x: unknown): boolean => typeof x === 'string' && objectKeyFault(x) === undefined;
+const isKey = (x: unknown): boolean => typeof x === 'string' && objectKeyError(x) === undefined;
 
 const FIELDS: Readonly<Record<Exclude<keyof SnapshotManifest, 'parts'>, (x: unknown) => boolean>> = {
   clusterId: isText,
@@ -116,7 +116,7 @@ const PART_FIELDS: Readonly<Record<keyof SnapshotPart, (x: unknown) => boolean>>
   sha256: isHex(64),
 };
 
-function manifestFault(x: unknown): string | undefined {
+function manifestError(x: unknown): string | undefined {
   if (!isRecord(x)) return 'there is no snapshot in it';
   for (const [name, isRight] of Object.entries(FIELDS))
     if (!isRight(x[name])) return `${name} is ${JSON.stringify(x[name])}`;

@@ -22,7 +22,7 @@ import { type Catalog, hasManifest, readCatalog, segmentChain, type StoredSegmen
 import { applyEntry, ReplayReport, upkeep } from './replay.ts';
 import { decodeSidecar } from './sidecar.ts';
 import {
-  isSnapshotFault,
+  isSnapshotError,
   loadSnapshot,
   type MachineMaking,
   soundSnapshots,
@@ -321,7 +321,7 @@ export class Restore {
 
   /** Leaves a damaged snapshot out of later plans; throws other errors. */
   #passOver(folder: string, thrown: unknown): void {
-    if (!isSnapshotFault(thrown)) throw thrown;
+    if (!isSnapshotError(thrown)) throw thrown;
     this.#logger.warn(
       { folder, reason: thrown.message },
       'a snapshot in the object store cannot be loaded: trying an older one',

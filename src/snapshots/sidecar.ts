@@ -24,7 +24,7 @@ import { assert } from '../base/assert.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../base/configuration.ts';
 import { Crc64 } from '../base/crc64.ts';
 import { DATABASES_MAX } from '../base/limits.ts';
-import { sidecarFault } from '../commands/machine-part.ts';
+import { sidecarError } from '../commands/machine-part.ts';
 import type { MachineState } from '../engine/machine/machine.ts';
 import type { Digest } from '../store/keyspace/types.ts';
 import { VarintReader, VarintWriter } from './varints.ts';
@@ -100,7 +100,7 @@ export class KeyListReader {
       this.numbers[i] = number;
       isWhole &&= !Number.isNaN(number);
     }
-    if (!isWhole) throw sidecarFault('a list of keys ends too early');
+    if (!isWhole) throw sidecarError('a list of keys ends too early');
     return true;
   }
 }
@@ -148,19 +148,19 @@ export function decodeSidecar(bytes: Uint8Array): Sidecar {
   const end = bytes.length - CRC_BYTES;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   if (end < HEAD_AT || Buffer.from(bytes.subarray(0, 8)).toString('latin1') !== MAGIC)
-    throw sidecarFault('it is not a state file');
+    throw sidecarError('it is not a state file');
   const crc = new Crc64();
   crc.update(bytes, 0, end);
-  if (!crc.matches(bytes, end)) throw sidecarFault('its checksum does not match its bytes');
+  if (!crc.matches(bytes, end)) throw sidecarError('its checksum does not match its bytes');
   const version = view.getUint32(8, true);
   if (version !== SIDECAR_VERSION)
-    throw sidecarFault(`it has version ${version}, and this release reads ${SIDECAR_VERSION}`);
+    throw sidecarError(`it has version ${version}, and this release reads ${SIDECAR_VERSION}`);
   let at = HEAD_AT + view.getUint32(12, true);
-  if (at > end) throw sidecarFault('its header is longer than the file');
+  if (at > end) throw sidecarError('its header is longer than the file');
   const head = parseHead(Buffer.from(bytes.subarray(HEAD_AT, at)).toString('utf8'));
   const section = (): Uint8Array => {
     if (at + 4 > end || at + 4 + view.getUint32(at, true) > end)
-      throw sidecarFault('a section is longer than the file');
+      throw sidecarError('a section is longer than the file');
     const start = at + 4;
     at = start + view.getUint32(at, true);
     return bytes.subarray(start, at);
@@ -212,7 +212,7 @@ function parseHead(text: string): Head {
   try {
     return JSON.parse(text) as Head;
   } catch {
-    throw sidecarFault('its header is not JSON');
+    throw sidecarError('its header is not JSON');
   }
 }
 
@@ -244,11 +244,11 @@ function headFrom(head: Head, partBytes: Uint8Array): SidecarHead {
   ];
   const hashKey = new Uint8Array(Buffer.from(String(hex), 'hex'));
   if (!numbers.every(Number.isSafeInteger) || hashKey.length !== 16 || !Array.isArray(settings))
-    throw sidecarFault('its header lacks a field');
+    throw sidecarError('its header lacks a field');
   if (!(databases >= 1 && databases <= DATABASES_MAX) || !(settings as readonly unknown[]).every(isSetting))
-    throw sidecarFault('its header has an invalid value');
+    throw sidecarError('its header has an invalid value');
   const configuration = configurationAtFrom(members);
-  if (members !== undefined && configuration === undefined) throw sidecarFault('its list of members is damaged');
+  if (members !== undefined && configuration === undefined) throw sidecarError('its list of members is damaged');
   const parts = { fields, bytes: [partBytes] };
   const state = { index, term, timeMs, machineVersion, checkpoint, databases, hashKey, settings, parts, configuration };
   return { state, digest, rdbBytes, rdbChecksum };

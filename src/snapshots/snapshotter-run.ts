@@ -21,7 +21,7 @@ import { isCut, lastPlace, SameLog } from './same-log.ts';
 import { SnapshotSchedule } from './snapshot-schedule.ts';
 import type { SnapshotterOptions, Seed } from './snapshotter-options.ts';
 import {
-  isSnapshotFault,
+  isSnapshotError,
   loadSnapshot,
   partKeys,
   soundSnapshots,
@@ -120,9 +120,9 @@ export class SnapshotterRun {
   }
 
   progress(): SnapshotterProgress {
-    const { fault } = this.#retries;
+    const { fault: error } = this.#retries;
     return {
-      state: this.#state === 'following' && fault !== '' ? 'waiting for the object store' : this.#state,
+      state: this.#state === 'following' && error !== '' ? 'waiting for the object store' : this.#state,
       appliedIndex: this.#appliedIndex,
       archivedIndex: Math.max(0, this.archivedIndex),
       commitIndex: this.#commitIndex,
@@ -135,7 +135,7 @@ export class SnapshotterRun {
       snapshotMs: this.#last.ms,
       snapshotBytes: this.#last.bytes,
       snapshotKeys: this.#last.keys,
-      fault: fault || this.#shortLog || this.#late || this.#fault,
+      fault: error || this.#shortLog || this.#late || this.#fault,
     };
   }
 
@@ -211,9 +211,9 @@ export class SnapshotterRun {
     // The store may end before the log begins, if a snapshotter with another store has cut the log meanwhile.
     const beyond = reachOf(catalog) <= this.#memory.cutAt ? await this.#loadSeed() : undefined;
     if (beyond !== undefined) return beyond;
-    for (const { folder, fault, objects } of catalog.snapshots) {
-      if (fault !== undefined && hasManifest({ folder, objects }))
-        logger.error({ folder, reason: fault }, 'a snapshot in the object store cannot be used');
+    for (const { folder, fault: error, objects } of catalog.snapshots) {
+      if (error !== undefined && hasManifest({ folder, objects }))
+        logger.error({ folder, reason: error }, 'a snapshot in the object store cannot be used');
     }
     for (const { manifest, folder } of soundSnapshots(catalog)) {
       try {
@@ -224,7 +224,7 @@ export class SnapshotterRun {
         this.#unpublished = publishedForm(manifest, `${folder}manifest.json`, sha256(encodeManifest(manifest)));
         return machine;
       } catch (thrown) {
-        if (!isSnapshotFault(thrown)) throw thrown;
+        if (!isSnapshotError(thrown)) throw thrown;
         logger.error(
           { folder, reason: thrown.message },
           'a snapshot in the object store cannot be loaded: trying an older one',
@@ -465,7 +465,7 @@ export class SnapshotterRun {
         loadSnapshot(store, manifest, making, this.#counting),
       );
     } catch (thrown) {
-      if (!isSnapshotFault(thrown)) throw thrown;
+      if (!isSnapshotError(thrown)) throw thrown;
       await this.#discard(folder);
       throw new VerificationFailed(folder, thrown);
     }
@@ -549,7 +549,7 @@ export class SnapshotterRun {
       if (shortLog !== '' && this.#shortLog === '')
         logger.error({ reason: shortLog }, 'the archive does not belong to this log');
       this.#shortLog = shortLog;
-      const late = this.#awaited.fault(this.#appliedIndex, beganMs);
+      const late = this.#awaited.errorOf(this.#appliedIndex, beganMs);
       if (late !== '' && this.#late === '') logger.warn({ reason: late }, 'a snapshot waits for the log');
       this.#late = late;
       const progress = this.progress();

@@ -183,7 +183,7 @@ export function loadSnapshot(
 }
 
 /** Returns true if this snapshot is unusable, not the store. */
-export function isSnapshotFault(thrown: unknown): thrown is OperationalError {
+export function isSnapshotError(thrown: unknown): thrown is OperationalError {
   return (
     thrown instanceof OperationalError &&
     ['OBJECT_DAMAGED', 'OBJECT_NOT_FOUND', 'SNAPSHOT', 'ENCRYPTION_KEY'].includes(thrown.code)

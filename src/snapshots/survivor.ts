@@ -159,7 +159,7 @@ export class Survivor {
 
   async #fromDisk(target: RestoreTarget | undefined, events: RestoreEvents): Promise<Start> {
     const { log, seeds, observer } = this.#options;
-    const faults: string[] = [];
+    const errors: string[] = [];
     const start = startOf(target, observer);
     const isFromOldest = observer !== undefined && start === undefined;
     for (const seed of isFromOldest ? seeds.toReversed() : seeds) {
@@ -172,7 +172,7 @@ export class Survivor {
         if (start?.kind === 'time' && machine.timeMs > start.timeMs) continue;
         return { machine, from: `the snapshot of entry ${seed.index} on this disk` };
       } catch (thrown) {
-        faults.push(`the snapshot of entry ${seed.index}: ${errorText(thrown)}`);
+        errors.push(`the snapshot of entry ${seed.index}: ${errorText(thrown)}`);
       }
     }
     if (log.base.index === 0)
@@ -181,7 +181,7 @@ export class Survivor {
         from: 'the first entry of the log',
       };
     const why =
-      faults.length === 0 ? 'there is none on this disk' : `none on this disk can be loaded (${faults.join('; ')})`;
+      errors.length === 0 ? 'there is none on this disk' : `none on this disk can be loaded (${errors.join('; ')})`;
     const archived =
       this.#remarks.length === 0
         ? '; name the object store of the cluster as well, if it has one'

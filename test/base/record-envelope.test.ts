@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import {
   ENTRY_HEADER_BYTES,
   EntryKind,
-  entryFault,
+  entryError,
   entryIndex,
   entryRecordCount,
   entryTerm,
@@ -41,7 +41,7 @@ test('an entry is told by its records', () => {
 test('a refused record answers its client, and all else of the entry stays', () => {
   const before = entry();
   const after = withRefused(before, [0, 2]);
-  expect(entryFault(after)).toBeUndefined();
+  expect(entryError(after)).toBeUndefined();
   expect([entryIndex(after), entryTerm(after), entryRecordCount(after)]).toEqual([7, 3, 3]);
   expect(after.subarray(4, 36)).toEqual(before.subarray(4, 36));
   const [first, second, third] = [...recordsOf(after)];

@@ -79,7 +79,7 @@ const well: Facts = {
     totalBytes: 100 * GiB,
     holder: 77,
   },
-  keys: { ids: ['k1', 'k2'], fileIds: ['k0'], currentId: 'k2', fault: undefined },
+  keys: { ids: ['k1', 'k2'], fileIds: ['k0'], currentId: 'k2', error: undefined },
   syncs: [0.4, 0.5, 2],
   system: {
     nodeVersion: '24.1.0',
@@ -96,7 +96,7 @@ const well: Facts = {
   members: [member],
   ports: [],
   configuredStore: { url: '/mnt/objects', keyFile: '', isOwn: false },
-  store: { location: '/mnt/objects', isOwn: false, isMissing: false, fault: undefined, newestSnapshotBytes: undefined },
+  store: { location: '/mnt/objects', isOwn: false, isMissing: false, error: undefined, newestSnapshotBytes: undefined },
   tls: { expiresMs: Date.parse('2027-06-01T00:00:00Z') },
   tokenKeys: [],
 };
@@ -190,7 +190,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     'a log whose key is missing',
     {
       ...stopped,
-      keys: { ids: [], fileIds: [], currentId: 'k2', fault: 'it is encrypted with key "k1"; add the line' },
+      keys: { ids: [], fileIds: [], currentId: 'k2', error: 'it is encrypted with key "k1"; add the line' },
     },
     'problem',
     'encryption',
@@ -198,14 +198,14 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
   ],
   [
     'a key that the node has not read yet',
-    { ...well, keys: { ids: ['k1'], fileIds: ['k0'], currentId: 'k2', fault: undefined } },
+    { ...well, keys: { ids: ['k1'], fileIds: ['k0'], currentId: 'k2', error: undefined } },
     'note',
     'encryption',
     /needs keys k1, k0, and the node still writes its log with k1; restart it to write the log with k2$/,
   ],
   [
     'a log that is encrypted in part',
-    { ...well, keys: { fileIds: [], ids: [undefined, 'k1', 'k2'], currentId: 'k2', fault: undefined } },
+    { ...well, keys: { fileIds: [], ids: [undefined, 'k1', 'k2'], currentId: 'k2', error: undefined } },
     'note',
     'encryption',
     /needs keys k1, k2, and an older part of the log is .*unencrypted; that part is removed when/,
@@ -381,7 +381,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
   ['no object store', { ...well, configuredStore: undefined, store: undefined }, 'note', 'object store', /^none: /],
   [
     'an object store that refuses',
-    { ...well, store: { ...well.store!, fault: 'access denied; look at the policy' } },
+    { ...well, store: { ...well.store!, error: 'access denied; look at the policy' } },
     'problem',
     'object store',
     /^access denied/,

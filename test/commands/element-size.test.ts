@@ -11,7 +11,7 @@ const MIB = 2 ** 20;
 const table = DEFINITION.table;
 
 /** The command's words and one more of this length, of which there are no bytes: only its length is looked at. */
-function faultOf(command: string, lastBytes: number): string | undefined {
+function errorOf(command: string, lastBytes: number): string | undefined {
   const args = new Args();
   args.reset(Buffer.from(command));
   for (const { index, 0: word } of command.matchAll(/\S+/g)) args.push(index, index + word.length);
@@ -31,6 +31,6 @@ test.each([
   ['lset k 0', ELEMENT_BYTES_MAX, `${ELEMENT_BYTES_MAX / MIB} MiB`],
   ['linsert k before a', ELEMENT_BYTES_MAX, `${ELEMENT_BYTES_MAX / MIB} MiB`],
 ])('%s …', (command, bytesMax, limit) => {
-  expect(faultOf(command, bytesMax)).toBeUndefined();
-  expect(faultOf(command, bytesMax + 1)).toMatch(new RegExp(`^ERR .*\\b${limit}\\b`));
+  expect(errorOf(command, bytesMax)).toBeUndefined();
+  expect(errorOf(command, bytesMax + 1)).toMatch(new RegExp(`^ERR .*\\b${limit}\\b`));
 });

@@ -89,10 +89,10 @@ export class Harness {
     this.reply.clear();
     const spec = this.table.lookup(this.#args);
     if (spec === undefined) {
-      this.reply.error(this.table.unknownFault(this.#args));
+      this.reply.error(this.table.unknownError(this.#args));
       return this.reply.take();
     }
-    const fault = this.table.argumentsFault(spec, this.#args);
+    const fault = this.table.argumentsError(spec, this.#args);
     if (fault !== undefined) {
       this.reply.error(fault);
       return this.reply.take();

@@ -464,7 +464,7 @@ export class FakeServer implements ServerApi {
     get: (patterns: readonly string[]): ReadonlyArray<readonly [string, string]> => {
       return [...this.directives].filter(([name]) => patterns.includes(name));
     },
-    fault: (): string | undefined => {
+    errorOf: (): string | undefined => {
       return this.configSetError;
     },
     set: (pairs: ReadonlyArray<readonly [string, string]>, done: (error: string | undefined) => void): void => {
@@ -498,7 +498,7 @@ export class FakeServer implements ServerApi {
     pauseCron: (isPaused: boolean): void => {
       this.calls.push(`pauseCron ${isPaused}`);
     },
-    valuesFault: (): string | undefined => {
+    valuesError: (): string | undefined => {
       return undefined;
     },
   };
@@ -549,7 +549,7 @@ export class SessionHarness {
     }
     const { table } = this.server;
     const spec = table.lookup(this.#args);
-    const fault = spec === undefined ? table.unknownFault(this.#args) : table.argumentsFault(spec, this.#args);
+    const fault = spec === undefined ? table.unknownError(this.#args) : table.argumentsError(spec, this.#args);
     this.context.command = spec;
     if (fault !== undefined) this.reply.error(fault);
     else spec!.handler(this.context);

@@ -70,28 +70,28 @@ describe('lookup', () => {
     expect(table.lookup(argsOf('object', 'ENCODING', 'k'))?.name).toBe('encoding');
     expect(table.lookup(argsOf('object'))?.name).toBe('object');
     expect(table.lookup(argsOf('object', 'nope'))).toBe(undefined);
-    expect(table.unknownFault(argsOf('Object', 'nope'))).toBe("ERR unknown subcommand 'nope'. Try OBJECT HELP.");
+    expect(table.unknownError(argsOf('Object', 'nope'))).toBe("ERR unknown subcommand 'nope'. Try OBJECT HELP.");
     expect(table.lookupName('object|nope')).toBe(undefined);
     expect(table.lookupName('get|x')).toBe(undefined);
     expect(table.lookupName('object|encoding|x')).toBe(undefined);
   });
 
   test('error texts', () => {
-    expect(table.unknownFault(argsOf('nope', 'a', 'b'))).toBe(
+    expect(table.unknownError(argsOf('nope', 'a', 'b'))).toBe(
       "ERR unknown command 'nope', with args beginning with: 'a' 'b' ",
     );
-    expect(table.unknownFault(argsOf('x'.repeat(200)))).toBe(
+    expect(table.unknownError(argsOf('x'.repeat(200)))).toBe(
       `ERR unknown command '${'x'.repeat(128)}', with args beginning with: `,
     );
     const sub = argsOf('object', 'encoding');
-    expect(table.argumentsFault(table.lookup(sub)!, sub)).toBe(
+    expect(table.argumentsError(table.lookup(sub)!, sub)).toBe(
       "ERR wrong number of arguments for 'object|encoding' command",
     );
-    expect(table.argumentsFault(table.lookupName('get')!, argsOf('get', 'k'))).toBe(undefined);
-    expect(table.argumentsFault(table.lookupName('get')!, argsOf('get', 'k', 'k'))).toBe(
+    expect(table.argumentsError(table.lookupName('get')!, argsOf('get', 'k'))).toBe(undefined);
+    expect(table.argumentsError(table.lookupName('get')!, argsOf('get', 'k', 'k'))).toBe(
       "ERR wrong number of arguments for 'get' command",
     );
-    expect(table.argumentsFault(table.lookupName('del')!, argsOf('del'))).toBe(
+    expect(table.argumentsError(table.lookupName('del')!, argsOf('del'))).toBe(
       "ERR wrong number of arguments for 'del' command",
     );
   });
@@ -100,7 +100,7 @@ describe('lookup', () => {
     const long = 'k'.repeat(KEY_BYTES_MAX + 1);
     const fault = `ERR a key of ${long.length} bytes is longer than the ${KEY_BYTES_MAX} that one may have`;
     const check = (...words: string[]): string | undefined =>
-      table.argumentsFault(table.lookupName(words[0]!)!, argsOf(...words));
+      table.argumentsError(table.lookupName(words[0]!)!, argsOf(...words));
     expect(check('get', long)).toBe(fault);
     expect(check('set', long, 'v')).toBe(fault);
     expect(check('mset', 'a', long, 'b', 'v', long, 'v')).toBe(fault);

@@ -4,9 +4,9 @@ import {
   GOLD,
   initialFields,
   itemName,
-  ledgerFaults,
+  ledgerErrors,
   PLAYERS,
-  totalsFaults,
+  totalsErrors,
   transferText,
   type Transfer,
 } from '../e2e/lib/inventory-model.ts';
@@ -44,8 +44,8 @@ describe('inventories', () => {
   }
 
   const faultsOf = ({ players, ledger }: Game, acked = ['a', 'b'], unknown: string[] = []): string[] => [
-    ...totalsFaults(players),
-    ...ledgerFaults(players, ledger, new Set(acked), new Set(unknown)),
+    ...totalsErrors(players),
+    ...ledgerErrors(players, ledger, new Set(acked), new Set(unknown)),
   ];
 
   test('nothing is wrong with what is right', () => {

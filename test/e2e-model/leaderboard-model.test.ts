@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import type { Word } from '../e2e/lib/clients.ts';
 import type { BoardReader } from '../e2e/lib/drivers.ts';
-import { lexFaults, partsFaults, quietFaults, snapshotFaults } from '../e2e/lib/leaderboard-check.ts';
+import { lexErrors, partsErrors, quietErrors, snapshotErrors } from '../e2e/lib/leaderboard-check.ts';
 import {
   applied,
   BoardModel,
@@ -120,10 +120,10 @@ describe('ScoreHistory', () => {
     history.end('acked', 1);
     const after = history.readMark();
     history.begin(set(3));
-    expect([1, 2, 3].map((score) => history.readFault(during, score))).toEqual([undefined, undefined, undefined]);
-    expect(history.readFault(after, 2)).toBeUndefined();
-    expect(history.readFault(after, 3)).toBeUndefined();
-    expect(history.readFault(after, 1)).toBe('read 1, with 2 or 3 possible');
+    expect([1, 2, 3].map((score) => history.readError(during, score))).toEqual([undefined, undefined, undefined]);
+    expect(history.readError(after, 2)).toBeUndefined();
+    expect(history.readError(after, 3)).toBeUndefined();
+    expect(history.readError(after, 1)).toBe('read 1, with 2 or 3 possible');
   });
 
   test('random histories: nothing is found in right ones, and an acknowledged write that is dropped always is', () => {
@@ -320,9 +320,9 @@ describe('the checks of a board', () => {
     const [last] = new Ranking(scored.scores).range(0, 0);
     const members = [first, last?.[0] ?? '', ...Array.from({ length: 20 }, () => memberName(prng.below(200)))];
     return {
-      quiet: await quietFaults(board, scored.model, prng),
-      lex: await lexFaults(new MemoryBoard(named.scores, mistake), named.model, prng),
-      snapshot: await snapshotFaults(board, 'board', members, ['-inf', '500', '777', '1000', '+inf']),
+      quiet: await quietErrors(board, scored.model, prng),
+      lex: await lexErrors(new MemoryBoard(named.scores, mistake), named.model, prng),
+      snapshot: await snapshotErrors(board, 'board', members, ['-inf', '500', '777', '1000', '+inf']),
     };
   }
 
@@ -343,7 +343,7 @@ describe('the checks of a board', () => {
   test('parts of a board that do not fit together', async () => {
     const { scores } = written(new Prng(seed), 200);
     const parts = (mistake: Mistake): Promise<string[][]> =>
-      Promise.all([...scores.keys()].map((member) => partsFaults(new MemoryBoard(scores, mistake), 'board', member)));
+      Promise.all([...scores.keys()].map((member) => partsErrors(new MemoryBoard(scores, mistake), 'board', member)));
     expect((await parts('none')).flat(), `seed ${seed}`).toEqual([]);
     for (const mistake of ['rank off by one', 'reverse rank of the last', 'top misses one'] as const) {
       expect((await parts(mistake)).flat().length, `${mistake}, seed ${seed}`).toBeGreaterThan(0);

@@ -251,7 +251,7 @@ test.skipIf(oracleMissing !== undefined)(
 );
 
 /** Returns what is wrong with a command's dearest call, or undefined. */
-async function faultOf(server: MeasuredServer, { msMax, fill = [], calls, error }: Worst): Promise<string | undefined> {
+async function errorOf(server: MeasuredServer, { msMax, fill = [], calls, error }: Worst): Promise<string | undefined> {
   const filled = await server.cost([wireOf([['FLUSHALL'], ...fill])], FILL_LIMIT_MS);
   if ((filled.fault ?? filled.error) !== undefined) return `its data: ${filled.fault ?? filled.error}`;
   const cost = await server.cost([wireOf(calls)], msMax);
@@ -275,7 +275,7 @@ test(
       const worst = bound();
       if (worst.isSlow === true && COST_SECONDS === undefined) continue;
       // A first call also pays for the compiler, and for garbage of earlier ones.
-      const fault = (await faultOf(server, worst)) && (await faultOf(server, worst));
+      const fault = (await errorOf(server, worst)) && (await errorOf(server, worst));
       if (fault !== undefined) faults.push(`${name}: ${fault}`);
       expect(node.alive, `${faults.join('\n')}\n${node.output.slice(-1500)}`).toBe(true);
     }

@@ -10,12 +10,12 @@ import {
   initialFields,
   itemName,
   itemsOf,
-  ledgerFaults,
+  ledgerErrors,
   LEDGER,
   OTHER_ITEMS,
   playerKey,
   PLAYERS,
-  totalsFaults,
+  totalsErrors,
   transferText,
   type Fields,
   type Transfer,
@@ -177,7 +177,7 @@ class Game {
       this.audits++;
       const { players, ledger } = result.value;
       const ids = new Set(Object.keys(ledger));
-      const found = [...totalsFaults(players), ...ledgerFaults(players, ledger, acked, ids)];
+      const found = [...totalsErrors(players), ...ledgerErrors(players, ledger, acked, ids)];
       this.faults.push(...found.map((fault) => `audit on ${roamer.node.name}: ${fault}`));
       await pause(AUDIT_GAP_MS);
       return true;
@@ -190,7 +190,7 @@ class Game {
     for (const node of cluster.alive) {
       const driver = await this.#fleet.connect(node);
       const { players, ledger } = await this.#audit(driver);
-      const found = [...totalsFaults(players), ...ledgerFaults(players, ledger, this.#acked, this.#unknown)];
+      const found = [...totalsErrors(players), ...ledgerErrors(players, ledger, this.#acked, this.#unknown)];
       for (const [player, fields] of players.entries()) {
         const key = playerKey(player);
         const differ = (what: string, got: unknown, want: unknown): void => {

@@ -6,7 +6,7 @@ import { freshSeed } from '../lib/seeds.ts';
 import { sharedCluster, type Cluster } from './lib/cluster.ts';
 import { Crew, fence, Fleet, killTheLeader, Roamer } from './lib/crew.ts';
 import { driverMissing, DRIVERS, type Driver } from './lib/drivers.ts';
-import { lexFaults, partsFaults, quietFaults, snapshotFaults } from './lib/leaderboard-check.ts';
+import { lexErrors, partsErrors, quietErrors, snapshotErrors } from './lib/leaderboard-check.ts';
 import {
   BoardModel,
   INITIAL_SCORES,
@@ -131,19 +131,19 @@ class Run {
       const what = prng.below(10);
       const result = await roamer.attempt(async (driver): Promise<string[]> => {
         if (what === 0)
-          return snapshotFaults(
+          return snapshotErrors(
             driver,
             small.key,
             Array.from({ length: 5 }, () => memberName(prng.below(100), { long: false })),
             SNAPSHOT_EDGES,
           );
-        if (what < 4) return partsFaults(driver, big.key, hot());
+        if (what < 4) return partsErrors(driver, big.key, hot());
         const found: string[] = [];
         for (let n = 0; n < READS_A_TURN; n++) {
           const member = this.#newest;
           const history = big.history(member);
           const mark = history.readMark();
-          const fault = history.readFault(mark, await driver.zScore(big.key, member));
+          const fault = history.readError(mark, await driver.zScore(big.key, member));
           if (fault !== undefined) found.push(`${big.key} ${member}: ${fault}`);
         }
         return found;
@@ -165,9 +165,9 @@ class Run {
       cluster.alive.map(async (node) => {
         const driver = await this.#fleet.connect(node);
         const found = [
-          ...(await quietFaults(driver, big, this.#prng)),
-          ...(await quietFaults(driver, small, this.#prng)),
-          ...(await lexFaults(driver, names, this.#prng)),
+          ...(await quietErrors(driver, big, this.#prng)),
+          ...(await quietErrors(driver, small, this.#prng)),
+          ...(await lexErrors(driver, names, this.#prng)),
         ];
         this.faults.push(...found.map((fault) => `${fault} (on ${node.name})`));
         expect(await Promise.all([big, small].map(({ key }) => node.ask('OBJECT', 'ENCODING', key)))).toEqual([

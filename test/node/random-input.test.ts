@@ -22,7 +22,7 @@ import {
 import { headFields } from '../../src/log/peers/feed-messages.ts';
 import { Handshake } from '../../src/log/peers/peer-handshake.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
-import { KeyFileFault, readTokenKeys } from '../../src/node/token-key-file.ts';
+import { KeyFileError, readTokenKeys } from '../../src/node/token-key-file.ts';
 import { TokenKeys } from '../../src/node/token-keys.ts';
 import { defaultValues } from '../../src/server/config/directives.ts';
 import { StepClock } from '../engine/step-clock.ts';
@@ -160,7 +160,7 @@ test('keys of tokens, and tokens', async () => {
     Buffer.from(JSON.stringify({ keys: [publicKey.export({ format: 'jwk' })] })),
     Buffer.from(JSON.stringify({ a: pem })),
   ];
-  tryMany(4, files, KeyFileFault, (bytes) => readTokenKeys('keys', bytes));
+  tryMany(4, files, KeyFileError, (bytes) => readTokenKeys('keys', bytes));
 
   const dir = mkdtempSync(join(tmpdir(), 'holdfast-tokens-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));

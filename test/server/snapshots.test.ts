@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
 import { RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
-import { SAVE_FAULT_AFTER_MS, SNAPSHOTTER_SILENT_MS } from '../../src/server/snapshots.ts';
+import { SAVE_ERROR_AFTER_MS, SNAPSHOTTER_SILENT_MS } from '../../src/server/snapshots.ts';
 import { parseReply } from '../commands/recorded-reply.ts';
 import { ManualNode, resp, type ManualSocket } from './manual-node.ts';
 
@@ -136,7 +136,7 @@ test('SAVE tells of trouble that lasts, and of a snapshotter that is gone', () =
   const snapshotter = node.connect();
   orders(snapshotter, { fault: 'an old one' });
   client.send('SAVE');
-  node.clock.pass(SAVE_FAULT_AFTER_MS - 500);
+  node.clock.pass(SAVE_ERROR_AFTER_MS - 500);
   expect(client.take()).toBe('');
   orders(snapshotter, { fault: 'the bucket\r\nis full' });
   node.clock.pass(1000);

@@ -4,7 +4,7 @@
 // These invariants ensure that a fault found is the product's: an append is reported only after it is in `durable`;
 // appends become durable in order; after a failure none does.
 import { assert } from '../../src/base/assert.ts';
-import { entryFault, entryIndex, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
+import { entryError, entryIndex, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
 import { LOG_START, type LogBase } from '../../src/base/log-base.ts';
 import type { HardState, LogAppend, LogStore } from '../../src/base/interfaces/log-store.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -43,7 +43,7 @@ class Contents {
       );
       this.entries.length = index - 1 - this.base.index;
       append.entries.forEach((entry, i) => {
-        assert(entryFault(entry) === undefined, () => `append of a broken entry: ${entryFault(entry)}`);
+        assert(entryError(entry) === undefined, () => `append of a broken entry: ${entryError(entry)}`);
         assert(entryIndex(entry) === index + i, 'appended entries are consecutive');
         this.entries.push(entry);
       });
@@ -172,7 +172,7 @@ export class SimDisk {
 
   /** True if an entry fails verification, as the real store would find when it opens. */
   get isDamaged(): boolean {
-    return this.bugs.trustDamage !== true && this.durable.entries.some((entry) => entryFault(entry) !== undefined);
+    return this.bugs.trustDamage !== true && this.durable.entries.some((entry) => entryError(entry) !== undefined);
   }
 
   open(scheduler: Scheduler, prng: Prng, thread: SimThread): SimLogStore {

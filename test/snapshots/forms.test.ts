@@ -20,7 +20,7 @@ function keysOf(file: Uint8Array, options = { settings }): unknown[] {
   return whole.map((line) => JSON.parse(line) as unknown);
 }
 
-function faultOf(file: Uint8Array, options = { settings }): RdbError {
+function errorOf(file: Uint8Array, options = { settings }): RdbError {
   try {
     load(file, options);
   } catch (thrown) {
@@ -178,7 +178,7 @@ describe('forms of older releases', () => {
       .end();
     expect(keysOf(hash)).toEqual([[0, 'h', 'listpack', -1, ['a=1', '2=b']]]);
     expect(
-      faultOf(
+      errorOf(
         new FileBuilder()
           .raw(16)
           .string('h')
@@ -187,7 +187,7 @@ describe('forms of older releases', () => {
       ).message,
     ).toMatch('key "h" of database 0 has a hash in an odd number of entries, at byte 9');
     expect(
-      faultOf(
+      errorOf(
         new FileBuilder()
           .raw(16)
           .string('h')
@@ -195,10 +195,10 @@ describe('forms of older releases', () => {
           .end(),
       ).message,
     ).toMatch('a hash that has a field twice');
-    expect(faultOf(new FileBuilder().raw(17).string('z').string(chunks('a', 'x')).end()).message).toMatch(
+    expect(errorOf(new FileBuilder().raw(17).string('z').string(chunks('a', 'x')).end()).message).toMatch(
       'a score that is no number ("x")',
     );
-    expect(faultOf(new FileBuilder().raw(17).string('z').string(chunks('a', 'nan')).end()).message).toMatch(
+    expect(errorOf(new FileBuilder().raw(17).string('z').string(chunks('a', 'nan')).end()).message).toMatch(
       'a score that is no number',
     );
   });
@@ -275,8 +275,8 @@ describe('the fields around keys', () => {
   test('before version 5 there is no CRC', () => {
     const file = new FileBuilder(3).raw(254, 0, 253, 9, 0, 0, 0, 0).string('a').string('b').end('none').subarray(0, -8);
     expect(load(file, { settings }, 1).report).toMatchObject({ version: 3, keys: 1, checked: false });
-    expect(faultOf(file.subarray(0, -1)).message).toBe('the file ends too early, at byte 21');
-    expect(faultOf(new FileBuilder(5).raw(254, 0).end().subarray(0, -8)).message).toBe(
+    expect(errorOf(file.subarray(0, -1)).message).toBe('the file ends too early, at byte 21');
+    expect(errorOf(new FileBuilder(5).raw(254, 0).end().subarray(0, -8)).message).toBe(
       'the file ends too early, at byte 12',
     );
   });
@@ -512,7 +512,7 @@ describe('bad files are refused, with the byte', () => {
       'a hash that has a field twice',
     ],
   ])('%s', (_, file, message) => {
-    const fault = faultOf(file);
+    const fault = errorOf(file);
     expect(fault.message).toContain(message);
     expect(fault.code).toBe('SNAPSHOT');
     expect(fault.message).toContain(`at byte ${fault.offset}`);

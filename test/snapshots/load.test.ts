@@ -16,7 +16,7 @@ const fresh = freshSeed();
 const HUGE = [0x81, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff];
 const TWO_40 = [0x81, 0, 0, 1, 0, 0, 0, 0, 0];
 
-function faultOf(file: Uint8Array, chunkBytes: number): string {
+function errorOf(file: Uint8Array, chunkBytes: number): string {
   const reader = new RdbReader(newKeyspace(), {});
   try {
     for (let at = 0; at < file.length; at += chunkBytes) reader.feed(file.slice(at, at + chunkBytes));
@@ -49,7 +49,7 @@ describe('a key that comes twice', () => {
       .string('z')
       .end();
     const expected = `key "key00000" comes twice in database 0, at byte ${9 + 12 * (between + 1)}`;
-    for (const chunk of [1, 13, 1000, 1e6]) expect(faultOf(bytes, chunk)).toBe(expected);
+    for (const chunk of [1, 13, 1000, 1e6]) expect(errorOf(bytes, chunk)).toBe(expected);
   });
 
   test('is told of before whatever is wrong behind it', () => {
@@ -63,7 +63,7 @@ describe('a key that comes twice', () => {
       twice().raw(11).string('list').string('x').end(),
       twice().end().subarray(0, -9),
     ];
-    for (const file of damaged) for (const chunk of [1, 7, 1e6]) expect(faultOf(file, chunk)).toBe(expected);
+    for (const file of damaged) for (const chunk of [1, 7, 1e6]) expect(errorOf(file, chunk)).toBe(expected);
   });
 
   test('in two databases is no fault, nor where kinds of values take turns', () => {

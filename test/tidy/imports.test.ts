@@ -204,7 +204,7 @@ function promiseUse(node: ts.Node): string | undefined {
   return ts.isIdentifier(node) && node.text === 'Promise' ? 'Promise' : undefined;
 }
 
-function styleFault(node: ts.Node): string | undefined {
+function styleError(node: ts.Node): string | undefined {
   if (node.kind === ts.SyntaxKind.AnyKeyword) return 'any';
   if (ts.isExportAssignment(node) || (node.kind === ts.SyntaxKind.DefaultKeyword && !ts.isDefaultClause(node.parent)))
     return 'default export';
@@ -310,7 +310,7 @@ describe('the import table', () => {
   });
 
   test('no default exports, no barrels, no enums, no any', () => {
-    expect(check(() => true, styleFault)).toEqual([]);
+    expect(check(() => true, styleError)).toEqual([]);
   });
 
   test('the checks themselves find what they look for', () => {
@@ -322,7 +322,7 @@ describe('the import table', () => {
     ]);
     expect(findings('async function f() { await g(); }', promiseUse).length).toBeGreaterThan(0);
     expect(findings('g().then(h).catch(i);', promiseUse)).toEqual(['catch', 'then']);
-    expect(findings('let a: any; export * from "x"; export default 1; enum A {}', styleFault)).toHaveLength(4);
+    expect(findings('let a: any; export * from "x"; export default 1; enum A {}', styleError)).toHaveLength(4);
     expect(
       circles(
         new Map([

@@ -48,7 +48,7 @@ function functionLines(file: string, text: string): Map<string, number> {
 }
 
 /** What is over the limit and not exempt, or above its exemption; and exemptions that are larger than need be. */
-function faults(sizes: Map<string, number>, limit: number, exempt: Record<string, number>): string[] {
+function errors(sizes: Map<string, number>, limit: number, exempt: Record<string, number>): string[] {
   const wrong: string[] = [];
   for (const [name, lines] of sizes) {
     const allowed = exempt[name] ?? limit;
@@ -64,11 +64,11 @@ function faults(sizes: Map<string, number>, limit: number, exempt: Record<string
 
 test('files stay below 800 lines', () => {
   const sizes = new Map(sources.map(({ file, text }) => [file, text.split('\n').length - 1]));
-  expect(faults(sizes, FILE_LINES_MAX, exemptions.files)).toEqual([]);
+  expect(errors(sizes, FILE_LINES_MAX, exemptions.files)).toEqual([]);
 });
 
 test('functions stay below 100 lines', () => {
   const sizes = new Map(sources.flatMap(({ file, text }) => [...functionLines(file, text)]));
   expect(sizes.size).toBeGreaterThan(100);
-  expect(faults(sizes, FUNCTION_LINES_MAX, exemptions.functions)).toEqual([]);
+  expect(errors(sizes, FUNCTION_LINES_MAX, exemptions.functions)).toEqual([]);
 });

@@ -22,7 +22,7 @@ const SEGMENT = /^[A-Za-z0-9][A-Za-z0-9._+=@,-]*$/;
  * Returns why `key` is invalid, or undefined. The parts between slashes must suit every file system and URL; none
  * begins with a dot.
  */
-export function objectKeyFault(key: string): string | undefined {
+export function objectKeyError(key: string): string | undefined {
   if (key === '') return 'a key must not be empty';
   if (key.length > OBJECT_KEY_BYTES_MAX)
     return `a key must have at most ${OBJECT_KEY_BYTES_MAX} characters, not ${key.length}`;

@@ -44,9 +44,9 @@ export interface Cluster {
  * which end with this one, however it ends. They do not keep it running.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const { nodeVersionFault } = await import('../../../scripts/node-version.mjs');
-  const fault = nodeVersionFault();
-  if (fault !== undefined) throw new Error(fault);
+  const { nodeVersionError } = await import('../../../scripts/node-version.mjs');
+  const error = nodeVersionError();
+  if (error !== undefined) throw new Error(error);
   const { launch } = await import('./launch.ts');
   return launch(options);
 }

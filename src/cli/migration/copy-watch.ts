@@ -303,8 +303,8 @@ class CutOver {
         writers.map((writer) =>
           writer
             .ask('CLIENT', 'UNPAUSE')
-            .catch((fault: unknown) =>
-              this.#plan.operator.says(`writes may still be paused at ${writer.address}: ${errorText(fault)}`),
+            .catch((error: unknown) =>
+              this.#plan.operator.says(`writes may still be paused at ${writer.address}: ${errorText(error)}`),
             ),
         ),
       );

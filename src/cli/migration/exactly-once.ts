@@ -201,7 +201,7 @@ export class ExactlyOnce {
     const replies = await Promise.all([began, ...queued, outcome, check.then(() => undefined)]);
     const refused = replies.slice(1, -2).findIndex((reply) => reply !== undefined && errorOf(reply) !== undefined);
     if (refused >= 0) {
-      const thrown = fault(
+      const thrown = problem(
         client,
         all[refused]!,
         errorOf(replies[refused + 1]!)!,
@@ -215,13 +215,13 @@ export class ExactlyOnce {
     }
     const reply = replies.at(-2)!;
     const error = errorOf(reply);
-    if (error !== undefined) throw fault(client, EXEC, error, 'nothing of the transaction was applied');
+    if (error !== undefined) throw problem(client, EXEC, error, 'nothing of the transaction was applied');
     if (reply.kind !== 'array') return;
     const failed = reply.items.findIndex((item) => errorWithin(item) !== undefined);
     if (failed < 0) return;
     // The rest of the step is applied, so no import may continue from here.
     if (this.#seen !== undefined) await this.#note(client, { ...this.#seen, phase: 'broken' });
-    const { message } = fault(
+    const { message } = problem(
       client,
       all[failed]!,
       errorWithin(reply.items[failed]!)!,
@@ -243,7 +243,7 @@ export class ExactlyOnce {
     const replies: RespValue[] = await Promise.all([watched, value]);
     for (const reply of replies) {
       const error = errorOf(reply);
-      if (error !== undefined) throw fault(client, watch, error, 'nothing was applied');
+      if (error !== undefined) throw problem(client, watch, error, 'nothing was applied');
     }
     this.#seen = positionOf(replies[1]);
   }
@@ -288,7 +288,7 @@ const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 
 /** Error after which another try makes sense. */
 class Passing extends OperationalError {}
 
-function fault(client: RespClient, command: Uint8Array, error: string, outcome: string): OperationalError {
+function problem(client: RespClient, command: Uint8Array, error: string, outcome: string): OperationalError {
   const text = `${client.address} answered ${printed(command)} with: ${error}`;
   return PASSING.test(error) ? new Passing('PEER', text) : new OperationalError('PEER', `${text}; ${outcome}`);
 }

@@ -19,7 +19,7 @@ import { CommandNames } from './command-names.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from './databases.ts';
 import { scopeOf } from './refusals.ts';
 import { effectiveRules } from './rights.ts';
-import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleFault, type Selector } from './selector.ts';
+import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleError, type Selector } from './selector.ts';
 import { applyRules, DEFAULT_USER, hashOf, UserState } from './user.ts';
 import { splitRules, tooManyRules, type UserLine, type Users } from './users.ts';
 
@@ -33,13 +33,13 @@ const NO_FILE =
  * Faults that follow from the rules alone and keep a command out of the log. Others depend on the user's state at
  * apply.
  */
-const OF_RULES: readonly RuleFault[] = [
-  RuleFault.unknown,
-  RuleFault.syntax,
-  RuleFault.hash,
-  RuleFault.argumentOfSubcommand,
-  RuleFault.databaseRange,
-  RuleFault.tooLong,
+const OF_RULES: readonly RuleError[] = [
+  RuleError.unknown,
+  RuleError.syntax,
+  RuleError.hash,
+  RuleError.argumentOfSubcommand,
+  RuleError.databaseRange,
+  RuleError.tooLong,
 ];
 
 const HELP = [
@@ -85,7 +85,7 @@ function argumentsFrom(args: Args, from: number): string[] {
 
 // --- Commands that change users
 
-function nameFault(name: string): string | undefined {
+function nameError(name: string): string | undefined {
   if (name.length > NAME_BYTES_MAX) return `ERR a username may have ${NAME_BYTES_MAX} bytes`;
   return hasSpaces(name) ? "ERR Usernames can't contain spaces or null characters" : undefined;
 }
@@ -98,8 +98,8 @@ const withHashes = (rules: readonly string[]): string[] =>
 /** Returns the command for the log, with this node's rules for new users written out. */
 function setUserForLog(args: Args, { accounts, table }: ServerApi, users: Users): readonly string[] | string {
   const name = args.latin1(2);
-  const fault = nameFault(name);
-  if (fault !== undefined) return fault;
+  const error = nameError(name);
+  if (error !== undefined) return error;
   const user = users.find(name);
   const given = withHashes(argumentsFrom(args, 3));
   const state = user?.state.copy() ?? new UserState();
@@ -121,9 +121,9 @@ function setUserForLog(args: Args, { accounts, table }: ServerApi, users: Users)
 function setUser(context: CommandContext): void {
   const { args, machineVersion, reply } = context;
   const name = args.latin1(2);
-  const fault = nameFault(name) ?? usersOf(context).set(name, argumentsFrom(args, 3), { machineVersion });
-  if (fault === undefined) context.stamps.changed(context, 'user', name);
-  replyOutcome(reply, fault);
+  const error = nameError(name) ?? usersOf(context).set(name, argumentsFrom(args, 3), { machineVersion });
+  if (error === undefined) context.stamps.changed(context, 'user', name);
+  replyOutcome(reply, error);
 }
 
 function deleteUsers(context: CommandContext): void {
@@ -149,12 +149,12 @@ function load(context: CommandContext): void {
   const isFirst = args.count > 2 && args.is(2, 'IF-NONE');
   if (isFirst && users.isSet) return reply.ok();
   const before = users.setNames;
-  const fault = users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine), { machineVersion });
-  if (fault === undefined && !isFirst) {
+  const error = users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine), { machineVersion });
+  if (error === undefined && !isFirst) {
     const after = new Set(users.setNames);
     for (const name of new Set([...before, ...after])) context.stamps.changed(context, 'user', name, !after.has(name));
   }
-  replyOutcome(reply, fault);
+  replyOutcome(reply, error);
 }
 
 function loadForLog(_: Args, { accounts }: ServerApi): readonly string[] | string {

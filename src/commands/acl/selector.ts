@@ -9,7 +9,7 @@ export interface KeyPattern {
   readonly writes: boolean;
 }
 
-export const RuleFault = {
+export const RuleError = {
   unknown: 'Unknown command or category name in ACL',
   syntax: 'Syntax error',
   keysBehindAll:
@@ -22,7 +22,7 @@ export const RuleFault = {
   databaseRange: 'The provided database ID is out of range',
   tooLong: 'The rules of a user may have 64 KiB',
 } as const;
-export type RuleFault = (typeof RuleFault)[keyof typeof RuleFault];
+export type RuleError = (typeof RuleError)[keyof typeof RuleError];
 
 export interface RuleCheck {
   /** Given only by checks before the log, to refuse unknown commands. */
@@ -66,7 +66,7 @@ export class Selector {
   }
 
   /** Returns the fault of a rule. */
-  set(rule: string, { names, machineVersion = DATABASE_RULES_SINCE }: RuleCheck = {}): RuleFault | undefined {
+  set(rule: string, { names, machineVersion = DATABASE_RULES_SINCE }: RuleCheck = {}): RuleError | undefined {
     const lower = rule.toLowerCase();
     switch (lower) {
       case 'allkeys':
@@ -93,24 +93,24 @@ export class Selector {
     if (/^[~%]/.test(rule)) return this.#addKeys(rule);
     if (rule.startsWith('&')) return this.#addChannels(rule.slice(1));
     if (/^[+-]/.test(rule)) return this.#changeCommands(lower, names);
-    return machineVersion < DATABASE_RULES_SINCE ? RuleFault.syntax : this.#setDatabases(lower);
+    return machineVersion < DATABASE_RULES_SINCE ? RuleError.syntax : this.#setDatabases(lower);
   }
 
-  #setDatabases(rule: string): RuleFault | undefined {
+  #setDatabases(rule: string): RuleError | undefined {
     if (rule === 'alldbs' || rule === 'resetdbs') {
       this.databases = rule === 'alldbs' ? undefined : new Set();
       return undefined;
     }
     const parsed = rule.startsWith('db=') ? parseDatabases(rule.slice(3)) : 'syntax';
-    if (typeof parsed === 'string') return RuleFault[parsed];
+    if (typeof parsed === 'string') return RuleError[parsed];
     this.databases = parsed;
     return undefined;
   }
 
-  #addKeys(rule: string): RuleFault | undefined {
-    if (this.hasAllKeys) return RuleFault.keysBehindAll;
+  #addKeys(rule: string): RuleError | undefined {
+    if (this.hasAllKeys) return RuleError.keysBehindAll;
     const [, access = '', pattern = ''] = /^(?:~|%(r|w|rw|wr)~)([^]*)$/i.exec(rule) ?? [undefined, undefined, ' '];
-    if (hasSpaces(pattern)) return RuleFault.syntax;
+    if (hasSpaces(pattern)) return RuleError.syntax;
     const allows = (letter: string): boolean => access === '' || access.toLowerCase().includes(letter);
     const before = this.keys.find((each) => each.pattern === pattern);
     const added = {
@@ -123,33 +123,33 @@ export class Selector {
     return undefined;
   }
 
-  #addChannels(pattern: string): RuleFault | undefined {
-    if (this.hasAllChannels) return RuleFault.channelsBehindAll;
-    if (hasSpaces(pattern)) return RuleFault.syntax;
+  #addChannels(pattern: string): RuleError | undefined {
+    if (this.hasAllChannels) return RuleError.channelsBehindAll;
+    if (hasSpaces(pattern)) return RuleError.syntax;
     if (!this.channels.includes(pattern)) this.channels = [...this.channels, pattern];
     return undefined;
   }
 
-  #changeCommands(rule: string, names: CommandNames | undefined): RuleFault | undefined {
+  #changeCommands(rule: string, names: CommandNames | undefined): RuleError | undefined {
     const name = rule.slice(1);
-    const fault = hasSpaces(name) ? RuleFault.unknown : names && nameFault(rule, names);
-    if (fault !== undefined) return fault;
+    const error = hasSpaces(name) ? RuleError.unknown : names && nameError(rule, names);
+    if (error !== undefined) return error;
     const isOverruled = (earlier: string): boolean => earlier.slice(1) === name || earlier.startsWith(`${name}|`, 1);
     this.commands = [...this.commands.filter((earlier) => !isOverruled(earlier)), rule];
     return undefined;
   }
 }
 
-function nameFault(rule: string, names: CommandNames): RuleFault | undefined {
+function nameError(rule: string, names: CommandNames): RuleError | undefined {
   const name = rule.slice(1);
-  if (name.startsWith('@')) return names.inCategory(name.slice(1)) === undefined ? RuleFault.unknown : undefined;
+  if (name.startsWith('@')) return names.inCategory(name.slice(1)) === undefined ? RuleError.unknown : undefined;
   const bar = name.lastIndexOf('|');
-  if (rule.startsWith('-') || bar === -1) return names.has(name) ? undefined : RuleFault.unknown;
+  if (rule.startsWith('-') || bar === -1) return names.has(name) ? undefined : RuleError.unknown;
   const command = name.slice(0, bar);
-  if (!names.has(command)) return RuleFault.unknown;
-  if (command.includes('|')) return RuleFault.argumentOfSubcommand;
-  if (bar === name.length - 1) return RuleFault.syntax;
-  return names.isContainer(command) && !names.has(name) ? RuleFault.unknown : undefined;
+  if (!names.has(command)) return RuleError.unknown;
+  if (command.includes('|')) return RuleError.argumentOfSubcommand;
+  if (bar === name.length - 1) return RuleError.syntax;
+  return names.isContainer(command) && !names.has(name) ? RuleError.unknown : undefined;
 }
 
 /** Returns rules that make an equal selector. */

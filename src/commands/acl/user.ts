@@ -5,7 +5,7 @@ import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
 import { CommandNames } from './command-names.ts';
 import { type Denial, Rights, type Scope, effectiveRules } from './rights.ts';
-import { commandsText, type RuleCheck, RuleFault, Selector, selectorText } from './selector.ts';
+import { commandsText, type RuleCheck, RuleError, Selector, selectorText } from './selector.ts';
 
 export const DEFAULT_USER = 'default';
 /** Machine version from which writes to IMPORT_KEY need a right. */
@@ -33,7 +33,7 @@ export class UserState {
   }
 
   /** Returns the fault of a rule. */
-  set(rule: string, check?: RuleCheck): RuleFault | undefined {
+  set(rule: string, check?: RuleCheck): RuleError | undefined {
     switch (rule.toLowerCase()) {
       case '':
         return undefined;
@@ -63,13 +63,13 @@ export class UserState {
       : this.selectors[0]!.set(rule, check);
   }
 
-  #changePasswords(rule: string): RuleFault | undefined {
+  #changePasswords(rule: string): RuleError | undefined {
     const isPlain = /^[><]/.test(rule);
     const hash = isPlain ? hashOf(rule.slice(1)) : rule.slice(1);
-    if (!HASH.test(hash)) return RuleFault.hash;
+    if (!HASH.test(hash)) return RuleError.hash;
     const isKnown = this.passwords.includes(hash);
     if (/^[<!]/.test(rule)) {
-      if (!isKnown) return RuleFault.noSuchPassword;
+      if (!isKnown) return RuleError.noSuchPassword;
       this.passwords = this.passwords.filter((each) => each !== hash);
       return undefined;
     }
@@ -78,12 +78,12 @@ export class UserState {
     return undefined;
   }
 
-  #addSelector(rules: string, check: RuleCheck | undefined): RuleFault | undefined {
+  #addSelector(rules: string, check: RuleCheck | undefined): RuleError | undefined {
     const selector = new Selector();
     for (const rule of rules.split(/[ \t\n\v\f\r]+/)) {
       // A closing parenthesis would end the selector's text.
-      const fault = rule === '' ? undefined : rule.endsWith(')') ? RuleFault.syntax : selector.set(rule, check);
-      if (fault !== undefined) return fault;
+      const error = rule === '' ? undefined : rule.endsWith(')') ? RuleError.syntax : selector.set(rule, check);
+      if (error !== undefined) return error;
     }
     this.selectors = [...this.selectors, selector];
     return undefined;
@@ -217,19 +217,19 @@ export function applyRules(
   state: UserState,
   rules: readonly string[],
   check?: RuleCheck,
-): { readonly text: string; readonly fault: RuleFault } | undefined {
-  const tooLong = { text: `ERR ${RuleFault.tooLong}`, fault: RuleFault.tooLong };
+): { readonly text: string; readonly fault: RuleError } | undefined {
+  const tooLong = { text: `ERR ${RuleError.tooLong}`, fault: RuleError.tooLong };
   if (rules.reduce((sum, { length }) => sum + length + 1, -1) > RULES_BYTES_MAX) return tooLong;
   const joined = joinedRules(rules);
   if (typeof joined === 'string')
-    return { text: `ERR Unmatched parenthesis in acl selector starting at '${joined}'.`, fault: RuleFault.syntax };
+    return { text: `ERR Unmatched parenthesis in acl selector starting at '${joined}'.`, fault: RuleError.syntax };
   for (const rule of joined) {
-    const fault = state.set(rule, check);
+    const error = state.set(rule, check);
     // The error text must not repeat a password.
-    if (fault !== undefined)
+    if (error !== undefined)
       return {
-        text: `ERR Error in ACL SETUSER modifier '${/^[><]/.test(rule) ? `${rule[0]}***` : rule}': ${fault}`,
-        fault,
+        text: `ERR Error in ACL SETUSER modifier '${/^[><]/.test(rule) ? `${rule[0]}***` : rule}': ${error}`,
+        fault: error,
       };
   }
   return state.text().length > RULES_BYTES_MAX ? tooLong : undefined;

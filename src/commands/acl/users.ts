@@ -7,7 +7,7 @@
 // - Records name their user by a number. A number is reused only after all others, so that a record on its way never
 //   counts for a later user.
 import { MiB, USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
-import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../machine-part.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 import type { Refused, Where } from './api.ts';
 import type { RuleCheck } from './selector.ts';
 import { DEFAULT_USER, NOBODY, User, UserState, applyRules } from './user.ts';
@@ -237,7 +237,7 @@ export class Users implements MachinePart {
     const record = fields['users'] as UsersRecord | undefined;
     if (record === undefined) return;
     if (!Number.isSafeInteger(record.last) || !Array.isArray(record.users) || !record.users.every(isUser))
-      throw sidecarFault('its list of users is damaged');
+      throw sidecarError('its list of users is damaged');
     const { last, users } = recoded(record, 'base64', 'latin1');
     this.isSet = true;
     this.#last = last;

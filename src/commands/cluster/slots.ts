@@ -76,7 +76,7 @@ export function slotOfKeys(spec: CommandDeclaration, args: Args, earlier = NO_SL
 }
 
 /** Returns Redis's error text for commands that use another database than 0. */
-export function otherDatabaseFault({ name }: CommandDeclaration, args: Args): string | undefined {
+export function otherDatabaseError({ name }: CommandDeclaration, args: Args): string | undefined {
   switch (name) {
     case 'select': {
       const db = args.integer64(1);

@@ -38,7 +38,7 @@ function parseChoice(context: CommandContext): Choice | undefined {
 }
 
 /** Returns an error text for options that contradict each other or the current ones. */
-function choiceFault(choice: TrackingChoice, before: TrackingChoice | undefined): string | undefined {
+function choiceError(choice: TrackingChoice, before: TrackingChoice | undefined): string | undefined {
   const { isBroadcast, isOptIn, isOptOut, prefixes } = choice;
   const switching = (what: string, how: string): string =>
     `ERR You can't switch ${what} before disabling tracking for this client, and then re-enabling it with ${how}`;
@@ -49,7 +49,7 @@ function choiceFault(choice: TrackingChoice, before: TrackingChoice | undefined)
   if (isOptIn && isOptOut) return "ERR You can't specify both OPTIN mode and OPTOUT mode";
   if ((isOptIn && before?.isOptOut === true) || (isOptOut && before?.isOptIn === true))
     return switching('OPTIN/OPTOUT mode', 'a different mode.');
-  return isBroadcast ? prefixFault(prefixes, before?.prefixes ?? []) : undefined;
+  return isBroadcast ? prefixError(prefixes, before?.prefixes ?? []) : undefined;
 }
 
 /** Returns the prefixes that overlap: each that begins another one, and each that begins with another one. */
@@ -63,7 +63,7 @@ function overlapping(prefixes: readonly string[]): ReadonlySet<string> {
   return found;
 }
 
-function prefixFault(prefixes: readonly string[], before: readonly string[]): string | undefined {
+function prefixError(prefixes: readonly string[], before: readonly string[]): string | undefined {
   const overlap = (one: string, other: string): boolean => one.startsWith(other) || other.startsWith(one);
   const faulty = overlapping([...before, ...prefixes]);
   for (const [i, prefix] of prefixes.entries()) {
@@ -83,8 +83,8 @@ function tracking(context: CommandContext): void {
   const choice = parseChoice(context);
   if (choice === undefined) return;
   if (args.is(2, 'ON')) {
-    const fault = choiceFault(choice, server.tracking.of(session));
-    if (fault !== undefined) return reply.error(fault);
+    const error = choiceError(choice, server.tracking.of(session));
+    if (error !== undefined) return reply.error(error);
     server.tracking.start(session, choice);
   } else if (args.is(2, 'OFF')) server.tracking.stop(session);
   else return reply.error(Errors.syntax);

@@ -3,7 +3,7 @@ import { DatasetDigest } from '../server/debug-digest.ts';
 import { payloadOf, PayloadReader, type PayloadSurroundings } from './payload.ts';
 
 /** Describes the first value that changed. */
-export function valuesFault(node: PayloadSurroundings): string | undefined {
+export function valuesError(node: PayloadSurroundings): string | undefined {
   const { keyspace } = node;
   const digest = new DatasetDigest(keyspace);
   const payloads = new PayloadReader();
@@ -13,11 +13,11 @@ export function valuesFault(node: PayloadSurroundings): string | undefined {
       const key = db.at(position);
       const payload = payloadOf(keyspace, key);
       let isSame = false;
-      const fault = payloads.read(payload, 0, payload.length, node, (copies, copy) => {
+      const error = payloads.read(payload, 0, payload.length, node, (copies, copy) => {
         isSame = new DatasetDigest(copies).valueAlone(copy) === digest.valueAlone(key);
       });
       if (!isSame)
-        return `key ${JSON.stringify(keyspace.keyText(key))} of database ${number} ${fault === undefined ? 'is another one once it is written and read' : `cannot be read: ${fault}`}`;
+        return `key ${JSON.stringify(keyspace.keyText(key))} of database ${number} ${error === undefined ? 'is another one once it is written and read' : `cannot be read: ${error}`}`;
     }
   }
   return undefined;

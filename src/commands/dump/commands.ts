@@ -2,7 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { RDB_VERSION } from '../../store/rdb/format.ts';
-import { footerFault, payloadVersion } from '../../store/rdb/payload-footer.ts';
+import { footerError, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience, EFFECTS_SINCE } from '../effects/effects.ts';
@@ -77,8 +77,8 @@ function handleRestore(context: CommandContext): void {
   const [start, end] = [args.start(3), args.end(3)];
   const deadlineMs =
     ttlMs === 0 || options.isAbsolute ? ttlMs : Math.min(ttlMs + context.nowMs, Number.MAX_SAFE_INTEGER);
-  const fault =
-    footerFault(bytes, start, end, 1, machineVersion < 3 ? RDB_VERSION_BEFORE : undefined) ??
+  const error =
+    footerError(bytes, start, end, 1, machineVersion < 3 ? RDB_VERSION_BEFORE : undefined) ??
     payloads.read(bytes, start, end, { keyspace, settings, machineVersion }, (from, h) => {
       if (old !== 0) db.remove(old);
       if (deadlineMs !== 0 && deadlineMs <= context.overMs) return;
@@ -87,7 +87,7 @@ function handleRestore(context: CommandContext): void {
         .values(type)
         .adopt(db, { bytes, start: args.start(1), end: args.end(1) }, from.values(type), h, settings);
     });
-  if (fault !== undefined) return reply.error(fault);
+  if (error !== undefined) return reply.error(error);
   const restored = db.find(bytes, args.start(1), args.end(1));
   if (restored !== 0) {
     const h = deadlineMs === 0 ? restored : db.setExpiry(restored, deadlineMs);

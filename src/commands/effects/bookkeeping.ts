@@ -95,9 +95,9 @@ function applyEffect(context: CommandContext): string | undefined {
   const key = context.lookupWrite(KEY);
   if (key === 0) return Errors.noSuchKey;
   if (keyspace.typeName(key) !== kind.type) return Errors.wrongType;
-  const fault = kind.apply(context, key);
-  if (fault === undefined) context.dirty++;
-  return fault;
+  const error = kind.apply(context, key);
+  if (error === undefined) context.dirty++;
+  return error;
 }
 
 const toHoldfast: Propagation = (effects, { args }) => effects.writeArgs(effects.keys.all[0], args, Audience.holdfast);

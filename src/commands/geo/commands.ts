@@ -33,8 +33,8 @@ function parseAdd(args: Args): string | undefined {
   options.first = i;
   if (i === args.count || (args.count - i) % 3 !== 0 || (options.nx && options.xx)) return Errors.syntax;
   for (; i < args.count; i += 3) {
-    const fault = parsePlace(args, i, place);
-    if (fault !== undefined) return fault;
+    const error = parsePlace(args, i, place);
+    if (error !== undefined) return error;
     if (args.length(i + 2) > MEMBER_BYTES_MAX) return memberTooLong;
   }
   return undefined;
@@ -42,8 +42,8 @@ function parseAdd(args: Args): string | undefined {
 
 function handleGeoadd(context: CommandContext): void {
   const { args, reply } = context;
-  const fault = parseAdd(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = parseAdd(args);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isZset(context, key)) return;
   const { nx, xx, ch, first } = options;
@@ -102,8 +102,8 @@ function handleGeopos(context: CommandContext): void {
 function handleGeodist(context: CommandContext): void {
   const { args, reply } = context;
   const unit = { unitM: 1 };
-  const fault = args.count > 5 ? Errors.syntax : args.count === 5 ? parseUnit(args, 4, unit) : undefined;
-  if (fault !== undefined) return reply.error(fault);
+  const error = args.count > 5 ? Errors.syntax : args.count === 5 ? parseUnit(args, 4, unit) : undefined;
+  if (error !== undefined) return reply.error(error);
   const view = readZset(context, 1);
   if (view === undefined) return;
   const from = view.scoreOf(args.bytes, args.start(2), args.end(2));

@@ -113,8 +113,8 @@ function polygonOption(args: Args, i: number, query: Query, centers: Set<string>
   const longitudes = new Float64Array(count);
   const latitudes = new Float64Array(count);
   for (let n = 0; n < count; n++) {
-    const fault = parsePlace(args, i + 2 + 2 * n, place);
-    if (fault !== undefined) return fault;
+    const error = parsePlace(args, i + 2 + 2 * n, place);
+    if (error !== undefined) return error;
     longitudes[n] = place.longitude;
     latitudes[n] = place.latitude;
   }
@@ -164,8 +164,8 @@ function parseHead(args: Args, form: SearchForm, view: ZsetView, { area }: Query
 /** Returns errors as text. */
 function parseQuery({ args, machineVersion }: CommandContext, form: SearchForm, view: ZsetView): Query | string {
   const query = new Query();
-  const fault = parseHead(args, form, view, query);
-  if (fault !== undefined) return fault;
+  const error = parseHead(args, form, view, query);
+  if (error !== undefined) return error;
   if (form.stores === 'always') query.storeAt = 1;
   const centers = new Set<string>();
   const takesPolygon = form.center === 'option' && machineVersion >= NEWER_COMMANDS_SINCE;

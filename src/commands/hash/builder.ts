@@ -4,7 +4,7 @@ import type { Database } from '../../store/keyspace/database.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../store/keyspace/field-table.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
 import { PACKED_BYTES_MAX } from '../../store/keyspace/value-kinds.ts';
-import { type ReadOptions, ValueFault } from '../../store/keyspace/value-type.ts';
+import { type ReadOptions, ValueError } from '../../store/keyspace/value-type.ts';
 import { LISTPACK_ENTRY_EXTRA_BYTES_MAX } from '../../store/memory/listpack.ts';
 import type { Hashes } from './hashes.ts';
 
@@ -35,7 +35,7 @@ export class HashBuilder {
     const fieldBytes = field.end - field.start;
     const valueBytes = value.end - value.start;
     if (fieldBytes + valueBytes > FIELD_AND_VALUE_BYTES_MAX) {
-      throw new ValueFault(
+      throw new ValueError(
         `a field and value of ${fieldBytes + valueBytes} bytes; ${FIELD_AND_VALUE_BYTES_MAX} are the most`,
       );
     }
@@ -57,7 +57,7 @@ export class HashBuilder {
       value.end,
       entriesMax,
     );
-    if (!hashes.changed) throw new ValueFault('a hash that has a field twice');
+    if (!hashes.changed) throw new ValueError('a hash that has a field twice');
   }
 
   addDated(field: ByteSpan, value: ByteSpan, deadlineMs: number): void {

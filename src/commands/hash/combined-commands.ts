@@ -5,8 +5,8 @@ import { noEvents, setFieldsEvents } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { wrongArity } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { pairsFault, setPairs } from './commands.ts';
-import { fieldDeadline, fieldsFault, TIME_FORMS, type TimeForm } from './field-arguments.ts';
+import { pairsError, setPairs } from './commands.ts';
+import { fieldDeadline, fieldsError, TIME_FORMS, type TimeForm } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
 import { asFields } from './propagation.ts';
 import { dropRunOut, findField, isHash } from './values.ts';
@@ -33,8 +33,8 @@ function replyField(context: CommandContext, key: number, i: number): boolean {
 
 function handleGetdel(context: CommandContext): void {
   const { args, reply } = context;
-  const fault = fieldsFault(args, 2);
-  if (fault !== undefined) return reply.error(fault);
+  const error = fieldsError(args, 2);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isHash(context, key)) return;
   reply.array(args.count - 4);
@@ -48,7 +48,7 @@ function getexFields(args: Args, nowMs: number): number | string {
   const form = timeAt(args, 2);
   const at = form !== undefined ? 4 : args.is(2, 'PERSIST') ? 3 : 2;
   const deadlineMs = form === undefined ? 0 : fieldDeadline(args, 3, form, nowMs, 'hgetex');
-  return typeof deadlineMs === 'string' ? deadlineMs : (fieldsFault(args, at) ?? at);
+  return typeof deadlineMs === 'string' ? deadlineMs : (fieldsError(args, at) ?? at);
 }
 
 function handleGetex(context: CommandContext): void {
@@ -88,7 +88,7 @@ function parseSetex(args: Args, nowMs: number, machineVersion: number): SetOptio
       if (count === undefined || count < 1n || count > FIELDS_MAX) return wrongNumber;
       if (2n * count !== BigInt(args.count - i - 2)) return wrongArity('hsetex');
       options.first = i + 2;
-      return pairsFault(args, machineVersion, options.first) ?? options;
+      return pairsError(args, machineVersion, options.first) ?? options;
     }
     if (form !== undefined || args.is(i, 'KEEPTTL')) {
       if (hasTime) return oneTime;
@@ -159,7 +159,7 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'delete'],
     machineVersion: 3,
     summary: 'Returns the values of fields of a hash and deletes the fields',
-    validate: (args) => fieldsFault(args, 2),
+    validate: (args) => fieldsError(args, 2),
     propagates: byHandler,
     events: noEvents,
     handler: handleGetdel,

@@ -89,7 +89,7 @@ const pairTooLong = (bytes: number, machineVersion: number): string =>
  * Checks that each field fits in a memory block with its value. `machineVersion`: Infinity before the command is in the
  * log.
  */
-export function pairsFault(args: Args, machineVersion: number, from = 2): string | undefined {
+export function pairsError(args: Args, machineVersion: number, from = 2): string | undefined {
   for (let i = from; i + 1 < args.count; i += 2) {
     const bytes = args.length(i) + args.length(i + 1);
     if (bytes > FIELD_AND_VALUE_BYTES_MAX) return pairTooLong(bytes, machineVersion);
@@ -99,8 +99,8 @@ export function pairsFault(args: Args, machineVersion: number, from = 2): string
 
 function handleHset(context: CommandContext, name: 'hset' | 'hmset'): void {
   const { args, reply } = context;
-  const fault = validatePairs(args, name, context.machineVersion);
-  if (fault !== undefined) return reply.error(fault);
+  const error = validatePairs(args, name, context.machineVersion);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isHash(context, key)) return;
   dropRunOut(context, key, 2, 2);
@@ -111,12 +111,12 @@ function handleHset(context: CommandContext, name: 'hset' | 'hmset'): void {
 }
 
 const validatePairs = (args: Args, name: string, machineVersion = Infinity): string | undefined =>
-  args.count % 2 === 1 ? wrongArity(name) : pairsFault(args, machineVersion);
+  args.count % 2 === 1 ? wrongArity(name) : pairsError(args, machineVersion);
 
 function handleHsetnx(context: CommandContext): void {
   const { args, reply } = context;
-  const fault = pairsFault(args, context.machineVersion);
-  if (fault !== undefined) return reply.error(fault);
+  const error = pairsError(args, context.machineVersion);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key !== 0) {
     if (!isHash(context, key)) return;
@@ -272,7 +272,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'insert'],
     summary: 'Sets a field of a hash, only if it does not exist',
-    validate: (args) => pairsFault(args, Infinity),
+    validate: (args) => pairsError(args, Infinity),
     propagates: asField,
     events: eventThenDel('h', 'hset'),
     handler: handleHsetnx,

@@ -6,7 +6,7 @@ import type { Database } from '../../store/keyspace/database.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
 import {
   type ReadOptions,
-  ValueFault,
+  ValueError,
   type ValueInput,
   type ValueOutput,
   type ValueReader,
@@ -132,10 +132,10 @@ export class DatedHashReader implements ValueReader {
   #takePacked(): void {
     const { bytes, start, end } = this.#value;
     const list = this.#list;
-    if (!isListpack(bytes, start, end)) throw new ValueFault('a hash in a damaged listpack');
+    if (!isListpack(bytes, start, end)) throw new ValueError('a hash in a damaged listpack');
     list.open(bytes, start, end - start);
     if (list.count % 3 !== 0)
-      throw new ValueFault('a hash in a listpack whose entries are no fields, values and deadlines');
+      throw new ValueError('a hash in a listpack whose entries are no fields, values and deadlines');
     const entry = (p: number): ByteSpan => {
       list.read(p);
       // Copy: the next number overwrites this one's text.
@@ -150,7 +150,7 @@ export class DatedHashReader implements ValueReader {
       const deadlineAt = list.next(valueAt);
       const text = Buffer.from(entry(deadlineAt).bytes).toString('latin1');
       if (!/^\d{1,15}$/.test(text))
-        throw new ValueFault(`a field with a deadline that is none (${JSON.stringify(text.slice(0, 40))})`);
+        throw new ValueError(`a field with a deadline that is none (${JSON.stringify(text.slice(0, 40))})`);
       this.#take(entry(p), entry(valueAt), text === '0' ? undefined : { atMs: Number(text) });
       p = list.next(deadlineAt);
     }

@@ -5,7 +5,7 @@ import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { fieldDeadline, fieldsFault, TIME_FORMS, type TimeForm } from './field-arguments.ts';
+import { fieldDeadline, fieldsError, TIME_FORMS, type TimeForm } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
 import { findField, hashesOf, isHash } from './values.ts';
 
@@ -34,18 +34,18 @@ function isMet(condition: Condition | undefined, deadlineMs: number, nextMs: num
   }
 }
 
-function expireFault(args: Args, command: string, form: TimeForm, nowMs: number): string | undefined {
+function expireError(args: Args, command: string, form: TimeForm, nowMs: number): string | undefined {
   const deadlineMs = fieldDeadline(args, 2, form, nowMs, command);
   return typeof deadlineMs === 'string'
     ? deadlineMs
-    : fieldsFault(args, conditionOf(args) === undefined ? 3 : 4, notPositive);
+    : fieldsError(args, conditionOf(args) === undefined ? 3 : 4, notPositive);
 }
 
 /** Replies 1: deadline set; 2: deleted, as it has passed; 0: condition not met; −2: no such field. */
 function handleExpire(context: CommandContext, command: string, form: TimeForm): void {
   const { args, reply, nowMs } = context;
-  const fault = expireFault(args, command, form, nowMs);
-  if (fault !== undefined) return reply.error(fault);
+  const error = expireError(args, command, form, nowMs);
+  if (error !== undefined) return reply.error(error);
   const deadlineMs = fieldDeadline(args, 2, form, nowMs, command) as number;
   const condition = conditionOf(args);
   const first = condition === undefined ? 5 : 6;
@@ -65,8 +65,8 @@ function handleExpire(context: CommandContext, command: string, form: TimeForm):
 /** Replies −2 for a missing field, −1 for one without a deadline. */
 function handleTtl(context: CommandContext, unitMs: number, isMoment: boolean): void {
   const { args, reply, keyspace, nowMs } = context;
-  const fault = fieldsFault(args, 2);
-  if (fault !== undefined) return reply.error(fault);
+  const error = fieldsError(args, 2);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupRead(1);
   if (key !== 0 && !isHash(context, key)) return;
   reply.array(args.count - 4);
@@ -80,8 +80,8 @@ function handleTtl(context: CommandContext, unitMs: number, isMoment: boolean): 
 
 function handlePersist(context: CommandContext): void {
   const { args, reply } = context;
-  const fault = fieldsFault(args, 2);
-  if (fault !== undefined) return reply.error(fault);
+  const error = fieldsError(args, 2);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isHash(context, key)) return;
   reply.array(args.count - 4);
@@ -114,7 +114,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Has fields of a hash run out in so many seconds',
-    validate: (args) => expireFault(args, 'hexpire', TIME_FORMS.hexpire!, 0),
+    validate: (args) => expireError(args, 'hexpire', TIME_FORMS.hexpire!, 0),
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, 'hexpire', TIME_FORMS.hexpire!),
@@ -126,7 +126,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Has fields of a hash run out at a time in seconds',
-    validate: (args) => expireFault(args, 'hexpireat', TIME_FORMS.hexpireat!, 0),
+    validate: (args) => expireError(args, 'hexpireat', TIME_FORMS.hexpireat!, 0),
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, 'hexpireat', TIME_FORMS.hexpireat!),
@@ -146,7 +146,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Removes the deadlines of fields of a hash',
-    validate: (args) => fieldsFault(args, 2),
+    validate: (args) => fieldsError(args, 2),
     propagates: byHandler,
     events: noEvents,
     handler: handlePersist,
@@ -158,7 +158,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Has fields of a hash run out in so many milliseconds',
-    validate: (args) => expireFault(args, 'hpexpire', TIME_FORMS.hpexpire!, 0),
+    validate: (args) => expireError(args, 'hpexpire', TIME_FORMS.hpexpire!, 0),
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, 'hpexpire', TIME_FORMS.hpexpire!),
@@ -170,7 +170,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Has fields of a hash run out at a time in milliseconds',
-    validate: (args) => expireFault(args, 'hpexpireat', TIME_FORMS.hpexpireat!, 0),
+    validate: (args) => expireError(args, 'hpexpireat', TIME_FORMS.hpexpireat!, 0),
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, 'hpexpireat', TIME_FORMS.hpexpireat!),

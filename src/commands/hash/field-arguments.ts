@@ -12,7 +12,7 @@ const negativeTime = 'ERR invalid expire time, must be >= 0';
  * Checks `FIELDS numfields field …` at argument `i`, which must end the command. `notPositive`: error text for a count
  * below 1.
  */
-export function fieldsFault(
+export function fieldsError(
   args: Args,
   i: number,
   notPositive = 'ERR Number of fields must be a positive integer',

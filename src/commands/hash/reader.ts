@@ -4,7 +4,7 @@ import { StringSpan } from '../../base/string-span.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import { type ByteSpan, Encoding, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { PACKED_BYTES_MAX } from '../../store/keyspace/value-kinds.ts';
-import { type ReadOptions, ValueFault, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
+import { type ReadOptions, ValueError, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
 import { type PackedForm, PackedPairs } from '../../store/memory/packed-pairs.ts';
 import { HashBuilder } from './builder.ts';
 import { DatedHashReader, isDated } from './dated.ts';
@@ -104,11 +104,11 @@ class PlainHashReader implements ValueReader {
 
   #readPacked(form: PackedForm, { bytes, start, end }: ByteSpan): void {
     const pairs = this.#pairs;
-    const fault = pairs.open(form, bytes, start, end);
-    if (fault !== undefined) throw new ValueFault(`a hash in ${fault}`);
+    const error = pairs.open(form, bytes, start, end);
+    if (error !== undefined) throw new ValueError(`a hash in ${error}`);
     if (pairs.count === 0) return;
     if (pairs.count <= this.#entriesPackedMax && end - start <= PACKED_BYTES_MAX && pairs.isCanonical) {
-      if (pairs.hasDuplicates) throw new ValueFault('a hash that has a field twice');
+      if (pairs.hasDuplicates) throw new ValueError('a hash that has a field twice');
       const key = this.#key;
       this.#whole = this.#db!.createPacked(
         key.bytes,

@@ -5,7 +5,7 @@ import { copyBytes } from '../../base/bytes.ts';
 import { StringSpan } from '../../base/string-span.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
-import { type ReadOptions, ValueFault, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
+import { type ReadOptions, ValueError, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { HashBuilder } from './builder.ts';
 import type { Hashes } from './hashes.ts';
@@ -63,23 +63,23 @@ export class TemplateHashReader implements ValueReader {
   #beginFields(template: number): void {
     const fields = this.#templates.get(template);
     if (fields === undefined)
-      throw new ValueFault(`a hash whose fields are those of template ${template}, which is not in the file`);
+      throw new ValueError(`a hash whose fields are those of template ${template}, which is not in the file`);
     this.#fields = fields;
     this.#builder.begin(this.#db!, this.#key, fields.length);
   }
 
   #takePacked({ bytes, start, end }: ByteSpan): void {
     const list = this.#list;
-    if (!isListpack(bytes, start, end)) throw new ValueFault('a hash in a damaged listpack');
+    if (!isListpack(bytes, start, end)) throw new ValueError('a hash in a damaged listpack');
     list.open(bytes, start, end - start);
     let p = list.first();
-    if (p === 0 || !list.isInteger(p)) throw new ValueFault('a hash in a listpack that names no template');
+    if (p === 0 || !list.isInteger(p)) throw new ValueError('a hash in a listpack that names no template');
     list.read(p);
     this.#beginFields(
       Number(Buffer.from(copyBytes(list.valueBytes, list.valueStart, list.valueEnd)).toString('latin1')),
     );
     if (list.count !== this.#fields.length + 1)
-      throw new ValueFault(`a hash with ${list.count - 1} values for ${this.#fields.length} fields`);
+      throw new ValueError(`a hash with ${list.count - 1} values for ${this.#fields.length} fields`);
     for (const field of this.#fields) {
       p = list.next(p);
       list.read(p);

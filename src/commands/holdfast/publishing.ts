@@ -3,7 +3,7 @@
 //
 // What must hold: the index only rises, and is never beyond what the machine had applied when it was set.
 import type { Args } from '../../resp/args.ts';
-import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../machine-part.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 
 export interface PublishedRecord {
   /** Last log entry in the snapshot. */
@@ -42,7 +42,7 @@ export class Publishing implements MachinePart {
   load({ fields: { published } }: PartSource): void {
     this.#newest = publishedFrom(published);
     if (published !== undefined && this.#newest === undefined)
-      throw sidecarFault('its record of the previous snapshot is damaged');
+      throw sidecarError('its record of the previous snapshot is damaged');
   }
 
   /** The record names an object of the old cluster, which the new one must neither hand to members nor keep. */

@@ -17,8 +17,8 @@ function validateFlush(args: Args): string | undefined {
 }
 
 function handleFlushdb(context: CommandContext): void {
-  const fault = validateFlush(context.args);
-  if (fault !== undefined) return context.reply.error(fault);
+  const error = validateFlush(context.args);
+  if (error !== undefined) return context.reply.error(error);
   context.dirty += context.db.size;
   context.db.clear();
   // Keys that were arriving from another shard are gone, and that shard still needs them.
@@ -28,8 +28,8 @@ function handleFlushdb(context: CommandContext): void {
 
 function handleFlushall(context: CommandContext): void {
   const { args, reply, keyspace } = context;
-  const fault = validateFlush(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = validateFlush(args);
+  if (error !== undefined) return reply.error(error);
   for (let number = 0; number < keyspace.databases; number++) context.dirty += keyspace.database(number).size;
   keyspace.flushAll();
   context.slots.flushed();

@@ -1,7 +1,7 @@
 // Deadlines of keys, in absolute milliseconds and fixed at apply. Unlike in Redis, those past 2^53 − 1 ms (the year
 // 287396) are refused.
 import type { Args } from '../../resp/args.ts';
-import { deadline, deadlineFault, keptDeadline, printed, SPAN_BASE_MS_MAX } from '../arguments.ts';
+import { deadline, deadlineError, keptDeadline, printed, SPAN_BASE_MS_MAX } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, expireEvent } from '../effects/events.ts';
 import { asDeadline } from '../effects/propagation.ts';
@@ -32,7 +32,7 @@ function parseConditions(args: Args): number | string {
 
 function validateExpire(args: Args, unitMs: number, baseMs: number, command: string): string | undefined {
   const conditions = parseConditions(args);
-  return typeof conditions === 'string' ? conditions : deadlineFault(deadline(args, 2, unitMs, baseMs), command);
+  return typeof conditions === 'string' ? conditions : deadlineError(deadline(args, 2, unitMs, baseMs), command);
 }
 
 /** Counts a key without a deadline as living for ever: GT never passes, LT always does. */
@@ -48,8 +48,8 @@ function handleExpire(context: CommandContext, unitMs: number, baseMs: number, c
   const conditions = args.count === 3 ? 0 : parseConditions(args);
   if (typeof conditions === 'string') return reply.error(conditions);
   const asked = deadline(args, 2, unitMs, baseMs);
-  const fault = deadlineFault(asked, command, context.machineVersion);
-  if (fault !== undefined) return reply.error(fault);
+  const error = deadlineError(asked, command, context.machineVersion);
+  if (error !== undefined) return reply.error(error);
   const whenMs = keptDeadline(asked);
   const key = context.lookupWrite(1);
   if (key === 0) return reply.integer(0);

@@ -3,11 +3,11 @@ import type { Args } from '../../resp/args.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import {
   lookupAwaited,
-  multiPopFault,
+  multiPopError,
   multiPopOrWait,
   popOrWait,
   timeoutAt,
-  timeoutFault,
+  timeoutError,
   waitFor,
 } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
@@ -46,8 +46,8 @@ function handleBlmove(context: CommandContext): void {
   handleMove(context, fromHead, toHead);
 }
 
-function moveFault(args: Args): string | undefined {
-  return endAt(args, 3) === undefined || endAt(args, 4) === undefined ? Errors.syntax : timeoutFault(args, 5);
+function moveError(args: Args): string | undefined {
+  return endAt(args, 3) === undefined || endAt(args, 4) === undefined ? Errors.syntax : timeoutError(args, 5);
 }
 
 const command = family({ group: 'list', categories: ['list'] });
@@ -63,7 +63,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes the first element of the first list that there is, or waits for one',
     complexity: 'O(N) where N is the number of keys',
-    validate: (args) => timeoutFault(args, args.count - 1),
+    validate: (args) => timeoutError(args, args.count - 1),
     propagates: byHandler,
     events: eventThenDel('l', 'lpop'),
     handler: (context) => handlePop(context, true),
@@ -78,7 +78,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes the last element of the first list that there is, or waits for one',
     complexity: 'O(N) where N is the number of keys',
-    validate: (args) => timeoutFault(args, args.count - 1),
+    validate: (args) => timeoutError(args, args.count - 1),
     propagates: byHandler,
     events: eventThenDel('l', 'rpop'),
     handler: (context) => handlePop(context, false),
@@ -93,7 +93,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes elements from the first list that there is, or waits for some',
     complexity: 'O(N+M) where N is the number of keys and M the number of elements returned',
-    validate: (args) => multiPopFault(args, parseMultiPop),
+    validate: (args) => multiPopError(args, parseMultiPop),
     propagates: byHandler,
     events: eventThenDel('l', eventByEnd(2, 'LEFT', 'lpop', 'rpop')),
     handler: (context) => multiPopOrWait(context, ValueType.list, parseMultiPop, popSome),
@@ -107,7 +107,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     since: '2.2.0',
     machineVersion: 2,
     summary: 'Moves the last element of a list to the head of another, or waits for one',
-    validate: (args) => timeoutFault(args, 3),
+    validate: (args) => timeoutError(args, 3),
     propagates: asRpoplpush,
     events: rpoplpushEvents,
     handler: (context) => handleMove(context, false, true),
@@ -121,7 +121,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     machineVersion: 2,
     summary: 'Moves an element from an end of a list to an end of another, or waits for one',
-    validate: moveFault,
+    validate: moveError,
     propagates: asLmove,
     events: lmoveEvents,
     handler: handleBlmove,

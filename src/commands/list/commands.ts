@@ -18,7 +18,7 @@ const positiveRange = 'ERR value is out of range, must be positive';
 const noKeys = 'ERR numkeys should be greater than 0';
 const noCount = 'ERR count should be greater than 0';
 
-function elementsFault(args: Args): string | undefined {
+function elementsError(args: Args): string | undefined {
   for (let i = 2; i < args.count; i++) if (args.length(i) > ELEMENT_BYTES_MAX) return elementTooLong;
   return undefined;
 }
@@ -26,8 +26,8 @@ function elementsFault(args: Args): string | undefined {
 function handlePush(context: CommandContext, atHead: boolean, onlyExisting: boolean): void {
   const { args, db, keyspace, reply } = context;
   const { bytes, starts, ends, count } = args;
-  const fault = elementsFault(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = elementsError(args);
+  if (error !== undefined) return reply.error(error);
   const lists = listsOf(keyspace);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isList(context, key)) return;
@@ -151,7 +151,7 @@ export const listCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Puts elements at the head of a list, one after another',
     complexity: 'O(N) where N is the number of elements given',
-    validate: elementsFault,
+    validate: elementsError,
     propagates: asSent,
     events: eventThenDel('l', 'lpush'),
     handler: (context) => handlePush(context, true, false),
@@ -165,7 +165,7 @@ export const listCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Puts elements at the tail of a list',
     complexity: 'O(N) where N is the number of elements given',
-    validate: elementsFault,
+    validate: elementsError,
     propagates: asSent,
     events: eventThenDel('l', 'rpush'),
     handler: (context) => handlePush(context, false, false),
@@ -179,7 +179,7 @@ export const listCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Puts elements at the head of a list, if there is one',
     complexity: 'O(N) where N is the number of elements given',
-    validate: elementsFault,
+    validate: elementsError,
     propagates: asSent,
     events: eventThenDel('l', 'lpush'),
     handler: (context) => handlePush(context, true, true),
@@ -193,7 +193,7 @@ export const listCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Puts elements at the tail of a list, if there is one',
     complexity: 'O(N) where N is the number of elements given',
-    validate: elementsFault,
+    validate: elementsError,
     propagates: asSent,
     events: eventThenDel('l', 'rpush'),
     handler: (context) => handlePush(context, false, true),

@@ -15,7 +15,7 @@ const rankZero =
 const negativeCount = "ERR COUNT can't be negative";
 const negativeMaxlen = "ERR MAXLEN can't be negative";
 
-function elementFault(args: Args, i: number): string | undefined {
+function elementError(args: Args, i: number): string | undefined {
   return args.count > i && args.length(i) > ELEMENT_BYTES_MAX ? elementTooLong : undefined;
 }
 
@@ -45,7 +45,7 @@ function handleLindex(context: CommandContext): void {
   else reply.null();
 }
 
-/** Converts arguments 2 and 3, which must be numbers (`rangeFault`). */
+/** Converts arguments 2 and 3, which must be numbers (`rangeError`). */
 function rangeOf(context: CommandContext, size: number): { from: number; count: number } {
   const { args } = context;
   let from = integerClamped(args, 2);
@@ -56,14 +56,14 @@ function rangeOf(context: CommandContext, size: number): { from: number; count: 
   return { from, count: Math.max(0, to - from + 1) };
 }
 
-function rangeFault(args: Args): string | undefined {
+function rangeError(args: Args): string | undefined {
   return Number.isNaN(integerClamped(args, 2)) || Number.isNaN(integerClamped(args, 3)) ? Errors.notInteger : undefined;
 }
 
 function handleLrange(context: CommandContext): void {
   const { args, reply, keyspace } = context;
-  const fault = rangeFault(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = rangeError(args);
+  if (error !== undefined) return reply.error(error);
   const key = lookupList(context, () => reply.array(0));
   if (key === 0) return;
   const lists = listsOf(keyspace);
@@ -78,8 +78,8 @@ function handleLrange(context: CommandContext): void {
 
 function handleLtrim(context: CommandContext): void {
   const { args, db, reply, keyspace } = context;
-  const fault = rangeFault(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = rangeError(args);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key === 0) return reply.ok();
   if (!isList(context, key)) return;
@@ -100,8 +100,8 @@ function handleLtrim(context: CommandContext): void {
 
 function handleLset(context: CommandContext): void {
   const { args, db, reply, keyspace } = context;
-  const fault = elementFault(args, 3);
-  if (fault !== undefined) return reply.error(fault);
+  const error = elementError(args, 3);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key === 0) return reply.error(Errors.noSuchKey);
   if (!isList(context, key)) return;
@@ -116,14 +116,14 @@ function handleLset(context: CommandContext): void {
   reply.ok();
 }
 
-function insertFault(args: Args): string | undefined {
-  return args.is(2, 'AFTER') || args.is(2, 'BEFORE') ? elementFault(args, 4) : Errors.syntax;
+function insertError(args: Args): string | undefined {
+  return args.is(2, 'AFTER') || args.is(2, 'BEFORE') ? elementError(args, 4) : Errors.syntax;
 }
 
 function handleLinsert(context: CommandContext): void {
   const { args, db, reply, keyspace } = context;
-  const fault = insertFault(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = insertError(args);
+  if (error !== undefined) return reply.error(error);
   const isBehind = args.is(2, 'AFTER');
   const key = context.lookupWrite(1);
   if (key === 0) return reply.integer(0);
@@ -274,7 +274,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Leaves a range of a list, and takes the other elements out',
     complexity: 'O(N) where N is the number of elements taken out',
-    validate: rangeFault,
+    validate: rangeError,
     propagates: asSent,
     events: eventThenDel('l', 'ltrim'),
     handler: handleLtrim,
@@ -287,7 +287,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Sets the element at an index of a list',
     complexity: ofPosition,
-    validate: (args) => elementFault(args, 3),
+    validate: (args) => elementError(args, 3),
     propagates: asSent,
     events: eventThenDel('l', 'lset'),
     handler: handleLset,
@@ -301,7 +301,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Puts an element before or after another one',
     complexity: 'O(N) where N is the number of elements before that one',
-    validate: insertFault,
+    validate: insertError,
     propagates: asSent,
     events: eventThenDel('l', 'linsert'),
     handler: handleLinsert,

@@ -3,7 +3,7 @@ import { copyBytes } from '../../base/bytes.ts';
 import { StringSpan } from '../../base/string-span.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
-import { ValueFault, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
+import { ValueError, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { ZiplistReader } from '../../store/memory/ziplist.ts';
 import { type Lists, RdbList } from './lists.ts';
@@ -60,20 +60,20 @@ export class ListReader implements ValueReader {
   #readPart(input: ValueInput): void {
     const span = this.#span;
     const form = this.#type === RdbList.quicklist2 ? input.length() : PLAIN;
-    if (form !== PLAIN && form !== PACKED) throw new ValueFault('a list with a block of an unknown form');
+    if (form !== PLAIN && form !== PACKED) throw new ValueError('a list with a block of an unknown form');
     input.string(span);
     const { bytes, start, end } = span;
     if (form === PACKED) this.#readListpack(span);
     else if (this.#type === RdbList.elements || this.#type === RdbList.quicklist2) this.#add(bytes, start, end, false);
     else {
-      const fault = this.#ziplist.fault(bytes, start, end);
-      if (fault !== undefined) throw new ValueFault(`a list in ${fault}`);
+      const error = this.#ziplist.errorOf(bytes, start, end);
+      if (error !== undefined) throw new ValueError(`a list in ${error}`);
       this.#ziplist.forEach(bytes, start, end, (text, from, to) => this.#add(text, from, to, false));
     }
   }
 
   #readListpack({ bytes, start, end }: ByteSpan): void {
-    if (!isListpack(bytes, start, end)) throw new ValueFault('a list in a damaged listpack');
+    if (!isListpack(bytes, start, end)) throw new ValueError('a list in a damaged listpack');
     const list = this.#list;
     list.open(bytes, start, end - start);
     for (let p = list.first(); p !== 0; p = list.next(p)) {
@@ -85,7 +85,7 @@ export class ListReader implements ValueReader {
 
   #add(element: Uint8Array, start: number, end: number, isApart: boolean): void {
     if (end - start > ELEMENT_BYTES_MAX)
-      throw new ValueFault(`an element of ${end - start} bytes; ${ELEMENT_BYTES_MAX} are the most`);
+      throw new ValueError(`an element of ${end - start} bytes; ${ELEMENT_BYTES_MAX} are the most`);
     if (this.#handle === 0)
       this.#handle = this.#lists.create(
         this.#db!,

@@ -25,8 +25,8 @@ export function runWrite(context: CommandContext): string | undefined {
   const spec = table.lookup(args);
   if (spec?.class !== 'write' || (spec.machineVersion ?? 0) > context.machineVersion)
     return `ERR unknown command '${args.latin1(0).slice(0, 128)}'`;
-  const fault = table.argumentsFault(spec, args);
-  if (fault !== undefined) return fault;
+  const error = table.argumentsError(spec, args);
+  if (error !== undefined) return error;
   const errors = (context.reply = new FirstError());
   context.command = spec;
   try {

@@ -46,7 +46,7 @@ function partsSoFar({ args, keyspace }: CommandContext): number {
 }
 
 /** Keeps clients from another cluster's parts: its ids can be guessed, and its keys may be outside their rights. */
-function ownerFault(context: CommandContext): string | undefined {
+function ownerError(context: CommandContext): string | undefined {
   const { args, keyspace } = context;
   const h = keyspace.hidden.partCounts.find(args.bytes, args.start(ID), args.end(ID));
   const isForeign = h !== 0 && keyspace.expiryMs(h) === NO_EXPIRY && !isFromCluster(context);
@@ -144,7 +144,7 @@ export const partSubcommands = (types: readonly ValueTypeDefinition[]): readonly
     complexity: 'O(N) where N is the size of the part',
     propagates: changesNoKey,
     events: noEvents,
-    handler: (context) => replyOutcome(context.reply, ownerFault(context) ?? part(context)),
+    handler: (context) => replyOutcome(context.reply, ownerError(context) ?? part(context)),
   }),
   command('install', {
     usage: 'key id parts:int deadline:int',
@@ -154,6 +154,6 @@ export const partSubcommands = (types: readonly ValueTypeDefinition[]): readonly
     summary: 'Makes a key of a value whose parts have arrived',
     propagates: wholeKeys,
     events: restoreEvents,
-    handler: (context) => replyOutcome(context.reply, ownerFault(context) ?? install(context)),
+    handler: (context) => replyOutcome(context.reply, ownerError(context) ?? install(context)),
   }),
 ];

@@ -140,8 +140,8 @@ export class ScriptCalls {
 
   /** Finds a command for redis.acl_check_cmd. Returns errors as text. */
   find(run: ScriptRun, words: readonly LuaValue[]): CommandSpec | string | undefined {
-    const fault = this.#fill(run, words);
-    if (fault !== undefined) return fault;
+    const error = this.#fill(run, words);
+    if (error !== undefined) return error;
     const spec = this.#table.lookup(this.#args);
     // Builds before this version found all of their commands, whatever the log's version.
     const known = Math.max(this.#context!.machineVersion, NEWER_COMMANDS_SINCE - 1);
@@ -213,16 +213,16 @@ export class ScriptCalls {
     const context = this.#context!;
     const reply = this.#reply;
     const args = this.#args;
-    const fault = this.#table.argumentsFault(spec, args);
+    const error = this.#table.argumentsError(spec, args);
     reply.protocol = run.protocol;
     reply.begin(run.budget);
     context.args = args;
     context.reply = reply;
     context.command = spec;
     if (isThroughWhole) run.budget.spend(stepsThroughWhole(context, spec));
-    const isWholeScan = fault === undefined && spec.name === 'zscan' && askForAll(context);
+    const isWholeScan = error === undefined && spec.name === 'zscan' && askForAll(context);
     context.steps = 0;
-    if (fault !== undefined) reply.error(fault);
+    if (error !== undefined) reply.error(error);
     else handler(context);
     context.listener?.ran(context);
     // Stop a script with a spent budget here, never inside a command.

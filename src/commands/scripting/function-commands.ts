@@ -7,7 +7,7 @@ import { RdbError } from '../../store/rdb/error.ts';
 import { Opcode } from '../../store/rdb/format.ts';
 import { EndOfInput, RdbInput } from '../../store/rdb/input.ts';
 import { RdbOutput } from '../../store/rdb/output.ts';
-import { endPayload, FOOTER_BYTES, footerFault } from '../../store/rdb/payload-footer.ts';
+import { endPayload, FOOTER_BYTES, footerError } from '../../store/rdb/payload-footer.ts';
 import { printed } from '../arguments.ts';
 import { globMatchText } from '../common/glob.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
@@ -17,7 +17,7 @@ import { noEvents } from '../effects/events.ts';
 import { byHandler, changesNoKey, wordsOf } from '../effects/propagation.ts';
 import { family, type CommandFlag, type CommandSpec, type Handler } from '../spec.ts';
 import type { FunctionLibraries, FunctionLibrary } from './function-libraries.ts';
-import { LibraryFault } from './functions.ts';
+import { LibraryError } from './functions.ts';
 import { isFlushMode } from './script-commands.ts';
 import { functionsOf } from './scripts.ts';
 
@@ -34,8 +34,8 @@ function libraryPayload(libraries: Iterable<FunctionLibrary>): Uint8Array {
 
 /** Returns the sources, or an error text. */
 function sourcesIn(bytes: Uint8Array, start: number, end: number): string[] | string {
-  const fault = footerFault(bytes, start, end, 0);
-  if (fault !== undefined) return fault;
+  const error = footerError(bytes, start, end, 0);
+  if (error !== undefined) return error;
   const input = new RdbInput(false);
   const span = new StringSpan();
   const sources: string[] = [];
@@ -113,11 +113,11 @@ function load(context: CommandContext): void {
     const source = args.latin1(last);
     library = functionsOf(context).read(context, source, last > 2 || isTaken(context, source) ? undefined : libraries);
   } catch (thrown) {
-    if (thrown instanceof LibraryFault) return reply.error(thrown.message);
+    if (thrown instanceof LibraryError) return reply.error(thrown.message);
     throw thrown;
   }
-  const fault = libraries.add([library], true);
-  if (fault !== undefined) return reply.error(fault);
+  const error = libraries.add([library], true);
+  if (error !== undefined) return reply.error(error);
   changed(context);
   reply.bulkText(library.name);
 }
@@ -136,16 +136,16 @@ function restore(context: CommandContext): void {
   try {
     read = sources.map((source) => functionsOf(context).read(context, source));
   } catch (thrown) {
-    if (thrown instanceof LibraryFault) return reply.error(thrown.message);
+    if (thrown instanceof LibraryError) return reply.error(thrown.message);
     throw thrown;
   }
   const libraries = librariesOf(context);
   const before = libraries.records;
   if (isFlush) libraries.clear();
-  const fault = libraries.add(read, isReplace || sources.every((source) => isTaken(context, source)));
-  if (fault !== undefined) {
+  const error = libraries.add(read, isReplace || sources.every((source) => isTaken(context, source)));
+  if (error !== undefined) {
     libraries.restore(before);
-    return reply.error(fault);
+    return reply.error(error);
   }
   changed(context);
   reply.ok();

@@ -21,14 +21,14 @@ const LOADING_STEPS = 20_000_000;
 const LOADING_BYTES = 64 * 1024 * 1024;
 
 /** Error in a library, with the reply's text. */
-export class LibraryFault extends Error {}
+export class LibraryError extends Error {}
 
 function compileLibrary(code: string, isExact: boolean, budget?: Budget): LuaChunk {
   try {
     return compile(code, CHUNK_NAME, isExact, budget);
   } catch (thrown) {
-    if (thrown instanceof BudgetError) throw new LibraryFault(`ERR ${thrown.message}`);
-    if (thrown instanceof LuaSyntaxError) throw new LibraryFault(`ERR Error compiling function: ${thrown.message}`);
+    if (thrown instanceof BudgetError) throw new LibraryError(`ERR ${thrown.message}`);
+    if (thrown instanceof LuaSyntaxError) throw new LibraryError(`ERR Error compiling function: ${thrown.message}`);
     throw thrown;
   }
 }
@@ -67,17 +67,17 @@ export class Functions {
   }
 
   /**
-   * Loads a library. Throws a LibraryFault if the source is wrong or its name is in `others`. `context`: of the command
+   * Loads a library. Throws a LibraryError if the source is wrong or its name is in `others`. `context`: of the command
    * that brings it.
    */
   read(context: CommandContext, source: string, others?: FunctionLibraries): FunctionLibrary {
-    if (source.length > SOURCE_BYTES_MAX) throw new LibraryFault(sourceTooLong);
+    if (source.length > SOURCE_BYTES_MAX) throw new LibraryError(sourceTooLong);
     const head = libraryHead(source);
-    if (typeof head === 'string') throw new LibraryFault(`ERR ${head}`);
+    if (typeof head === 'string') throw new LibraryError(`ERR ${head}`);
     const { name, engine, code } = head;
-    if (!NAME.test(name)) throw new LibraryFault(`ERR ${wrongName}`);
-    if (engine.toLowerCase() !== 'lua') throw new LibraryFault(`ERR Engine '${engine}' not found`);
-    if (others?.find(name) !== undefined) throw new LibraryFault(`ERR Library '${name}' already exists`);
+    if (!NAME.test(name)) throw new LibraryError(`ERR ${wrongName}`);
+    if (engine.toLowerCase() !== 'lua') throw new LibraryError(`ERR Engine '${engine}' not found`);
+    if (others?.find(name) !== undefined) throw new LibraryError(`ERR Library '${name}' already exists`);
     const isExact = hasExactBudgets(context);
     // A copy brings all libraries in one record, and its source has paid for each in a record of its own.
     const isPaid = context.isImported && context.machineVersion >= EFFECTS_SINCE;
@@ -89,9 +89,9 @@ export class Functions {
       registered = register(context.machineVersion, run, chunk);
     } catch (thrown) {
       const message = thrown instanceof BudgetError ? 'ERR FUNCTION LOAD timeout' : messageOf(run, thrown);
-      throw new LibraryFault(`ERR Error registering functions: ${message}`);
+      throw new LibraryError(`ERR Error registering functions: ${message}`);
     }
-    if (registered.size === 0) throw new LibraryFault('ERR No functions registered');
+    if (registered.size === 0) throw new LibraryError('ERR No functions registered');
     const functions = Array.from(registered.values(), ({ callback: _, ...registration }) => registration);
     const library = { name, source, sha: sha1Hex(source), functions };
     this.#chunks.set(library, { chunk, isExact });

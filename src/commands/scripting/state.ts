@@ -1,5 +1,5 @@
 // Scripts and functions that the machine knows; src/commands/scripting runs them.
-import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../machine-part.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 import type { CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { FunctionLibraries, type FunctionLibrary } from './function-libraries.ts';
@@ -37,7 +37,7 @@ export class Scripting implements MachinePart {
 
   load({ fields }: PartSource): void {
     const { scripts = [], libraries = [] } = fields as { scripts?: ScriptRecord[]; libraries?: FunctionLibrary[] };
-    if (!scripts.every(isSourced) || !libraries.every(isLibrary)) throw sidecarFault('its list of scripts is damaged');
+    if (!scripts.every(isSourced) || !libraries.every(isLibrary)) throw sidecarError('its list of scripts is damaged');
     this.scripts.restore(scripts.map((script) => recoded(script, 'base64', 'latin1')));
     this.libraries.restore(libraries.map((library) => recoded(library, 'base64', 'latin1')));
   }

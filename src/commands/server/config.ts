@@ -48,12 +48,12 @@ function set(context: CommandContext): void {
     (name.toLowerCase() === 'requirepass' && context.users?.isDefaultSet === true);
   if (session.inExec && pairs.some(([name]) => isShared(name))) {
     return reply.error(
-      server.config.fault(pairs) ??
+      server.config.errorOf(pairs) ??
         'ERR CONFIG SET of a setting that is replicated is not possible inside a transaction',
     );
   }
   // Audited first, since the change may be to the audit log itself.
-  if (server.config.fault(pairs) === undefined)
+  if (server.config.errorOf(pairs) === undefined)
     server.accounts.audit(session, { event: 'config', directives: pairs.map(([name]) => name.toLowerCase()) });
   // Local directives are in force when configSet returns. Only a replicated one defers the reply.
   let deferred: ((error: string | undefined) => void) | undefined;

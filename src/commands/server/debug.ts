@@ -174,9 +174,9 @@ function object(context: CommandContext): void {
 }
 
 function checkValues({ reply, server }: CommandContext): void {
-  const fault = server.debug.valuesFault();
-  if (fault === undefined) reply.ok();
-  else reply.error(`ERR ${fault}`);
+  const error = server.debug.valuesError();
+  if (error === undefined) reply.ok();
+  else reply.error(`ERR ${error}`);
 }
 
 /**

@@ -10,7 +10,7 @@ import { intsMax, isSet, lookupSet, replyEmptySet, replyMember, replyZero, setsO
 const memberTooLong = `ERR a member of a set exceeds ${FIELD_AND_VALUE_BYTES_MAX} bytes`;
 
 /** Checks that each member fits in a memory block. */
-function membersFault(args: Args): string | undefined {
+function membersError(args: Args): string | undefined {
   for (let i = 2; i < args.count; i++) if (args.length(i) > FIELD_AND_VALUE_BYTES_MAX) return memberTooLong;
   return undefined;
 }
@@ -18,8 +18,8 @@ function membersFault(args: Args): string | undefined {
 function handleSadd(context: CommandContext): void {
   const { args, db, keyspace, reply } = context;
   const { bytes, starts, ends, count } = args;
-  const fault = membersFault(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = membersError(args);
+  if (error !== undefined) return reply.error(error);
   const sets = setsOf(keyspace);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isSet(context, key)) return;
@@ -130,7 +130,7 @@ export const setCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Adds members to a set',
     complexity: 'O(N) where N is the number of members given',
-    validate: membersFault,
+    validate: membersError,
     propagates: asSent,
     events: eventThenDel('s', 'sadd'),
     handler: handleSadd,

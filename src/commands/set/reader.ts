@@ -5,7 +5,7 @@ import type { Database } from '../../store/keyspace/database.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../store/keyspace/field-table.ts';
 import { type ByteSpan, Encoding, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { PACKED_BYTES_MAX } from '../../store/keyspace/value-kinds.ts';
-import { type ReadOptions, ValueFault, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
+import { type ReadOptions, ValueError, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
 import { Int64, INTEGER_TEXT_BYTES_MAX } from '../../store/memory/integer.ts';
 import { Intset, isIntset } from '../../store/memory/intset.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
@@ -76,7 +76,7 @@ export class SetReader implements ValueReader {
   #readInts({ bytes, start, end }: ByteSpan): void {
     const [value, other] = [new Int64(), new Int64()];
     if (!isIntset(bytes, start, end, value, other) || end - start > PACKED_BYTES_MAX)
-      throw new ValueFault('a set in a damaged intset');
+      throw new ValueError('a set in a damaged intset');
     const ints = this.#ints;
     ints.open(bytes, start);
     if (this.#isExact && ints.count > 0) {
@@ -92,7 +92,7 @@ export class SetReader implements ValueReader {
   }
 
   #readListpack({ bytes, start, end }: ByteSpan): void {
-    if (!isListpack(bytes, start, end)) throw new ValueFault('a set in a damaged listpack');
+    if (!isListpack(bytes, start, end)) throw new ValueError('a set in a damaged listpack');
     const list = this.#list;
     list.open(bytes, start, end - start);
     for (let p = list.first(); p !== 0; p = list.next(p)) {
@@ -106,7 +106,7 @@ export class SetReader implements ValueReader {
     const db = this.#db!;
     const key = this.#key;
     if (end - start > FIELD_AND_VALUE_BYTES_MAX)
-      throw new ValueFault(`a member of ${end - start} bytes; ${FIELD_AND_VALUE_BYTES_MAX} are the most`);
+      throw new ValueError(`a member of ${end - start} bytes; ${FIELD_AND_VALUE_BYTES_MAX} are the most`);
     if (this.#handle === 0) {
       // A set written member by member was no intset, so an exact copy must not start as one.
       this.#handle = this.#isExact
@@ -114,6 +114,6 @@ export class SetReader implements ValueReader {
         : sets.create(db, key, 0, key.length, member, start, end);
     }
     this.#handle = sets.add(db, this.#handle, member, start, end, this.#intsMax);
-    if (!sets.changed) throw new ValueFault('a set that has a member twice');
+    if (!sets.changed) throw new ValueError('a set that has a member twice');
   }
 }

@@ -236,7 +236,7 @@ function handleSetId(context: CommandContext): void {
   reply.ok();
 }
 
-const faultOf = (parsed: object | string): string | undefined => (typeof parsed === 'string' ? parsed : undefined);
+const errorOf = (parsed: object | string): string | undefined => (typeof parsed === 'string' ? parsed : undefined);
 
 const command = family({ group: 'stream', categories: ['stream'], keys: ONE_KEY, since: '5.0.0' });
 
@@ -252,7 +252,7 @@ export const streamCommands: readonly CommandSpec[] = [
     complexity: 'O(1), and O(N) to trim N entries',
     laterOptions: laterTrimOptions(true),
     // The gate can't tell an import from a client, so it refuses only what both get an error for.
-    validate: (args) => faultOf(parseAdd(args, OF_IMPORT)) && faultOf(parseAdd(args, OF_CLIENT)),
+    validate: (args) => errorOf(parseAdd(args, OF_IMPORT)) && errorOf(parseAdd(args, OF_CLIENT)),
     propagates: byHandler,
     events: eventThenDel('t', 'xadd'),
     handler: handleAdd,
@@ -278,7 +278,7 @@ export const streamCommands: readonly CommandSpec[] = [
     summary: 'Deletes the oldest entries of a stream',
     complexity: 'O(N) where N is the number of entries deleted, which go by whole blocks',
     laterOptions: laterTrimOptions(false),
-    validate: (args) => faultOf(parseTrimOptions(args, false, OF_CLIENT)),
+    validate: (args) => errorOf(parseTrimOptions(args, false, OF_CLIENT)),
     propagates: byHandler,
     events: eventThenDel('t', 'xtrim'),
     handler: handleTrim,
@@ -290,7 +290,7 @@ export const streamCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Sets the last id of a stream',
-    validate: (args) => faultOf(parseSetId(args)),
+    validate: (args) => errorOf(parseSetId(args)),
     propagates: asSent,
     events: eventThenDel('t', 'xsetid'),
     handler: handleSetId,

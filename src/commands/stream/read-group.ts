@@ -273,7 +273,7 @@ function deliverAgain(context: CommandContext, receiver: Receiver, after: Id, co
   return delivered;
 }
 
-function fault(args: Args): string | undefined {
+function error(args: Args): string | undefined {
   const options = parseRead(args, true);
   return typeof options === 'string' ? options : undefined;
 }
@@ -300,7 +300,7 @@ export const streamReadGroupCommands: readonly CommandSpec[] = [
     summary: 'Gives a consumer of a group new entries of streams, or those that it has not acknowledged',
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
     waitsWhen: (args) => readWaits(args, true),
-    validate: fault,
+    validate: error,
     propagates: byHandler,
     events: noEvents,
     handler: handleReadGroup,

@@ -5,7 +5,7 @@ import { REPLICATED_SETTING_RANGES } from '../../base/replicated-settings.ts';
 import { StringSpan } from '../../base/string-span.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
-import { ValueFault, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
+import { ValueError, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
 import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
@@ -173,7 +173,7 @@ export class StreamReader implements ValueReader {
   }
 
   #endGroup(): boolean {
-    if (this.#loose > 0) throw new ValueFault('a stream with pending entries of no consumer');
+    if (this.#loose > 0) throw new ValueError('a stream with pending entries of no consumer');
     this.#groups--;
     return this.#nextGroup();
   }
@@ -186,15 +186,15 @@ export class StreamReader implements ValueReader {
     input.string(packed);
     const { bytes, start, end } = packed;
     if (end - start > STREAM_ENTRY_BYTES_MAX)
-      throw new ValueFault(`a stream with a block of ${end - start} bytes; ${STREAM_ENTRY_BYTES_MAX} are the most`);
+      throw new ValueError(`a stream with a block of ${end - start} bytes; ${STREAM_ENTRY_BYTES_MAX} are the most`);
     const entries = isListpack(bytes, start, end) ? liveEntries(this.#list, packed) : -1;
-    if (entries < 0) throw new ValueFault('a stream in a damaged listpack');
+    if (entries < 0) throw new ValueError('a stream in a damaged listpack');
     if (!this.#streams.load(this.#id, bytes, start, end, entries))
-      throw new ValueFault('a stream that has a block twice');
+      throw new ValueError('a stream that has a block twice');
   }
 
   #takeId({ bytes, start, end }: ByteSpan): void {
-    if (end - start !== ID_BYTES) throw new ValueFault('a stream with an id of a wrong length');
+    if (end - start !== ID_BYTES) throw new ValueError('a stream with an id of a wrong length');
     for (let i = 0; i < ID_BYTES / 4; i++) {
       const at = start + 4 * i;
       this.#id[i] = (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
@@ -229,7 +229,7 @@ export class StreamReader implements ValueReader {
     this.#pending = input.length();
     this.#loose = this.#pending;
     if (groups.findGroup(this.#words, this.#root, span.bytes, span.start, span.end) !== 0)
-      throw new ValueFault('a stream that has a group twice');
+      throw new ValueError('a stream that has a group twice');
     this.#group = groups.addGroup(this.#words, this.#root, span.bytes, span.start, span.end);
     groups.digestGroup(this.#words, this.#root, this.#group, -1);
     const [words, at] = [groups.words(this.#group), groups.at(this.#group)];
@@ -247,7 +247,7 @@ export class StreamReader implements ValueReader {
     input.wideLength(this.#numbers, 0);
     const count = limitDeliveries(BigInt.asUintN(64, bigintAt(this.#numbers, 0)), this.#machineVersion);
     if (!this.#streams.form.groups.addLoose(this.#group, this.#id, 0, kept(timeMs), count))
-      throw new ValueFault('a stream that has a pending entry twice');
+      throw new ValueError('a stream that has a pending entry twice');
   }
 
   #readConsumer(input: ValueInput): void {
@@ -258,7 +258,7 @@ export class StreamReader implements ValueReader {
     const activeMs = this.#type >= RdbStream.version3 ? input.int64() : undefined;
     this.#pending = input.length();
     if (groups.findConsumer(this.#group, span.bytes, span.start, span.end) !== 0)
-      throw new ValueFault('a stream that has a consumer twice');
+      throw new ValueError('a stream that has a consumer twice');
     this.#consumer = groups.addConsumer(this.#words, this.#root, this.#group, span.bytes, span.start, span.end);
     const active = this.#isNewer && activeMs !== undefined ? keptActive(activeMs) : kept(seenMs);
     groups.see(this.#words, this.#root, this.#group, this.#consumer, kept(seenMs), active);
@@ -274,7 +274,7 @@ export class StreamReader implements ValueReader {
   /** Gives the pending entry to the consumer. */
   #own(): void {
     if (!this.#streams.form.groups.own(this.#words, this.#root, this.#group, this.#consumer, this.#id, 0)) {
-      throw new ValueFault('a stream whose consumers and groups differ in what is pending');
+      throw new ValueError('a stream whose consumers and groups differ in what is pending');
     }
     this.#loose--;
   }
@@ -325,7 +325,7 @@ export class StreamReader implements ValueReader {
       ['stream-idmp-maxsize', size],
     ] as const) {
       const { min, max } = REPLICATED_SETTING_RANGES[name];
-      if (value < min || value > max) throw new ValueFault(`a stream whose ${name} is ${value}, not ${min} to ${max}`);
+      if (value < min || value > max) throw new ValueError(`a stream whose ${name} is ${value}, not ${min} to ${max}`);
     }
     this.#streams.form.producers.setLimits(this.#words, this.#root, seconds, size);
   }
@@ -333,9 +333,9 @@ export class StreamReader implements ValueReader {
   #addReceipt(ownId: ByteSpan): void {
     const { producers } = this.#streams.form;
     if (Math.max(this.#producer.end, ownId.end - ownId.start) > STREAM_ENTRY_BYTES_MAX)
-      throw new ValueFault(`a stream with a producer's name or id of more than ${STREAM_ENTRY_BYTES_MAX} bytes`);
+      throw new ValueError(`a stream with a producer's name or id of more than ${STREAM_ENTRY_BYTES_MAX} bytes`);
     if (producers.findReceipt(this.#words, this.#root, this.#producer, ownId) !== 0)
-      throw new ValueFault('a stream that has an idempotent id twice');
+      throw new ValueError('a stream that has an idempotent id twice');
     producers.add(this.#words, this.#root, this.#producer, ownId, this.#id, 0);
   }
 
@@ -349,11 +349,11 @@ export class StreamReader implements ValueReader {
     const numberAt = (i: number): number => Number(view.getBigUint64(8 * i, true));
     const cursor = new BTreeCursor();
     groups.names.seekRank(words, root + GROUPS, view.byteLength < 8 ? -1 : numberAt(0), cursor);
-    if (!cursor.valid) throw new ValueFault('a stream with active times of a group that it lacks');
+    if (!cursor.valid) throw new ValueError('a stream with active times of a group that it lacks');
     const group = cursor.handle;
     const [own, at] = [groups.words(group), groups.at(group) + GROUP_CONSUMERS];
     if (view.byteLength !== 8 * (1 + groups.consumers.size(own, at)))
-      throw new ValueFault('a stream whose active times do not match its consumers');
+      throw new ValueError('a stream whose active times do not match its consumers');
     streams.begin(this.#db!, h);
     groups.consumers.seekRank(own, at, 0, cursor);
     for (let i = 1; cursor.valid; cursor.next(), i++)

@@ -71,8 +71,8 @@ export function parseTrimOptions(
     const hasMore = i + 1 < args.count;
     if (isAdd && args.length(i) === 1 && args.bytes[args.start(i)] === 0x2a) break;
     if (hasMore && (args.is(i, 'MAXLEN') || args.is(i, 'MINID'))) {
-      const fault = parseStrategy(args, options);
-      if (fault !== undefined) return fault;
+      const error = parseStrategy(args, options);
+      if (error !== undefined) return error;
     } else if (hasMore && args.is(i, 'LIMIT')) {
       options.limit = integerClamped(args, ++options.at);
       if (Number.isNaN(options.limit)) return Errors.notInteger;
@@ -82,8 +82,8 @@ export function parseTrimOptions(
     else if (!isAdd) return Errors.syntax;
     else if (args.is(i, 'NOMKSTREAM')) options.createsStream = false;
     else if (isNewer && ((hasMore && args.is(i, 'IDMPAUTO')) || (i + 2 < args.count && args.is(i, 'IDMP')))) {
-      const fault = parseIdentity(args, options);
-      if (fault !== undefined) return fault;
+      const error = parseIdentity(args, options);
+      if (error !== undefined) return error;
     } else {
       options.idForm = parseNewId(args.bytes, args.start(i), args.end(i), options.id);
       if (options.idForm === IdForm.none) return badId;

@@ -6,12 +6,12 @@ import { eventThenDel } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { lengthened, offsetFault } from './bits.ts';
+import { lengthened, offsetError } from './bits.ts';
 import { isString, stringsOf } from './values.ts';
 
-const typeFault = 'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.';
-const overflowFault = 'ERR Invalid OVERFLOW type specified';
-const readOnlyFault = 'ERR BITFIELD_RO only supports the GET subcommand';
+const typeError = 'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.';
+const overflowError = 'ERR Invalid OVERFLOW type specified';
+const readOnlyError = 'ERR BITFIELD_RO only supports the GET subcommand';
 const FIELD_BYTES_MAX = 9;
 const INT64_MAX = (1n << 63n) - 1n;
 
@@ -65,7 +65,7 @@ class Operations {
       const left = args.count - i - 1;
       if (!args.is(i, 'OVERFLOW') || left < 1) return this.#read(i, left);
       const wanted = OVERFLOWS.find((name) => args.is(i + 1, name));
-      if (wanted === undefined) return overflowFault;
+      if (wanted === undefined) return overflowError;
       current.overflow = wanted;
       this.#at += 2;
     }
@@ -85,9 +85,9 @@ class Operations {
             : undefined;
     if (kind === undefined) return Errors.syntax;
     const type = parseType(args, i + 1);
-    if (type === undefined) return typeFault;
+    if (type === undefined) return typeError;
     const offset = parseOffset(args, i + 2, type.bits, this.#bytesMax);
-    if (Number.isNaN(offset)) return offsetFault;
+    if (Number.isNaN(offset)) return offsetError;
     const value = kind === 'get' ? 0n : args.integer64(i + 3);
     if (value === undefined) return Errors.notInteger;
     current.kind = kind;
@@ -114,7 +114,7 @@ function survey(
     if (kind !== 'get') bytes = Math.max(bytes, Math.floor((offset + bits - 1) / 8) + 1);
     count++;
   }
-  return readOnly && bytes > 0 ? readOnlyFault : { count, bytes };
+  return readOnly && bytes > 0 ? readOnlyError : { count, bytes };
 }
 
 /** Returns bytes as one big-endian number, zeros beyond the string's end. */

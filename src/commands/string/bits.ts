@@ -10,10 +10,10 @@ import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { areReversed, isString, stringsOf } from './values.ts';
 
-export const offsetFault = 'ERR bit offset is not an integer or out of range';
-const bitFault = 'ERR bit is not an integer or out of range';
-const bitArgumentFault = 'ERR The bit argument must be 1 or 0.';
-const notFault = 'ERR BITOP NOT must be called with a single source key.';
+export const offsetError = 'ERR bit offset is not an integer or out of range';
+const bitError = 'ERR bit is not an integer or out of range';
+const bitArgumentError = 'ERR The bit argument must be 1 or 0.';
+const bitopNotError = 'ERR BITOP NOT must be called with a single source key.';
 
 const NO_BYTES = new Uint8Array(0);
 const scratch = new Uint8Array(1);
@@ -43,9 +43,9 @@ export function lengthened(context: CommandContext, key: Handle, length: number)
 function handleSetbit(context: CommandContext): void {
   const { args, db, keyspace, reply } = context;
   const offset = offsetAt(context, 2);
-  if (Number.isNaN(offset)) return reply.error(offsetFault);
+  if (Number.isNaN(offset)) return reply.error(offsetError);
   const bit = args.integer(3);
-  if (bit !== 0 && bit !== 1) return reply.error(bitFault);
+  if (bit !== 0 && bit !== 1) return reply.error(bitError);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isString(context, key)) return;
   const at = Math.floor(offset / 8);
@@ -63,7 +63,7 @@ function handleSetbit(context: CommandContext): void {
 
 function handleGetbit(context: CommandContext): void {
   const offset = offsetAt(context, 2);
-  if (Number.isNaN(offset)) return context.reply.error(offsetFault);
+  if (Number.isNaN(offset)) return context.reply.error(offsetError);
   const key = context.lookupRead(1);
   if (key !== 0 && !isString(context, key)) return;
   context.reply.integer((byteAt(context, key, Math.floor(offset / 8)) >>> (7 - (offset % 8))) & 1);
@@ -131,7 +131,7 @@ function handleBitpos(context: CommandContext): void {
   const { args, keyspace, reply } = context;
   const bit = integerClamped(args, 2);
   if (Number.isNaN(bit)) return reply.error(Errors.notInteger);
-  if (bit !== 0 && bit !== 1) return reply.error(bitArgumentFault);
+  if (bit !== 0 && bit !== 1) return reply.error(bitArgumentError);
   const key = context.lookupRead(1);
   if (key === 0) return reply.integer(bit === 1 ? -1 : 0);
   if (!isString(context, key)) return;
@@ -220,7 +220,7 @@ function handleBitop(context: CommandContext): void {
     OLD_OPERATIONS.find((name) => args.is(1, name)) ??
     (context.machineVersion < NEWER_COMMANDS_SINCE ? undefined : newerOperation(args));
   if (operation === undefined) return reply.error(Errors.syntax);
-  if (operation === 'NOT' && args.count !== 4) return reply.error(notFault);
+  if (operation === 'NOT' && args.count !== 4) return reply.error(bitopNotError);
   if (isWithUnion(operation) && args.count < 5)
     return reply.error(`ERR BITOP ${operation} must be called with at least two source keys.`);
   const sources: Handle[] = [];

@@ -3,7 +3,7 @@ import { type Args, parseInteger64 } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import {
-  deadlineFault,
+  deadlineError,
   NEWER_COMMANDS_SINCE,
   positiveDeadline,
   SPAN_BASE_MS_MAX,
@@ -43,8 +43,8 @@ interface Numbers<T> {
   reply(context: CommandContext, value: T): void;
   /** Ends the error about an argument that `parse` refuses. */
   readonly invalid: string;
-  readonly valueFault: string;
-  readonly overflowFault: string;
+  readonly valueError: string;
+  readonly overflowError: string;
 }
 
 const within64 = (value: bigint): bigint | undefined => (value === BigInt.asIntN(64, value) ? value : undefined);
@@ -61,8 +61,8 @@ const INTEGERS: Numbers<bigint> = {
   format: String,
   reply: ({ reply }, value) => reply.bigInteger(value),
   invalid: 'is not an integer or out of range',
-  valueFault: Errors.notInteger,
-  overflowFault: 'ERR applied increment would overflow',
+  valueError: Errors.notInteger,
+  overflowError: 'ERR applied increment would overflow',
 };
 
 const FLOATS: Numbers<LongDouble> = {
@@ -77,8 +77,8 @@ const FLOATS: Numbers<LongDouble> = {
   format: formatLongDouble,
   reply: ({ reply }, value) => reply.doubleText(formatLongDouble(value)),
   invalid: 'is not a valid float',
-  valueFault: Errors.notFloat,
-  overflowFault: 'ERR applied increment would be Infinity',
+  valueError: Errors.notFloat,
+  overflowError: 'ERR applied increment would be Infinity',
 };
 
 /** Options of a call. Fields that end in At are positions of arguments; 0: none. */
@@ -98,7 +98,7 @@ class Options {
 const parseAt = <T>(numbers: Numbers<T>, args: Args, i: number): T | undefined =>
   numbers.parse(args.bytes, args.start(i), args.end(i));
 
-function incrementFault<T>(numbers: Numbers<T>, args: Args, i: number): string | undefined {
+function incrementError<T>(numbers: Numbers<T>, args: Args, i: number): string | undefined {
   const by = parseAt(numbers, args, i);
   if (by === undefined) return `ERR Increment ${numbers.invalid}`;
   return numbers.isInfinite(by) ? 'ERR BYFLOAT increment cannot be Infinity' : undefined;
@@ -114,8 +114,8 @@ function parseOptions(args: Args): Options | string {
     if (hasValue && options.byAt === 0 && (args.is(i, 'BYINT') || args.is(i, 'BYFLOAT'))) {
       options.isFloat = args.is(i, 'BYFLOAT');
       options.byAt = ++i;
-      const fault = options.isFloat ? incrementFault(FLOATS, args, i) : incrementFault(INTEGERS, args, i);
-      if (fault !== undefined) return fault;
+      const error = options.isFloat ? incrementError(FLOATS, args, i) : incrementError(INTEGERS, args, i);
+      if (error !== undefined) return error;
     } else if (hasValue && mayExpire && time !== undefined) {
       options.time = time;
       options.timeAt = ++i;
@@ -151,7 +151,7 @@ function parseRequest<T>(numbers: Numbers<T>, args: Args, options: Options, nowM
   const deadlineMs =
     time === undefined ? NO_EXPIRY : positiveDeadline(args, timeAt, time.unitMs, time.absolute ? 0 : nowMs);
   const by = (byAt === 0 ? numbers.parse(ONE, 0, 1) : parseAt(numbers, args, byAt))!;
-  return deadlineFault(deadlineMs, 'increx') ?? { by, lower, upper, deadlineMs };
+  return deadlineError(deadlineMs, 'increx') ?? { by, lower, upper, deadlineMs };
 }
 
 /** Returns the number at a key, 0 for a missing key, or an error text. */
@@ -159,7 +159,7 @@ function valueAt<T extends bigint | object>(numbers: Numbers<T>, context: Comman
   if (key === 0) return numbers.zero;
   const { bytes, start, end } = stringsOf(context.keyspace).span(key);
   const value = numbers.parse(bytes, start, end);
-  if (value === undefined) return numbers.valueFault;
+  if (value === undefined) return numbers.valueError;
   return numbers.isInfinite(value) ? 'ERR value cannot be Infinity' : value;
 }
 
@@ -201,7 +201,7 @@ function increment<T extends bigint | object>(numbers: Numbers<T>, context: Comm
   const isRefused = bound !== undefined && !options.saturates;
   const value = isRefused ? old : (bound ?? sum!);
   const applied = numbers.subtract(value, old);
-  if (applied === undefined) return reply.error(numbers.overflowFault);
+  if (applied === undefined) return reply.error(numbers.overflowError);
   if (!isRefused) store(context, key, numbers.format(value), options, request.deadlineMs);
   reply.array(2);
   numbers.reply(context, value);

@@ -3,7 +3,7 @@
 import type { Args } from '../../resp/args.ts';
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
 import {
-  deadlineFault,
+  deadlineError,
   integerClamped,
   keptDeadline,
   NEWER_COMMANDS_SINCE,
@@ -37,7 +37,7 @@ const validateDeadline = (
   unitMs: number,
   absolute: boolean,
   command: string,
-): string | undefined => deadlineFault(positiveDeadline(args, i, unitMs, absolute ? 0 : SPAN_BASE_MS_MAX), command);
+): string | undefined => deadlineError(positiveDeadline(args, i, unitMs, absolute ? 0 : SPAN_BASE_MS_MAX), command);
 
 function handleSet(context: CommandContext): void {
   const { args, reply } = context;
@@ -53,8 +53,8 @@ function handleSet(context: CommandContext): void {
   let expiryMs = -1;
   if (options.expireAt !== 0) {
     expiryMs = positiveDeadline(args, options.expireAt, options.unitMs, options.absolute ? 0 : context.nowMs);
-    const fault = deadlineFault(expiryMs, 'set', context.machineVersion);
-    if (fault !== undefined) return reply.error(fault);
+    const error = deadlineError(expiryMs, 'set', context.machineVersion);
+    if (error !== undefined) return reply.error(error);
     expiryMs = keptDeadline(expiryMs);
   }
   const key = options.get ? lookupWriteCounted(context, 1) : context.lookupWrite(1);
@@ -87,8 +87,8 @@ function validateSet(args: Args): string | undefined {
 
 function handleSetWithTtl(context: CommandContext, unitMs: number, name: string): void {
   const expiryMs = positiveDeadline(context.args, 2, unitMs, context.nowMs);
-  const fault = deadlineFault(expiryMs, name, context.machineVersion);
-  if (fault !== undefined) return context.reply.error(fault);
+  const error = deadlineError(expiryMs, name, context.machineVersion);
+  if (error !== undefined) return context.reply.error(error);
   setTo(context, 3, keptDeadline(expiryMs));
   context.reply.ok();
 }
@@ -132,8 +132,8 @@ function handleGetex(context: CommandContext): void {
   let expiryMs = -1;
   if (expireAt !== 0) {
     expiryMs = positiveDeadline(args, expireAt, unitMs, absolute ? 0 : context.nowMs);
-    const fault = deadlineFault(expiryMs, 'getex', context.machineVersion);
-    if (fault !== undefined) return reply.error(fault);
+    const error = deadlineError(expiryMs, 'getex', context.machineVersion);
+    if (error !== undefined) return reply.error(error);
     expiryMs = keptDeadline(expiryMs);
   }
   replyString(context, key);
@@ -207,8 +207,8 @@ function handleMsetex(context: CommandContext): void {
   if (typeof end === 'string') return reply.error(end);
   const { nx, xx, keepTtl, expireAt, unitMs, absolute } = stringOptions;
   const askedMs = expireAt === 0 ? -1 : positiveDeadline(args, expireAt, unitMs, absolute ? 0 : context.nowMs);
-  const fault = deadlineFault(askedMs, 'msetex');
-  if (fault !== undefined) return reply.error(fault);
+  const error = deadlineError(askedMs, 'msetex');
+  if (error !== undefined) return reply.error(error);
   for (let i = 2; (nx || xx) && i < end; i += 2) if ((context.lookupWrite(i) !== 0) === nx) return reply.integer(0);
   const { bytes, starts, ends } = args;
   for (let i = 2; i < end; i += 2) {

@@ -56,8 +56,8 @@ const validateDelex = ({ count }: Args): string | undefined =>
 
 function handleDelex(context: CommandContext): void {
   const { args, reply, keyspace } = context;
-  const fault = validateDelex(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = validateDelex(args);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key === 0 || args.count === 2) return deleteIf(context, key, key !== 0);
   if (keyspace.type(key) !== ValueType.string) return reply.error(notString);

@@ -8,7 +8,7 @@ import { eventThenDel, noEvents } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { estimate } from './hyperloglog-estimate.ts';
-import { selfTestFault } from './hyperloglog-self-test.ts';
+import { selfTestError } from './hyperloglog-self-test.ts';
 import { corrupted, countRegisters, HyperLogLog, REGISTERS, VALUES } from './hyperloglog.ts';
 import { isString, stringsOf } from './values.ts';
 
@@ -24,9 +24,9 @@ function load(context: CommandContext, key: Handle): boolean {
   }
   if (!isString(context, key)) return false;
   const { bytes, start, end } = stringsOf(context.keyspace).span(key);
-  const fault = work.load(bytes, start, end);
-  if (fault !== undefined) context.reply.error(fault);
-  return fault === undefined;
+  const error = work.load(bytes, start, end);
+  if (error !== undefined) context.reply.error(error);
+  return error === undefined;
 }
 
 /** Stores the value at argument `i` and keeps the deadline. Writes only changed bytes if the length is the same. */
@@ -141,9 +141,9 @@ function handlePfdebug(context: CommandContext): void {
 }
 
 function handlePfselftest({ reply }: CommandContext): void {
-  const fault = selfTestFault();
-  if (fault === undefined) reply.ok();
-  else reply.error(`TESTFAILED ${fault}`);
+  const error = selfTestError();
+  if (error === undefined) reply.ok();
+  else reply.error(`TESTFAILED ${error}`);
 }
 
 const command = family({ group: 'hyperloglog', categories: ['hyperloglog'], since: '2.8.9' });

@@ -12,11 +12,11 @@ const SEED = 1;
 /** Size at which the sparse HyperLogLog becomes dense, which is faster than walking long runs. */
 const SPARSE_BYTES_MAX = 3000;
 
-export function selfTestFault(): string | undefined {
-  return registerFault() ?? estimateFault();
+export function selfTestError(): string | undefined {
+  return registerError() ?? estimateError();
 }
 
-function registerFault(): string | undefined {
+function registerError(): string | undefined {
   const random = new Prng(SEED);
   const wanted = Uint8Array.from({ length: REGISTERS }, () => random.below(64));
   const found = new Uint8Array(REGISTERS);
@@ -27,7 +27,7 @@ function registerFault(): string | undefined {
   return wrong === -1 ? undefined : `Register ${wrong} should be ${wanted[wrong]} but is ${found[wrong]}`;
 }
 
-function estimateFault(): string | undefined {
+function estimateError(): string | undefined {
   const element = new Uint8Array(8);
   const [sparse, dense] = [new HyperLogLog(), new HyperLogLog()];
   sparse.clear();

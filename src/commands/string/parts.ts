@@ -56,8 +56,8 @@ function validateSetrange(args: Args): string | undefined {
 
 function handleSetrange(context: CommandContext): void {
   const { args, reply, keyspace, db } = context;
-  const fault = validateSetrange(args);
-  if (fault !== undefined) return reply.error(fault);
+  const error = validateSetrange(args);
+  if (error !== undefined) return reply.error(error);
   const offset = integerClamped(args, 2);
   const { bytes, starts, ends } = args;
   let key = context.lookupWrite(1);

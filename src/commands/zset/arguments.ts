@@ -101,7 +101,7 @@ export function ranksByIndex(size: number, start: number, end: number): RankRang
 }
 
 /** Returns a C long from `min` on, or the error text. */
-export function longFrom(args: Args, i: number, min: number, fault: string): number | string {
+export function longFrom(args: Args, i: number, min: number, error: string): number | string {
   const value = integerClamped(args, i);
-  return Number.isNaN(value) || value < min ? fault : value;
+  return Number.isNaN(value) || value < min ? error : value;
 }

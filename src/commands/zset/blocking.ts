@@ -1,6 +1,6 @@
 // Sorted-set commands that wait for a member.
 import { ValueType } from '../../store/keyspace/types.ts';
-import { multiPopFault, multiPopOrWait, popOrWait, timeoutFault } from '../blocking.ts';
+import { multiPopError, multiPopOrWait, popOrWait, timeoutError } from '../blocking.ts';
 import type { CommandContext } from '../context.ts';
 import { eventByEnd, eventThenDel } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
@@ -29,7 +29,7 @@ export const blockingZsetCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes the member with the lowest score from the first sorted set that there is, or waits for one',
     complexity: 'O(log(N)) with N members in the set',
-    validate: (args) => timeoutFault(args, args.count - 1),
+    validate: (args) => timeoutError(args, args.count - 1),
     propagates: byHandler,
     events: eventThenDel('z', 'zpopmin'),
     handler: (context) => handlePop(context, false),
@@ -43,7 +43,7 @@ export const blockingZsetCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes the member with the highest score from the first sorted set that there is, or waits for one',
     complexity: 'O(log(N)) with N members in the set',
-    validate: (args) => timeoutFault(args, args.count - 1),
+    validate: (args) => timeoutError(args, args.count - 1),
     propagates: byHandler,
     events: eventThenDel('z', 'zpopmax'),
     handler: (context) => handlePop(context, true),
@@ -57,7 +57,7 @@ export const blockingZsetCommands: readonly CommandSpec[] = [
     machineVersion: 2,
     summary: 'Takes members from the first sorted set that there is, or waits for some',
     complexity: 'O(K) + O(M*log(N)) with K keys, N members in the set and M to be popped',
-    validate: (args) => multiPopFault(args, parseMultiPop),
+    validate: (args) => multiPopError(args, parseMultiPop),
     propagates: byHandler,
     events: eventThenDel('z', eventByEnd(2, 'MIN', 'zpopmin', 'zpopmax')),
     handler: (context) => multiPopOrWait(context, ValueType.zset, parseMultiPop, popSome),

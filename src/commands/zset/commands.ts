@@ -70,8 +70,8 @@ function parseAdd(args: Args, isIncrement: boolean): string | undefined {
 
 function add(context: CommandContext, isIncrement: boolean): void {
   const { args, reply } = context;
-  const fault = parseAdd(args, isIncrement);
-  if (fault !== undefined) return reply.error(fault);
+  const error = parseAdd(args, isIncrement);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isZset(context, key)) return;
   if (options.incr) return addOneIncrement(context, key);

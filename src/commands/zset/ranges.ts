@@ -166,7 +166,7 @@ function handleZlexcount(context: CommandContext): void {
 }
 
 /** Returns errors as text. */
-function removalFault(args: Args, kind: RangeKind): string | undefined {
+function removalError(args: Args, kind: RangeKind): string | undefined {
   if (kind === 'score') return parseScoreRange(args, 2, 3) === undefined ? notFloatRange : undefined;
   if (kind === 'lex') return parseLexRange(args, 2, 3) === undefined ? notLexRange : undefined;
   return Number.isNaN(integerClamped(args, 2)) || Number.isNaN(integerClamped(args, 3)) ? Errors.notInteger : undefined;
@@ -180,8 +180,8 @@ function removalRanks(view: ZsetView, args: Args, kind: RangeKind): RankRange {
 
 function handleRemoval(context: CommandContext, kind: RangeKind): void {
   const { args, reply, keyspace } = context;
-  const fault = removalFault(args, kind);
-  if (fault !== undefined) return reply.error(fault);
+  const error = removalError(args, kind);
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupWrite(1);
   if (key === 0) return reply.integer(0);
   if (!isZset(context, key)) return;
@@ -295,7 +295,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     since: '2.8.9',
     summary: 'Removes the members in a range of members',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
-    validate: (args) => removalFault(args, 'lex'),
+    validate: (args) => removalError(args, 'lex'),
     propagates: byHandler,
     events: eventThenDel('z', 'zremrangebylex'),
     handler: (context) => handleRemoval(context, 'lex'),
@@ -308,7 +308,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     since: '2.0.0',
     summary: 'Removes the members in a range of ranks',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
-    validate: (args) => removalFault(args, 'rank'),
+    validate: (args) => removalError(args, 'rank'),
     propagates: asSent,
     events: eventThenDel('z', 'zremrangebyrank'),
     handler: (context) => handleRemoval(context, 'rank'),
@@ -321,7 +321,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     since: '1.2.0',
     summary: 'Removes the members in a range of scores',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
-    validate: (args) => removalFault(args, 'score'),
+    validate: (args) => removalError(args, 'score'),
     propagates: asSent,
     events: eventThenDel('z', 'zremrangebyscore'),
     handler: (context) => handleRemoval(context, 'score'),

@@ -6,7 +6,7 @@ import { isHexadecimal, strtod } from '../../base/strtod.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import { type ByteSpan, Encoding, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { PACKED_BYTES_MAX } from '../../store/keyspace/value-kinds.ts';
-import { type ReadOptions, ValueFault, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
+import { type ReadOptions, ValueError, type ValueInput, type ValueReader } from '../../store/keyspace/value-type.ts';
 import { type PackedForm, PackedPairs } from '../../store/memory/packed-pairs.ts';
 import { limitsOf, type ZsetLimits } from './editor.ts';
 import { readScore, ScoreText } from './score.ts';
@@ -27,7 +27,7 @@ function scoreFrom(bytes: Uint8Array, start: number, end: number): number {
   const score = isHexadecimal(bytes, start, end) ? NaN : strtod(bytes, start, end);
   if (!Number.isNaN(score)) return score;
   const shown = Buffer.from(bytes.subarray(start, Math.min(end, start + SHOWN_BYTES_MAX))).toString('latin1');
-  throw new ValueFault(`a score that is no number (${JSON.stringify(shown)})`);
+  throw new ValueError(`a score that is no number (${JSON.stringify(shown)})`);
 }
 
 export class ZsetReader implements ValueReader {
@@ -97,20 +97,20 @@ export class ZsetReader implements ValueReader {
   #add(bytes: Uint8Array, start: number, end: number, score: number): void {
     const { editor } = this.#zsets;
     if (end - start > MEMBER_BYTES_MAX)
-      throw new ValueFault(`a member of ${end - start} bytes; ${MEMBER_BYTES_MAX} are the most`);
-    if (Number.isNaN(score)) throw new ValueFault('a score that is no number');
-    if (!Number.isNaN(editor.find(bytes, start, end))) throw new ValueFault('a sorted set that has a member twice');
+      throw new ValueError(`a member of ${end - start} bytes; ${MEMBER_BYTES_MAX} are the most`);
+    if (Number.isNaN(score)) throw new ValueError('a score that is no number');
+    if (!Number.isNaN(editor.find(bytes, start, end))) throw new ValueError('a sorted set that has a member twice');
     editor.set(score, bytes, start, end);
   }
 
   #readPacked(form: PackedForm, { bytes, start, end }: ByteSpan): void {
     const pairs = this.#pairs;
-    const fault = pairs.open(form, bytes, start, end);
-    if (fault !== undefined) throw new ValueFault(`a sorted set in ${fault}`);
+    const error = pairs.open(form, bytes, start, end);
+    if (error !== undefined) throw new ValueError(`a sorted set in ${error}`);
     if (pairs.count === 0) return;
     const isShort = this.#isExact || pairs.count <= this.#limits.entriesMax;
     if (isShort && end - start <= PACKED_BYTES_MAX && pairs.isCanonical && this.#isOrdered()) {
-      if (pairs.hasDuplicates) throw new ValueFault('a sorted set that has a member twice');
+      if (pairs.hasDuplicates) throw new ValueError('a sorted set that has a member twice');
       const key = this.#key;
       this.#whole = this.#db!.createPacked(
         key.bytes,

@@ -515,12 +515,12 @@ export class Machine implements MachineHost {
       return;
     }
     // Commands that are logged in another form had their arguments checked before.
-    const fault =
-      (spec.forLog === undefined ? this.table.argumentsFault(spec, args) : undefined) ??
+    const error =
+      (spec.forLog === undefined ? this.table.argumentsError(spec, args) : undefined) ??
       (context.user && refusalIn(context, this.table, spec, context.mayWait ? 'toplevel' : 'multi')) ??
       (this.role.writeRefusal && roleRefusal(context, spec));
-    if (fault !== undefined) {
-      context.reply.error(fault);
+    if (error !== undefined) {
+      context.reply.error(error);
       return;
     }
     const isEverywhere = spec.class === 'write' || this.#record.hasId;

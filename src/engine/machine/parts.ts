@@ -1,6 +1,6 @@
 // Saves, loads and digests all parts of a machine's state (src/commands/machine-part.ts).
 import { type ReplicatedSettings, settingNamesAt } from '../../base/replicated-settings.ts';
-import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../../commands/machine-part.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../../commands/machine-part.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
 
@@ -20,9 +20,9 @@ export function loadParts(parts: readonly MachinePart[], { fields, bytes: chunks
     for (const part of parts) part.load(source);
   } catch (thrown) {
     // A field has another shape than its part's checks can read, such as null for a list.
-    throw thrown instanceof TypeError ? sidecarFault(`its header has an invalid value (${thrown.message})`) : thrown;
+    throw thrown instanceof TypeError ? sidecarError(`its header has an invalid value (${thrown.message})`) : thrown;
   }
-  if (at < bytes.length) throw sidecarFault('it has extra bytes');
+  if (at < bytes.length) throw sidecarError('it has extra bytes');
 }
 
 /** Gives each part the state of its counterpart in a machine of the same definition. */

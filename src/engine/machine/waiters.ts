@@ -6,7 +6,7 @@
 import { WAITING_BYTES_MAX, WAITING_KEYS_MAX } from '../../base/limits.ts';
 import type { Wait } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
-import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../../commands/machine-part.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../../commands/machine-part.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
@@ -311,7 +311,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
       ...waiter,
       command: new Uint8Array(Buffer.from(waiter.command, 'base64')),
     }));
-    if (!waiters.every(isWaiter)) throw sidecarFault('its list of blocked clients is damaged');
+    if (!waiters.every(isWaiter)) throw sidecarError('its list of blocked clients is damaged');
     this.clear();
     for (const waiter of waiters) this.add(waiter);
   }

@@ -24,7 +24,7 @@ import { Packr } from 'msgpackr';
 import { copyBytes } from '../../base/bytes.ts';
 import { isCount } from '../../base/checks.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../../base/configuration.ts';
-import { entryFault, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
+import { entryError, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
 import { greatest } from '../../base/extremes.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import type { ConsensusMessage, EngineMessage } from '../../base/interfaces/link.ts';
@@ -237,8 +237,8 @@ function decodeRaft(from: NodeId, to: NodeId, list: unknown[], body: readonly Ui
   for (const part of type === MessageType.snapshot ? NO_BODY : body) {
     // Copies small parts of a large receive buffer, which a cached entry must not keep alive.
     const bytes = part.buffer.byteLength > part.length + 1024 ? copyBytes(part) : part;
-    const fault = entryFault(bytes);
-    if (fault !== undefined) return `entry ${index + entries.length + 1} from the peer: ${fault}`;
+    const error = entryError(bytes);
+    if (error !== undefined) return `entry ${index + entries.length + 1} from the peer: ${error}`;
     entries.push({ term: entryTerm(bytes), index: entryIndex(bytes), kind: entryKind(bytes), bytes });
   }
   return {

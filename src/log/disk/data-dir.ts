@@ -181,8 +181,8 @@ export function openDataDir(dir: string, expected?: ExpectedOwner): DataDir {
   const unlock = lockDirectory(dir);
   try {
     const identity = readIdentity(dir);
-    const fault = expected === undefined ? undefined : otherOwner(dir, identity, expected);
-    if (fault !== undefined) throw refuse(fault);
+    const error = expected === undefined ? undefined : otherOwner(dir, identity, expected);
+    if (error !== undefined) throw refuse(error);
     if (fs.existsSync(join(dir, OLD_LOG)) && !fs.existsSync(join(dir, LOG))) {
       throw refuse(
         `${join(dir, OLD_LOG)} is a log in SQLite, a pre-release format that is no longer supported; create a ` +

@@ -14,7 +14,7 @@ import { OperationalError } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
 import { SlicedFile } from '../../platform/fsync.ts';
 import { encoded, type EntryForm, KEY_PART_BYTES, keyIdIn, plainForm } from './entry-form.ts';
-import { isKeyFault, type LogKeys } from './log-keys.ts';
+import { isKeyError, type LogKeys } from './log-keys.ts';
 
 const MAGIC = Buffer.from('HOLDFIL\u0001', 'latin1');
 export const DATA_FILE_HEADER_BYTES = MAGIC.length + KEY_PART_BYTES;
@@ -81,7 +81,7 @@ export class DataFiles {
           ? undefined
           : await this.#layoutOf(handle, path).catch((thrown: unknown) => {
               // Content without its key is useless.
-              if (!isKeyFault(thrown)) throw thrown;
+              if (!isKeyError(thrown)) throw thrown;
               return undefined;
             });
       if (found !== undefined && this.#keys.isCurrent(found.form)) {

@@ -92,7 +92,7 @@ function textOf(identity: DataDirIdentity): string {
 
 /** Writes this identity, read from one of the two files, to both. Returns the fault of identity.json, if any. */
 export function fixIdentity(dir: string, identity: DataDirIdentity): string | undefined {
-  const fault = faultOf(dir, identityPath(dir));
+  const error = errorOf(dir, identityPath(dir));
   const text = textOf(identity);
   for (const path of [copyPath(dir), identityPath(dir)]) {
     try {
@@ -101,10 +101,10 @@ export function fixIdentity(dir: string, identity: DataDirIdentity): string | un
       // Either file is whole: a full disk must not prevent the start, and the next open tries again.
     }
   }
-  return fault;
+  return error;
 }
 
-function faultOf(dir: string, path: string): string | undefined {
+function errorOf(dir: string, path: string): string | undefined {
   try {
     readFrom(dir, path);
     return undefined;
@@ -156,7 +156,7 @@ export function readIdentity(dir: string): DataDirIdentity {
   try {
     return readFrom(dir, identityPath(dir));
   } catch (thrown) {
-    if (thrown instanceof OtherFormat || faultOf(dir, copyPath(dir)) !== undefined) throw thrown;
+    if (thrown instanceof OtherFormat || errorOf(dir, copyPath(dir)) !== undefined) throw thrown;
     return readFrom(dir, copyPath(dir));
   }
 }

@@ -8,7 +8,7 @@ import { type EncryptionKeys, readEncryptionKeys } from '../../platform/encrypti
 import { type EntryForm, EncryptedForm, keyIdIn, plainForm } from './entry-form.ts';
 
 /** Returns true if the log could be read with the right key. */
-export const isKeyFault = (thrown: unknown): boolean =>
+export const isKeyError = (thrown: unknown): boolean =>
   thrown instanceof OperationalError && ['ENCRYPTION_KEY', 'CONFIG'].includes(thrown.code);
 
 export class LogKeys {

@@ -2,7 +2,7 @@
 // entries are read together. All segments that are only read share one descriptor.
 import * as fs from 'node:fs';
 import { copyBytes } from '../../base/bytes.ts';
-import { ENTRY_HEADER_BYTES, entryFault, entryIndex } from '../../base/entry.ts';
+import { ENTRY_HEADER_BYTES, entryError, entryIndex } from '../../base/entry.ts';
 import { ENTRY_BYTES_MAX } from '../../base/limits.ts';
 import type { EntryPlace } from './entry-places.ts';
 import { damaged, openError, type Segment } from './wal-segment.ts';
@@ -114,9 +114,9 @@ export function readEntry(
     const decoded = form.decode(whole(reader.bytes(segment, offset, storedBytes), storedBytes));
     if (decoded === undefined) throw damaged(path, `entry at index ${index}: it failed authentication`);
     const entry = copyBytes(decoded);
-    const fault =
-      entryFault(entry) ?? (entryIndex(entry) === index ? undefined : `its header says index ${entryIndex(entry)}`);
-    if (fault !== undefined) throw damaged(path, `entry at index ${index}: ${fault}`);
+    const error =
+      entryError(entry) ?? (entryIndex(entry) === index ? undefined : `its header says index ${entryIndex(entry)}`);
+    if (error !== undefined) throw damaged(path, `entry at index ${index}: ${error}`);
     return entry;
   } catch (thrown) {
     throw openError(path, thrown);

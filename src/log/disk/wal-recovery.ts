@@ -15,14 +15,14 @@
 import * as fs from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
-import { ENTRY_HEADER_BYTES, entryFault, entryIndex, entryTerm } from '../../base/entry.ts';
+import { ENTRY_HEADER_BYTES, entryError, entryIndex, entryTerm } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import { LogShape } from '../../base/log-shape.ts';
 import { readUint32 } from '../../base/uint.ts';
 import { EntryPlaces } from './entry-places.ts';
-import { isKeyFault, type LogKeys } from './log-keys.ts';
+import { isKeyError, type LogKeys } from './log-keys.ts';
 import { SealedFile, SegmentReader } from './segment-reader.ts';
 import {
   FRAME_ALIGNMENT,
@@ -89,7 +89,7 @@ function frameAt(
     const length = head.table[2 * i]!;
     const stored = reader.bytes(segment, offset, length);
     const entry = segment.form.decode(stored);
-    if (entry === undefined || entryFault(entry) !== undefined || entryIndex(entry) !== head.firstIndex + i)
+    if (entry === undefined || entryError(entry) !== undefined || entryIndex(entry) !== head.firstIndex + i)
       return undefined;
     if (readUint32(stored, 0) !== head.table[2 * i + 1]) return undefined;
     use?.(entry, offset);
@@ -370,7 +370,7 @@ export function inspectLog(dir: string, keys: LogKeys): InspectedLog {
     }
   } catch (thrown) {
     // A missing key is no damage: with it, the segment could be read.
-    if (isKeyFault(thrown)) {
+    if (isKeyError(thrown)) {
       sealed.close();
       throw thrown;
     }

@@ -272,8 +272,8 @@ export class Starter {
     for (const [name, answer] of answers) {
       if (typeof answer === 'string') continue;
       if (answer.kind === 'member') throw waiting(OVERTAKEN);
-      const fault = this.#disagreement(name, answer, names);
-      if (fault !== '') throw waiting(`no cluster is founded because of ${name}: ${fault}`);
+      const error = this.#disagreement(name, answer, names);
+      if (error !== '') throw waiting(`no cluster is founded because of ${name}: ${error}`);
     }
     return names.map((name) => answers.get(name) as EmptyStanding);
   }

@@ -6,7 +6,7 @@
 import { Packr } from 'msgpackr';
 import { assert } from '../../base/assert.ts';
 import { isCount } from '../../base/checks.ts';
-import { entryFault, entryIndex, entryTerm, entryTimeMs } from '../../base/entry.ts';
+import { entryError, entryIndex, entryTerm, entryTimeMs } from '../../base/entry.ts';
 import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import type { FeedAnswer } from '../../base/interfaces/observers.ts';
 
@@ -83,8 +83,8 @@ export class FeedOrder {
     let term = this.#term;
     let timeMs = this.#timeMs;
     for (const entry of entries) {
-      const fault = entryFault(entry);
-      if (fault !== undefined) return `entry ${next}: ${fault}`;
+      const error = entryError(entry);
+      if (error !== undefined) return `entry ${next}: ${error}`;
       if (entryIndex(entry) !== next) return `it sent entry ${entryIndex(entry)} instead of ${next}`;
       if (next > commitIndex) return `it sent entry ${next}, but its commit index is only ${commitIndex}`;
       if (entryTerm(entry) < term || entryTimeMs(entry) < timeMs)

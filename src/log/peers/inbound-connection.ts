@@ -127,20 +127,20 @@ export class InboundConnection implements ObserverConnection {
       if (outcome.rest.length > 0) this.#onFrames(outcome.rest);
       return;
     }
-    const { fault, nodeId, text } = outcome;
+    const { fault: error, nodeId, text } = outcome;
     // Before its proof, a node id is only a claim: it must not choose the key that limits the log lines.
-    const proved = fault === 'refused-by-us' || fault === 'refused-by-peer';
-    const message = fault === 'refused-by-peer' ? 'refused by peer' : 'connection refused on the peer port';
+    const proved = error === 'refused-by-us' || error === 'refused-by-peer';
+    const message = error === 'refused-by-peer' ? 'refused by peer' : 'connection refused on the peer port';
     const fields = { address: this.#remote, [proved ? 'nodeId' : 'claimedNodeId']: nodeId, reason: text };
     this.#host.report(
       text === NO_DIRECTORY ? 'debug' : 'warn',
-      `${fault} ${this.#remote} ${proved ? nodeId : ''}`,
+      `${error} ${this.#remote} ${proved ? nodeId : ''}`,
       fields,
       message,
     );
     this.#phase = 'parting';
     this.#socket.destroySoon();
-    if (fault === 'refused-by-peer') this.#host.refused(nodeId, text);
+    if (error === 'refused-by-peer') this.#host.refused(nodeId, text);
   }
 
   #handOver(chunk: Uint8Array, secure: (socket: Socket) => void): void {
@@ -173,10 +173,15 @@ export class InboundConnection implements ObserverConnection {
   }
 
   #onFrames(chunk: Uint8Array): void {
-    const fault = this.#wire?.push(chunk);
-    if (fault === undefined) return;
-    this.#host.report('warn', `fault ${this.#peer?.nodeId}`, { ...this.#fields(), fault }, 'peer sent invalid bytes');
-    this.drop(fault);
+    const error = this.#wire?.push(chunk);
+    if (error === undefined) return;
+    this.#host.report(
+      'warn',
+      `fault ${this.#peer?.nodeId}`,
+      { ...this.#fields(), fault: error },
+      'peer sent invalid bytes',
+    );
+    this.drop(error);
   }
 
   #onPing(): void {

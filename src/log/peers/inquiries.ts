@@ -37,11 +37,11 @@ export async function inquire(to: NodeAddress, inquiry: Inquiry, options: AskOpt
   );
   try {
     const failure = await connection.opened;
-    if (failure !== undefined) return faultText(to, failure.text);
+    if (failure !== undefined) return failureText(to, failure.text);
     const outcome = await connection.ask(encode(inquiry));
     if ('failure' in outcome)
       return connection.clusterId === ''
-        ? faultText(to, outcome.failure.text)
+        ? failureText(to, outcome.failure.text)
         : `it belongs to cluster ${connection.clusterId}, but is stopping, or runs a release without holdfast start`;
     const standing = decode(outcome.head);
     return isStanding(standing) ? standing : 'its answer cannot be read';
@@ -50,7 +50,7 @@ export async function inquire(to: NodeAddress, inquiry: Inquiry, options: AskOpt
   }
 }
 
-const faultText = ({ name, host, peerPort }: NodeAddress, text: string): string =>
+const failureText = ({ name, host, peerPort }: NodeAddress, text: string): string =>
   text.replace(`${name} (${host}:${peerPort}): `, '');
 
 /** `answer` returns undefined while the node can say nothing. */

@@ -185,8 +185,8 @@ export class ObserverConnection {
         this.#onOpen(new PeerWire(socket, decoder, outcome.keys), outcome.clusterId);
         bytes = outcome.rest;
       }
-      const fault = this.#wire?.push(bytes);
-      if (fault !== undefined) this.end({ kind: 'refused', text: `${this.member.name} sent invalid bytes: ${fault}` });
+      const error = this.#wire?.push(bytes);
+      if (error !== undefined) this.end({ kind: 'refused', text: `${this.member.name} sent invalid bytes: ${error}` });
     };
   }
 

@@ -32,7 +32,7 @@ export const CLOSED_SILENTLY =
 
 export const unresolved = (host: string): string => `the name ${host} does not resolve`;
 
-function faultOf(error: NodeJS.ErrnoException, { host, port }: DialOptions): string {
+function errorOf(error: NodeJS.ErrnoException, { host, port }: DialOptions): string {
   if (error.syscall === 'getaddrinfo') return unresolved(host);
   // The error for a name with several addresses has a code, but no message.
   return error.code === 'ECONNREFUSED'
@@ -54,7 +54,7 @@ export function dialPeer(options: DialOptions, done: (outcome: DialOutcome) => v
   };
   const lost = (reason: string): void => end({ fault: reason, isDistrusted: false });
   const onClose = (): void => lost('the peer closed the connection');
-  socket.on('error', (error) => lost(faultOf(error, options)));
+  socket.on('error', (error) => lost(errorOf(error, options)));
   socket.once('close', onClose);
   socket.once('connect', () => {
     if (tls === undefined) {

@@ -70,7 +70,7 @@ export const PING_FRAME: Uint8Array = emptyFrame(KIND_PING);
 export const PONG_FRAME: Uint8Array = emptyFrame(KIND_PONG);
 
 /** Returns why this message can't be sent, or undefined. */
-export function peerMessageFault(head: Uint8Array, body: readonly Uint8Array[]): string | undefined {
+export function peerMessageError(head: Uint8Array, body: readonly Uint8Array[]): string | undefined {
   if (head.length > PEER_HEAD_BYTES_MAX) return `a head of ${head.length} bytes is over ${PEER_HEAD_BYTES_MAX}`;
   if (body.length > PEER_PARTS_MAX) return `${body.length} body parts are over ${PEER_PARTS_MAX}`;
   let bytes = head.length;
@@ -236,22 +236,22 @@ export class FrameDecoder {
       if (this.#headerFill < PEER_FRAME_HEADER_BYTES) {
         at = this.#pushHeader(chunk, at);
         if (this.#headerFill < PEER_FRAME_HEADER_BYTES) break;
-        const fault = this.#readHeader();
-        if (fault !== undefined) return this.#fail(fault);
+        const error = this.#readHeader();
+        if (error !== undefined) return this.#fail(error);
         if (this.#metaBytes > 0) continue;
       } else {
         at = this.#pushMeta(chunk, at);
         if (this.#metaFill < this.#metaBytes) break;
       }
-      const fault = this.#metaDone();
-      if (fault !== undefined) return this.#fail(fault);
+      const error = this.#metaDone();
+      if (error !== undefined) return this.#fail(error);
     }
     return undefined;
   }
 
-  #fail(fault: string): string {
+  #fail(error: string): string {
     this.stop();
-    return fault;
+    return error;
   }
 
   #pushHeader(chunk: Uint8Array, at: number): number {

@@ -417,8 +417,8 @@ export class Handshake {
     return proof.length === PROOF_BYTES && timingSafeEqual(proof, this.#proof(label));
   }
 
-  #fail(fault: HandshakeFault, text: string): HandshakeOutcome {
-    return { kind: 'failed', fault, nodeId: this.#peer?.nodeId ?? this.#meantId, text };
+  #fail(error: HandshakeFault, text: string): HandshakeOutcome {
+    return { kind: 'failed', fault: error, nodeId: this.#peer?.nodeId ?? this.#meantId, text };
   }
 }
 

@@ -254,28 +254,33 @@ export class PeerLink {
         bytes = outcome.rest;
         this.#onOpen(wire, outcome, isTls);
       }
-      const fault = wire.push(bytes);
-      if (fault === undefined || this.#socket !== socket) return;
-      this.#host.report('warn', `fault ${this.#nodeId}`, { ...this.#fields(), fault }, 'peer sent invalid bytes');
-      this.drop(fault);
+      const error = wire.push(bytes);
+      if (error === undefined || this.#socket !== socket) return;
+      this.#host.report(
+        'warn',
+        `fault ${this.#nodeId}`,
+        { ...this.#fields(), fault: error },
+        'peer sent invalid bytes',
+      );
+      this.drop(error);
     };
   }
 
-  #onRefusal(fault: string, text: string, socket: Socket): void {
+  #onRefusal(error: string, text: string, socket: Socket): void {
     this.#failures = 20;
-    this.#absence = `${fault === 'refused-by-peer' ? 'it refuses this node' : refusalMessage(fault)}: ${text}`;
+    this.#absence = `${error === 'refused-by-peer' ? 'it refuses this node' : refusalMessage(error)}: ${text}`;
     this.#host.report(
       text === NO_DIRECTORY ? 'info' : 'warn',
-      `${fault} ${this.#nodeId}`,
+      `${error} ${this.#nodeId}`,
       { ...this.#fields(), reason: text },
-      refusalMessage(fault),
+      refusalMessage(error),
     );
     // Our own refusal must reach the peer before the connection ends.
     this.#socket = undefined;
     socket.destroySoon();
     setTimeout(() => socket.destroy(), 200).unref();
     this.#wait();
-    if (fault === 'refused-by-peer') this.#host.linkRefused(this.#nodeId, text);
+    if (error === 'refused-by-peer') this.#host.linkRefused(this.#nodeId, text);
   }
 
   #onOpen(wire: PeerWire, { peer, keys }: Extract<HandshakeOutcome, { kind: 'open' }>, isTls: boolean): void {
@@ -344,8 +349,8 @@ export class PeerLink {
   }
 }
 
-function refusalMessage(fault: string): string {
-  if (fault === 'refused-by-peer') return 'refused by peer';
-  if (fault === 'refused-by-us') return 'peer refused';
+function refusalMessage(error: string): string {
+  if (error === 'refused-by-peer') return 'refused by peer';
+  if (error === 'refused-by-us') return 'peer refused';
   return 'handshake with peer failed';
 }

@@ -167,8 +167,8 @@ export class PeerLogFeed implements LogFeed {
       this.#leaderlessSinceMs = 0;
       return { kind: 'lost', text: `${nodeName} has no leader` };
     }
-    const fault = order.take(answer);
-    if (fault !== undefined) return { kind: 'refused', text: `${nodeName} sent an invalid log: ${fault}` };
+    const error = order.take(answer);
+    if (error !== undefined) return { kind: 'refused', text: `${nodeName} sent an invalid log: ${error}` };
     this.#rounds = 0;
     this.#failures.clear();
     return undefined;

@@ -122,15 +122,15 @@ export class PeerWire {
       this.#recordFill = 0;
       if (!timingSafeEqual(this.#receiving.next([record]), this.#header.subarray(4)))
         return this.#fail('the MAC of a record is wrong');
-      const fault = this.#decoder.push(record);
-      if (fault !== undefined) return fault;
+      const error = this.#decoder.push(record);
+      if (error !== undefined) return error;
     }
     return undefined;
   }
 
-  #fail(fault: string): string {
+  #fail(error: string): string {
     this.#decoder.stop();
-    return fault;
+    return error;
   }
 }
 

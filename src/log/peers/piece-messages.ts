@@ -9,7 +9,7 @@
 import { Packr } from 'msgpackr';
 import { isCount } from '../../base/checks.ts';
 import { crc32 } from '../../base/crc32.ts';
-import { objectKeyFault } from '../../base/interfaces/object-store.ts';
+import { objectKeyError } from '../../base/interfaces/object-store.ts';
 import {
   CHUNK_BYTES_MAX,
   CHUNK_PARTS,
@@ -35,7 +35,7 @@ export function decodeChunkRequest(fields: readonly unknown[], body: readonly Ui
   const [, manifestKey, manifestSha256, partNumber, from, bytesMax] = fields;
   if (fields.length !== 6 || body.length > 0 || !isCount(partNumber) || !isCount(from) || !isCount(bytesMax))
     return malformed;
-  if (typeof manifestKey !== 'string' || objectKeyFault(manifestKey) !== undefined) return malformed;
+  if (typeof manifestKey !== 'string' || objectKeyError(manifestKey) !== undefined) return malformed;
   if (typeof manifestSha256 !== 'string' || !/^[0-9a-f]{64}$/.test(manifestSha256)) return malformed;
   const part = CHUNK_PARTS[partNumber];
   if (part === undefined || bytesMax < 1 || bytesMax > CHUNK_BYTES_MAX) return malformed;

@@ -28,7 +28,7 @@ import { InboundConnection } from './inbound-connection.ts';
 import { answerInquiry } from './inquiries.ts';
 import { ObserverBook } from './observer-book.ts';
 import type { PeerTls } from './peer-dial.ts';
-import { peerMessageFault } from './peer-frame.ts';
+import { peerMessageError } from './peer-frame.ts';
 import { CLUSTER_ID_BYTES_MAX, type HandshakeOptions, type HandshakeSelf } from './peer-handshake.ts';
 import { PeerLink, type LinkHost, type LinkTimings } from './peer-link.ts';
 
@@ -189,9 +189,9 @@ export class TcpPeers implements Transport, ObserverTransport {
   send(to: number, head: Uint8Array, body: readonly Uint8Array[]): void {
     const link = this.#links.get(to);
     if (link?.peer === undefined) return;
-    const fault = peerMessageFault(head, body);
-    if (fault === undefined) link.send(head, body);
-    else this.#report('error', `send ${to}`, { nodeId: to, fault }, 'message to peer dropped');
+    const error = peerMessageError(head, body);
+    if (error === undefined) link.send(head, body);
+    else this.#report('error', `send ${to}`, { nodeId: to, fault: error }, 'message to peer dropped');
   }
 
   queuedBytes(to: number): number {

@@ -35,7 +35,7 @@ const TYPES: ReadonlySet<number> = new Set(Object.values(MessageType));
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;
 
 /** Returns what is wrong with the message itself, or undefined. */
-export function messageFault(m: Message): string | undefined {
+export function messageError(m: Message): string | undefined {
   if (!TYPES.has(m.type)) return `unknown message type ${m.type}`;
   if (!isCount(m.term)) return `term ${m.term}`;
   if (!isCount(m.index)) return `index ${m.index}`;
@@ -43,7 +43,7 @@ export function messageFault(m: Message): string | undefined {
   if (!isCount(m.commit)) return `commit ${m.commit}`;
   if (!isCount(m.hint)) return `hint ${m.hint}`;
   if (!isCount(m.context)) return `context ${m.context}`;
-  if (m.type === MessageType.append) return entriesFault(m);
+  if (m.type === MessageType.append) return entriesError(m);
   if (m.type === MessageType.snapshot) {
     if (m.index === 0 || m.logTerm === 0 || m.logTerm > m.term) return `snapshot at ${m.index}/${m.logTerm}`;
     if (m.reference.length > REFERENCE_BYTES_MAX) return `reference of ${m.reference.length} bytes`;
@@ -51,7 +51,7 @@ export function messageFault(m: Message): string | undefined {
   return m.entries.length === 0 ? undefined : 'entries in a message that carries none';
 }
 
-function entriesFault(m: Message): string | undefined {
+function entriesError(m: Message): string | undefined {
   let term = m.logTerm;
   let index = m.index;
   if (m.logTerm > m.term) return `log term ${m.logTerm} is ahead of term ${m.term}`;

@@ -25,7 +25,7 @@ import { advanceChange, proposeChange } from './change.ts';
 import { RaftCore } from './core.ts';
 import { campaign, handleVoteRequest, handleVoteResponse, tickElection } from './election.ts';
 import { acceptLeader, handleAppend, handleHeartbeat, handleTimeoutNow } from './follower.ts';
-import { messageFault } from './message.ts';
+import { messageError } from './message.ts';
 import { committedInTerm, followerRead, handleReadIndexResponse, leaderRead, leaseUntilMs } from './reads.ts';
 import {
   appendEntry,
@@ -143,7 +143,7 @@ export class RaftNode {
 
   #step(m: Message): void {
     const core = this.#core;
-    if (!isAddressedProperly(core, m) || messageFault(m) !== undefined) {
+    if (!isAddressedProperly(core, m) || messageError(m) !== undefined) {
       core.ignore();
       return;
     }

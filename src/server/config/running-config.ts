@@ -22,7 +22,7 @@ export class RunningConfig implements ConfigApi {
     return this.#server.options.config.get(patterns, hasAllRights);
   }
 
-  fault(pairs: ReadonlyArray<readonly [string, string]>): string | undefined {
+  errorOf(pairs: ReadonlyArray<readonly [string, string]>): string | undefined {
     const change = this.#server.options.config.check(pairs);
     return typeof change === 'string' ? change : undefined;
   }

@@ -2,7 +2,7 @@
 // for the log: each user once, passwords as hashes, nothing that depends on this node's configuration.
 import { USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
 import { CommandNames } from '../../commands/acl/command-names.ts';
-import { hasSpaces, RuleFault } from '../../commands/acl/selector.ts';
+import { hasSpaces, RuleError } from '../../commands/acl/selector.ts';
 import { joinedRules, RULES_BYTES_MAX, UserState } from '../../commands/acl/user.ts';
 import { tooManyRules, tooManyUsers, USERS_MAX } from '../../commands/acl/users.ts';
 import type { CommandTable } from '../../commands/table.ts';
@@ -31,9 +31,9 @@ export function readUsers(given: readonly GivenUser[], firstRules: readonly stri
     known.add(name);
     const state = new UserState();
     for (const rule of firstRules) state.set(rule);
-    for (const fault of faultsOf(state, rules, names)) mistakes.push(`${where}: ${fault}`);
+    for (const error of errorsOf(state, rules, names)) mistakes.push(`${where}: ${error}`);
     const text = state.text();
-    if (text.length > RULES_BYTES_MAX) mistakes.push(`${where}: ${RuleFault.tooLong}.`);
+    if (text.length > RULES_BYTES_MAX) mistakes.push(`${where}: ${RuleError.tooLong}.`);
     return `user ${name} ${text}`;
   });
   if (given.length > USERS_MAX) mistakes.push(`${given[USERS_MAX]!.where}: ${tooManyUsers.slice(4)}.`);
@@ -43,13 +43,13 @@ export function readUsers(given: readonly GivenUser[], firstRules: readonly stri
 }
 
 /** Repeats a wrong rule in the message only if it can't contain a password. */
-function faultsOf(state: UserState, rules: readonly string[], names: CommandNames): string[] {
+function errorsOf(state: UserState, rules: readonly string[], names: CommandNames): string[] {
   const joined = joinedRules(rules);
   if (typeof joined === 'string') return ['Unmatched parenthesis in selector definition.'];
   return joined.flatMap((rule) => {
-    const fault = state.set(rule, { names });
-    if (fault === undefined) return [];
-    return [fault === RuleFault.unknown ? `Error in applying operation '${rule}': ${fault}.` : `${fault}.`];
+    const error = state.set(rule, { names });
+    if (error === undefined) return [];
+    return [error === RuleError.unknown ? `Error in applying operation '${rule}': ${error}.` : `${error}.`];
   });
 }
 

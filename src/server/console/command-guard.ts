@@ -22,7 +22,7 @@ const ALONE = new Set([
 ]);
 
 /** Returns why the console refuses a command, if it does. `noWrites` says why it may not write, if it may not. */
-export function commandFault(table: CommandTable, words: Words, noWrites: string | undefined): string | undefined {
+export function commandError(table: CommandTable, words: Words, noWrites: string | undefined): string | undefined {
   const args = argsOf(words);
   const spec = table.lookup(args);
   if (spec === undefined) return undefined;

@@ -7,8 +7,8 @@ import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
-import { commandFault } from './command-guard.ts';
-import { requestFault, SAFE_HEADERS } from './guards.ts';
+import { commandError } from './command-guard.ts';
+import { requestError, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
 import { type HotKeysHost, watchHotKeys } from './hot-keys.ts';
 import { jsonOf, wordsOf } from './json-replies.ts';
@@ -89,8 +89,8 @@ export class Console implements HttpApp {
   }
 
   async answer(request: HttpRequest): Promise<HttpAnswer> {
-    const fault = requestFault(request, this.#names);
-    if (fault !== undefined) return json(403, { error: fault });
+    const error = requestError(request, this.#names);
+    if (error !== undefined) return json(403, { error });
     const { method, path } = request;
     const name = path === '/' ? 'index.html' : path.slice(ROOT.length);
     if (method === 'POST' && name === 'login') return this.#logIn(request);
@@ -256,12 +256,12 @@ export class Console implements HttpApp {
     const { commands, db, seen, write } = question;
     const { table } = this.#options.server;
     const noWrites = this.#readOnly ?? (write ? undefined : NOT_ALLOWED);
-    const faults = [
-      ...commands.map((words) => commandFault(table, words, noWrites)),
-      seen && commandFault(table, seen.read, NOT_ALLOWED),
+    const errors = [
+      ...commands.map((words) => commandError(table, words, noWrites)),
+      seen && commandError(table, seen.read, NOT_ALLOWED),
     ];
-    const fault = faults.find((one) => one !== undefined);
-    if (fault !== undefined) return json(400, { error: fault });
+    const error = errors.find((one) => one !== undefined);
+    if (error !== undefined) return json(400, { error });
     try {
       const replies = await (seen === undefined ? login.ask(commands, db) : login.askIfSeen(seen, commands, db));
       if (replies === undefined)

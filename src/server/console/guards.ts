@@ -19,7 +19,7 @@ const ADDRESS = /^(\[[0-9a-f:.]+\]|\d{1,3}(\.\d{1,3}){3})$/;
  * Returns why a request is refused, if so. It must use an address or a known name of this machine: anyone can point a
  * name to this machine, but nobody can redirect an address.
  */
-export function requestFault({ headers, method }: HttpRequest, names: ReadonlySet<string>): string | undefined {
+export function requestError({ headers, method }: HttpRequest, names: ReadonlySet<string>): string | undefined {
   const host = headers['host'] ?? '';
   const name = host.replace(/:\d+$/, '').toLowerCase();
   if (!ADDRESS.test(name) && name !== 'localhost' && !names.has(name)) {

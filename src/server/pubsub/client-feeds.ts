@@ -71,7 +71,7 @@ export function makeTracking(server: Host): Tracking<SessionView> {
 }
 
 /** Returns why a subscriber may not send this command, if so. */
-export function subscribedFault(session: SessionView, name: string): string | undefined {
+export function subscribedError(session: SessionView, name: string): string | undefined {
   if (session.protocol === 3 || WHILE_SUBSCRIBED.has(name)) return undefined;
   return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
 }

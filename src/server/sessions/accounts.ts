@@ -361,7 +361,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
             this.#server.table,
           );
           if (mistakes.length === 0) {
-            const error = this.#versionFault(lines);
+            const error = this.#versionError(lines);
             return error === undefined ? { lines } : { error };
           }
           return {
@@ -385,10 +385,10 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 
   /** Returns an error text if lines "user NAME rules…" have rules that the log's version lacks. */
-  #versionFault(lines: readonly string[]): string | undefined {
-    const fault = this.#server.engine.logVersion.refusal(DATABASE_RULES_SINCE, 'acl|load with databases');
-    return fault !== undefined && lines.some((line) => line.split(' ').slice(2).some(hasDatabaseRule))
-      ? fault
+  #versionError(lines: readonly string[]): string | undefined {
+    const error = this.#server.engine.logVersion.refusal(DATABASE_RULES_SINCE, 'acl|load with databases');
+    return error !== undefined && lines.some((line) => line.split(' ').slice(2).some(hasDatabaseRule))
+      ? error
       : undefined;
   }
 
@@ -430,9 +430,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       if (error !== undefined)
         logger.warn({ error }, 'the users of the configuration are not in the log yet; will retry');
     };
-    const fault = this.#versionFault(config.users);
-    if (fault === undefined) this.#logCommand(['ACL', 'LOAD', 'if-none', ...config.users], done);
-    else done(fault);
+    const error = this.#versionError(config.users);
+    if (error === undefined) this.#logCommand(['ACL', 'LOAD', 'if-none', ...config.users], done);
+    else done(error);
   }
 
   /** Logs a command of the node itself, which may do everything. */

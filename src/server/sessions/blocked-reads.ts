@@ -88,7 +88,7 @@ export class BlockedReads implements KeyChanges {
 
   #answer(read: BlockedRead, writer: () => Reply): boolean {
     const { changed, db, session, wait } = read;
-    const end = read.end ?? this.#foreignFault(read);
+    const end = read.end ?? this.#foreignError(read);
     if (end === '') writer().nullArray();
     else if (end !== undefined) writer().error(end);
     if (end !== undefined) return true;
@@ -177,12 +177,12 @@ export class BlockedReads implements KeyChanges {
   /** Ends the reads of keys that this cluster no longer has. */
   slotsChanged(): void {
     for (const read of this.#all.values()) {
-      const fault = this.#foreignFault(read);
-      if (fault !== undefined) this.#end(read, fault);
+      const error = this.#foreignError(read);
+      if (error !== undefined) this.#end(read, error);
     }
   }
 
-  #foreignFault({ session, wait }: BlockedRead): string | undefined {
+  #foreignError({ session, wait }: BlockedRead): string | undefined {
     const { slots } = this.#server.engine.machine;
     if (!slots.isPartial) return undefined;
     const foreign = wait.keys.map(slotOfName).find((slot) => !slots.isOwned(slot));

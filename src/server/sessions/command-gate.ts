@@ -1,13 +1,13 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
 import { refusalOf } from '../../commands/acl/refusals.ts';
-import { otherDatabaseFault, slotOf } from '../../commands/cluster/slots.ts';
+import { otherDatabaseError, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import { clientAddressOf, endpointOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
 import { stopsBefore } from '../info/metrics-source.ts';
-import { subscribedFault } from '../pubsub/client-feeds.ts';
+import { subscribedError } from '../pubsub/client-feeds.ts';
 import type { Admission } from './admission.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
@@ -33,9 +33,9 @@ export class CommandGate {
       const turnedAway = this.#admission.check(session, spec);
       if (turnedAway !== undefined) return turnedAway;
     }
-    if (spec === undefined) return this.#admission.closesForHttp(session, args) ? '' : table.unknownFault(args);
+    if (spec === undefined) return this.#admission.closesForHttp(session, args) ? '' : table.unknownError(args);
     return (
-      table.argumentsFault(spec, args) ??
+      table.argumentsError(spec, args) ??
       (session.authenticated && session.account.isFree ? undefined : this.#rightsRefusal(session, spec, args)) ??
       (session.modes === 0 && !session.transaction.active ? undefined : this.#modeRefusal(session, spec)) ??
       this.#nodeRefusal(spec, args) ??
@@ -66,15 +66,15 @@ export class CommandGate {
     const { transaction } = session;
     const invalid = wrapper.idError(args.bytes, idStart, idEnd);
     if (invalid !== undefined) return invalid;
-    if (spec === undefined) return table.unknownFault(args);
-    let fault = table.argumentsFault(spec, args);
+    if (spec === undefined) return table.unknownError(args);
+    let error = table.argumentsError(spec, args);
     if (spec.name !== 'exec')
-      fault ??= transaction.active ? wrapper.inMultiError : wrapper.innerError(spec, table.fullName(spec), args, false);
+      error ??= transaction.active ? wrapper.inMultiError : wrapper.innerError(spec, table.fullName(spec), args, false);
     else
       transaction.some(
-        (queued, words) => (fault ??= wrapper.innerError(queued, table.fullName(queued), words, true)) !== undefined,
+        (queued, words) => (error ??= wrapper.innerError(queued, table.fullName(queued), words, true)) !== undefined,
       );
-    const refusal = fault ?? this.refusal(session, spec, args);
+    const refusal = error ?? this.refusal(session, spec, args);
     // A repeated command needs no memory, and may be the very one that used it up.
     const isRepeated =
       refusal?.startsWith('OOM ') === true &&
@@ -107,8 +107,8 @@ export class CommandGate {
     if (session.transaction.active && spec.insideExec === 'refuse')
       return 'ERR Command not allowed inside a transaction';
     if ((session.modes & SessionMode.subscribed) !== 0) {
-      const fault = subscribedFault(session, this.#server.table.fullName(spec));
-      if (fault !== undefined) return fault;
+      const error = subscribedError(session, this.#server.table.fullName(spec));
+      if (error !== undefined) return error;
     }
     if (spec.class !== 'session' && (session.modes & (SessionMode.monitor | SessionMode.replica)) !== 0)
       return "ERR Replica can't interact with the keyspace";
@@ -117,7 +117,7 @@ export class CommandGate {
 
   #nodeRefusal(spec: CommandSpec, args: Args): string | undefined {
     const { engine, group, table, topology } = this.#server;
-    const elsewhere = topology.clusterEnabled ? otherDatabaseFault(spec, args) : undefined;
+    const elsewhere = topology.clusterEnabled ? otherDatabaseError(spec, args) : undefined;
     if (elsewhere !== undefined) return elsewhere;
     if ((engine.loading || group.poison.isStopped) && !this.#runsWhileLoading(spec)) return this.#loadingError;
     if ((spec.machineVersion ?? 0) > engine.machine.version)

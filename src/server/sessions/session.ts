@@ -31,7 +31,7 @@ import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
 import { SessionMode } from './session-modes.ts';
 import type { UsersRefresh } from './session-view.ts';
 import { TransactionRunner } from './transaction-runner.ts';
-import { loggedForm, recordFault, Transaction } from './transaction.ts';
+import { loggedForm, recordError, Transaction } from './transaction.ts';
 import { LINEARIZABLE, WaitingReads, type Ticket, type WaitingReadsHost } from './waiting-reads.ts';
 
 /** Bytes of waiting input above which the socket is not read. */
@@ -262,7 +262,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const spec = this.transaction.active ? found : (found?.alone ?? found);
     if (this.order.isFull || this.#runner.stalls(spec)) return false;
     const refusal =
-      server.gate.refusal(this, spec, args) ?? (spec?.class === 'write' ? recordFault(end - start) : undefined);
+      server.gate.refusal(this, spec, args) ?? (spec?.class === 'write' ? recordError(end - start) : undefined);
     if (refusal !== undefined) {
       // A refused EXEC ends its transaction, also inside a wrapper.
       const refused = wrapsExec(spec, args) ? server.table.lookupName('exec') : spec;
@@ -321,7 +321,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     const isExec = spec?.name === 'exec';
     // The id is a write, even if the transaction only reads.
     if (isExec && transaction.active) transaction.hasWrite = true;
-    const refusal = server.gate.innerRefusal(this, wrapper, spec, args, idStart, idEnd) ?? recordFault(end - start);
+    const refusal = server.gate.innerRefusal(this, wrapper, spec, args, idStart, idEnd) ?? recordError(end - start);
     if (refusal !== undefined) return this.#refuse(spec, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
     if (this.#mustStall(spec, args) || this.#stallsWrite()) return false;

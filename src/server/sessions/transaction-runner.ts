@@ -10,7 +10,7 @@ import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
 import type { ReplyOrder } from './reply-order.ts';
 import type { SessionView } from './session-view.ts';
-import { recordFault } from './transaction.ts';
+import { recordError } from './transaction.ts';
 import { LINEARIZABLE, type WaitingReads } from './waiting-reads.ts';
 
 type Host = Pick<ServerHost, 'accounts' | 'engine' | 'keyspace' | 'local' | 'stats'>;
@@ -97,9 +97,9 @@ export class TransactionRunner {
       return;
     }
     const queued = session.transaction.take();
-    const fault = queued.hasWrite ? recordFault(queued.payloadBytes) : undefined;
-    if (fault !== undefined) {
-      reply.error(`EXECABORT Transaction discarded because of: ${fault.slice(4)}`);
+    const error = queued.hasWrite ? recordError(queued.payloadBytes) : undefined;
+    if (error !== undefined) {
+      reply.error(`EXECABORT Transaction discarded because of: ${error.slice(4)}`);
       return;
     }
     if (queued.hasSession) this.waitForAll();

@@ -29,7 +29,7 @@ export interface QueuedCommands {
 }
 
 /** Returns the error for a command or transaction that is too large for a log record. */
-export function recordFault(bytes: number): string | undefined {
+export function recordError(bytes: number): string | undefined {
   return bytes > RECORD_BYTES_MAX - RECORD_HEADER_BYTES
     ? `ERR the command is larger than the maximum log record (${RECORD_BYTES_MAX} bytes)`
     : undefined;
@@ -48,8 +48,8 @@ export function loggedForm(
   const bytes = commandFrame(words);
   const logged = new Args();
   assert(parseRequestInto(logged, bytes, 0, bytes.length), 'a command that was just encoded must parse');
-  const fault = recordFault(bytes.length);
-  if (fault !== undefined) return fault;
+  const error = recordError(bytes.length);
+  if (error !== undefined) return error;
   if (logged.is(0, 'ACL')) server.accounts.changesUsers(session, words);
   return logged;
 }

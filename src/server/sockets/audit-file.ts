@@ -14,7 +14,7 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 const MODE = 0o640;
 
 /** Returns why the file can't be written; undefined if it can. */
-export function auditFileFault(file: string): string | undefined {
+export function auditFileError(file: string): string | undefined {
   try {
     // Opening a pipe would block until somebody reads it.
     if (statSync(file, { throwIfNoEntry: false })?.isFIFO() === true) return `${file} is a pipe`;

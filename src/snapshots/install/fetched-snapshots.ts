@@ -261,20 +261,20 @@ export class FetchedSnapshots {
     }
   }
 
-  /** Asks peers repeatedly for one chunk. `fault` judges the whole part's length that a peer reports. */
+  /** Asks peers repeatedly for one chunk. `error` judges the whole part's length that a peer reports. */
   async #read(
     named: ManifestReference,
     part: ChunkPart,
     from: number,
     bytesMax: number,
-    fault: (totalBytes: number) => string | undefined,
+    error: (totalBytes: number) => string | undefined,
   ): Promise<Chunk> {
     const { clock, logger } = this.#options;
     const chunks = must(this.#options.chunks, 'peers must be configured');
     for (let failures = 1; ; failures++) {
       try {
         const chunk = await chunks.read({ manifestKey: named.key, manifestSha256: named.sha256, part, from, bytesMax });
-        const wrong = fault(chunk.totalBytes);
+        const wrong = error(chunk.totalBytes);
         if (wrong === undefined) return chunk;
         chunks.distrust();
         throw new OperationalError('PEER', wrong);

@@ -225,41 +225,41 @@ export class StoredSnapshots implements SnapshotInstaller {
   }
 
   async #newest(base: LogBase, failures: number): Promise<Machine> {
-    const faults: string[] = [];
-    const candidates = await this.#candidates(base, faults);
-    const isStoreDown = faults.length > 0;
+    const errors: string[] = [];
+    const candidates = await this.#candidates(base, errors);
+    const isStoreDown = errors.length > 0;
     for (const candidate of candidates) {
       try {
         return await this.#load(candidate);
       } catch (thrown) {
-        faults.push(`${candidate.from}: ${errorText(thrown)}`);
+        errors.push(`${candidate.from}: ${errorText(thrown)}`);
       }
     }
     // A shared store may be back soon.
     if (this.#fetched.canFetch && (!isStoreDown || failures > FETCH_AFTER_FAILURES)) {
       try {
-        return await this.#newestOfPeers(base, faults);
+        return await this.#newestOfPeers(base, errors);
       } catch (thrown) {
-        faults.push(`from a peer: ${errorText(thrown)}`);
+        errors.push(`from a peer: ${errorText(thrown)}`);
       }
     }
     throw new OperationalError(
       'SNAPSHOT',
-      `no snapshot at entry ${base.index} or later can be loaded: ${faults.join('; ') || 'there is none'}`,
+      `no snapshot at entry ${base.index} or later can be loaded: ${errors.join('; ') || 'there is none'}`,
     );
   }
 
-  async #newestOfPeers({ index }: LogBase, faults: readonly string[]): Promise<Machine> {
+  async #newestOfPeers({ index }: LogBase, errors: readonly string[]): Promise<Machine> {
     const snapshot = await this.#fetched.newest(index);
     this.#options.logger.warn(
-      { index: snapshot.index, reason: faults.join('; ') },
+      { index: snapshot.index, reason: errors.join('; ') },
       'the snapshot that this node starts from is damaged or missing: fetching it from a peer',
     );
     return this.#fetchAndLoad(snapshot);
   }
 
   /** Returns the newest first; of two at one index, the one on this disk. */
-  async #candidates(base: LogBase, faults: string[]): Promise<Candidate[]> {
+  async #candidates(base: LogBase, errors: string[]): Promise<Candidate[]> {
     const found = this.#local(base);
     try {
       const store = await this.#openStore();
@@ -268,7 +268,7 @@ export class StoredSnapshots implements SnapshotInstaller {
         if (manifest.index >= base.index) found.push(this.#storedCandidate(store!, manifest, Infinity));
       }
     } catch (thrown) {
-      faults.push(errorText(thrown));
+      errors.push(errorText(thrown));
     }
     return found.sort((a, b) => b.facts.index - a.facts.index);
   }

@@ -292,10 +292,10 @@ class Sealer {
   }
 
   open(sealed: Uint8Array, isLast: boolean, what: string): Uint8Array {
-    const fault = damaged(
+    const error = damaged(
       `${what}: chunk ${this.number} does not verify; ${DAMAGED_ADVICE}, or check that the key file is the one it was written with`,
     );
-    if (sealed.length < TAG_BYTES) throw fault;
+    if (sealed.length < TAG_BYTES) throw error;
     const decipher = createDecipheriv(CIPHER, this.#key, this.#nonce(isLast));
     decipher.setAAD(this.#authenticated);
     decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
@@ -304,7 +304,7 @@ class Sealer {
     try {
       decipher.final();
     } catch {
-      throw fault;
+      throw error;
     }
     return content;
   }

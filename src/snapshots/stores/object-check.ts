@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
-import { objectKeyFault } from '../../base/interfaces/object-store.ts';
+import { objectKeyError } from '../../base/interfaces/object-store.ts';
 import type { ByteRange, GetOptions } from '../../base/interfaces/object-store.ts';
 
 export interface KnownContent {
@@ -58,8 +58,8 @@ export async function* checked(
 
 /** Asserts that a key is valid: a wrong one of our own must never reach a path or URL. */
 export function assertKey(key: string): void {
-  const fault = objectKeyFault(key);
-  assert(fault === undefined, () => `object key ${JSON.stringify(key)}: ${fault}`);
+  const error = objectKeyError(key);
+  assert(error === undefined, () => `object key ${JSON.stringify(key)}: ${error}`);
 }
 
 export function assertGet(key: string, options: GetOptions): void {

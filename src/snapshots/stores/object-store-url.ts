@@ -8,7 +8,7 @@ import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import { KiB, MiB } from '../../base/limits.ts';
-import { objectKeyFault } from '../../base/interfaces/object-store.ts';
+import { objectKeyError } from '../../base/interfaces/object-store.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { withoutEnd } from '../../base/trim-end.ts';
 import { readEncryptionKeys } from '../../platform/encryption-keys.ts';
@@ -57,8 +57,8 @@ function parseS3(text: string): ObjectStoreUrl {
     );
   if (url.hash !== '') throw refuse(text, 'a # is not allowed');
   const prefix = withoutEnd(decodePath(text, url.pathname).replace(/^\/+/, ''), '/');
-  const fault = prefix === '' ? undefined : objectKeyFault(prefix);
-  if (fault !== undefined) throw refuse(text, `prefix: ${fault}`);
+  const error = prefix === '' ? undefined : objectKeyError(prefix);
+  if (error !== undefined) throw refuse(text, `prefix: ${error}`);
   for (const name of url.searchParams.keys()) {
     if (!PARAMETERS.includes(name))
       throw refuse(text, `${name} is not a parameter; the parameters are ${PARAMETERS.join(', ')}`);

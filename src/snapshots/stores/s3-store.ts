@@ -19,7 +19,7 @@ import { assert, must } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { greatest } from '../../base/extremes.ts';
 import { MiB } from '../../base/limits.ts';
-import { objectKeyFault } from '../../base/interfaces/object-store.ts';
+import { objectKeyError } from '../../base/interfaces/object-store.ts';
 import type {
   ByteSource,
   GetOptions,
@@ -454,7 +454,7 @@ export class S3Store implements ObjectStore {
       );
     }
     return {
-      objects: found.filter(({ key }) => objectKeyFault(key) === undefined),
+      objects: found.filter(({ key }) => objectKeyError(key) === undefined),
       next: answer.IsTruncated === true ? last : undefined,
     };
   }

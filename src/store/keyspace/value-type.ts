@@ -210,4 +210,4 @@ export interface ValueLoader {
 }
 
 /** Error for bytes that are no valid value; the file's reader adds the position. */
-export class ValueFault extends Error {}
+export class ValueError extends Error {}

@@ -32,18 +32,18 @@ export class PackedPairs {
     this.#start = start;
     this.#end = end;
     let entries = 0;
-    let fault: string | undefined;
+    let error: string | undefined;
     if (form === 'listpack') {
       if (!isListpack(bytes, start, end)) return 'a damaged listpack';
       this.list.open(bytes, start, end - start);
       this.other.open(bytes, start, end - start);
       entries = this.list.count;
     } else if (form === 'ziplist') {
-      fault = this.#ziplist.fault(bytes, start, end);
-      if (fault === undefined) this.#ziplist.forEach(bytes, start, end, () => void entries++);
-    } else fault = readZipmap(bytes, start, end, () => void entries++);
+      error = this.#ziplist.errorOf(bytes, start, end);
+      if (error === undefined) this.#ziplist.forEach(bytes, start, end, () => void entries++);
+    } else error = readZipmap(bytes, start, end, () => void entries++);
     this.count = entries / 2;
-    return fault ?? (entries % 2 === 1 ? 'an odd number of entries' : undefined);
+    return error ?? (entries % 2 === 1 ? 'an odd number of entries' : undefined);
   }
 
   /** Visits both texts of each pair in turn. The text of a number is overwritten by the next one's. */

@@ -31,7 +31,7 @@ export class ZiplistReader {
   readonly #text = new Uint8Array(TEXT_BYTES);
 
   /** Checks all of bytes[start, end) and returns why they are no ziplist, or undefined. */
-  fault(bytes: Uint8Array, start: number, end: number): string | undefined {
+  errorOf(bytes: Uint8Array, start: number, end: number): string | undefined {
     const length = end - start;
     if (length < HEADER_BYTES + 1 || readUint32(bytes, start) !== length || bytes[end - 1] !== END)
       return 'a ziplist of another length';
@@ -54,7 +54,7 @@ export class ZiplistReader {
     return known === COUNT_UNKNOWN || known === count ? undefined : 'a ziplist with a wrong count';
   }
 
-  /** Visits the text of every entry in order. The ziplist must have passed `fault`. */
+  /** Visits the text of every entry in order. The ziplist must have passed `errorOf`. */
   forEach(bytes: Uint8Array, start: number, end: number, visit: EntryVisitor): void {
     const entry = this.#entry;
     for (let p = start + HEADER_BYTES; p < end - 1;) {

@@ -19,7 +19,7 @@ export function endPayload(output: RdbOutput): void {
 }
 
 /** Returns an error text if the footer is wrong, or fewer than `contentMin` bytes precede it. */
-export function footerFault(
+export function footerError(
   bytes: Uint8Array,
   start: number,
   end: number,

@@ -13,7 +13,7 @@ import type { ByteSpan, Database, Handle } from '../keyspace/database.ts';
 import { ARRIVALS_MAX } from '../keyspace/keyspace-context.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { KEY_BYTES_MAX } from '../keyspace/record.ts';
-import { typeIn, ValueFault, type ValueLoader, type ValueReader } from '../keyspace/value-type.ts';
+import { typeIn, ValueError, type ValueLoader, type ValueReader } from '../keyspace/value-type.ts';
 import { nameOf, RdbError } from './error.ts';
 import {
   ModuleItem,
@@ -174,8 +174,8 @@ export class RdbReader {
   #fail(thrown: unknown): never {
     this.#state = State.broken;
     // A duplicate among the waiting keys comes earlier in the file, so it is reported first.
-    if (thrown instanceof ValueFault || thrown instanceof RdbError) this.#settle();
-    if (!(thrown instanceof ValueFault)) throw thrown;
+    if (thrown instanceof ValueError || thrown instanceof RdbError) this.#settle();
+    if (!(thrown instanceof ValueError)) throw thrown;
     const offset = this.#keyOffset >= 0 ? this.#keyOffset : this.#input.unitOffset;
     throw new RdbError(`key ${this.#keyName} of database ${this.#db.number} has ${thrown.message}`, offset);
   }

@@ -29,10 +29,10 @@ export class RdbStrings implements FileStrings {
   #isDigested = false;
   #begun = false;
   #ended = false;
-  #fault: string | undefined;
+  #error: string | undefined;
 
   feed(chunk: Uint8Array): void {
-    if (this.#ended || this.#fault !== undefined) return;
+    if (this.#ended || this.#error !== undefined) return;
     const input = this.#input;
     const isWorthTrying = input.add(chunk);
     try {
@@ -41,13 +41,13 @@ export class RdbStrings implements FileStrings {
         this.#unit();
       }
     } catch (thrown) {
-      if (!(thrown instanceof EndOfInput)) this.#fault = errorText(thrown);
+      if (!(thrown instanceof EndOfInput)) this.#error = errorText(thrown);
     }
     input.rest();
   }
 
   sums(): readonly StringsSum[] | string {
-    if (this.#fault !== undefined) return this.#fault;
+    if (this.#error !== undefined) return this.#error;
     if (!this.#ended) return 'the file ends too early';
     return Array.from(this.#digests, ([database, { low, high }]) => ({ database, low, high }));
   }

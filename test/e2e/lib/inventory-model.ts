@@ -34,43 +34,43 @@ export type Transfer =
 export const transferText = (transfer: Transfer): string => JSON.stringify(transfer);
 
 /** Checks all hashes at one moment for gold created or lost, debts, and items missing or duplicated. */
-export function totalsFaults(players: readonly Fields[]): string[] {
-  const faults: string[] = [];
+export function totalsErrors(players: readonly Fields[]): string[] {
+  const errors: string[] = [];
   const gold = players.map((fields) => Number(fields['gold']));
   const sum = gold.reduce((a, b) => a + b, 0);
-  if (sum !== players.length * GOLD) faults.push(`${sum} gold instead of ${players.length * GOLD}: ${gold.join(' ')}`);
+  if (sum !== players.length * GOLD) errors.push(`${sum} gold instead of ${players.length * GOLD}: ${gold.join(' ')}`);
   gold.forEach((own, player) => {
-    if (!(own >= 0)) faults.push(`player ${player} has ${own} gold`);
+    if (!(own >= 0)) errors.push(`player ${player} has ${own} gold`);
   });
   const holders = new Map<string, number[]>();
   players.forEach((fields, player) => {
     for (const [field, value] of Object.entries(fields)) {
       if (!field.startsWith('item:')) continue;
       holders.set(field, [...(holders.get(field) ?? []), player]);
-      if (value !== itemValue(field)) faults.push(`${field} of player ${player} is ${value.slice(0, 40)}`);
+      if (value !== itemValue(field)) errors.push(`${field} of player ${player} is ${value.slice(0, 40)}`);
     }
   });
   for (const [player] of players.entries()) {
     for (const item of Object.keys(initialFields(player)).filter((field) => field !== 'gold'))
-      if (!holders.has(item)) faults.push(`${item} is nowhere`);
+      if (!holders.has(item)) errors.push(`${item} is nowhere`);
   }
-  for (const [item, of] of holders) if (of.length > 1) faults.push(`${item} is with players ${of.join(' and ')}`);
-  return faults;
+  for (const [item, of] of holders) if (of.length > 1) errors.push(`${item} is with players ${of.join(' and ')}`);
+  return errors;
 }
 
 /** Checks the ledger against the hashes at the same moment, and against the replies that clients got. */
-export function ledgerFaults(
+export function ledgerErrors(
   players: readonly Fields[],
   ledger: Fields,
   acked: ReadonlySet<string>,
   unknown: ReadonlySet<string>,
 ): string[] {
-  const faults: string[] = [];
+  const errors: string[] = [];
   for (const id of acked)
-    if (ledger[id] === undefined) faults.push(`transfer ${id} was acknowledged and is not in the ledger`);
+    if (ledger[id] === undefined) errors.push(`transfer ${id} was acknowledged and is not in the ledger`);
   for (const id of Object.keys(ledger))
     if (!acked.has(id) && !unknown.has(id))
-      faults.push(`transfer ${id} is in the ledger and was refused, conflicted or never made`);
+      errors.push(`transfer ${id} is in the ledger and was refused, conflicted or never made`);
   const gold = players.map(() => GOLD);
   const moved = new Map<string, number[]>();
   for (const text of Object.values(ledger)) {
@@ -87,17 +87,17 @@ export function ledgerFaults(
   }
   players.forEach((fields, player) => {
     if (Number(fields['gold']) !== gold[player])
-      faults.push(`player ${player} has ${fields['gold']} gold and the ledger says ${gold[player]}`);
+      errors.push(`player ${player} has ${fields['gold']} gold and the ledger says ${gold[player]}`);
   });
   for (const [item, balance] of moved) {
     const first = Number(item.slice('item:'.length).split('.')[0]);
     players.forEach((fields, player) => {
       const count = (player === first ? 1 : 0) + (balance[player] ?? 0);
       if (count !== Number(fields[item] !== undefined))
-        faults.push(
+        errors.push(
           `${item} is ${fields[item] === undefined ? 'not ' : ''}with player ${player} and the ledger says ${count}`,
         );
     });
   }
-  return faults;
+  return errors;
 }

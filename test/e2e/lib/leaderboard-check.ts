@@ -42,11 +42,11 @@ function sample(ranking: Ranking, prng: Prng, count = SAMPLES): string[] {
 }
 
 /** Checks one node while nobody writes: the whole board, then ranks, neighbours, the top and the distribution. */
-export async function quietFaults(reader: BoardReader, model: BoardModel, prng: Prng): Promise<string[]> {
+export async function quietErrors(reader: BoardReader, model: BoardModel, prng: Prng): Promise<string[]> {
   const { key } = model;
   const whole = await reader.zRange(key, 0, -1);
   const ranking = new Ranking(whole);
-  const faults = model.boardFaults(whole, ranking);
+  const errors = model.boardErrors(whole, ranking);
   const differences = new Differences();
   for (const member of sample(ranking, prng)) {
     differences.compare(`ZSCORE ${member}`, await reader.zScore(key, member), ranking.score(member));
@@ -78,14 +78,14 @@ export async function quietFaults(reader: BoardReader, model: BoardModel, prng: 
     await reader.zRangeByScore(key, min, max),
     ranking.byScore(min, max),
   );
-  return [...faults, ...differences.found.map((text) => `${key}: ${text}`)];
+  return [...errors, ...differences.found.map((text) => `${key}: ${text}`)];
 }
 
 /** Checks the lexicographic commands on a board whose members all have the same score. */
-export async function lexFaults(reader: BoardReader, model: BoardModel, prng: Prng): Promise<string[]> {
+export async function lexErrors(reader: BoardReader, model: BoardModel, prng: Prng): Promise<string[]> {
   const whole = await reader.zRange(model.key, 0, -1);
   const ranking = new Ranking(whole);
-  const faults = model.boardFaults(whole, ranking);
+  const errors = model.boardErrors(whole, ranking);
   const differences = new Differences();
   differences.compare('ZLEXCOUNT - +', await reader.zLexCount(model.key, '-', '+'), ranking.size);
   for (const member of sample(ranking, prng)) {
@@ -102,14 +102,14 @@ export async function lexFaults(reader: BoardReader, model: BoardModel, prng: Pr
       );
     }
   }
-  return [...faults, ...differences.found.map((text) => `${model.key}: ${text}`)];
+  return [...errors, ...differences.found.map((text) => `${model.key}: ${text}`)];
 }
 
 /**
  * Checks a board while others write: reads everything in one transaction, and compares the replies with the whole board
  * from the same transaction.
  */
-export async function snapshotFaults(
+export async function snapshotErrors(
   reader: BoardReader,
   key: string,
   members: readonly string[],
@@ -147,7 +147,7 @@ export async function snapshotFaults(
 }
 
 /** Checks a board that is too large to read whole each time: the replies of one transaction must agree. */
-export async function partsFaults(reader: BoardReader, key: string, member: string): Promise<string[]> {
+export async function partsErrors(reader: BoardReader, key: string, member: string): Promise<string[]> {
   const replies = await reader.multi([
     ['ZSCORE', key, member],
     ['ZREVRANK', key, member],

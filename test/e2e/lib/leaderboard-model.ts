@@ -122,7 +122,7 @@ export class ScoreHistory {
   }
 
   /** Returns a fault if a linearizable read, sent at the mark and answered now, cannot have seen this score. */
-  readFault(mark: ReadMark, score: Score): string | undefined {
+  readError(mark: ReadMark, score: Score): string | undefined {
     const since = this.#started.slice(mark.startedCount);
     const states = mark.states.map((state) => ({ score: state.score, open: [...state.open, ...since] }));
     if (states.some(({ open }) => open.length > READ_OPEN_MAX)) return undefined;
@@ -264,22 +264,22 @@ export class BoardModel {
   }
 
   /** Returns the faults in a whole board, read low to high from one node while nobody wrote. */
-  boardFaults(pairs: readonly Pair[], ranking = new Ranking(pairs)): string[] {
-    const faults: string[] = [];
+  boardErrors(pairs: readonly Pair[], ranking = new Ranking(pairs)): string[] {
+    const errors: string[] = [];
     const seen = new Map<string, number>();
     for (const [member, score] of pairs) {
-      if (seen.has(member)) faults.push(`${this.key}: ${member} twice`);
-      if (!this.members.has(member)) faults.push(`${this.key}: ${member} was never written`);
+      if (seen.has(member)) errors.push(`${this.key}: ${member} twice`);
+      if (!this.members.has(member)) errors.push(`${this.key}: ${member} was never written`);
       seen.set(member, score);
     }
     for (const [member, history] of this.members) {
       const fault = history.observe(seen.get(member) ?? null);
-      if (fault !== undefined) faults.push(`${this.key}: ${member} ${fault}`);
+      if (fault !== undefined) errors.push(`${this.key}: ${member} ${fault}`);
     }
     const wrong = pairs.findIndex(([member], place) => ranking.at(place) !== member);
     if (wrong >= 0)
-      faults.push(`${this.key}: place ${wrong} has ${pairs[wrong]?.[0]} and should have ${ranking.at(wrong)}`);
-    return faults;
+      errors.push(`${this.key}: place ${wrong} has ${pairs[wrong]?.[0]} and should have ${ranking.at(wrong)}`);
+    return errors;
   }
 }
 

@@ -11,7 +11,7 @@ import {
   PING_FRAME,
   PONG_FRAME,
   encodeMessage,
-  peerMessageFault,
+  peerMessageError,
 } from '../../../src/log/peers/peer-frame.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 
@@ -168,13 +168,13 @@ describe('frames', () => {
 
 describe('messages that cannot be sent', () => {
   test('are told from those that can', () => {
-    expect(peerMessageFault(Buffer.alloc(PEER_HEAD_BYTES_MAX), [ascii('x')])).toBeUndefined();
-    expect(peerMessageFault(Buffer.alloc(PEER_HEAD_BYTES_MAX + 1), [])).toMatch('head');
-    expect(peerMessageFault(ascii('h'), new Array<Uint8Array>(PEER_PARTS_MAX + 1).fill(ascii('')))).toMatch('parts');
+    expect(peerMessageError(Buffer.alloc(PEER_HEAD_BYTES_MAX), [ascii('x')])).toBeUndefined();
+    expect(peerMessageError(Buffer.alloc(PEER_HEAD_BYTES_MAX + 1), [])).toMatch('head');
+    expect(peerMessageError(ascii('h'), new Array<Uint8Array>(PEER_PARTS_MAX + 1).fill(ascii('')))).toMatch('parts');
     const part = new Uint8Array(1 * MiB);
     const parts = PEER_MESSAGE_BYTES_MAX / MiB;
-    expect(peerMessageFault(ascii(''), new Array<Uint8Array>(parts).fill(part))).toBeUndefined();
-    expect(peerMessageFault(ascii('h'), new Array<Uint8Array>(parts).fill(part))).toMatch('message of');
+    expect(peerMessageError(ascii(''), new Array<Uint8Array>(parts).fill(part))).toBeUndefined();
+    expect(peerMessageError(ascii('h'), new Array<Uint8Array>(parts).fill(part))).toMatch('message of');
   });
 });
 

@@ -6,7 +6,7 @@ import { MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { RoundTimes, UncommittedBytes } from '../../../src/log/raft/leadership.ts';
 import { RaftLog } from '../../../src/log/raft/log.ts';
-import { makeMessage, messageFault } from '../../../src/log/raft/message.ts';
+import { makeMessage, messageError } from '../../../src/log/raft/message.ts';
 import { Progress } from '../../../src/log/raft/progress.ts';
 import { majoritySize, quorumHas, quorumValue, voteResult } from '../../../src/log/raft/quorum.ts';
 import { RaftNode } from '../../../src/log/raft/raft.ts';
@@ -436,8 +436,8 @@ describe('messages', () => {
     makeMessage(MessageType.append, 1, 2, 3, { index: 4, logTerm, entries });
 
   test('sound ones pass', () => {
-    expect(messageFault(append([entry(5, 1), entry(6, 3)]))).toBeUndefined();
-    expect(messageFault(makeMessage(MessageType.heartbeat, 1, 2, 3, {}))).toBeUndefined();
+    expect(messageError(append([entry(5, 1), entry(6, 3)]))).toBeUndefined();
+    expect(messageError(makeMessage(MessageType.heartbeat, 1, 2, 3, {}))).toBeUndefined();
   });
 
   test.each([
@@ -451,7 +451,7 @@ describe('messages', () => {
     ['entries in a heartbeat', makeMessage(MessageType.heartbeat, 1, 2, 3, { entries: [entry(1, 1)] }), 'carries none'],
     ['a fraction', makeMessage(MessageType.heartbeat, 1, 2, 3, { commit: 0.5 }), 'commit'],
   ])('%s', (_name, message, fault) => {
-    expect(messageFault(message)).toContain(fault);
+    expect(messageError(message)).toContain(fault);
   });
 });
 

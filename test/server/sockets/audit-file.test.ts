@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Logger } from '../../../src/base/interfaces/logger.ts';
 import { removeWhole } from '../../../src/platform/remove-whole.ts';
-import { AuditFile, auditFileFault } from '../../../src/server/sockets/audit-file.ts';
+import { AuditFile, auditFileError } from '../../../src/server/sockets/audit-file.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 
@@ -55,7 +55,7 @@ test('a file of no use is known beforehand', () => {
   const dir = tempDir();
   const pipe = join(dir, 'pipe');
   execFileSync('mkfifo', [pipe]);
-  expect(auditFileFault(pipe)).toMatch(/pipe is a pipe$/);
-  expect(auditFileFault(dir)).toMatch(/cannot be written: .*EISDIR/);
-  expect(auditFileFault(join(dir, 'new'))).toBeUndefined();
+  expect(auditFileError(pipe)).toMatch(/pipe is a pipe$/);
+  expect(auditFileError(dir)).toMatch(/cannot be written: .*EISDIR/);
+  expect(auditFileError(join(dir, 'new'))).toBeUndefined();
 });

@@ -98,9 +98,9 @@ class Tokens {
     }
   }
 
-  #error(fault: string): Token {
+  #error(error: string): Token {
     this.start = this.at;
-    this.#fault = fault;
+    this.#fault = error;
     return 'error';
   }
 

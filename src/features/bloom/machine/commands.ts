@@ -45,7 +45,7 @@ const ZEROED_BYTES_PER_PROBE = 256;
 
 const filtersOf = ({ keyspace }: CommandContext): BloomFilters => keyspace.values(ValueType.bloom) as BloomFilters;
 const isFilter = ({ keyspace }: CommandContext, key: Handle): boolean => keyspace.type(key) === ValueType.bloom;
-const faultOf = (parsed: object | string): string | undefined => (typeof parsed === 'string' ? parsed : undefined);
+const errorOf = (parsed: object | string): string | undefined => (typeof parsed === 'string' ? parsed : undefined);
 
 /** Replies an error and returns undefined if the key is missing or holds another type. */
 function chainOrReply(context: CommandContext, key: Handle): Chain | undefined {
@@ -331,7 +331,7 @@ export const bloomCommands: readonly CommandSpec[] = [
     usage: 'key error_rate:double capacity:int [EXPANSION expansion:int] [NONSCALING]',
     arity: -4,
     categories: ['bloom', 'fast'],
-    validate: (args) => faultOf(parseReserve(args)),
+    validate: (args) => errorOf(parseReserve(args)),
     summary: 'Creates an empty Bloom filter',
     handler: handleReserve,
   }),
@@ -353,7 +353,7 @@ export const bloomCommands: readonly CommandSpec[] = [
     usage:
       'key [CAPACITY capacity:int] [ERROR error:double] [EXPANSION expansion:int] [NOCREATE] [NONSCALING] ITEMS item...',
     arity: -4,
-    validate: (args) => faultOf(parseInsert(args)),
+    validate: (args) => errorOf(parseInsert(args)),
     summary: 'Adds items to a Bloom filter, which is created with these options if it is missing',
     complexity: PER_ITEM,
     handler: handleInsert,

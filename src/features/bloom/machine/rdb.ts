@@ -12,7 +12,7 @@ import { REPLICATED_SETTING_RANGES } from '../../../base/replicated-settings.ts'
 import { StringSpan } from '../../../base/string-span.ts';
 import type { Database } from '../../../store/keyspace/database.ts';
 import type { ByteSpan, Handle } from '../../../store/keyspace/types.ts';
-import { ValueFault, type ValueInput, type ValueOutput, type ValueReader } from '../../../store/keyspace/value-type.ts';
+import { ValueError, type ValueInput, type ValueOutput, type ValueReader } from '../../../store/keyspace/value-type.ts';
 import { ModuleItem } from '../../../store/rdb/format.ts';
 import type { Chain } from './chain.ts';
 import { isValidHead, isValidSubFilter, sizeOf, type SubFilter, sumOf } from './shape.ts';
@@ -69,7 +69,7 @@ function putSubFilterHead(output: ValueOutput, subFilter: SubFilter): void {
 }
 
 function expectItem(input: ValueInput, kind: number): void {
-  if (input.length() !== kind) throw new ValueFault(DAMAGED);
+  if (input.length() !== kind) throw new ValueError(DAMAGED);
 }
 
 function takeUnsigned(input: ValueInput): number {
@@ -115,7 +115,7 @@ export class FilterReader implements ValueReader {
     else if (this.#subFiltersLeft > 0) this.#readSubFilter(input);
     else {
       expectItem(input, ModuleItem.end);
-      if (this.#itemsLeft !== 0) throw new ValueFault(DAMAGED);
+      if (this.#itemsLeft !== 0) throw new ValueError(DAMAGED);
       return true;
     }
     return false;
@@ -132,7 +132,7 @@ export class FilterReader implements ValueReader {
     const options = takeUnsigned(input);
     const expansion = takeUnsigned(input);
     if (!isValidHead(options, expansion, this.#subFiltersLeft))
-      throw new ValueFault(`${DAMAGED}, or that has the 32-bit hashes of RedisBloom 1.0`);
+      throw new ValueError(`${DAMAGED}, or that has the 32-bit hashes of RedisBloom 1.0`);
     this.#handle = this.#filters.create(this.#db!, { bytes: this.#key, start: 0, end: this.#key.length });
     this.#filters.open(this.#handle).begin(options, expansion);
   }
@@ -146,12 +146,12 @@ export class FilterReader implements ValueReader {
     const bits = takeUnsigned(input);
     const bitsLog2 = takeUnsigned(input);
     if (sizeOf(chain.length + 1, chain.bytes + bits / 8) > SIZE_BYTES_MAX)
-      throw new ValueFault(`a Bloom filter of more than ${SIZE_BYTES_MAX} bytes`);
+      throw new ValueError(`a Bloom filter of more than ${SIZE_BYTES_MAX} bytes`);
     expectItem(input, ModuleItem.string);
     input.string(this.#bits);
     const items = takeUnsigned(input);
     const subFilter = { capacity, items, errorRate, bitsPerItem, hashes, bytes: this.#bits.length, bitsLog2 };
-    if (!isValidSubFilter(subFilter, bits)) throw new ValueFault(DAMAGED);
+    if (!isValidSubFilter(subFilter, bits)) throw new ValueError(DAMAGED);
     chain.append(subFilter);
     chain.overwrite(chain.length - 1, 0, this.#bits);
     this.#subFiltersLeft--;

@@ -20,7 +20,7 @@ import { applyEntry, ReplayReport, upkeep } from '../../../snapshots/replay.ts';
 import { decodeSidecar } from '../../../snapshots/sidecar.ts';
 import type { Seed } from '../../../snapshots/snapshotter-options.ts';
 import {
-  isSnapshotFault,
+  isSnapshotError,
   loadMachine,
   loadSnapshot,
   type MachineMaking,
@@ -199,7 +199,7 @@ export class PastLog {
         this.#running = { replay, report, feed, entries: this.#entries(base.index, feed) };
         return;
       } catch (thrown) {
-        if (!isSnapshotFault(thrown)) throw thrown;
+        if (!isSnapshotError(thrown)) throw thrown;
         logger.warn({ reason: thrown.message }, 'a snapshot in the object store cannot be loaded: trying an older one');
       }
     }

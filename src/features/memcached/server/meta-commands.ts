@@ -87,17 +87,17 @@ const examined = (flags: MetaFlags): Answer =>
   });
 
 /** Returns the error of a line whose key is missing or too long. */
-function keyFault(tokens: Tokens): string | undefined {
+function keyError(tokens: Tokens): string | undefined {
   if (tokens.length < 2) return ERROR;
   return tokens[1]!.length > KEY_BYTES_MAX ? BAD_FORMAT : undefined;
 }
 
 /** Returns the flags of md or ma, or an error. */
 function flagsOfChange(tokens: Tokens): MetaFlags | string {
-  const fault = keyFault(tokens) ?? (tokens.length > TOKENS_MAX ? TOO_MANY_FLAGS : undefined);
-  if (fault !== undefined) return fault;
+  const error = keyError(tokens) ?? (tokens.length > TOKENS_MAX ? TOO_MANY_FLAGS : undefined);
+  if (error !== undefined) return error;
   const flags = new MetaFlags(tokens, 2);
-  return flags.fault === undefined ? flags : BAD_FLAG;
+  return flags.error === undefined ? flags : BAD_FLAG;
 }
 
 function count(tokens: Tokens): Request {
@@ -105,15 +105,15 @@ function count(tokens: Tokens): Request {
   if (typeof flags === 'string') return says(flags);
   const kind = ['', 'I', '+'].includes(flags.mode) ? 'incr' : ['D', '-'].includes(flags.mode) ? 'decr' : undefined;
   if (kind === undefined) return says('CLIENT_ERROR invalid mode for ma M token');
-  if (flags.lateFault !== undefined) return says(flags.lateFault);
+  if (flags.lateError !== undefined) return says(flags.lateError);
   const words = ['MEMCACHED', 'COUNT', flags.key, kind === 'incr' ? 'MI' : 'MD', ...flags.options('DJCNTt')];
   return { kind, words, answer: counted(flags) };
 }
 
 function examine(tokens: Tokens): Request {
-  if (keyFault(tokens) !== undefined) return says(BAD_FORMAT);
+  if (keyError(tokens) !== undefined) return says(BAD_FORMAT);
   const flags = new MetaFlags(tokens.slice(0, tokens[2] === 'b' ? 3 : 2), 2);
-  if (flags.fault !== undefined) return says(BAD_FORMAT);
+  if (flags.error !== undefined) return says(BAD_FORMAT);
   return { kind: 'get', words: ['MEMCACHED', 'READ', flags.key, 'c', 'l', 'u'], answer: examined(flags) };
 }
 
@@ -148,11 +148,11 @@ export class MetaCommands {
 
   #get(tokens: Tokens): Request {
     const early =
-      keyFault(tokens) ?? (tokens.length > TOKENS_MAX ? 'CLIENT_ERROR options flags are too long' : undefined);
+      keyError(tokens) ?? (tokens.length > TOKENS_MAX ? 'CLIENT_ERROR options flags are too long' : undefined);
     if (early !== undefined) return says(early);
     const flags = new MetaFlags(tokens, 2);
-    const fault = flags.fault ?? flags.lateFault;
-    if (fault !== undefined) return says(fault);
+    const error = flags.error ?? flags.lateError;
+    if (error !== undefined) return says(error);
     const words = ['MEMCACHED', 'READ', flags.key];
     for (const letter of 'vclu') if (flags.has(letter)) words.push(letter);
     if (this.#mayChange(flags)) {
@@ -173,14 +173,14 @@ export class MetaCommands {
   }
 
   #set(tokens: Tokens): Parsed {
-    const early = keyFault(tokens) ?? (tokens.length > TOKENS_MAX ? TOO_MANY_FLAGS : undefined);
+    const early = keyError(tokens) ?? (tokens.length > TOKENS_MAX ? TOO_MANY_FLAGS : undefined);
     if (early !== undefined) return says(early);
     const length = parseLength(tokens[2] ?? '');
     if (length === undefined) return says(BAD_FORMAT);
     const flags = new MetaFlags(tokens, 3);
     const isKnownMode = 'SERAP'.includes(flags.mode);
-    const fault = flags.fault ?? (isKnownMode ? flags.lateFault : 'CLIENT_ERROR invalid mode for ms M token');
-    if (fault !== undefined) return { length, request: says(fault) };
+    const error = flags.error ?? (isKnownMode ? flags.lateError : 'CLIENT_ERROR invalid mode for ms M token');
+    if (error !== undefined) return { length, request: says(error) };
     if (length > ITEM_BYTES_MAX) return { length, request: tooLarge(flags.key, true, line(TOO_LARGE)) };
     return { length, finish: (value) => (value === undefined ? says(BAD_CHUNK) : this.#store(flags, value)) };
   }
@@ -196,7 +196,7 @@ export class MetaCommands {
   #delete(tokens: Tokens): Request {
     const flags = flagsOfChange(tokens);
     if (typeof flags === 'string') return says(flags);
-    if (flags.lateFault !== undefined) return says(flags.lateFault);
+    if (flags.lateError !== undefined) return says(flags.lateError);
     const words = ['MEMCACHED', 'REMOVE', flags.key, ...flags.options('CT'), ...(flags.has('I') ? ['I'] : [])];
     return { kind: 'delete', words, answer: this.#noting(flags, changed(flags, '')) };
   }

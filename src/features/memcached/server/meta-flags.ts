@@ -26,9 +26,9 @@ export class MetaFlags {
   /** Letters of the flags, in their order. */
   letters = '';
   /** Error line, if the flags are malformed. */
-  fault: string | undefined = undefined;
+  error: string | undefined = undefined;
   /** Error line that memcached finds only while it writes the reply. */
-  lateFault: string | undefined = undefined;
+  lateError: string | undefined = undefined;
   /** Values of F, M and C. */
   flags = 0;
   mode = '';
@@ -45,12 +45,12 @@ export class MetaFlags {
       const token = tokens[i]!;
       const letter = token[0]!;
       if (letter >= '\x7f' || this.has(letter)) {
-        this.fault = 'CLIENT_ERROR duplicate flag';
+        this.error = 'CLIENT_ERROR duplicate flag';
         return;
       }
       this.letters += letter;
       if (!this.#take(letter, token)) {
-        this.fault = 'CLIENT_ERROR invalid flag';
+        this.error = 'CLIENT_ERROR invalid flag';
         return;
       }
     }
@@ -70,19 +70,19 @@ export class MetaFlags {
     switch (letter) {
       case 'b':
         this.key = decodeKey(this.key);
-        if (this.key === '') this.fault = 'CLIENT_ERROR error decoding key';
+        if (this.key === '') this.error = 'CLIENT_ERROR error decoding key';
         return true;
       case 'O':
-        if (token.length > OPAQUE_BYTES_MAX) this.lateFault = 'CLIENT_ERROR opaque token too long';
+        if (token.length > OPAQUE_BYTES_MAX) this.lateError = 'CLIENT_ERROR opaque token too long';
         else this.#opaque = token;
         return true;
       case 'M':
         this.mode = token[1] ?? '';
-        if (token.length !== 2) this.fault = 'CLIENT_ERROR incorrect length for M token';
+        if (token.length !== 2) this.error = 'CLIENT_ERROR incorrect length for M token';
         return true;
       case 'F': {
         const flags = parseFlags(token.slice(1));
-        if (flags === undefined) this.fault ??= BAD_FORMAT;
+        if (flags === undefined) this.error ??= BAD_FORMAT;
         this.flags = flags ?? 0;
         return true;
       }
@@ -107,7 +107,7 @@ export class MetaFlags {
   }
 
   #number(letter: string, value: number | bigint | undefined, problem: string): true {
-    if (value === undefined) this.fault = `CLIENT_ERROR ${problem}`;
+    if (value === undefined) this.error = `CLIENT_ERROR ${problem}`;
     else this.#options.push(`${letter}${value}`);
     return true;
   }

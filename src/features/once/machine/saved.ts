@@ -1,6 +1,6 @@
 // Form of the ids in a snapshot's sidecar. The head has the length of each span's entries; the entries follow as bytes,
 // span after span, and then those of a copy that is being staged.
-import { type PartSource, type SavedParts, sidecarFault } from '../../../commands/machine-part.ts';
+import { type PartSource, type SavedParts, sidecarError } from '../../../commands/machine-part.ts';
 import { areWholeEntries, isHashKey, type OnceRecord } from './ids.ts';
 
 interface Head extends Omit<OnceRecord, 'spans' | 'staged'> {
@@ -24,7 +24,7 @@ export const loadIds = (source: PartSource): OnceRecord | undefined =>
 
 function recordFrom(head: Head | undefined, source: PartSource): OnceRecord | undefined {
   if (head === undefined) return undefined;
-  const damaged = (): Error => sidecarFault('its ids of HOLDFAST ONCE are damaged');
+  const damaged = (): Error => sidecarError('its ids of HOLDFAST ONCE are damaged');
   if (!(Number.isSafeInteger(head?.forgottenBeforeMs) && Array.isArray(head.spans))) throw damaged();
   const { staged: stagedHead, ...once } = head;
   const { hashKey, lackedBeforeMs = 0 } = once;

@@ -26,13 +26,13 @@ function shardsIn(dir: string): number {
 /** Throws if the directory has nodes that would not be started. `shards`: 0 for a cluster without shards. */
 export function demandShards(dir: string, shards: number): void {
   const there = shardsIn(dir);
-  const fault =
+  const error =
     there > shards
       ? `${there} shard${there === 1 ? '' : 's'}; start it with --shards ${there}`
       : shards > 0 && holdsNodes(dir)
         ? 'a cluster without shards; start it without --shards'
         : undefined;
-  if (fault !== undefined) throw new OperationalError('CONFIG', `${dir} holds ${fault}, or use another directory`);
+  if (error !== undefined) throw new OperationalError('CONFIG', `${dir} holds ${error}, or use another directory`);
 }
 
 /**

@@ -40,7 +40,7 @@ export const askingMembers =
     const shard = shards.find((each) => each.name === name)!;
     const members = shard.members.toSorted((a, b) => Number(b.id === shard.leader) - Number(a.id === shard.leader));
     const untilMs = performance.now() + SILENCE_MS_MAX;
-    let fault = '';
+    let error = '';
     for (let tries = 0; performance.now() < untilMs; tries++) {
       try {
         const address = addressOfMember(target, members[tries % members.length]!);
@@ -49,14 +49,14 @@ export const askingMembers =
           client.flush();
           return sent;
         });
-        fault = errorOf(reply) ?? '';
-        if (!PASSING.test(fault)) return fault === '' ? textOf(reply) : `-${fault}`;
+        error = errorOf(reply) ?? '';
+        if (!PASSING.test(error)) return error === '' ? textOf(reply) : `-${error}`;
       } catch (thrown) {
-        fault = errorText(thrown);
+        error = errorText(thrown);
       }
       await sleep(POLL_MS);
     }
-    throw new OperationalError('PEER', `shard ${name} does not answer: ${fault}; a move that has begun goes on`);
+    throw new OperationalError('PEER', `shard ${name} does not answer: ${error}; a move that has begun goes on`);
   };
 
 export const refusal = (shard: string, reply: string): OperationalError =>
@@ -89,9 +89,9 @@ function demandNoRival({ from, to, slots }: Order, record: OwnershipRecord): voi
 }
 
 /** Turns the source's last fault into words for the operator. A receiver takes from one shard at a time. */
-function hindranceOf({ fault }: OwnershipRecord): string | undefined {
-  if (fault === undefined) return undefined;
-  return fault.includes(' is taking slots from ') ? 'waits for its turn' : `the last attempt failed: ${fault}`;
+function hindranceOf({ fault: error }: OwnershipRecord): string | undefined {
+  if (error === undefined) return undefined;
+  return error.includes(' is taking slots from ') ? 'waits for its turn' : `the last attempt failed: ${error}`;
 }
 
 /** The orders of one shard. */

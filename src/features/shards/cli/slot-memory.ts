@@ -50,17 +50,17 @@ async function measureShard(target: RespAddress, owner: Owner): Promise<Float64A
     ...followers.sort((a, b) => b.matchIndex - a.matchIndex),
     ...members.filter(({ id }) => id === leader),
   ];
-  let fault: unknown;
+  let error: unknown;
   for (const member of leaderLast) {
     try {
       const address = addressOfMember(target, member);
       return await RespClient.during(address, ANSWER_MS_MAX, (client) => measureAt(client, owner));
     } catch (thrown) {
-      fault = thrown;
+      error = thrown;
     }
   }
-  throw new OperationalError('PEER', `shard ${name} does not report the memory of its slots: ${errorText(fault)}`, {
-    cause: fault,
+  throw new OperationalError('PEER', `shard ${name} does not report the memory of its slots: ${errorText(error)}`, {
+    cause: error,
   });
 }
 

@@ -35,7 +35,7 @@ class Watch {
   }
 
   async reports(): Promise<ShardReport[]> {
-    let fault: unknown;
+    let error: unknown;
     for (const address of this.#known) {
       try {
         const reports = await askShards(address);
@@ -43,10 +43,10 @@ class Watch {
         this.#known = [address, ...members.map((member) => addressOfMember(this.target, member))];
         return reports;
       } catch (thrown) {
-        fault = thrown;
+        error = thrown;
       }
     }
-    throw fault;
+    throw error;
   }
 
   /** Repeats `attempt` until it returns true. Gives up once it has thrown for PATIENCE_MS. Returns the last report. */
@@ -126,9 +126,9 @@ async function carryOut(watch: Watch, step: Step, start: string | undefined): Pr
 function demandHealth(reports: readonly ShardReport[]): void {
   for (const { name, leader, members } of reports) {
     const unwell = members.find(({ health }) => health !== 'online');
-    const fault =
+    const error =
       leader === 0 ? 'has no leader that answers' : unwell && `has a member that is down or joining, ${unwell.name}`;
-    if (fault !== undefined) throw new OperationalError('PEER', `shard ${name} ${fault}; fix that first`);
+    if (error !== undefined) throw new OperationalError('PEER', `shard ${name} ${error}; fix that first`);
   }
 }
 

@@ -10,7 +10,7 @@ const FLUSH_CLOSED =
   'TRYAGAIN some slots of this shard are closed, and another may have their keys; nothing was flushed';
 
 /** Returns an error text if the command would flush keys that may live on in another shard. */
-export function flushFault(ownership: Ownership, machineVersion: number, spec: CommandDeclaration): string | undefined {
+export function flushError(ownership: Ownership, machineVersion: number, spec: CommandDeclaration): string | undefined {
   if (spec.reach !== 'flush' || machineVersion < CLOSED_KEYS_STAY_SINCE) return undefined;
   return ownership.open.size < ownership.owned.size || ownership.standing !== undefined ? FLUSH_CLOSED : undefined;
 }

@@ -15,7 +15,7 @@ import type { CommandContext } from '../../../commands/context.ts';
 import { noEvents } from '../../../commands/effects/events.ts';
 import { byHandler } from '../../../commands/effects/propagation.ts';
 import { Errors } from '../../../commands/errors.ts';
-import { LibraryFault } from '../../../commands/scripting/functions.ts';
+import { LibraryError } from '../../../commands/scripting/functions.ts';
 import { functionsOf } from '../../../commands/scripting/scripts.ts';
 import type { Scripting } from '../../../commands/scripting/state.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
@@ -64,10 +64,10 @@ function putLibrary(
   if (source === undefined) scripting.libraries.delete(name);
   else {
     try {
-      const fault = scripting.libraries.add([functionsOf(context).read(context, source)], true);
-      if (fault !== undefined) return fault;
+      const error = scripting.libraries.add([functionsOf(context).read(context, source)], true);
+      if (error !== undefined) return error;
     } catch (thrown) {
-      if (thrown instanceof LibraryFault) return thrown.message;
+      if (thrown instanceof LibraryError) return thrown.message;
       throw thrown;
     }
   }
@@ -124,10 +124,10 @@ function take(context: CommandContext): void {
   };
   const text = args.count === 7 ? args.latin1(6) : undefined;
   const isSame = itemText(state, kind, name) === text;
-  const fault = isSame ? undefined : put(context, state, kind, name, text);
-  if (fault === undefined)
+  const error = isSame ? undefined : put(context, state, kind, name, text);
+  if (error === undefined)
     stamps.put({ kind, name, timeMs, isDeleted: text === undefined, isTaken: !isSame || (known?.isTaken ?? true) });
-  replyOutcome(reply, fault);
+  replyOutcome(reply, error);
 }
 
 export const takeSubcommand: CommandSpec = family({ group: 'holdfast' })('shardtake', {

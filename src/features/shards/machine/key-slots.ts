@@ -1,18 +1,18 @@
 // Keeps a script of a shard to one open slot.
 //
 // What must hold: all keys of a record lie in one slot, so a record runs wholly before its slot closes or not at all.
-import { NO_SLOT, otherDatabaseFault, SEVERAL_SLOTS, slotOfKeys } from '../../../commands/cluster/slots.ts';
+import { NO_SLOT, otherDatabaseError, SEVERAL_SLOTS, slotOfKeys } from '../../../commands/cluster/slots.ts';
 import type { CommandDeclaration } from '../../../commands/declaration.ts';
 import type { SlotUse } from '../../../commands/rules.ts';
 import type { Args } from '../../../resp/args.ts';
-import { flushFault } from './closed-slots.ts';
+import { flushError } from './closed-slots.ts';
 import type { Ownership } from './state.ts';
 
 const SCRIPT_FOREIGN = 'ERR Script attempted to access a non local key in a cluster node';
 const SCRIPT_CROSS_SLOT = 'ERR Script attempted to access keys that do not hash to the same slot';
 
 /** Returns the error for a script's call. A script that declares no key is bound to the slot of the first that it uses. */
-export function scriptSlotFault(
+export function scriptSlotError(
   ownership: Ownership,
   context: SlotUse,
   spec: CommandDeclaration,
@@ -25,7 +25,7 @@ export function scriptSlotFault(
     return SCRIPT_FOREIGN;
   }
   context.slot = slot;
-  return otherDatabaseFault(spec, args) ?? flushFault(ownership, context.machineVersion, spec);
+  return otherDatabaseError(spec, args) ?? flushError(ownership, context.machineVersion, spec);
 }
 
 /**

@@ -8,7 +8,7 @@ import {
   type MachinePart,
   type PartSource,
   type SavedParts,
-  sidecarFault,
+  sidecarError,
 } from '../../../commands/machine-part.ts';
 import type { Redirect, SlotUse } from '../../../commands/rules.ts';
 import type { ApplyRules, MachineHost, RecordSlots } from '../../../engine/machine/definition.ts';
@@ -17,8 +17,8 @@ import type { Waiter, WaitingSink } from '../../../engine/machine/waiters.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { Handle } from '../../../store/keyspace/database.ts';
 import type { Keyspace } from '../../../store/keyspace/keyspace.ts';
-import { scriptRedirect, scriptSlotFault } from './key-slots.ts';
-import { endForeignWaits, recordSlotFault, slotOfWaiter } from './record-slots.ts';
+import { scriptRedirect, scriptSlotError } from './key-slots.ts';
+import { endForeignWaits, recordSlotError, slotOfWaiter } from './record-slots.ts';
 import { isOwnershipRecord } from './record.ts';
 import { Ownership } from './state.ts';
 
@@ -75,7 +75,7 @@ class SlotsPart implements MachinePart, RecordSlots {
   }
 
   callError(use: SlotUse, spec: CommandDeclaration, args: Args): string | undefined {
-    return scriptSlotFault(this.ownership, use, spec, args);
+    return scriptSlotError(this.ownership, use, spec, args);
   }
 
   scriptError(use: SlotUse, error: string): string {
@@ -87,7 +87,7 @@ class SlotsPart implements MachinePart, RecordSlots {
   }
 
   recordError(context: CommandContext, record: RecordView): string | undefined {
-    return recordSlotFault(this.ownership, context, record, this.#machine.table, this.redirect);
+    return recordSlotError(this.ownership, context, record, this.#machine.table, this.redirect);
   }
 
   waiterError(waiter: Waiter, session: number): string | undefined {
@@ -111,7 +111,7 @@ class SlotsPart implements MachinePart, RecordSlots {
 
   load({ fields }: PartSource): void {
     const saved = fields['ownership'];
-    if (saved !== undefined && !isOwnershipRecord(saved)) throw sidecarFault('its list of slots is damaged');
+    if (saved !== undefined && !isOwnershipRecord(saved)) throw sidecarError('its list of slots is damaged');
     this.ownership.restore(saved);
   }
 

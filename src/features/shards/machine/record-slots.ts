@@ -6,7 +6,7 @@ import {
   CROSS_SLOT,
   keySlot,
   NO_SLOT,
-  otherDatabaseFault,
+  otherDatabaseError,
   SEVERAL_SLOTS,
   slotOfKeys,
   slotOfName,
@@ -21,7 +21,7 @@ import { commandsAt, RecordKind, type RecordView } from '../../../engine/machine
 import type { Waiter, Waiters, WaitingSink } from '../../../engine/machine/waiters.ts';
 import { Args } from '../../../resp/args.ts';
 import { parseMultibulk } from '../../../resp/multibulk.ts';
-import { flushFault } from './closed-slots.ts';
+import { flushError } from './closed-slots.ts';
 import type { Ownership } from './state.ts';
 
 const OTHER_DATABASE = 'ERR a shard has only database 0: connect again';
@@ -31,7 +31,7 @@ const args = new Args();
 const NO_BYTES = new Uint8Array(0);
 
 /** Sets `slot`, `redirect` and `isFromLink` of the context. Returns an error text if the record must not run. */
-export function recordSlotFault(
+export function recordSlotError(
   ownership: Ownership,
   context: CommandContext,
   record: RecordView,
@@ -43,20 +43,20 @@ export function recordSlotFault(
   context.isFromLink = user === LINK_USER.number;
   // The reply to a record with an id is kept, so it must be the same on every node.
   context.redirect = hasId ? undefined : redirect;
-  let fault = db === 0 ? undefined : OTHER_DATABASE;
+  let error = db === 0 ? undefined : OTHER_DATABASE;
   let slot = NO_SLOT;
   for (let at = commandsAt(kind, bytes, payload, end); at < end;) {
     at = parseMultibulk(args, bytes, at, end, 0x7fff_ffff, RECORD_BYTES_MAX);
     if (at < 0) break;
     const spec = table.lookup(args);
     if (spec === undefined) continue;
-    fault ??= otherDatabaseFault(spec, args) ?? flushFault(ownership, context.machineVersion, spec);
+    error ??= otherDatabaseError(spec, args) ?? flushError(ownership, context.machineVersion, spec);
     slot = slotOfKeys(spec, args, slot);
   }
   args.reset(NO_BYTES);
   context.slot = slot;
-  if (fault !== undefined || slot === NO_SLOT) return fault;
-  if (slot === SEVERAL_SLOTS) return severalSlotsFault(ownership, context, record, table, redirect);
+  if (error !== undefined || slot === NO_SLOT) return error;
+  if (slot === SEVERAL_SLOTS) return severalSlotsError(ownership, context, record, table, redirect);
   return ownership.open.has(slot) ? undefined : redirect(slot, context.sessionId);
 }
 
@@ -64,7 +64,7 @@ export function recordSlotFault(
  * Allows several slots only to an import's transaction, which also writes the shard's own IMPORT_KEY. All must be open,
  * and none may be moving: a move relies on records of one slot.
  */
-function severalSlotsFault(
+function severalSlotsError(
   ownership: Ownership,
   { machineVersion, sessionId }: CommandContext,
   { bytes, end, hasId, kind, payload }: RecordView,
@@ -72,26 +72,26 @@ function severalSlotsFault(
   redirect: Redirect,
 ): string | undefined {
   if (machineVersion < IMPORT_SLOTS_SINCE || kind !== RecordKind.exec || hasId) return CROSS_SLOT;
-  let fault: string | undefined;
+  let error: string | undefined;
   for (
     let at = commandsAt(kind, bytes, payload, end), isFirst = true;
-    at < end && fault === undefined;
+    at < end && error === undefined;
     isFirst = false
   ) {
     at = parseMultibulk(args, bytes, at, end, 0x7fff_ffff, RECORD_BYTES_MAX);
     if (at < 0) break;
     const spec = table.lookup(args);
-    if (isFirst && spec?.name !== 'imported') fault = CROSS_SLOT;
-    else if (ownership.giving !== undefined || ownership.hasForeignKeys) fault = MOVING;
+    if (isFirst && spec?.name !== 'imported') error = CROSS_SLOT;
+    else if (ownership.giving !== undefined || ownership.hasForeignKeys) error = MOVING;
     else if (spec !== undefined && spec.keyFlags?.[0] !== 'not_key')
       pushKeyPositions(spec, args, (position) => {
-        if (fault !== undefined || position >= args.count) return;
+        if (error !== undefined || position >= args.count) return;
         const slot = keySlot(bytes, args.start(position), args.end(position));
-        if (!ownership.open.has(slot) && args.latin1(position) !== IMPORT_KEY) fault = redirect(slot, sessionId);
+        if (!ownership.open.has(slot) && args.latin1(position) !== IMPORT_KEY) error = redirect(slot, sessionId);
       });
   }
   args.reset(NO_BYTES);
-  return fault;
+  return error;
 }
 
 /** Returns the slot of a waiting command's keys, or SEVERAL_SLOTS for one that waited before there were shards. */
@@ -104,12 +104,12 @@ export function slotOfWaiter({ keys }: Waiter): number {
 export function endForeignWaits(waiters: Waiters, { owned }: Ownership, sink: WaitingSink, redirect: Redirect): void {
   for (const waiter of waiters) {
     const slot = slotOfWaiter(waiter);
-    const fault = waiter.db !== 0 ? OTHER_DATABASE : slot === SEVERAL_SLOTS ? CROSS_SLOT : undefined;
-    if (fault === undefined && owned.has(slot)) continue;
+    const error = waiter.db !== 0 ? OTHER_DATABASE : slot === SEVERAL_SLOTS ? CROSS_SLOT : undefined;
+    if (error === undefined && owned.has(slot)) continue;
     waiters.remove(waiter);
     const reply = sink.beginWaiting(waiter);
     if (reply === undefined) continue;
-    reply.error(fault ?? redirect(slot, waiter.session));
+    reply.error(error ?? redirect(slot, waiter.session));
     sink.endWaiting(waiter);
   }
 }

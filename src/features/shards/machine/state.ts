@@ -231,8 +231,8 @@ export class Ownership {
     if (attempt <= (earlier?.attempt ?? 0)) return STALE;
     if (this.taking?.from === from) this.refuseTaking();
     if (this.taking !== undefined) return `TRYAGAIN shard ${this.name} is taking slots from shard ${this.taking.from}`;
-    const fault = this.#obstacle(slots);
-    if (fault !== undefined) return fault;
+    const error = this.#obstacle(slots);
+    if (error !== undefined) return error;
     this.taking = { from, slots, attempt, steps: 0 };
     this.announcedSilenceMs = 0;
     return undefined;
@@ -327,8 +327,8 @@ export class Ownership {
   claim(slots: SlotSet, mayCancel = false): string | undefined {
     if (this.taking !== undefined) return `TRYAGAIN shard ${this.name} is taking slots from shard ${this.taking.from}`;
     const own = slots.common(this.open);
-    const fault = own.isEmpty ? this.#obstacle(slots) : `ERR shard ${this.name} has the slots ${own.text} already`;
-    if (fault !== undefined) return fault;
+    const error = own.isEmpty ? this.#obstacle(slots) : `ERR shard ${this.name} has the slots ${own.text} already`;
+    if (error !== undefined) return error;
     if (mayCancel) this.#claimed = slots;
     this.#addUnconfirmed(slots, NO_DATA_MS);
     this.#gain(slots);
@@ -386,7 +386,7 @@ export class Ownership {
   /** Undefined for a group without shards. Fields are in a fixed order, since the digest covers the JSON. */
   get record(): OwnershipRecord | undefined {
     if (!this.isSharded) return undefined;
-    const { name, open, changes, lastAttempt, move, fault, giving, taking, unconfirmed, strays } = this;
+    const { name, open, changes, lastAttempt, move, fault: error, giving, taking, unconfirmed, strays } = this;
     return {
       name,
       owned: this.#kept.text,
@@ -394,7 +394,7 @@ export class Ownership {
       changes,
       lastAttempt,
       move: move && asTexts(move),
-      fault,
+      fault: error,
       giving: giving && asTexts(giving),
       taking: taking && asTexts(taking),
       doubt: unconfirmed && asTexts(unconfirmed),

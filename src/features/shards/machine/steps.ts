@@ -60,7 +60,7 @@ export function nameAt(args: Args, i: number): string | undefined {
 }
 
 /** Returns an error text if the keys of a group would be out of reach in a shard with these slots. */
-export function strandedKeysFault({ keyspace }: Pick<CommandContext, 'keyspace'>, slots: SlotSet): string | undefined {
+export function strandedKeysError({ keyspace }: Pick<CommandContext, 'keyspace'>, slots: SlotSet): string | undefined {
   for (let number = 1; number < keyspace.databases; number++)
     if (keyspace.database(number).size > 0) return `ERR a shard has only database 0, and database ${number} has keys`;
   return keyspace.database(0).size > 0 && slots.size < SlotSet.ALL.size
@@ -77,8 +77,8 @@ function becomeShard(context: CommandContext): string | void {
   const [name, slots] = [nameAt(args, 3), slotsAt(args, 4)];
   if (name === undefined || slots === undefined) return Errors.syntax;
   if (ownership.isSharded) return `ERR this cluster is shard ${ownership.name} already`;
-  const fault = strandedKeysFault(context, slots);
-  if (fault !== undefined) return fault;
+  const error = strandedKeysError(context, slots);
+  if (error !== undefined) return error;
   // Earlier ids name no slot, so they could not move with their keys.
   onceOf(context).ids.forgetBefore(Infinity);
   // Keys are never given up for another shard's claim.
@@ -183,7 +183,7 @@ const OWN_STEPS: ReadonlyMap<string, readonly [words: number, step: Step]> = new
  * Returns an error text unless a shard sent the step, and its arguments from `at` on are this shard's name, another name
  * and an attempt. A forged step could open a slot twice.
  */
-function addressFault(context: CommandContext, at: number): string | undefined {
+function addressError(context: CommandContext, at: number): string | undefined {
   const { args, isFromLink, isOwnRecord, machineVersion } = context;
   const ownership = ownershipOf(context);
   const [to = '', from = ''] = [at, at + 1].map((i) =>
@@ -219,8 +219,8 @@ export function handover(context: CommandContext): void {
   if (step !== undefined && !context.isOwnRecord) return reply.error(`ERR only a shard's leader logs HANDOVER ${verb}`);
   if (step !== undefined && args.count === words) return replyOutcome(reply, step(context) ?? undefined);
   const wanted = verb === 'TAKE' ? 8 : verb === 'OPEN' ? 9 : verb === 'REFUSE' ? 6 : 0;
-  const fault = args.count === wanted ? addressFault(context, TO) : Errors.syntax;
-  if (fault !== undefined) reply.error(fault);
+  const error = args.count === wanted ? addressError(context, TO) : Errors.syntax;
+  if (error !== undefined) reply.error(error);
   else if (verb === 'REFUSE') reply.simple(ownership.refuse(shardAt(args, FROM), args.integer(ATTEMPT)));
   else replyOutcome(reply, (verb === 'TAKE' ? take : open)(context) ?? undefined);
 }
@@ -272,8 +272,8 @@ function receiveIds(context: CommandContext): string | undefined {
   if ((args.count - FIRST_ITEM) % 2 !== 0) return Errors.syntax;
   for (let i = FIRST_ITEM; i < args.count; i += 2) {
     const span = args.integer(i);
-    const fault = span >= 0 ? onceOf(context).ids.adopt(span, args.view(i + 1)) : Errors.syntax;
-    if (fault !== undefined) return fault;
+    const error = span >= 0 ? onceOf(context).ids.adopt(span, args.view(i + 1)) : Errors.syntax;
+    if (error !== undefined) return error;
   }
   return undefined;
 }
@@ -281,7 +281,7 @@ function receiveIds(context: CommandContext): string | undefined {
 export function receive(context: CommandContext): void {
   const { args, reply } = context;
   const ownership = ownershipOf(context);
-  const misaddressed = addressFault(context, 2);
+  const misaddressed = addressError(context, 2);
   if (misaddressed !== undefined) return reply.error(misaddressed);
   const { taking } = ownership;
   const step = args.integer(5);
@@ -290,16 +290,16 @@ export function receive(context: CommandContext): void {
   if (step <= taking.steps) return reply.ok();
   // The step counts first, and a failed one ends the attempt: it may have left some of its keys.
   ownership.stepped();
-  let fault: string | undefined = Errors.syntax;
+  let error: string | undefined = Errors.syntax;
   try {
-    if (args.is(6, 'KEYS')) fault = receiveKeys(context, taking.slots, FIRST_ITEM);
-    else if (args.is(6, 'IDS')) fault = receiveIds(context);
+    if (args.is(6, 'KEYS')) error = receiveKeys(context, taking.slots, FIRST_ITEM);
+    else if (args.is(6, 'IDS')) error = receiveIds(context);
     else if (context.machineVersion >= PARTS_SINCE) {
-      if (args.is(6, 'LARGE')) fault = receiveLarge(context, taking.slots);
-      else if (args.is(6, 'INSTALL')) fault = installLarge(context, taking.slots);
+      if (args.is(6, 'LARGE')) error = receiveLarge(context, taking.slots);
+      else if (args.is(6, 'INSTALL')) error = installLarge(context, taking.slots);
     }
   } finally {
-    if (fault !== undefined) ownership.refuseTaking();
+    if (error !== undefined) ownership.refuseTaking();
   }
-  replyOutcome(reply, fault);
+  replyOutcome(reply, error);
 }

@@ -223,13 +223,13 @@ export class CommonItems {
       const error = await this.#takeItem(shard, kind, name, adopts);
       if (error === undefined) continue;
       isWhole = false;
-      const fault = `${kind} ${name} ${error}`;
-      if (fault !== this.#warned && error.startsWith('ERR '))
+      const problem = `${kind} ${name} ${error}`;
+      if (problem !== this.#warned && error.startsWith('ERR '))
         this.#server.log.warn(
           { shard, kind, name, error },
           "another shard's change cannot be applied here; will retry",
         );
-      this.#warned = fault;
+      this.#warned = problem;
     }
     if (isWhole && adopts && origin !== undefined)
       isWhole = (await this.#log('origin', origin.name, 0, origin.timeMs, 'TAKEN')) === undefined;

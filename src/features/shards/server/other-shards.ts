@@ -236,7 +236,7 @@ export class OtherShards implements OtherShardsApi {
     link.take(report, isDirect);
   }
 
-  #isFirstFault(name: string): boolean {
+  #isFirstError(name: string): boolean {
     return !this.#warned.has(name) && this.#warned.add(name).has(name);
   }
 
@@ -398,7 +398,7 @@ export class OtherShards implements OtherShardsApi {
       link.lose();
     } catch (thrown) {
       link.lose();
-      if (this.#listed.get(name) === link && !this.isSeeking && this.#isFirstFault(name))
+      if (this.#listed.get(name) === link && !this.isSeeking && this.#isFirstError(name))
         this.#options.logger.warn(
           { shard: name, error: errorText(thrown) },
           'another shard does not answer; will retry',
@@ -426,7 +426,7 @@ export class OtherShards implements OtherShardsApi {
       this.#answered.add(seed);
     } catch (thrown) {
       const address = endpointText(seed);
-      if (this.#links.size === 0 && !this.isSeeking && this.#isFirstFault(address))
+      if (this.#links.size === 0 && !this.isSeeking && this.#isFirstError(address))
         this.#options.logger.warn(
           { seed: address, error: errorText(thrown) },
           'a shard seed does not answer; will retry',

@@ -92,15 +92,15 @@ function isReport(value: unknown): value is ShardReport {
 
 /** Reads a list of reports. Throws if it is malformed; `from` names its source. */
 export function parseReports(json: string, from: string): ShardReport[] {
-  const fault = `${from} has no valid list of shards`;
+  const error = `${from} has no valid list of shards`;
   let value: unknown;
   try {
     value = JSON.parse(json);
   } catch (thrown) {
-    throw new OperationalError('PEER', fault, { cause: thrown });
+    throw new OperationalError('PEER', error, { cause: thrown });
   }
   if (Array.isArray(value) && value.every(isReport)) return value;
-  throw new OperationalError('PEER', fault);
+  throw new OperationalError('PEER', error);
 }
 
 export const leaderOf = ({ leader, members }: ShardReport): ReportedMember | undefined =>

@@ -95,20 +95,20 @@ export class ShardLink {
     const candidates = members
       .map((member) => ({ id: member.id, at: endpointOf(member, this.#options.isTls) }))
       .sort((a, b) => rank(a.at, a.id) - rank(b.at, b.id));
-    const faults: string[] = [];
+    const errors: string[] = [];
     for (const { at } of candidates) {
       try {
         const opened = await this.#options.open(at);
         if (opened.shard === name && (opened.id ?? wanted) === wanted) return opened;
         opened.connection.close();
-        faults.push(
+        errors.push(
           `${endpointText(at)} belongs to ${opened.shard === name ? 'another cluster of that name' : `shard ${opened.shard}`}`,
         );
       } catch (thrown) {
-        faults.push(errorText(thrown));
+        errors.push(errorText(thrown));
       }
     }
-    throw new OperationalError('PEER', `shard ${name} cannot be reached: ${faults.join('; ')}`);
+    throw new OperationalError('PEER', `shard ${name} cannot be reached: ${errors.join('; ')}`);
   }
 
   /** Sends a command on the shared connection. Returns the reply and the address that gave it. */

@@ -2,7 +2,7 @@
 import { OperationalError } from '../../../base/errors.ts';
 import { Key } from '../../../base/registry.ts';
 import { Errors } from '../../../commands/errors.ts';
-import { type MachinePart, type PartSource, type SavedParts, sidecarFault } from '../../../commands/machine-part.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../../../commands/machine-part.ts';
 import type { JudgedCommand } from '../../../commands/rules.ts';
 import type { ApplyRules, MachineHost, RecordRole } from '../../../engine/machine/definition.ts';
 import type { WaitingSink } from '../../../engine/machine/waiters.ts';
@@ -60,7 +60,7 @@ class RolePart implements MachinePart, RecordRole {
 
   load({ fields }: PartSource): void {
     const saved = fields['following'];
-    if (saved !== undefined && !isStandbyState(saved)) throw sidecarFault('its role towards other clusters is damaged');
+    if (saved !== undefined && !isStandbyState(saved)) throw sidecarError('its role towards other clusters is damaged');
     this.clusterRole.restore(saved);
   }
 

@@ -138,12 +138,12 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     const report = yield* reportOf(remote);
     const { role } = report.state;
     const { address } = remote;
-    let fault = mismatchWith(this.#server, address, report);
+    let error = mismatchWith(this.#server, address, report);
     // In a planned change neither cluster is a primary, and the addresses may need correcting just then.
     if (role.kind !== 'primary' && (mayDelete || report.cluster !== this.#primary?.id))
-      fault = `${address} is no primary: its primary is at ${nameOf(role.primary)}`;
-    if (report.cluster === this.#server.options.clusterId) fault = `${address} is a node of this very cluster`;
-    if (fault !== undefined) throw new OperationalError('CONFIG', fault);
+      error = `${address} is no primary: its primary is at ${nameOf(role.primary)}`;
+    if (report.cluster === this.#server.options.clusterId) error = `${address} is a node of this very cluster`;
+    if (error !== undefined) throw new OperationalError('CONFIG', error);
     return report.cluster;
   }
 

@@ -50,8 +50,8 @@ export function* loadFullCopy(server: Host, link: CopyLink): Job {
   const primary = nameOf(link.primary);
   const [first] = yield* pagesOf(link.remote, ['COPY']);
   // The old state is not given up for a copy that cannot become whole.
-  const fault = server.ceiling.copyFault(first!.head.dataBytes ?? 0);
-  if (fault !== undefined) throw new OperationalError('CONFIG', fault);
+  const error = server.ceiling.copyError(first!.head.dataBytes ?? 0);
+  if (error !== undefined) throw new OperationalError('CONFIG', error);
   allowSilence(link.remote, cutMs(first!.head.dataBytes ?? 0));
   const pages = new CopyPages(link);
   if (link.position !== undefined && engine.machine.version >= STAGING_SINCE && hasRoom(server)) {

@@ -258,8 +258,8 @@ class Visit implements CopyLink {
     if (engine.logQuota.isFull)
       throw new OperationalError('CONFIG', "this cluster's log has reached log-disk-bytes-max");
     // A standby cannot refuse its primary's writes, so it falls behind instead.
-    const fault = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.copyFault() : undefined;
-    if (fault !== undefined) throw new OperationalError('CONFIG', fault);
+    const error = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.copyError() : undefined;
+    if (error !== undefined) throw new OperationalError('CONFIG', error);
     const { steps } = this.#state;
     yield* submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
     this.#state = clusterRoleOf(engine.machine).state;

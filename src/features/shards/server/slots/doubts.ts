@@ -52,8 +52,8 @@ function* collect(network: ShardNetwork, own: OwnershipRecord, names: Set<string
     const reply = yield* askShard(network, name, ['SLOTS']);
     const record = parseOwnership(reply);
     if (record?.name !== name) return `shard ${name} does not answer: ${reply.slice(0, 200)}`;
-    const fault = disagreement(own, record);
-    if (fault !== undefined) return fault;
+    const error = disagreement(own, record);
+    if (error !== undefined) return error;
     records.push(record);
     const more = names.size === records.length ? [...records.flatMap(presentIn), ...lastReceivers(records)] : [];
     for (const other of more) if (other !== own.name && holderOf(own.lines ?? [], other) !== NOBODY) names.add(other);

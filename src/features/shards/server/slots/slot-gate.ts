@@ -14,7 +14,7 @@ import type { CommandCheck } from '../../../../server/service.ts';
 import type { SessionView } from '../../../../server/sessions/session-view.ts';
 import { ownershipOf } from '../../machine/part.ts';
 import type { Ownership } from '../../machine/state.ts';
-import { strandedKeysFault } from '../../machine/steps.ts';
+import { strandedKeysError } from '../../machine/steps.ts';
 import { channelRefusal } from '../shard-channels.ts';
 import type { ShardOptions } from './shard-options.ts';
 
@@ -109,7 +109,7 @@ export class SlotGate implements CommandCheck {
     const { isLeader, machine } = this.#server.engine;
     if (this.#shard?.firstSlots.size !== SlotSet.ALL.size || !machine.bootstrapped) return false;
     const isNew = machine.keyspace.database(0).size === 0 && (this.#shard.hasSeeds === true || isLeader);
-    return !isNew && strandedKeysFault(machine, SlotSet.ALL) === undefined;
+    return !isNew && strandedKeysError(machine, SlotSet.ALL) === undefined;
   }
 
   /** Returns whether the command, or the transaction that it runs, may use closed slots in this way. */

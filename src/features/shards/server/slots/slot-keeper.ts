@@ -5,7 +5,7 @@ import { LeaderJobs, REST_MS, sleep } from '../../../../server/links/jobs.ts';
 import { SHARDS_SINCE } from '../../machine/commands.ts';
 import { ownershipOf } from '../../machine/part.ts';
 import { ROSTER_SINCE } from '../../machine/roster.ts';
-import { strandedKeysFault } from '../../machine/steps.ts';
+import { strandedKeysError } from '../../machine/steps.ts';
 import { askOthers } from './doubts.ts';
 import { MoveSource, type MoveSourceHost } from './giver.ts';
 import { logHandover } from './job-steps.ts';
@@ -143,7 +143,7 @@ export class SlotKeeper {
     const { machine } = this.#server.engine;
     const reason =
       machine.role.writeRefusal === undefined
-        ? strandedKeysFault(machine, firstSlots)?.replace(/^ERR /, '')
+        ? strandedKeysError(machine, firstSlots)?.replace(/^ERR /, '')
         : 'it takes no writes: promote it first';
     if (reason === undefined)
       return yield* logHandover(this.#server, hasSeeds ? 'JOIN' : 'SHARD', name, firstSlots.text);
