@@ -36,7 +36,7 @@ import { Proposals, type Proposal } from './proposals.ts';
 import { Readiness } from './readiness.ts';
 import { makeReads, type Reads } from './reads.ts';
 import { RecordReplies } from './record-replies.ts';
-import { REFUSED_AGAIN, RefusedCommands } from './refused-commands.ts';
+import { REFUSED_AGAIN, PoisonCommands } from './refused-commands.ts';
 import { withoutGrowth } from './refused-records.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
 import { WriteTimings } from './write-timings.ts';
@@ -106,7 +106,7 @@ export class Engine implements ApplyHost {
   takeovers = 0;
   /** Reason why the log can't be written. While set, no write is taken. */
   logFailure: LogFailure | undefined;
-  readonly #refused = new RefusedCommands();
+  readonly #refused = new PoisonCommands();
   /** Callbacks of the node's own records, which have session 0. */
   readonly #internal = new InternalRecords();
   readonly sink: RecordReplies;

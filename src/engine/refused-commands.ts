@@ -10,7 +10,7 @@ function commandsOf(kind: number, payload: Uint8Array): Uint8Array {
   return payload.subarray(commandsAt(kind, payload, 0, payload.length));
 }
 
-export class RefusedCommands {
+export class PoisonCommands {
   #records: readonly Uint8Array[] = [];
   #list: readonly { readonly kind: number; readonly commands: Uint8Array }[] = [];
 

@@ -1,5 +1,5 @@
 // Interfaces through which the server's parts and features see it. server.ts implements them, and no part imports that.
-import type { AccountApi, Refused, Where } from '../commands/acl/api.ts';
+import type { AccountApi, Denied, Where } from '../commands/acl/api.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import type { ReplicaApi, StockReplica } from '../commands/server/replica-api.ts';
 import type { MachineFeature } from '../engine/machine/definition.ts';
@@ -152,7 +152,7 @@ export interface ServerHost extends ServerApi {
     refreshesUsers(session: SessionView): boolean;
     writes(session: SessionView, sequence: number): void;
     scopeOf(session: SessionView): Scope;
-    refused(session: number, user: User, refused: Refused, where: Where): void;
+    refused(session: number, user: User, refused: Denied, where: Where): void;
     loggedOut(session: SessionView): void;
     /** Changes the password on all nodes; '': none is needed. */
     setDefaultPassword(password: string, done: (error: string | undefined) => void): void;

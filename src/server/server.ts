@@ -49,7 +49,7 @@ import { Replicas } from './replicas/replicas.ts';
 import { Roles } from './roles.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
 import { Accounts } from './sessions/accounts.ts';
-import { Admission } from './sessions/admission.ts';
+import { ConnectionAdmission } from './sessions/admission.ts';
 import { BlockedClients } from './sessions/blocked-clients.ts';
 import { ClientList } from './sessions/client-list.ts';
 import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.ts';
@@ -75,7 +75,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly replyPool = new ReplyPool(() => this.clientMemory.replyBytesMax);
   readonly log: Logger;
   readonly sessions = new Sessions();
-  readonly #admission: Admission = new Admission(this);
+  readonly #admission: ConnectionAdmission = new ConnectionAdmission(this);
   readonly clientMemory: ClientMemory;
   readonly blocked: BlockedClients = new BlockedClients(this);
   readonly pubsub: PubSub<SessionView>;

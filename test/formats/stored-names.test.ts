@@ -5,7 +5,7 @@ import { expect, expectTypeOf, test } from 'vitest';
 import { ENTRY_HEADER_BYTES } from '../../src/base/entry.ts';
 import type { MemberView } from '../../src/base/inquiry.ts';
 import type { SnapshotterProgress } from '../../src/base/interfaces/publisher.ts';
-import type { Refusal } from '../../src/base/refusals.ts';
+import type { PoisonRefusal } from '../../src/base/refusals.ts';
 import type { BeginLine, CallLine, FaultLine } from '../../src/cli/chaos/history-file.ts';
 import { Machine } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
@@ -100,7 +100,7 @@ test('types that are written as JSON keep their fields', () => {
   expectTypeOf<'lastWhole' | 'heardMs'>().toExtend<keyof Standby>();
   expectTypeOf<'cluster' | 'addresses' | 'isShard' | 'nowMs' | 'state'>().toExtend<keyof StandbyReport>();
   expectTypeOf<'position' | 'epoch' | 'asOfMs' | 'behindEntries'>().toExtend<keyof PageHead>();
-  expectTypeOf<'index' | 'record' | 'atMs' | 'by'>().toExtend<keyof Refusal>();
+  expectTypeOf<'index' | 'record' | 'atMs' | 'by'>().toExtend<keyof PoisonRefusal>();
   expectTypeOf<'refusal'>().toExtend<keyof MemberView>();
   expectTypeOf<'fault'>().toExtend<keyof SnapshotterProgress>();
   expectTypeOf<'fault'>().toExtend<keyof FaultLine>();

@@ -6,7 +6,7 @@ import type { User } from './user.ts';
 /** toplevel: when it is sent, also after MULTI. multi: at EXEC, after the rules have changed. lua: in a script. */
 export type Where = 'toplevel' | 'multi' | 'lua';
 
-export interface Refused {
+export interface Denied {
   readonly text: string;
   readonly reason: DenialReason;
   /** Command, key, channel or database, as latin1. */

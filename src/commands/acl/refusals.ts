@@ -2,7 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
-import type { Refused, Where } from './api.ts';
+import type { Denied, Where } from './api.ts';
 import type { DenialReason } from './rights.ts';
 import type { Scope, User } from './user.ts';
 
@@ -36,14 +36,14 @@ export const scopeOf = ({ db, keyspace, machineVersion }: CommandContext): Scope
   databases: keyspace.databases,
 });
 
-export function refusalOf(
+export function denialOf(
   user: User,
   table: Declarations,
   spec: CommandDeclaration,
   args: Args,
   where: Where,
   scope: Scope,
-): Refused | undefined {
+): Denied | undefined {
   const denial = user.denial(table, spec, args, scope);
   if (denial === undefined) return undefined;
   const { reason, position } = denial;
@@ -60,14 +60,14 @@ export function refusalOf(
  * Returns an error text if the user may not run this command. Apply checks again, since the client's node may have had
  * older rules.
  */
-export function refusalIn(
+export function denialIn(
   context: CommandContext,
   table: Declarations,
   spec: CommandDeclaration,
   where: Where,
 ): string | undefined {
   const { args, sessionId, user, users } = context;
-  const refused = user && refusalOf(user, table, spec, args, where, scopeOf(context));
+  const refused = user && denialOf(user, table, spec, args, where, scopeOf(context));
   if (refused !== undefined && sessionId !== 0) users?.watcher?.refused(sessionId, user!, refused, where);
   return refused?.text;
 }

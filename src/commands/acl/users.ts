@@ -8,7 +8,7 @@
 //   counts for a later user.
 import { MiB, USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
-import type { Refused, Where } from './api.ts';
+import type { Denied, Where } from './api.ts';
 import type { RuleCheck } from './selector.ts';
 import { DEFAULT_USER, NOBODY, User, UserState, applyRules } from './user.ts';
 
@@ -37,7 +37,7 @@ export interface UsersWatcher {
   /** Called when all users but the default one are replaced. */
   replaced(): void;
   /** Called when a client of this node sent a command that its user may not run. */
-  refused(client: number, user: User, refused: Refused, where: Where): void;
+  refused(client: number, user: User, refused: Denied, where: Where): void;
 }
 
 export interface UserLine {

@@ -5,7 +5,7 @@
 // command. A handler runs to its end whatever the budget says; the script stops afterwards.
 import { formatDouble17 } from '../../base/double.ts';
 import { Args } from '../../resp/args.ts';
-import { refusalIn, scopeOf } from '../acl/refusals.ts';
+import { denialIn, scopeOf } from '../acl/refusals.ts';
 import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { NO_SLOT } from '../cluster/slots.ts';
 import { CommandContext } from '../context.ts';
@@ -194,7 +194,7 @@ export class ScriptCalls {
     if (callable === undefined) return Refusal.forbidden;
     if (context.user !== undefined) {
       context.args = this.#args;
-      const refused = refusalIn(context, this.#table, spec, 'lua');
+      const refused = denialIn(context, this.#table, spec, 'lua');
       if (refused !== undefined) return refused;
     }
     const elsewhere =

@@ -19,7 +19,7 @@ import { SERVING } from '../../base/record-envelope.ts';
 import { Key, Registry } from '../../base/registry.ts';
 import { isSettingAt, ReplicatedSettings, settingNamesAt } from '../../base/replicated-settings.ts';
 import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
-import { refusalIn, scopeOf } from '../../commands/acl/refusals.ts';
+import { denialIn, scopeOf } from '../../commands/acl/refusals.ts';
 import { Users } from '../../commands/acl/users.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
@@ -517,7 +517,7 @@ export class Machine implements MachineHost {
     // Commands that are logged in another form had their arguments checked before.
     const error =
       (spec.forLog === undefined ? this.table.argumentsError(spec, args) : undefined) ??
-      (context.user && refusalIn(context, this.table, spec, context.mayWait ? 'toplevel' : 'multi')) ??
+      (context.user && denialIn(context, this.table, spec, context.mayWait ? 'toplevel' : 'multi')) ??
       (this.role.writeRefusal && roleRefusal(context, spec));
     if (error !== undefined) {
       context.reply.error(error);

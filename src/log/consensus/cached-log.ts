@@ -14,7 +14,7 @@ import type { LogPlace } from '../../base/log-place.ts';
 import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { describeRecord, recordAt, type RecordDescription } from '../../base/record-envelope.ts';
 import type { Entry, RaftStorage } from '../raft/types.ts';
-import { Refusals } from './refusals.ts';
+import { PoisonRefusals } from './refusals.ts';
 
 /** Members that entries may be sent to; a part of RaftNode. */
 export interface Company {
@@ -27,7 +27,7 @@ export class CachedLog implements RaftStorage {
   readonly #company: () => Company;
   readonly #discard: (bytes: Uint8Array) => void;
   readonly #leadsRarely: boolean;
-  readonly refusals: Refusals;
+  readonly refusals: PoisonRefusals;
   /**
    * Entries [#cache[#head].index, lastIndex]. Slots before #head are undefined, so that evicted entries can be freed.
    */
@@ -49,7 +49,7 @@ export class CachedLog implements RaftStorage {
     this.#store = store;
     this.#company = company;
     this.#discard = discard;
-    this.refusals = new Refusals(store);
+    this.refusals = new PoisonRefusals(store);
   }
 
   get hardState(): HardState {

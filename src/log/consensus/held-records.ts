@@ -27,7 +27,7 @@ import type { PoisonState } from '../../base/interfaces/link.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { RaftNode } from '../raft/raft.ts';
-import { encodeRefusal, type Refusals } from './refusals.ts';
+import { encodeRefusal, type PoisonRefusals } from './refusals.ts';
 
 /** Standing of a member to an entry. */
 export const Standing = {
@@ -91,7 +91,7 @@ export interface PoisonRecordsOptions {
     'role' | 'leader' | 'term' | 'commit' | 'committedInTerm' | 'configuration' | 'propose' | 'hasData'
   >;
   readonly marks: ApplyHistory;
-  readonly refusals: Refusals;
+  readonly refusals: PoisonRefusals;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly memberName: (id: number) => string;

@@ -33,7 +33,7 @@ export interface IncarnationChange {
 /** First machine version whose builds know witnesses. */
 const WITNESS_SINCE = 6;
 
-export type Admission =
+export type PeerVerdict =
   { readonly admit: true; readonly muted: boolean } | { readonly admit: false; readonly reason: string };
 
 const encoder = new TextEncoder();
@@ -115,7 +115,7 @@ export class Incarnations {
     return isWitness(pin) && isWitness(this.logged(node) ?? pin);
   }
 
-  admit(peer: PeerIdentity, logVersion: number): Admission {
+  admit(peer: PeerIdentity, logVersion: number): PeerVerdict {
     const name = this.#addresses.find(peer.nodeId)?.name ?? `with id ${peer.nodeId}`;
     if (this.#addresses.standing(peer.nodeId) === 'removed') {
       return { admit: false, reason: removalText(name, this.#addresses.newest.index) };

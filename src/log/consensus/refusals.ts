@@ -12,7 +12,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, makeEntry } from '../../base
 import { firstOf, type LogPlace } from '../../base/log-place.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
-import { effectiveEntry, REFUSALS, refusalsFrom, type Refusal } from '../../base/refusals.ts';
+import { effectiveEntry, REFUSALS, refusalsFrom, type PoisonRefusal } from '../../base/refusals.ts';
 import type { Entry } from '../raft/types.ts';
 
 export function encodeRefusal({ index, record }: LogPlace, atMs: number): Uint8Array {
@@ -25,7 +25,7 @@ export function encodeRefusal({ index, record }: LogPlace, atMs: number): Uint8A
   );
 }
 
-function decodeRefusal(entry: Uint8Array): Refusal | undefined {
+function decodeRefusal(entry: Uint8Array): PoisonRefusal | undefined {
   const { op, index, record, atMs } = JSON.parse(
     new TextDecoder().decode(entry.subarray(ENTRY_HEADER_BYTES)),
   ) as Record<string, unknown>;
@@ -34,9 +34,9 @@ function decodeRefusal(entry: Uint8Array): Refusal | undefined {
     : undefined;
 }
 
-export class Refusals {
+export class PoisonRefusals {
   /** Refusals whose entry is in the log, committed or not. */
-  #list: readonly Refusal[];
+  #list: readonly PoisonRefusal[];
   /**
    * Returns the index up to which entries are committed and on this disk. Replaced once there is a Raft core; earlier,
    * no refused record is read.
@@ -48,7 +48,7 @@ export class Refusals {
     this.settledIndex = () => store.hardState.commit;
   }
 
-  get all(): readonly Refusal[] {
+  get all(): readonly PoisonRefusal[] {
     return this.#list;
   }
 
@@ -56,7 +56,7 @@ export class Refusals {
     return this.#list.length === 0;
   }
 
-  of({ index, record }: LogPlace): Refusal | undefined {
+  of({ index, record }: LogPlace): PoisonRefusal | undefined {
     return this.#list.find((refusal) => refusal.index === index && refusal.record === record);
   }
 
@@ -66,13 +66,13 @@ export class Refusals {
   }
 
   /** First refused record whose refusal may still be lost. */
-  get unsettled(): Refusal | undefined {
+  get unsettled(): PoisonRefusal | undefined {
     if (this.isEmpty) return undefined;
     const settledIndex = this.settledIndex();
     return firstOf(this.#list.filter(({ by }) => by > settledIndex));
   }
 
-  get #settled(): readonly Refusal[] {
+  get #settled(): readonly PoisonRefusal[] {
     if (this.isEmpty) return this.#list;
     const settledIndex = this.settledIndex();
     return this.#list.filter(({ by }) => by <= settledIndex);
@@ -107,7 +107,7 @@ export class Refusals {
     return this.isEmpty ? [] : this.#set([]);
   }
 
-  #set(list: readonly Refusal[]): Iterable<readonly [string, Uint8Array]> {
+  #set(list: readonly PoisonRefusal[]): Iterable<readonly [string, Uint8Array]> {
     this.#list = list;
     return [[REFUSALS, new TextEncoder().encode(JSON.stringify(list))]];
   }

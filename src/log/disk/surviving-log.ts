@@ -5,7 +5,7 @@
 import { must } from '../../base/assert.ts';
 import { ENTRY_BYTES_MAX, KiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import { effectiveEntry, REFUSALS, refusalsFrom, type Refusal } from '../../base/refusals.ts';
+import { effectiveEntry, REFUSALS, refusalsFrom, type PoisonRefusal } from '../../base/refusals.ts';
 import type { LogKeys } from './log-keys.ts';
 import { readEntry, SegmentReader } from './segment-reader.ts';
 import { inspectLog, type InspectedLog } from './wal-recovery.ts';
@@ -26,7 +26,7 @@ export class SurvivingLogFile {
   readonly damage: string | undefined;
   readonly #found: InspectedLog;
   readonly #reader: SegmentReader;
-  readonly #refusals: readonly Refusal[];
+  readonly #refusals: readonly PoisonRefusal[];
 
   /** Throws OperationalError if nothing can be read. */
   constructor(place: string, keys: LogKeys) {

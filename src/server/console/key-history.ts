@@ -4,7 +4,7 @@
 // What must hold: at most one replay runs on a node. A user sees the past only of keys that it may DUMP now.
 import { isCount } from '../../base/checks.ts';
 import { errorText } from '../../base/errors.ts';
-import { refusalOf } from '../../commands/acl/refusals.ts';
+import { denialOf } from '../../commands/acl/refusals.ts';
 import type { ServerHost } from '../host.ts';
 import { argsOf, wordsOf } from './json-replies.ts';
 import type { Words } from './local-client.ts';
@@ -177,6 +177,6 @@ export class KeyHistory {
     const args = argsOf(words);
     const databases = machine.bootstrapped ? machine.keyspace.databases : 0;
     const scope = { machineVersion: machine.version, db, databases };
-    return refusalOf(account, table, table.lookup(args)!, args, 'toplevel', scope)?.text;
+    return denialOf(account, table, table.lookup(args)!, args, 'toplevel', scope)?.text;
   }
 }

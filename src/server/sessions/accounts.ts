@@ -8,7 +8,7 @@
 //   node with users in its files serves nobody.
 import { errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
-import type { AccountApi, Refused, RefusedEntry, UserFileApi, Where } from '../../commands/acl/api.ts';
+import type { AccountApi, Denied, RefusedEntry, UserFileApi, Where } from '../../commands/acl/api.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databases.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
@@ -267,7 +267,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     return true;
   }
 
-  refused(client: number, user: User, { reason, object }: Refused, context: Where): void {
+  refused(client: number, user: User, { reason, object }: Denied, context: Where): void {
     const session = this.#server.sessions.get(client);
     if (session !== undefined) this.#note(session, { reason, object, context, username: user.name });
   }

@@ -40,7 +40,7 @@ const PROTECTED =
   'In this mode connections are only accepted from the loopback interface. Set requirepass on every node, or "protected-mode no" ' +
   'if the network is trusted, and connect again.';
 
-export class Admission {
+export class ConnectionAdmission {
   readonly #server: Host;
   readonly #guests = new Set<SessionView>();
   readonly #snapshotters = new Set<SessionView>();

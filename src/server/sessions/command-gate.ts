@@ -1,5 +1,5 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
-import { refusalOf } from '../../commands/acl/refusals.ts';
+import { denialOf } from '../../commands/acl/refusals.ts';
 import { otherDatabaseError, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
@@ -8,7 +8,7 @@ import { clientAddressOf, endpointOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
 import { stopsBefore } from '../info/metrics-source.ts';
 import { subscribedError } from '../pubsub/client-feeds.ts';
-import type { Admission } from './admission.ts';
+import type { ConnectionAdmission } from './admission.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 
@@ -19,9 +19,9 @@ type Host = Pick<
 
 export class CommandGate {
   readonly #server: Host;
-  readonly #admission: Admission;
+  readonly #admission: ConnectionAdmission;
 
-  constructor(server: Host, admission: Admission) {
+  constructor(server: Host, admission: ConnectionAdmission) {
     this.#server = server;
     this.#admission = admission;
   }
@@ -95,7 +95,7 @@ export class CommandGate {
     const isJudgedLater =
       spec.class === 'read' && !transaction.active && session.readConsistency.kind === 'linearizable';
     if (account.isFree || isJudgedLater) return undefined;
-    const refused = refusalOf(account, table, spec, args, 'toplevel', accounts.scopeOf(session));
+    const refused = denialOf(account, table, spec, args, 'toplevel', accounts.scopeOf(session));
     if (refused === undefined) return undefined;
     if (!accounts.knowsUsers) return accounts.noUsersError;
     if (!accounts.refreshesUsers(session))

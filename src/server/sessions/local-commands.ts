@@ -2,7 +2,7 @@
 // reused, and the expired keys that reads met.
 import { assert } from '../../base/assert.ts';
 import { Prng } from '../../base/prng.ts';
-import { refusalIn } from '../../commands/acl/refusals.ts';
+import { denialIn } from '../../commands/acl/refusals.ts';
 import { coreTypes } from '../../commands/all.ts';
 import type { ServerApi } from '../../commands/api.ts';
 import { CROSS_SLOT, keySlot, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';
@@ -234,7 +234,7 @@ export class LocalCommands {
       // A single read is checked only here, against the users at this time.
       const isAsked = context.user !== undefined && (spec.class === 'read' || context.session.inExec);
       const refused = isAsked
-        ? refusalIn(context, this.#server.table, spec, context.session.inExec ? 'multi' : 'toplevel')
+        ? denialIn(context, this.#server.table, spec, context.session.inExec ? 'multi' : 'toplevel')
         : undefined;
       // A copy may have begun while the read waited.
       const error = refused ?? context.role.refusalOf(spec);

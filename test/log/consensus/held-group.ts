@@ -5,7 +5,7 @@ import { sealEntry } from '../../../src/base/entry.ts';
 import type { LogPlace } from '../../../src/base/log-place.ts';
 import { entryOf } from '../../../src/log/consensus/cached-log.ts';
 import { PoisonRecords, type PoisonMessage } from '../../../src/log/consensus/held-records.ts';
-import { Refusals } from '../../../src/log/consensus/refusals.ts';
+import { PoisonRefusals } from '../../../src/log/consensus/refusals.ts';
 import { ApplyMarks, EngineMarks, nameCurrent } from '../../../src/log/disk/apply-marks.ts';
 import { initialConfiguration } from '../../../src/log/raft/membership.ts';
 import type { Entry } from '../../../src/log/raft/types.ts';
@@ -30,7 +30,7 @@ export class Member {
   isRejoining = false;
   marks!: ApplyMarks;
   poison!: PoisonRecords;
-  refusals!: Refusals;
+  refusals!: PoisonRefusals;
   #engine!: EngineMarks;
   readonly #store = {
     write: (bytes: Uint8Array, at: number): void => {
@@ -52,7 +52,7 @@ export class Member {
     const { clock, raftOf, sent } = this.#group;
     this.marks = new ApplyMarks(this.#store, this.#bytes, new Uint8Array(16).fill(1), lastIndex);
     this.#engine = new EngineMarks(this.marks.forEngine(0), this.#store);
-    this.refusals = new Refusals({ meta: () => undefined, hardState: { term: 0, vote: 0, commit: 0 } });
+    this.refusals = new PoisonRefusals({ meta: () => undefined, hardState: { term: 0, vote: 0, commit: 0 } });
     this.refusals.settledIndex = () => this.#group.commit;
     for (const entry of this.#group.log) void this.refusals.appended([entry], 0);
     this.delivered = 0;
