@@ -16,7 +16,7 @@ import { benchJoin } from './join.mjs';
 import { benchKey } from './key.mjs';
 import { benchLatency } from './latency.mjs';
 import { benchLeaderboard } from './leaderboard.mjs';
-import { benchWitness } from './log-only.mjs';
+import { benchWitness } from './witness.mjs';
 import { benchLong } from './long.mjs';
 import { benchMemcached } from './memcached.mjs';
 import { benchMemory } from './memory.mjs';

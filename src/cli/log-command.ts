@@ -12,8 +12,8 @@ import { restoreLines, timeText, warningsTo } from '../platform/terminal.ts';
 import { END, Restore, type RestoreEvents, type RestoreTarget } from '../snapshots/restore.ts';
 import { Survivor } from '../snapshots/survivor.ts';
 import { AuditedWriters } from './audited-writers.ts';
+import { ChangeReporter } from './change-reporter.ts';
 import { ChangeFile, readChanges, rowText } from './change-rows.ts';
-import { ChangeReporter } from './change-teller.ts';
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 

@@ -69,7 +69,7 @@ export async function serve(file: string | undefined, directives: readonly strin
   const witness = witnessConfig(file, words);
   if (witness !== undefined) {
     for (const flag of [...V8_FLAGS, ...V8_FLAGS_WITNESS]) setFlagsFromString(flag);
-    const { serveWitness } = await import('../node/log-only/node.ts');
+    const { serveWitness } = await import('../node/witness/node.ts');
     return serveWitness(witness, await tlsOf(witness.values), parent?.create);
   }
   const [{ loadConfig }, { Access }] = await Promise.all([

@@ -29,15 +29,15 @@ import { isEssential, LOG_FULL, LogQuota } from './log-quota.ts';
 import { LogVersion } from './log-version.ts';
 import type { Machine } from './machine/machine.ts';
 import { type Origin, RecordBuilder, type RecordKind } from './machine/record-codec.ts';
+import { withoutGrowth } from './out-of-memory-filter.ts';
 import { isKept, NOT_LEADER, OutboundForwards, type Forward } from './outbound-forwards.ts';
 import { Outbox } from './outbox.ts';
+import { REFUSED_AGAIN, PoisonCommands } from './poison-commands.ts';
 import { ProposalResolver, NOT_APPLIED } from './proposal-resolver.ts';
 import { Proposals, type Proposal } from './proposals.ts';
 import { Readiness } from './readiness.ts';
 import { makeReads, type Reads } from './reads.ts';
 import { RecordReplies } from './record-replies.ts';
-import { REFUSED_AGAIN, PoisonCommands } from './refused-commands.ts';
-import { withoutGrowth } from './refused-records.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
 import { WriteTimings } from './write-timings.ts';
 

@@ -7,10 +7,10 @@
 // - A restored machine is used only if consensus accepts it, and then before the next entry is applied.
 // - Consensus, which cuts the log after published snapshots, is notified of one only once this node has found it where
 //   the record says: anyone who may write can log such a record, and another node's object store may not be ours.
-import type { LogBase } from '../base/log-base.ts';
 import type { ConsensusMessage, EngineLink, SnapshotReference } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
-import type { ChunkAnswer, ChunkRequest } from '../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from '../base/interfaces/snapshot-chunks.ts';
+import type { LogBase } from '../base/log-base.ts';
 import type { Machine } from './machine/machine.ts';
 import { encodeReference } from './snapshot-reference.ts';
 

@@ -5,7 +5,7 @@ import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { LogBase } from '../base/log-base.ts';
-import { engineBase } from '../log/consensus/held-records.ts';
+import { engineBase } from '../log/consensus/poison-records.ts';
 import { openApplyMarks, type SharedMarks } from '../log/disk/apply-marks.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { PinoLogger, type LoggerOptions } from '../platform/logger.ts';

@@ -16,7 +16,7 @@ import { DEFINITION, FEATURES } from '../features/all.ts';
 import { EngineMarks, nameCurrent } from '../log/disk/apply-marks.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
-import { PeerChunks } from '../log/peers/peer-pieces.ts';
+import { PeerChunks } from '../log/peers/peer-chunks.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
 import { PinoLogger } from '../platform/logger.ts';

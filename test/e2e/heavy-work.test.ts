@@ -1,9 +1,9 @@
 // Work that is small in bytes and large in time, on real processes: no record of it may run so long that a node ends.
 import { expect, test } from 'vitest';
 import { startCluster } from './lib/cluster.ts';
-import { addressOf, fieldOf, holdfast } from './lib/following.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { ErrorReply } from './lib/resp.ts';
+import { addressOf, fieldOf, holdfast } from './lib/standby.ts';
 import { until } from './lib/until.ts';
 
 const RECORD_SECONDS = 3;

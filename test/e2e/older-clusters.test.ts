@@ -1,7 +1,6 @@
 // Shards, and a primary with its standby, go on with what earlier commits wrote. The fixtures of one more commit are
 // made by MAKE_OLDER_DATA=COMMIT npx vitest run test/e2e/older-clusters.test.ts
 import { expect, test } from 'vitest';
-import { addressOf, fieldOf, holdfast } from './lib/following.ts';
 import type { TestNode } from './lib/node-process.ts';
 import {
   ITEMS,
@@ -18,6 +17,7 @@ import {
   type Pair,
 } from './lib/older-clusters.ts';
 import { ErrorReply } from './lib/resp.ts';
+import { addressOf, fieldOf, holdfast } from './lib/standby.ts';
 import { until } from './lib/until.ts';
 
 const made = process.env['MAKE_OLDER_DATA'];

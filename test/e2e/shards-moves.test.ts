@@ -2,9 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
-import { addressOf, holdfast } from './lib/following.ts';
 import { HoldfastProcess, runHoldfast, type TestNode } from './lib/node-process.ts';
 import { keyOfShard, slotOfKey, startShards } from './lib/shards.ts';
+import { addressOf, holdfast } from './lib/standby.ts';
 import { until } from './lib/until.ts';
 
 const isOrdered = async (node: TestNode): Promise<boolean> =>

@@ -4,11 +4,11 @@ import path from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { Cluster, tempDir } from './lib/cluster.ts';
-import { addressOf } from './lib/following.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { olderBuild, PREVIOUS_VERSION_COMMIT } from './lib/older-build.ts';
 import { ErrorReply } from './lib/resp.ts';
 import { keyOfShard, SHARD_SECRET, type Shards, slotOfKey, startShards } from './lib/shards.ts';
+import { addressOf } from './lib/standby.ts';
 import { until } from './lib/until.ts';
 
 const [KEY, OTHER_KEY] = [keyOfShard(0, 2), keyOfShard(1, 2)];

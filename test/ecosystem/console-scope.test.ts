@@ -3,9 +3,9 @@ import path from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
 import { startCluster } from '../e2e/lib/cluster.ts';
-import { addressOf, caughtUp, holdfast } from '../e2e/lib/following.ts';
 import type { TestNode } from '../e2e/lib/node-process.ts';
 import { keyOfShard, slotOfKey, startShards } from '../e2e/lib/shards.ts';
+import { addressOf, caughtUp, holdfast } from '../e2e/lib/standby.ts';
 import { until } from '../e2e/lib/until.ts';
 import { Browser, browserMissing } from './lib/browser.ts';
 

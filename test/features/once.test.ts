@@ -6,7 +6,7 @@ import { withRefused } from '../../src/base/record-envelope.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { RecordKind, RecordView } from '../../src/engine/machine/record-codec.ts';
-import { withoutGrowth } from '../../src/engine/refused-records.ts';
+import { withoutGrowth } from '../../src/engine/out-of-memory-filter.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { OnceIds } from '../../src/features/once/machine/ids.ts';
 import { onceOf } from '../../src/features/once/machine/records.ts';

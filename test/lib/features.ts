@@ -1,14 +1,14 @@
 // Reaches into the features of a server in this process.
 import { FEATURES } from '../../src/features/all.ts';
 import { CHANGES_API } from '../../src/features/changes/machine/command.ts';
-import type { ChangeStream } from '../../src/features/changes/server/feed.ts';
+import type { ChangeStream } from '../../src/features/changes/server/change-stream.ts';
 import { shards, startShards } from '../../src/features/shards/feature.ts';
 import { SHARDS_API } from '../../src/features/shards/machine/api.ts';
 import type { Shards } from '../../src/features/shards/server/shards.ts';
 import type { ShardOptions } from '../../src/features/shards/server/slots/shard-options.ts';
 import type { SlotKeeper } from '../../src/features/shards/server/slots/slot-keeper.ts';
 import { STANDBY_API } from '../../src/features/standby/machine/api.ts';
-import type { StandbyServer } from '../../src/features/standby/server/follow.ts';
+import type { StandbyServer } from '../../src/features/standby/server/standby-server.ts';
 import type { Feature, ServerHost } from '../../src/server/host.ts';
 
 /** Returns all features. With `shard`, the node is a shard's without the directives for that. */

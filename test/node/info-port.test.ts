@@ -6,7 +6,7 @@ import {
   INFO_CLIENTS_MAX,
   InfoPort,
   type InfoPortOptions,
-} from '../../src/node/log-only/info-port.ts';
+} from '../../src/node/witness/info-port.ts';
 
 const silent = (): void => undefined;
 

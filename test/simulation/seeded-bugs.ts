@@ -535,7 +535,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'a record is refused though not everybody was asked',
     edits: [
       E(
-        'src/log/consensus/held-records.ts',
+        'src/log/consensus/poison-records.ts',
         'if (!haveAllPromised || ended.length < endedMin)',
         'if (ended.length < endedMin)',
       ),

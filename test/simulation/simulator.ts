@@ -17,13 +17,13 @@ import { Consumer } from './consumer.ts';
 import { SimDisk, type DiskBugs } from './disk.ts';
 import { FatalRecords } from './fatal-records.ts';
 import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
-import { Witnesses, type WitnessProfile } from './log-only.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Scheduler } from './scheduler.ts';
 import { Snapshots, type SnapshotProfile } from './snapshots.ts';
 import { Trace, Violation } from './trace.ts';
+import { Witnesses, type WitnessProfile } from './witnesses.ts';
 import { Workload, type WorkloadProfile } from './workload.ts';
 
 /** Bugs that a test of the simulation injects. */

@@ -24,7 +24,7 @@ export interface EndedRecord extends LogPlace {
 
 /** Promise to apply nothing from this place's entry on until the leader has decided on the place. */
 export interface ApplyPromise extends LogPlace {
-  /** Round of the leader's question that this promise answers (held-records.ts). */
+  /** Round of the leader's question that this promise answers (poison-records.ts). */
   readonly round: number;
 }
 

@@ -11,7 +11,7 @@ import type { LogBase } from '../log-base.ts';
 import type { MajorityClocks } from '../log-clock.ts';
 import type { LogPlace } from '../log-place.ts';
 import type { RecordDescription } from '../record-envelope.ts';
-import type { ChunkAnswer, ChunkRequest } from './snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from './snapshot-chunks.ts';
 
 /** Reference to a snapshot, the state after the entry at `index`. Only the code that restores it reads `reference`. */
 export interface SnapshotReference {
@@ -170,7 +170,7 @@ export interface LogState {
   readonly heldBytes: number;
 }
 
-/** State of records that end every process that applies them (src/log/consensus/held-records.ts). */
+/** State of records that end every process that applies them (src/log/consensus/poison-records.ts). */
 export interface PoisonState {
   /** Record that ended a process, here or on another member, and is not decided on. */
   readonly at: LogPlace | undefined;

@@ -1,5 +1,5 @@
 // Observers of a node: clients on the peer port that tail its committed log without being members (their side is
-// src/base/interfaces/log-feed.ts), and members that fetch a snapshot (src/base/interfaces/snapshot-pieces.ts). Real:
+// src/base/interfaces/log-feed.ts), and members that fetch a snapshot (src/base/interfaces/snapshot-chunks.ts). Real:
 // src/log/peers/tcp-peers.ts. src/log/consensus/log-feed.ts answers them.
 //
 // What must hold:
@@ -7,7 +7,7 @@
 //   requests.
 // - An observer has one request at a time. Sending a second before the first is answered ends its connection, and so
 //   does any message other than a fetch of the log or a request for a chunk of a snapshot.
-import type { ChunkAnswer, ChunkRequest } from './snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from './snapshot-chunks.ts';
 
 export interface FeedAnswer {
   /**

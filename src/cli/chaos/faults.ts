@@ -3,10 +3,10 @@ import fs from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Prng } from '../../base/prng.ts';
 import { writeFatalCommand } from './fatal-command.ts';
-import { leaveLogAhead } from './log-only-faults.ts';
 import { replaceMember, wipeMember } from './member-faults.ts';
 import type { Trouble } from './network.ts';
 import type { Changed, ChaosNodes, Cluster } from './nodes.ts';
+import { leaveLogAhead } from './witness-faults.ts';
 
 /** Longest pause, longer than an election. */
 const HOLD_MS_MAX = 4000;

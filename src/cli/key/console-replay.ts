@@ -13,8 +13,8 @@ import { readCatalog } from '../../snapshots/catalog.ts';
 import { END } from '../../snapshots/restore.ts';
 import { soundSnapshots } from '../../snapshots/stored-snapshot.ts';
 import { AuditedWriters } from '../audited-writers.ts';
+import { ChangeReporter } from '../change-reporter.ts';
 import { afterText, senderText } from '../change-rows.ts';
-import { ChangeReporter } from '../change-teller.ts';
 import { PastKeys } from './past-keys.ts';
 import { ARCHIVE_WAIT_MS, type PastOrder, pastState } from './past-state.ts';
 

@@ -17,7 +17,7 @@ import type { UserFileApi } from './api.ts';
 import { ACL_CATEGORIES } from './categories.ts';
 import { CommandNames } from './command-names.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from './databases.ts';
-import { scopeOf } from './refusals.ts';
+import { scopeOf } from './denials.ts';
 import { effectiveRules } from './rights.ts';
 import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleError, type Selector } from './selector.ts';
 import { applyRules, DEFAULT_USER, hashOf, UserState } from './user.ts';

@@ -5,7 +5,7 @@
 // command. A handler runs to its end whatever the budget says; the script stops afterwards.
 import { formatDouble17 } from '../../base/double.ts';
 import { Args } from '../../resp/args.ts';
-import { denialIn, scopeOf } from '../acl/refusals.ts';
+import { denialIn, scopeOf } from '../acl/denials.ts';
 import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
 import { NO_SLOT } from '../cluster/slots.ts';
 import { CommandContext } from '../context.ts';

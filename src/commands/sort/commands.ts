@@ -3,7 +3,7 @@ import { exactStrtod, isBlank, textEnd } from '../../base/strtod.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
-import { mayReadAll } from '../acl/refusals.ts';
+import { mayReadAll } from '../acl/denials.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { eventOrDel } from '../effects/events.ts';

@@ -19,7 +19,7 @@ import { SERVING } from '../../base/record-envelope.ts';
 import { Key, Registry } from '../../base/registry.ts';
 import { isSettingAt, ReplicatedSettings, settingNamesAt } from '../../base/replicated-settings.ts';
 import { DATABASE_RULES_SINCE } from '../../commands/acl/databases.ts';
-import { denialIn, scopeOf } from '../../commands/acl/refusals.ts';
+import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';

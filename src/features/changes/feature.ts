@@ -2,7 +2,7 @@
 import { guarded } from '../../server/apply-listener.ts';
 import type { Feature } from '../../server/host.ts';
 import { CHANGES_API, CHANGES_HELP, changesSubcommand } from './machine/command.ts';
-import { ChangeStream } from './server/feed.ts';
+import { ChangeStream } from './server/change-stream.ts';
 
 export const changes: Feature = {
   subcommands: [changesSubcommand],

@@ -6,8 +6,8 @@ import { STANDBY_API } from './machine/api.ts';
 import { STANDBY_HELP, standbySubcommands } from './machine/commands.ts';
 import { clusterRoleOf, installRole } from './machine/part.ts';
 import { nameOf } from './machine/state.ts';
-import { StandbyServer } from './server/follow.ts';
 import { standbyFields, type StandbyInfo, writeStandbyMetrics } from './server/info.ts';
+import { StandbyServer } from './server/standby-server.ts';
 
 function start(server: ServerHost): Service {
   const { engine, observers, replicas } = server;

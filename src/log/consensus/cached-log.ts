@@ -8,13 +8,13 @@
 import { must } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { EntryKind, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
+import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { LOG_CACHE_ALONE_BYTES, LOG_CACHE_BYTES } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import type { LogPlace } from '../../base/log-place.ts';
-import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { describeRecord, recordAt, type RecordDescription } from '../../base/record-envelope.ts';
 import type { Entry, RaftStorage } from '../raft/types.ts';
-import { PoisonRefusals } from './refusals.ts';
+import { PoisonRefusals } from './poison-refusals.ts';
 
 /** Members that entries may be sent to; a part of RaftNode. */
 export interface Company {

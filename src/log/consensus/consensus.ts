@@ -25,7 +25,6 @@ import { CachedLog } from './cached-log.ts';
 import { CommitNotifier } from './commit-notifier.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
 import { Departures } from './departures.ts';
-import { PoisonRecords } from './held-records.ts';
 import { LeaderNotifier } from './leader-notifier.ts';
 import { LeadershipTransfer } from './leadership-transfer.ts';
 import { LogFeedServer } from './log-feed.ts';
@@ -42,6 +41,7 @@ import {
   encodeRaftHead,
   raftBody,
 } from './peer-message.ts';
+import { PoisonRecords } from './poison-records.ts';
 import { ProposalIndex } from './proposal-index.ts';
 import { ProposalQueue } from './proposal-queue.ts';
 import { raftConfig } from './raft-config.ts';

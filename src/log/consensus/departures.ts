@@ -1,5 +1,5 @@
 // Log index at which the group last lost a member's knowledge: the member was removed, or came back without its data.
-// It can't be asked what it told clients, so no earlier record is refused without an operator (held-records.ts). An
+// It can't be asked what it told clients, so no earlier record is refused without an operator (poison-records.ts). An
 // entry that is later truncated still counts, which errs on the safe side.
 import { decodeConfiguration, type Configuration } from '../../base/configuration.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';

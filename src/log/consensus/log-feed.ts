@@ -7,14 +7,14 @@
 //   (FEED_SHARE). Raft never waits for an observer.
 // - An observer that does not read costs no more than one answer; the transport ends its connection.
 import { errorText } from '../../base/errors.ts';
-import { MiB } from '../../base/limits.ts';
 import type { Clock, Timer } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObserverTransport } from '../../base/interfaces/observers.ts';
-import type { ChunkAnswer } from '../../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer } from '../../base/interfaces/snapshot-chunks.ts';
+import { MiB } from '../../base/limits.ts';
 import type { Entry } from '../raft/types.ts';
-import { ChunkServer } from './piece-server.ts';
+import { ChunkServer } from './chunk-server.ts';
 
 export const FEED_ANSWER_BYTES_MAX = 1 * MiB;
 /** Share of this thread's time for all observers together. */

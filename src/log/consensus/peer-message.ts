@@ -13,7 +13,7 @@
 //  [10, wallMs, isReady]         wall clock of the sender, and whether it could serve clients if it led (builds of
 //                                machine version 3 neither send nor read that); only to machine version 2 or later
 //  [11]                          from engine to engine; body: one part, opaque here; only to machine version 3 or later
-//  [12, 1, round, index, record, standing]   standing of the sender to a poison record (held-records.ts);
+//  [12, 1, round, index, record, standing]   standing of the sender to a poison record (poison-records.ts);
 //                                            like the
 //                                next two, only to machine version 4 or later
 //  [12, 2, round, index, record, promises]   the leader asks for the standing
@@ -26,12 +26,12 @@ import { isCount } from '../../base/checks.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../../base/configuration.ts';
 import { entryError, entryIndex, entryKind, entryTerm } from '../../base/entry.ts';
 import { greatest } from '../../base/extremes.ts';
-import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import type { ConsensusMessage, EngineMessage } from '../../base/interfaces/link.ts';
+import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';
-import { isStanding, type PoisonMessage } from './held-records.ts';
+import { isStanding, type PoisonMessage } from './poison-records.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
 
 export type PeerMessage =

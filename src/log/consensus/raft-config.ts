@@ -12,8 +12,8 @@ import {
 import type { RaftConfig } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
-import { replayBase } from './held-records.ts';
 import { CONFIGURATIONS } from './member-news.ts';
+import { replayBase } from './poison-records.ts';
 
 export function raftConfig(options: ConsensusOptions, log: CachedLog, hasData: (id: number) => boolean): RaftConfig {
   const { id, store, electionTicks, heartbeatTicks, tickMs, leaseDriftMs, readConsistency, rejoining, random } =

@@ -5,7 +5,7 @@
 import { must } from '../../base/assert.ts';
 import { ENTRY_BYTES_MAX, KiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
-import { effectiveEntry, REFUSALS, refusalsFrom, type PoisonRefusal } from '../../base/refusals.ts';
+import { effectiveEntry, REFUSALS, refusalsFrom, type PoisonRefusal } from '../../base/poison-refusals.ts';
 import type { LogKeys } from './log-keys.ts';
 import { readEntry, SegmentReader } from './segment-reader.ts';
 import { inspectLog, type InspectedLog } from './wal-recovery.ts';

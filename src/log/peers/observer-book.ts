@@ -2,9 +2,9 @@
 // tcp-peers.ts owns the connections. The guarantees are in src/base/interfaces/observers.ts.
 import { assert } from '../../base/assert.ts';
 import type { FeedAnswer, ObserverEvents } from '../../base/interfaces/observers.ts';
-import type { ChunkAnswer, ChunkRequest } from '../../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from '../../base/interfaces/snapshot-chunks.ts';
+import { decodeChunkRequest, encodeChunkAnswer, CHUNK_REQUEST } from './chunk-messages.ts';
 import { decodeFetch, encodeAnswer, headFields } from './feed-messages.ts';
-import { decodeChunkRequest, encodeChunkAnswer, CHUNK_REQUEST } from './piece-messages.ts';
 
 /** Most observers at a time. Others are refused, and may try again. */
 export const OBSERVERS_MAX = 8;

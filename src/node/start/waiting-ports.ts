@@ -8,10 +8,10 @@ import { MetricsText } from '../../server/info/metrics-text.ts';
 import { createClientListener } from '../../server/sockets/client-listener.ts';
 import { HttpPort, METRICS_TYPE, type HttpPage } from '../../server/sockets/http-port.ts';
 import { listenerOptionsOf, tlsWayOf } from '../listening.ts';
-import { InfoPort } from '../log-only/info-port.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { probePages } from '../probes.ts';
 import { VERSION } from '../version.ts';
+import { InfoPort } from '../witness/info-port.ts';
 
 /** Time in which a reason is not logged: nodes that start together wait for each other for a moment. */
 const QUIET_MS = 3000;

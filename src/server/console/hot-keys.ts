@@ -1,6 +1,6 @@
 // Finds the most used keys for the console: counts the next commands of this node's clients, those of scripts too.
 // Stops after a while, to spare a busy node. A search by HOTKEYS may run at the same time.
-import { denialOf } from '../../commands/acl/refusals.ts';
+import { denialOf } from '../../commands/acl/denials.ts';
 import type { User } from '../../commands/acl/user.ts';
 import { pushKeyPositions } from '../../commands/key-positions.ts';
 import type { ServerHost } from '../host.ts';

@@ -4,7 +4,7 @@
 // What must hold: at most one replay runs on a node. A user sees the past only of keys that it may DUMP now.
 import { isCount } from '../../base/checks.ts';
 import { errorText } from '../../base/errors.ts';
-import { denialOf } from '../../commands/acl/refusals.ts';
+import { denialOf } from '../../commands/acl/denials.ts';
 import type { ServerHost } from '../host.ts';
 import { argsOf, wordsOf } from './json-replies.ts';
 import type { Words } from './local-client.ts';

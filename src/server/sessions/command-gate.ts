@@ -1,5 +1,5 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
-import { denialOf } from '../../commands/acl/refusals.ts';
+import { denialOf } from '../../commands/acl/denials.ts';
 import { otherDatabaseError, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
@@ -8,7 +8,7 @@ import { clientAddressOf, endpointOf } from '../announced.ts';
 import type { ServerHost } from '../host.ts';
 import { stopsBefore } from '../info/metrics-source.ts';
 import { subscribedError } from '../pubsub/client-feeds.ts';
-import type { ConnectionAdmission } from './admission.ts';
+import type { ConnectionAdmission } from './connection-admission.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 

@@ -2,7 +2,7 @@
 // reused, and the expired keys that reads met.
 import { assert } from '../../base/assert.ts';
 import { Prng } from '../../base/prng.ts';
-import { denialIn } from '../../commands/acl/refusals.ts';
+import { denialIn } from '../../commands/acl/denials.ts';
 import { coreTypes } from '../../commands/all.ts';
 import type { ServerApi } from '../../commands/api.ts';
 import { CROSS_SLOT, keySlot, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';

@@ -2,7 +2,7 @@
 // `session.modes`, so that an ordinary command needs one comparison for all of them. The owner of a mode sets and
 // clears its bit.
 export const SessionMode = {
-  /** Admitted beyond maxclients until it identifies itself (admission.ts). */
+  /** Admitted beyond maxclients until it identifies itself (connection-admission.ts). */
   guest: 1,
   subscribed: 2,
   monitor: 4,

@@ -18,7 +18,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { must } from '../../base/assert.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
-import { MiB } from '../../base/limits.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -28,7 +27,8 @@ import {
   type Chunk,
   type ChunkPart,
   type ChunkReader,
-} from '../../base/interfaces/snapshot-pieces.ts';
+} from '../../base/interfaces/snapshot-chunks.ts';
+import { MiB } from '../../base/limits.ts';
 import { decodeNewest, namedManifest, type ManifestReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { syncPathAside } from '../../platform/fsync.ts';

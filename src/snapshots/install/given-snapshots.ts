@@ -7,7 +7,7 @@ import { copyBytes } from '../../base/bytes.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
-import { NEWEST_SNAPSHOT, type ChunkAnswer, type ChunkRequest } from '../../base/interfaces/snapshot-pieces.ts';
+import { NEWEST_SNAPSHOT, type ChunkAnswer, type ChunkRequest } from '../../base/interfaces/snapshot-chunks.ts';
 import { decodeReference, encodeNewest, encodeReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { manifestKeyOf } from '../catalog.ts';

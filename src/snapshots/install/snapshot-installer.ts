@@ -16,7 +16,7 @@ import {
   type ChunkAnswer,
   type ChunkReader,
   type ChunkRequest,
-} from '../../base/interfaces/snapshot-pieces.ts';
+} from '../../base/interfaces/snapshot-chunks.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import type { MachineDefinition } from '../../engine/machine/definition.ts';

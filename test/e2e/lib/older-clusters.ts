@@ -7,13 +7,13 @@ import { fileURLToPath } from 'node:url';
 import { expect, onTestFailed, onTestFinished } from 'vitest';
 import { PEER_PORT_OFFSET } from '../../../src/cli/embedded/free-ports.ts';
 import { Cluster, tempDir } from './cluster.ts';
-import { addressOf } from './following.ts';
 import { runHoldfast, TestNode } from './node-process.ts';
 import { olderBuild } from './older-build.ts';
 import { pack } from './older-data.ts';
 import { fixedPort } from './ports.ts';
 import { ErrorReply } from './resp.ts';
 import { SHARD_SECRET, slotOfKey } from './shards.ts';
+import { addressOf } from './standby.ts';
 import { until } from './until.ts';
 
 type Command = readonly (string | number)[];

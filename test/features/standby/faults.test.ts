@@ -1,7 +1,7 @@
 // Switchovers and forced failovers, at each crash point of docs/protocols.md and under random faults.
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { StandbyServer } from '../../../src/features/standby/server/follow.ts';
+import { StandbyServer } from '../../../src/features/standby/server/standby-server.ts';
 import type { Server } from '../../../src/server/server.ts';
 import { pair, type Region, type Regions } from './regions.ts';
 

@@ -6,7 +6,7 @@ import type { Logger } from '../../../src/base/interfaces/logger.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import type { Prng } from '../../../src/base/prng.ts';
 import { Consensus } from '../../../src/log/consensus/consensus.ts';
-import { WitnessEngine } from '../../../src/log/consensus/log-only-engine.ts';
+import { WitnessEngine } from '../../../src/log/consensus/witness-engine.ts';
 import { memberStanding } from '../../../src/log/founding/member-standing.ts';
 import type { NewMember, StartOptions } from '../../../src/log/founding/start-options.ts';
 import { knowsRemoval, Starter } from '../../../src/log/founding/starter.ts';

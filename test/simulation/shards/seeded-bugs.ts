@@ -15,7 +15,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
   bug(
     'a giver that gets no answer opens its slots again',
     ['one owner'],
-    'src/features/shards/server/slots/giver.ts',
+    'src/features/shards/server/slots/move-source.ts',
     "let verdict = 'none';",
     "let verdict = 'refused';",
   ),
@@ -53,7 +53,7 @@ export const SHARD_BUGS: readonly SeededBug[] = [
   bug(
     'changes during the copy are not sent after CLOSE',
     WRONG_DATA,
-    'src/features/shards/server/slots/giver.ts',
+    'src/features/shards/server/slots/move-source.ts',
     '(yield* sendAll(() => copy.nextKeys(true), send)) ??',
     '',
   ),

@@ -1,7 +1,7 @@
 // Seeded bugs in a standby's replication, switchovers and fencing.
 import type { SeededBug } from '../seeded-bugs.ts';
 
-const CLUSTER_ROLE = 'src/features/standby/machine/following.ts';
+const CLUSTER_ROLE = 'src/features/standby/machine/cluster-role.ts';
 const LINK = 'src/features/standby/server/link.ts';
 
 /** Rules that a write to a region which is no primary violates. */
@@ -71,7 +71,7 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     bug(
       'a replaced primary is told only once',
       ['fence'],
-      'src/features/standby/server/follow.ts',
+      'src/features/standby/server/standby-server.ts',
       'yield* withAnyNode(server.options, addresses, isTls,',
       "yield* this.#log(['LINK', 'FORGET', id]);\n    yield* withAnyNode(server.options, addresses, isTls,",
     ),

@@ -14,7 +14,7 @@ import {
   type ChunkAnswer,
   type ChunkReader,
   type ChunkRequest,
-} from '../../../src/base/interfaces/snapshot-pieces.ts';
+} from '../../../src/base/interfaces/snapshot-chunks.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { decodeNewest, encodeReference } from '../../../src/engine/snapshot-reference.ts';

@@ -14,7 +14,7 @@ import type { Reply } from '../../../resp/reply.ts';
 import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
 import { type PullRequest, STANDBY_API } from './api.ts';
-import type { Step } from './following.ts';
+import type { Step } from './cluster-role.ts';
 import { beginIdsOfStep, idsHorizonMs, receiveIds } from './ids.ts';
 import { clusterRoleOf } from './part.ts';
 import { applyStaged, installStaged } from './staged-copy.ts';

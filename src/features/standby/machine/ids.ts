@@ -7,7 +7,7 @@ import type { ReplicatedSettings } from '../../../base/replicated-settings.ts';
 import { Errors } from '../../../commands/errors.ts';
 import type { Args } from '../../../resp/args.ts';
 import { isHashKey, type OnceIds } from '../../once/machine/ids.ts';
-import type { Step } from './following.ts';
+import type { Step } from './cluster-role.ts';
 import type { Role } from './state.ts';
 
 export interface IdsHorizon {

@@ -8,7 +8,7 @@ import type { ApplyRules, MachineHost, RecordRole } from '../../../engine/machin
 import type { WaitingSink } from '../../../engine/machine/waiters.ts';
 import { IDS_TRAVEL_SINCE } from '../../once/machine/ids.ts';
 import { onceOf } from '../../once/machine/records.ts';
-import { ClusterRole } from './following.ts';
+import { ClusterRole } from './cluster-role.ts';
 import { idsHorizonMs } from './ids.ts';
 import { isStandbyState } from './state.ts';
 

@@ -17,7 +17,7 @@ import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
 import { cutMs } from '../../../server/replicas/whole-keys.ts';
 import type { PulledPage } from '../machine/api.ts';
-import type { Step } from '../machine/following.ts';
+import type { Step } from '../machine/cluster-role.ts';
 import { nameOf, type OtherCluster, type Position, STAGING_SINCE } from '../machine/state.ts';
 import { allowSilence, pagesOf } from './remote.ts';
 

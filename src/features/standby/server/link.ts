@@ -15,8 +15,8 @@ import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
 import type { PulledPage } from '../machine/api.ts';
+import type { Step } from '../machine/cluster-role.ts';
 import { clusterWords } from '../machine/commands.ts';
-import type { Step } from '../machine/following.ts';
 import { clusterRoleOf } from '../machine/part.ts';
 import {
   ADDRESSES_MAX,

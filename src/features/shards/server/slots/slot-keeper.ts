@@ -6,12 +6,12 @@ import { SHARDS_SINCE } from '../../machine/commands.ts';
 import { ownershipOf } from '../../machine/part.ts';
 import { ROSTER_SINCE } from '../../machine/roster.ts';
 import { strandedKeysError } from '../../machine/steps.ts';
-import { askOthers } from './doubts.ts';
-import { MoveSource, type MoveSourceHost } from './giver.ts';
 import { logHandover } from './job-steps.ts';
+import { MoveSource, type MoveSourceHost } from './move-source.ts';
 import { RosterKeeper } from './roster-keeper.ts';
 import type { ShardOptions } from './shard-options.ts';
 import type { SlotGate } from './slot-gate.ts';
+import { askOthers } from './unconfirmed-slots.ts';
 
 /** Silence of a source after which its attempt is refused, so that its keys go and other sources get their turn. */
 const TAKING_IDLE_MS = 10_000;

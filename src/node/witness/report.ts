@@ -2,7 +2,7 @@
 // or clients are absent.
 import type { MemberState } from '../../base/interfaces/link.ts';
 import { MACHINE_VERSION } from '../../base/machine-version.ts';
-import type { ConsensusStatus, WitnessEngine } from '../../log/consensus/log-only-engine.ts';
+import type { ConsensusStatus, WitnessEngine } from '../../log/consensus/witness-engine.ts';
 import { writeBuildInfo, writeConsensusMetrics } from '../../server/info/consensus-metrics.ts';
 import { MetricsText } from '../../server/info/metrics-text.ts';
 import type { TlsFacts } from '../../server/info/process-facts.ts';

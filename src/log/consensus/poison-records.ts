@@ -1,7 +1,7 @@
 // Decisions on records that ended a node's process. The leader asks how every member stands to the record, and decides:
 // - If a member has applied it, the record stays, for a client may have been answered. Nodes whose process it ended
 //   apply it again, without a time limit; if that ends the process once more, they start from a later snapshot.
-// - If no member has applied it, and it ended two members (or a single node twice), it is refused (refusals.ts).
+// - If no member has applied it, and it ended two members (or a single node twice), it is refused (poison-refusals.ts).
 // - Otherwise an operator may decide, with HOLDFAST REFUSE. A kill looks like a record that fills the memory, and is no
 //   proof against the record. So a node that gets no decision tries again by itself, with growing pauses.
 // Consensus does this without the machine, which can't get past the record.
@@ -19,15 +19,15 @@
 // - Witnesses apply nothing: they are not asked, and count nowhere above.
 // - A node that has stopped before an entry gives its engine nothing from that entry on.
 // - A node tries again only while no promise binds it, and from then on stands as one that is applying the entry.
-import type { LogBase } from '../../base/log-base.ts';
-import { firstOf, isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { ApplyHistory, EndedRecord } from '../../base/interfaces/apply-marks.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { PoisonState } from '../../base/interfaces/link.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
+import type { LogBase } from '../../base/log-base.ts';
+import { firstOf, isSamePlace, type LogPlace } from '../../base/log-place.ts';
 import type { RaftNode } from '../raft/raft.ts';
-import { encodeRefusal, type PoisonRefusals } from './refusals.ts';
+import { encodeRefusal, type PoisonRefusals } from './poison-refusals.ts';
 
 /** Standing of a member to an entry. */
 export const Standing = {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { engineBase, PoisonRecords } from '../../../src/log/consensus/held-records.ts';
-import { Group, type Member } from './held-group.ts';
+import { engineBase, PoisonRecords } from '../../../src/log/consensus/poison-records.ts';
+import { Group, type Member } from './poison-group.ts';
 
 const FATAL = { index: 50, record: 1 };
 

@@ -1,5 +1,5 @@
 // Chunks of snapshots, fetched from peers by a node that finds no snapshot of the cluster in its own object store.
-// Real: src/log/peers/peer-pieces.ts asks, src/log/consensus/piece-server.ts answers.
+// Real: src/log/peers/peer-chunks.ts asks, src/log/consensus/chunk-server.ts answers.
 //
 // What must hold:
 // - A request names a part of a snapshot by the reference of its manifest, never by a path; or it asks which snapshot

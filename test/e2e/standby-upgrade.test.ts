@@ -4,9 +4,9 @@ import { MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { anyWrites } from './lib/any-writes.ts';
 import { type Cluster, startCluster } from './lib/cluster.ts';
-import { addressOf, caughtUp, DEBUG, fieldOf, holdfast, sameDigests } from './lib/following.ts';
 import { olderBuild, PREVIOUS_VERSION_COMMIT } from './lib/older-build.ts';
 import { ErrorReply } from './lib/resp.ts';
+import { addressOf, caughtUp, DEBUG, fieldOf, holdfast, sameDigests } from './lib/standby.ts';
 import { until } from './lib/until.ts';
 
 const TIMEOUT_MS = 300_000;

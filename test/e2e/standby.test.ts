@@ -4,11 +4,11 @@ import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
 import { type Cluster, dumpOf, startCluster } from './lib/cluster.ts';
-import { addressOf, caughtUp, DEBUG, fieldOf, holdfast, sameDigests } from './lib/following.ts';
 import { Load } from './lib/load.ts';
 import { HoldfastProcess, runHoldfast, type TestNode } from './lib/node-process.ts';
 import { freePort } from './lib/ports.ts';
 import { ErrorReply, type Reply, type RespClient } from './lib/resp.ts';
+import { addressOf, caughtUp, DEBUG, fieldOf, holdfast, sameDigests } from './lib/standby.ts';
 import { pause, spreadText, until } from './lib/until.ts';
 
 const SECONDS = Number(process.env['STANDBY_SECONDS'] ?? 0);

@@ -1,6 +1,6 @@
 // Who is let in where every place is taken.
 import { describe, expect, test, vi } from 'vitest';
-import { GUEST_MS_MAX, GUESTS_MAX } from '../../../src/server/sessions/admission.ts';
+import { GUEST_MS_MAX, GUESTS_MAX } from '../../../src/server/sessions/connection-admission.ts';
 import { ManualNode } from '../manual-node.ts';
 
 const FULL = '-ERR max number of clients reached\r\n';

@@ -1,7 +1,7 @@
 // Runs a witness (`member-data no`): consensus on the main thread, without engine, data or snapshotter.
 import { randomBytes } from 'node:crypto';
+import { WitnessEngine } from '../../log/consensus/witness-engine.ts';
 import type { DataDirInit } from '../../log/disk/data-dir.ts';
-import { WitnessEngine } from '../../log/consensus/log-only-engine.ts';
 import { PinoLogger } from '../../platform/logger.ts';
 import { NodeClock } from '../../platform/node-clock.ts';
 import { notifyServiceManager } from '../../platform/service-manager.ts';

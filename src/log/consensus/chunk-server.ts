@@ -2,11 +2,11 @@
 //
 // What must hold: all observers together get CHUNK_BYTES_PER_SECOND_MAX, and each has one request under way, so that
 // they overload neither disk, network nor threads. Raft does not wait for them: they have connections of their own.
-import { MiB } from '../../base/limits.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
 import type { ObserverTransport } from '../../base/interfaces/observers.ts';
-import type { ChunkAnswer, ChunkRequest } from '../../base/interfaces/snapshot-pieces.ts';
+import type { ChunkAnswer, ChunkRequest } from '../../base/interfaces/snapshot-chunks.ts';
+import { MiB } from '../../base/limits.ts';
 
 export const CHUNK_BYTES_PER_SECOND_MAX = 64 * MiB;
 

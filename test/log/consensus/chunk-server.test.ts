@@ -1,9 +1,9 @@
 // The pace at which chunks of snapshots are given out, on manual time.
 import { expect, test } from 'vitest';
 import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
-import type { ChunkAnswer, ChunkRequest } from '../../../src/base/interfaces/snapshot-pieces.ts';
-import { CHUNK_BYTES_MAX } from '../../../src/base/interfaces/snapshot-pieces.ts';
-import { CHUNK_BYTES_PER_SECOND_MAX, ChunkServer } from '../../../src/log/consensus/piece-server.ts';
+import type { ChunkAnswer, ChunkRequest } from '../../../src/base/interfaces/snapshot-chunks.ts';
+import { CHUNK_BYTES_MAX } from '../../../src/base/interfaces/snapshot-chunks.ts';
+import { CHUNK_BYTES_PER_SECOND_MAX, ChunkServer } from '../../../src/log/consensus/chunk-server.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 
 const request: ChunkRequest = {

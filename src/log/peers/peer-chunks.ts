@@ -5,10 +5,10 @@
 import { assert } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
-import type { Chunk, ChunkReader, ChunkRequest } from '../../base/interfaces/snapshot-pieces.ts';
+import type { Chunk, ChunkReader, ChunkRequest } from '../../base/interfaces/snapshot-chunks.ts';
+import { decodeChunkAnswer, encodeChunkRequest } from './chunk-messages.ts';
 import { ObserverConnection, type FeedMember, type ObserverTimings } from './observer-connection.ts';
 import type { PeerTls } from './peer-dial.ts';
-import { decodeChunkAnswer, encodeChunkRequest } from './piece-messages.ts';
 
 export interface ChunkTimings extends ObserverTimings {
   /** Time after which a member that gives no chunk is left for another: its object store may not answer. */

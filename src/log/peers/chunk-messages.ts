@@ -15,7 +15,7 @@ import {
   CHUNK_PARTS,
   type ChunkAnswer,
   type ChunkRequest,
-} from '../../base/interfaces/snapshot-pieces.ts';
+} from '../../base/interfaces/snapshot-chunks.ts';
 import { headFields } from './feed-messages.ts';
 
 export const CHUNK_REQUEST = 8;

@@ -4,15 +4,15 @@
 // Such an entry is of kind `membership`, which the machine skips: JSON {op: 'refuse', index, record, atMs}.
 // What must hold:
 // - A refusal counts once its entry is committed and on this disk, so that no later start of this node misses it. Until
-//   then a node that has the entry gives its engine nothing from the record's entry on (held-records.ts), so there is
+//   then a node that has the entry gives its engine nothing from the record's entry on (poison-records.ts), so there is
 //   nothing to undo if the entry is lost.
 // - From then on every reader of the log (this node's engine, members, observers) gets the entry without the record.
 import { isCount } from '../../base/checks.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, makeEntry } from '../../base/entry.ts';
-import { firstOf, type LogPlace } from '../../base/log-place.ts';
 import type { LogStore } from '../../base/interfaces/log-store.ts';
+import { firstOf, type LogPlace } from '../../base/log-place.ts';
+import { effectiveEntry, REFUSALS, refusalsFrom, type PoisonRefusal } from '../../base/poison-refusals.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
-import { effectiveEntry, REFUSALS, refusalsFrom, type PoisonRefusal } from '../../base/refusals.ts';
 import type { Entry } from '../raft/types.ts';
 
 export function encodeRefusal({ index, record }: LogPlace, atMs: number): Uint8Array {
