@@ -63,7 +63,7 @@ export async function loadSimulation(more = []) {
       plugins: [edited(edits)],
     });
     const file = path.join(directory, 'simulation.mjs');
-    await bundle.write({ file, format: 'esm', sourcemap: 'inline' });
+    await bundle.write({ file, format: 'esm', sourcemap: 'inline', codeSplitting: false });
     await bundle.close();
     return await import(pathToFileURL(file).href);
   } finally {

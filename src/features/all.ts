@@ -1,8 +1,8 @@
 // Lists the features, and defines the machine that has them all.
 import { defineMachine, type MachineDefinition } from '../engine/machine/definition.ts';
-import type { Feature } from '../server/host.ts';
 import { bloom } from './bloom/feature.ts';
 import { changes } from './changes/feature.ts';
+import type { Feature } from './feature.ts';
 import { memcached } from './memcached/feature.ts';
 import { once } from './once/feature.ts';
 import { shards } from './shards/feature.ts';

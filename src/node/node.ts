@@ -13,6 +13,7 @@ import { REPLICATED_SETTING_NAMES } from '../base/replicated-settings.ts';
 import { Engine } from '../engine/engine.ts';
 import { Machine, type MachineReport } from '../engine/machine/machine.ts';
 import { DEFINITION, FEATURES } from '../features/all.ts';
+import { loadServices } from '../features/feature.ts';
 import { EngineMarks, nameCurrent } from '../log/disk/apply-marks.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
@@ -32,6 +33,7 @@ import { PortEngineLink } from '../platform/thread-link.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { Config } from '../server/config/config.ts';
 import { DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
+import type { StartService } from '../server/host.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
 import { drain } from '../server/sessions/drain.ts';
@@ -110,7 +112,7 @@ export class Node {
 
   async start(): Promise<void> {
     const { cell, link, ready: readiness } = this.#consensus;
-    const ready = await readiness;
+    const [ready, services] = await Promise.all([readiness, loadServices(FEATURES)]);
     this.#consensus.onDeath((reason) => {
       if (!this.#stopping) die(this.#logger, reason);
     });
@@ -118,7 +120,7 @@ export class Node {
     const config = new Config(this.#loaded, nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
-    const server = this.#makeServer(config, machine, ready);
+    const server = this.#makeServer(config, machine, ready, services);
     const resolutionMs = this.#loaded.values['stall-resolution-ms'];
     server.stalls = {
       engine: new StallWatch(watchStalls(resolutionMs), resolutionMs),
@@ -275,12 +277,12 @@ export class Node {
     };
   }
 
-  #makeServer(config: Config, machine: Machine, ready: ConsensusReady): Server {
+  #makeServer(config: Config, machine: Machine, ready: ConsensusReady, services: readonly StartService[]): Server {
     const { nodeId, clusterId, members } = ready;
     return new Server({
       config,
       table: machine.table,
-      features: FEATURES,
+      services,
       clock: this.#clock,
       entropy: this.#entropy,
       logger: this.#logger,

@@ -20,7 +20,6 @@ import type { ReplicaApi, StockReplica } from '../commands/server/replica-api.ts
 import type { CommandSpec, Wrapper } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
-import type { MachineFeature } from '../engine/machine/definition.ts';
 import type { Args } from '../resp/args.ts';
 import type { RequestDecoder } from '../resp/decoder.ts';
 import type { ReplyPool } from '../resp/reply-pool.ts';
@@ -46,15 +45,13 @@ import type { StalledWriters } from './sessions/stalled-writers.ts';
 import type { QueuedCommands } from './sessions/transaction.ts';
 import type { Snapshots } from './snapshots.ts';
 
-export interface Feature extends MachineFeature {
-  /** Starts the feature's work on a node, before any entry is applied. */
-  readonly start?: (server: ServerHost) => Service;
-}
+/** Starts a feature's work on a node, before any entry is applied. */
+export type StartService = (server: ServerHost) => Service;
 
 export interface ServerOptions {
   readonly config: Config;
   readonly table: CommandTable;
-  readonly features: readonly Feature[];
+  readonly services: readonly StartService[];
   readonly clock: Clock;
   readonly entropy: Entropy;
   readonly logger: Logger;

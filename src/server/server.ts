@@ -167,7 +167,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Call it once, before anything else. */
   attach(engine: Engine): void {
     this.#engine = engine;
-    this.services = this.options.features.flatMap(({ start }) => start?.(this) ?? []);
+    this.services = this.options.services.map((start) => start(this));
     engine.machine.scripting.stats = this.stats;
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
     const { clock, config, entropy } = this.options;

@@ -9,11 +9,12 @@ import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { Machine } from '../../src/engine/machine/machine.ts';
-import { DEFINITION, FEATURES } from '../../src/features/all.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
 import { Config } from '../../src/server/config/config.ts';
 import { Server } from '../../src/server/server.ts';
+import { SERVICES } from '../lib/features.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
 import { replyEnd } from './recorded-reply.ts';
 
@@ -203,7 +204,7 @@ export class OneNode {
       nodeVersion: 'test',
     };
     this.server = new Server({
-      features: FEATURES,
+      services: SERVICES,
       config,
       table: machine.table,
       clock,

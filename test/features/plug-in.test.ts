@@ -7,9 +7,11 @@ import type { MachinePart, PartSource, SavedParts } from '../../src/commands/mac
 import { family } from '../../src/commands/spec.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { FEATURES } from '../../src/features/all.ts';
-import type { Feature } from '../../src/server/host.ts';
+import { type Feature, loadServices } from '../../src/features/feature.ts';
+import type { ServerHost } from '../../src/server/host.ts';
 import { metricsSource } from '../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../src/server/info/metrics.ts';
+import type { Service } from '../../src/server/service.ts';
 import { SnapshotRestore } from '../../src/snapshots/machine-snapshot.ts';
 import { ManualNode } from '../server/manual-node.ts';
 import { silentReport } from '../snapshots/log-model.ts';
@@ -35,6 +37,23 @@ const TALLY = new Key<Tally>('the tally');
 const SEEN = new Key<string[]>('the commands seen');
 const command = family({ group: 'holdfast', since: '0.1.0', arity: 2, summary: 'For tests' });
 
+function start({ apis, checks, engine, observers }: ServerHost): Service {
+  const part = engine.machine.parts.get(TALLY);
+  const seen = apis.add(SEEN, []);
+  observers.add({ ran: ({ command }) => void seen.push(command!.name), recordEnded: () => undefined });
+  checks.add({ refusal: (_session, { name }) => (name === 'del' ? 'ERR not here' : undefined), stalls: () => false });
+  return {
+    info: [
+      {
+        section: 'tally',
+        own: { title: 'Tally', after: 'cpu', byDefault: true },
+        fields: () => [['tally', part.count]],
+      },
+    ],
+    writeMetrics: (text) => text.one('holdfast_tally', 'gauge', 'Count', part.count),
+  };
+}
+
 const tally: Feature = {
   subcommands: [
     command('tally', {
@@ -47,27 +66,16 @@ const tally: Feature = {
   ],
   help: ['TALLY', '    Count.'],
   install: ({ parts }) => void parts.add(TALLY, new Tally()),
-  start: ({ apis, checks, engine, observers }) => {
-    const part = engine.machine.parts.get(TALLY);
-    const seen = apis.add(SEEN, []);
-    observers.add({ ran: ({ command }) => void seen.push(command!.name), recordEnded: () => undefined });
-    checks.add({ refusal: (_session, { name }) => (name === 'del' ? 'ERR not here' : undefined), stalls: () => false });
-    return {
-      info: [
-        {
-          section: 'tally',
-          own: { title: 'Tally', after: 'cpu', byDefault: true },
-          fields: () => [['tally', part.count]],
-        },
-      ],
-      writeMetrics: (text) => text.one('holdfast_tally', 'gauge', 'Count', part.count),
-    };
-  },
+  loadService: () => Promise.resolve({ start }),
 };
 
-afterEach(() => void (ManualNode.features = undefined));
+afterEach(() => {
+  ManualNode.features = FEATURES;
+  ManualNode.serverOptions = {};
+});
 
-function nodeWith(features: readonly Feature[]): { node: ManualNode; ask: (line: string) => string } {
+async function nodeWith(features: readonly Feature[]): Promise<{ node: ManualNode; ask: (line: string) => string }> {
+  ManualNode.serverOptions = { services: await loadServices(features) };
   ManualNode.features = features;
   const node = ManualNode.leader();
   const socket = node.connect();
@@ -86,8 +94,8 @@ function reloaded(machine: Machine): Machine {
   return restore.end();
 }
 
-test('a feature brings commands, help, a check, an observer, INFO and metrics', () => {
-  const { node, ask } = nodeWith([...FEATURES, tally]);
+test('a feature brings commands, help, a check, an observer, INFO and metrics', async () => {
+  const { node, ask } = await nodeWith([...FEATURES, tally]);
   expect(['SET k v', 'HOLDFAST TALLY', 'DEL k', 'HOLDFAST SEEN'].map(ask)).toEqual([
     '+OK\r\n',
     ':1\r\n',
@@ -99,8 +107,8 @@ test('a feature brings commands, help, a check, an observer, INFO and metrics', 
   expect(metricsText(metricsSource(node.server))).toContain('\nholdfast_tally 1\n');
 });
 
-test("a feature's state is in the digest and in snapshots, behind the bytes of others", () => {
-  const { node, ask } = nodeWith([...FEATURES, tally]);
+test("a feature's state is in the digest and in snapshots, behind the bytes of others", async () => {
+  const { node, ask } = await nodeWith([...FEATURES, tally]);
   expect(ask(`HOLDFAST ONCE ${node.clock.wallMs()}-a INCR n`)).toBe(':1\r\n');
   const before = node.machine.digest();
   ask('HOLDFAST TALLY');
@@ -110,17 +118,17 @@ test("a feature's state is in the digest and in snapshots, behind the bytes of o
   expect(() => restored(snapshotOf(node.machine))).toThrow(/it has extra bytes/);
 });
 
-test('the core serves without features, and stores what it would with unused ones', () => {
-  const [bare, whole] = [[], FEATURES].map((features) => {
-    const { node, ask } = nodeWith(features);
+test('the core serves without features, and stores what it would with unused ones', async () => {
+  const snapshotWith = async (features: readonly Feature[]): Promise<unknown> => {
+    const { node, ask } = await nodeWith(features);
     expect(['SET k v', 'GET k'].map(ask)).toEqual(['+OK\r\n', '$1\r\nv\r\n']);
     return snapshotOf(node.machine);
-  });
-  expect(bare).toEqual(whole);
+  };
+  expect(await snapshotWith([])).toEqual(await snapshotWith(FEATURES));
 });
 
-test('features that are not in use run nothing for a command', () => {
-  const { node, ask } = nodeWith(FEATURES);
+test('features that are not in use run nothing for a command', async () => {
+  const { node, ask } = await nodeWith(FEATURES);
   ask('SET k v');
   expect([node.server.checks.all, node.server.observers.all]).toEqual([[], []]);
 });

@@ -22,12 +22,13 @@ import type { ApplyPace } from '../../src/engine/apply-loop.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { defineMachine } from '../../src/engine/machine/definition.ts';
 import { Machine, MACHINE_VERSION, type KeyspaceMemory } from '../../src/engine/machine/machine.ts';
+import { FEATURES } from '../../src/features/all.ts';
 import type { ShardOptions } from '../../src/features/shards/server/slots/shard-options.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import { Config } from '../../src/server/config/config.ts';
-import type { Feature, ServerOptions } from '../../src/server/host.ts';
+import type { ServerOptions } from '../../src/server/host.ts';
 import { Server } from '../../src/server/server.ts';
-import { featuresWith } from '../lib/features.ts';
+import { servicesWith } from '../lib/features.ts';
 import { MemoryFiles } from './memory-files.ts';
 
 export const BOOT = 7;
@@ -254,9 +255,8 @@ export class ManualNode {
     const loaded = loadConfig(new MemoryFiles(), undefined, directives);
     const random = new Prng(1, 2);
     const { hashKey } = ManualNode;
-    const features = ManualNode.features ?? featuresWith(ManualNode.shard);
     this.machine = new Machine(
-      defineMachine([...features, { commands: ManualNode.moreCommands }]),
+      defineMachine([...ManualNode.features, { commands: ManualNode.moreCommands }]),
       {
         handlerThrew: (command, _index, error) => this.threw.push(`${command}: ${String(error)}`),
         diverged: () => undefined,
@@ -285,7 +285,7 @@ export class ManualNode {
       process: () => facts,
       audit: (event) => void this.audited.push(event),
       ...(ManualNode.tokens === undefined ? {} : { tokens: ManualNode.tokens }),
-      features,
+      services: servicesWith(ManualNode.shard),
       onShutdown: () => undefined,
       onStopped: () => undefined,
       ...ManualNode.serverOptions,
@@ -354,8 +354,8 @@ export class ManualNode {
   static hashKey = new Uint8Array(16);
   /** Of nodes that are made next. */
   static tokens: TokenVerifier | undefined;
-  /** Features of the nodes that are made next; undefined: all of Holdfast's. */
-  static features: readonly Feature[] | undefined;
+  /** Features of the nodes that are made next. Their services are in `serverOptions`. */
+  static features = FEATURES;
   /** Shard of the nodes that are made next. */
   static shard: ShardOptions | undefined;
   /** Files of the nodes that are made next; undefined: each begins without any. */

@@ -11,7 +11,7 @@ import { Prng } from '../../src/base/prng.ts';
 import type { ApplyPace } from '../../src/engine/apply-loop.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../../src/engine/machine/machine.ts';
-import { DEFINITION, FEATURES } from '../../src/features/all.ts';
+import { DEFINITION } from '../../src/features/all.ts';
 import { Consensus } from '../../src/log/consensus/consensus.ts';
 import { engineBase } from '../../src/log/consensus/poison-records.ts';
 import { WitnessEngine } from '../../src/log/consensus/witness-engine.ts';
@@ -22,6 +22,7 @@ import type { ConfigFiles } from '../../src/server/config/config-file.ts';
 import { Config } from '../../src/server/config/config.ts';
 import type { OpenReplayer } from '../../src/server/replayer.ts';
 import { Server } from '../../src/server/server.ts';
+import { SERVICES } from '../lib/features.ts';
 import type { NodeTime } from './clock.ts';
 import { SimThread } from './clock.ts';
 import type { SimDisk } from './disk.ts';
@@ -313,7 +314,7 @@ export class Life {
     );
     const electionMs = sim.options.electionTicks * sim.options.tickMs;
     this.server = new Server({
-      features: FEATURES,
+      services: SERVICES,
       config,
       clock,
       logger,

@@ -53,7 +53,7 @@ export interface ClusterPart {
   readonly wallSkewMs: number;
   trace(text: string): void;
   committed(entry: Uint8Array): void;
-  serverOptions(life: Life): Pick<Partial<ServerOptions>, 'clusterId' | 'dial' | 'features'>;
+  serverOptions(life: Life): Pick<Partial<ServerOptions>, 'clusterId' | 'dial' | 'services'>;
   started(life: Life): void;
 }
 

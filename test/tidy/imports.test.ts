@@ -45,6 +45,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 /** Folders of the core that read a list of features. No folder of the core imports a feature itself. */
 const LIST_READERS: Readonly<Record<string, readonly string[]>> = {
   'features/all.ts': ['node', 'features/NAME/node', 'features/NAME/cli'],
+  'features/feature.ts': ['node', 'features/NAME'],
   'features/all-directives.ts': ['server'],
 };
 

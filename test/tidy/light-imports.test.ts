@@ -21,6 +21,12 @@ test.each(['cli/main.ts', 'server/config/config-file.ts'])('%s loads no code of 
   expect(heavyFilesOf(entry)).toEqual([]);
 });
 
+test('a snapshotter loads no service of a feature', () => {
+  expect(heavyFilesOf('node/snapshotter-process.ts').filter((file) => /^features\/\w+\/server\//.test(file))).toEqual(
+    [],
+  );
+});
+
 test('the check finds the engine in a node', () => {
   expect(heavyFilesOf('node/node.ts')).toContain('engine/machine/machine.ts');
 });

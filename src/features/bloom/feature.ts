@@ -1,5 +1,5 @@
 // Bloom filters: the BF commands, and their type.
-import type { Feature } from '../../server/host.ts';
+import type { Feature } from '../feature.ts';
 import { bloomCommands } from './machine/commands.ts';
 import { bloomType } from './machine/type.ts';
 

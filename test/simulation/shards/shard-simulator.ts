@@ -20,7 +20,7 @@ import { listedShards } from '../../../src/features/shards/server/listed-shards.
 import type { ShardReport } from '../../../src/features/shards/server/report.ts';
 import type { ShardNetwork } from '../../../src/features/shards/server/slots/shard-options.ts';
 import type { Word } from '../../../src/server/links/connection.ts';
-import { featuresWith, keeperOf } from '../../lib/features.ts';
+import { servicesWith, keeperOf } from '../../lib/features.ts';
 import { Clusters, logMachine } from '../clusters/clusters.ts';
 import { Connection } from '../clusters/connection.ts';
 import { Ledger } from '../clusters/ledger.ts';
@@ -156,7 +156,7 @@ export class ShardSimulator extends Clusters {
       committed: (entry) => this.#committed(this.all.get(id)!, entry),
       serverOptions: (life) => ({
         clusterId: id,
-        features: featuresWith({ name, firstSlots, hasSeeds: seeds.length > 0, network: this.#network(id, life) }),
+        services: servicesWith({ name, firstSlots, hasSeeds: seeds.length > 0, network: this.#network(id, life) }),
       }),
       started: ({ machine, node, server }) => {
         const ownership = ownershipOf(machine);

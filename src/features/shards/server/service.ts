@@ -1,0 +1,31 @@
+// Connects a shard's work to the node's hooks, INFO and metrics.
+import type { ServerHost } from '../../../server/host.ts';
+import type { Service } from '../../../server/service.ts';
+import { SHARDS_API } from '../machine/api.ts';
+import { shardsFields, shardsOf, writeShardMetrics } from './info.ts';
+import { Shards } from './shards.ts';
+import type { ShardOptions } from './slots/shard-options.ts';
+
+/** `given` makes the node a shard's without the directives for that, as in the simulation. */
+export function start(server: ServerHost, given?: ShardOptions): Service {
+  const node = new Shards(server, given);
+  const { keeper, links } = node;
+  server.apis.add(SHARDS_API, node);
+  return {
+    applied: () => node.applied(),
+    stateChanged: () => links?.others.stateChanged(),
+    published: (channel, message) => links?.publications.add(channel, message),
+    tick: (nowMs) => node.tick(nowMs),
+    stop: () => keeper?.stop(),
+    info: [
+      {
+        section: 'shards',
+        own: { title: 'Shards', after: 'cluster', byDefault: false },
+        fields: () => shardsFields(shardsOf(server, node)),
+      },
+    ],
+    labels: links && { shard: links.others.name },
+    writeMetrics: (text) => writeShardMetrics(text, shardsOf(server, node)),
+    describe: () => ({ shard: server.topology.name }),
+  };
+}
