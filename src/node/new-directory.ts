@@ -19,7 +19,7 @@ export function newDirectoryOf(values: Readonly<ConfigValues>): DataDirInit {
   if (!values['member-data'] && members.length === 1) {
     throw new OperationalError(
       'CONFIG',
-      'member-data: a member with the log only cannot be a cluster by itself; name the other members in peers, or ' +
+      'member-data: a witness cannot be a cluster by itself; name the other members in peers, or ' +
         'join a cluster with holdfast init --join',
     );
   }

@@ -41,6 +41,8 @@ export const CHILD_VARIABLE = 'HOLDFAST_SNAPSHOTTER_CHILD';
 const POLL_MS = 1000;
 /** Interval between log lines about trouble and long work. */
 const LOG_INTERVAL_MS = 60_000;
+/** Pause before the cluster's name is written to the object store again. */
+const RECORD_RETRY_MS = 60_000;
 /** Archive intervals of delay that are logged. */
 const LATE_INTERVALS = 4;
 const SNAPSHOTS_MIN = 2;
@@ -162,7 +164,7 @@ async function recordCluster(
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown;
     logger.warn({ reason: thrown.message }, "the cluster's name is not in the object store yet: trying again");
-    setTimeout(() => void recordCluster(store, clusterId, values, logger), LOG_INTERVAL_MS);
+    setTimeout(() => void recordCluster(store, clusterId, values, logger), RECORD_RETRY_MS);
   }
 }
 

@@ -8,7 +8,7 @@
 //   the manifest.
 import { KiB } from '../limits.ts';
 
-export const CHUNK_BYTES_MAX = 512 * KiB;
+export const SNAPSHOT_CHUNK_BYTES_MAX = 512 * KiB;
 
 /** Parts of a snapshot; a part's index in this list is its number in messages. */
 export const CHUNK_PARTS = ['manifest', 'state', 'data'] as const;
@@ -20,7 +20,7 @@ export interface ChunkRequest {
   readonly manifestSha256: string;
   readonly part: ChunkPart;
   readonly from: number;
-  /** Most bytes wanted, from 1 to CHUNK_BYTES_MAX. */
+  /** Most bytes wanted, from 1 to SNAPSHOT_CHUNK_BYTES_MAX. */
   readonly bytesMax: number;
 }
 
@@ -33,7 +33,7 @@ export const NEWEST_SNAPSHOT: ChunkRequest = {
   manifestSha256: '0'.repeat(64),
   part: 'manifest',
   from: 0,
-  bytesMax: CHUNK_BYTES_MAX,
+  bytesMax: SNAPSHOT_CHUNK_BYTES_MAX,
 };
 
 export interface Chunk {

@@ -11,7 +11,7 @@ import { isCount } from '../../base/checks.ts';
 import { crc32 } from '../../base/crc32.ts';
 import { objectKeyError } from '../../base/interfaces/object-store.ts';
 import {
-  CHUNK_BYTES_MAX,
+  SNAPSHOT_CHUNK_BYTES_MAX,
   CHUNK_PARTS,
   type ChunkAnswer,
   type ChunkRequest,
@@ -38,7 +38,7 @@ export function decodeChunkRequest(fields: readonly unknown[], body: readonly Ui
   if (typeof manifestKey !== 'string' || objectKeyError(manifestKey) !== undefined) return malformed;
   if (typeof manifestSha256 !== 'string' || !/^[0-9a-f]{64}$/.test(manifestSha256)) return malformed;
   const part = CHUNK_PARTS[partNumber];
-  if (part === undefined || bytesMax < 1 || bytesMax > CHUNK_BYTES_MAX) return malformed;
+  if (part === undefined || bytesMax < 1 || bytesMax > SNAPSHOT_CHUNK_BYTES_MAX) return malformed;
   return { manifestKey, manifestSha256, part, from, bytesMax };
 }
 
@@ -65,7 +65,7 @@ export function decodeChunkAnswer(
   { from, bytesMax }: ChunkRequest,
 ): ChunkAnswer | string {
   const fields = headFields(head);
-  if (fields?.[0] !== CHUNK_ANSWER) return 'it sent a message that is not a snapshot piece';
+  if (fields?.[0] !== CHUNK_ANSWER) return 'it sent a message that is not a snapshot chunk';
   const [, totalBytes, crc, absent] = fields;
   if (!isCount(totalBytes) || !isCount(crc) || typeof absent !== 'string' || body.length > 1)
     return 'it sent a malformed answer';
@@ -74,6 +74,6 @@ export function decodeChunkAnswer(
   if (bytes.length > bytesMax || from + bytes.length > totalBytes || (bytes.length === 0 && from < totalBytes)) {
     return `it sent ${bytes.length} bytes from ${from} of ${totalBytes}, where at most ${bytesMax} were asked for`;
   }
-  if (crc32(bytes) !== crc) return 'it sent a piece whose CRC-32 does not match';
+  if (crc32(bytes) !== crc) return 'it sent a chunk whose CRC-32 does not match';
   return { bytes, totalBytes };
 }

@@ -32,7 +32,7 @@ export function writeBuildInfo(text: MetricsText, labels: Labels, tls: TlsFacts 
 export function writeConsensusMetrics(text: MetricsText, raft: ConsensusMetrics): void {
   const gauge = (name: string, help: string, value: number | boolean): void =>
     text.one(name, 'gauge', help, Number(value));
-  gauge('holdfast_member_data', '1 if this member has the data, 0 if it has the log only', raft.hasData);
+  gauge('holdfast_member_data', '1 if this member has the data, 0 if it is a witness', raft.hasData);
   gauge('holdfast_raft_leader', '1 if this node is the leader', raft.state === 'leader');
   gauge('holdfast_raft_leader_known', '1 if this node knows the leader', raft.knowsLeader);
   gauge('holdfast_raft_term', 'Raft term; it rises with each election', raft.term);

@@ -89,7 +89,7 @@ function writeRaft(text: MetricsText, { raft }: InfoSource): void {
   text.one(
     'holdfast_record_held',
     'gauge',
-    '1 while this node is held before a record that crashed a process',
+    '1 while this node has stopped before a poison record',
     raft.poison.isStopped ? 1 : 0,
   );
   text.one(

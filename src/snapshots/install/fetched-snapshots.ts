@@ -23,7 +23,7 @@ import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import {
   NEWEST_SNAPSHOT,
-  CHUNK_BYTES_MAX,
+  SNAPSHOT_CHUNK_BYTES_MAX,
   type Chunk,
   type ChunkPart,
   type ChunkReader,
@@ -184,7 +184,7 @@ export class FetchedSnapshots {
       const chunks: Uint8Array[] = [];
       let have = 0;
       for (let total = 1; have < total;) {
-        const chunk = await this.#read(named, MANIFEST, have, CHUNK_BYTES_MAX, (bytes) =>
+        const chunk = await this.#read(named, MANIFEST, have, SNAPSHOT_CHUNK_BYTES_MAX, (bytes) =>
           bytes > MANIFEST_BYTES_MAX ? `${named.key} is not a manifest: it has ${bytes} bytes` : undefined,
         );
         total = chunk.totalBytes;
@@ -241,7 +241,7 @@ export class FetchedSnapshots {
           named,
           part,
           growing.have,
-          Math.min(CHUNK_BYTES_MAX, total - growing.have),
+          Math.min(SNAPSHOT_CHUNK_BYTES_MAX, total - growing.have),
           (said) =>
             said !== total
               ? `${part} of ${named.key} has ${said} bytes at a peer, where the manifest says ${total}`

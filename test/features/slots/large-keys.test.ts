@@ -16,7 +16,7 @@ const TEXT = 'x'.repeat(200);
 /** Returns two shards with an order to move all slots, of which {a} has a stream, a hash and a string of many steps. */
 function moving(): ManualShards {
   const shards = new ManualShards({ from: '0-16383', to: '' });
-  keeperOf(shards.node('from').server).source.stepSize = { bytes: STEP_BYTES, keys: 100, scans: 100 };
+  keeperOf(shards.node('from').server).source.stepSize = { bytes: STEP_BYTES, keys: 100, keysExamined: 100 };
   const fill = `for i = 1, 100 do
     redis.call('XADD', KEYS[1], i, 'f', ARGV[1])
     redis.call('HSETEX', KEYS[2], 'EX', 1000 + i, 'FIELDS', 1, i, ARGV[1])

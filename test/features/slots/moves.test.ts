@@ -76,7 +76,7 @@ test('the receiver ends with the data of the source, whatever is written between
       shards.ask('from', random.pick(makes)[1]({ random, timeMs: machine.timeMs, appliedIndex: machine.appliedIndex }));
   };
   write(500);
-  keeperOf(server).source.stepSize = { bytes: 2 ** 30, keys: 20, scans: 1 };
+  keeperOf(server).source.stepSize = { bytes: 2 ** 30, keys: 20, keysExamined: 1 };
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
   shards.runUntil(() => {
     if (shards.sent[0]?.words[1] === 'RECEIVE') write(10);
@@ -277,7 +277,7 @@ test('no client can forge a step, whatever its rights', () => {
 
 test('a large key that changes all the time is not sent in every step', () => {
   const shards = pair();
-  keeperOf(shards.node('from').server).source.stepSize = { bytes: 1000, keys: 100, scans: 1 };
+  keeperOf(shards.node('from').server).source.stepSize = { bytes: 1000, keys: 100, keysExamined: 1 };
   for (let i = 0; i < 30; i++) shards.ask('from', `SET {b}${i} 1`);
   shards.ask('from', 'SETRANGE b 10000 x');
   shards.ask('from', MOVE);
@@ -389,7 +389,7 @@ test.each([
 test('the receiver allocates no new segment for each step', () => {
   const shards = pair();
   for (const command of [...VALUES, 'SET c stays']) shards.ask('from', command);
-  keeperOf(shards.node('from').server).source.stepSize = { bytes: 1_000_000, keys: 1, scans: 1000 };
+  keeperOf(shards.node('from').server).source.stepSize = { bytes: 1_000_000, keys: 1, keysExamined: 1000 };
   const added = vi.spyOn(Segments.prototype, 'add');
   onTestFinished(() => added.mockRestore());
   shards.ask('from', MOVE);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { ConsensusMessage } from '../../../src/base/interfaces/link.ts';
 import type { ChunkAnswer, ChunkRequest } from '../../../src/base/interfaces/snapshot-chunks.ts';
-import { CHUNK_BYTES_MAX } from '../../../src/base/interfaces/snapshot-chunks.ts';
+import { SNAPSHOT_CHUNK_BYTES_MAX } from '../../../src/base/interfaces/snapshot-chunks.ts';
 import { CHUNK_BYTES_PER_SECOND_MAX, ChunkServer } from '../../../src/log/consensus/chunk-server.ts';
 import { StepClock } from '../../engine/step-clock.ts';
 
@@ -11,7 +11,7 @@ const request: ChunkRequest = {
   manifestSha256: 'ab'.repeat(32),
   part: 'data',
   from: 0,
-  bytesMax: CHUNK_BYTES_MAX,
+  bytesMax: SNAPSHOT_CHUNK_BYTES_MAX,
 };
 
 function make() {
@@ -46,7 +46,7 @@ test('all who ask together get no more than the pace allows, in turn', () => {
   for (let ms = 0; ms < 1000; ms++) {
     clock.pass(1);
     for (const observer of asked.splice(0)) {
-      given += CHUNK_BYTES_MAX;
+      given += SNAPSHOT_CHUNK_BYTES_MAX;
       server.answered(observer, { bytes: new Uint8Array(1), totalBytes: 10 });
       server.ask(observer, request);
     }

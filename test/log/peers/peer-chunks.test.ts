@@ -5,7 +5,11 @@ import { Packr } from 'msgpackr';
 import { afterEach, describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
 import type { Logger } from '../../../src/base/interfaces/logger.ts';
-import { CHUNK_BYTES_MAX, type ChunkAnswer, type ChunkRequest } from '../../../src/base/interfaces/snapshot-chunks.ts';
+import {
+  SNAPSHOT_CHUNK_BYTES_MAX,
+  type ChunkAnswer,
+  type ChunkRequest,
+} from '../../../src/base/interfaces/snapshot-chunks.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { decodeChunkAnswer, encodeChunkAnswer, encodeChunkRequest } from '../../../src/log/peers/chunk-messages.ts';
 import { PeerChunks } from '../../../src/log/peers/peer-chunks.ts';
@@ -23,7 +27,7 @@ const request: ChunkRequest = {
   manifestSha256: 'ab'.repeat(32),
   part: 'data',
   from: 0,
-  bytesMax: CHUNK_BYTES_MAX,
+  bytesMax: SNAPSHOT_CHUNK_BYTES_MAX,
 };
 
 const closers: (() => void)[] = [];
@@ -116,7 +120,7 @@ const failure = async (reading: Promise<unknown>): Promise<OperationalError> => 
 
 describe('a node that asks its peers', () => {
   test('gets all of a part, a chunk at a time, on one connection', async () => {
-    const content = Buffer.alloc(3 * CHUNK_BYTES_MAX + 17);
+    const content = Buffer.alloc(3 * SNAPSHOT_CHUNK_BYTES_MAX + 17);
     for (let at = 0; at < content.length; at += 4)
       content.writeUInt32LE(at % 2 ** 32, Math.min(at, content.length - 4));
     const member = await started('n1', from(content));
@@ -126,7 +130,7 @@ describe('a node that asks its peers', () => {
     for (let at = 0; at < content.length; at += got.at(-1)!.length)
       got.push((await chunks.read({ ...request, from: at })).bytes);
     expect(Buffer.concat(got).equals(content)).toBe(true);
-    expect(member.asked.map(({ from: at }) => at)).toEqual([0, 1, 2, 3].map((n) => n * CHUNK_BYTES_MAX));
+    expect(member.asked.map(({ from: at }) => at)).toEqual([0, 1, 2, 3].map((n) => n * SNAPSHOT_CHUNK_BYTES_MAX));
     expect((await chunks.read({ ...request, from: 5, bytesMax: 7 })).bytes).toEqual(content.subarray(5, 12));
   });
 
@@ -262,7 +266,7 @@ describe('a member ends the connection of whoever asks', () => {
     ['from below 0', [8, 'k', SHA, 2, -1, 10]],
     ['from 2^53', [8, 'k', SHA, 2, 2 ** 53, 10]],
     ['for nothing', [8, 'k', SHA, 2, 0, 0]],
-    ['for too much', [8, 'k', SHA, 2, 0, CHUNK_BYTES_MAX + 1]],
+    ['for too much', [8, 'k', SHA, 2, 0, SNAPSHOT_CHUNK_BYTES_MAX + 1]],
     ['for a fraction', [8, 'k', SHA, 2, 0.5, 10]],
     ['with more fields', [8, 'k', SHA, 2, 0, 10, 1]],
     ['with a long key', [8, 'k'.repeat(600), SHA, 2, 0, 10]],

@@ -119,7 +119,7 @@ function toShard(seed: number): void {
     return data;
   };
   writer.write(400, 1);
-  keeperOf(source.server).source.stepSize = { bytes: 4096, keys: 20, scans: 2 };
+  keeperOf(source.server).source.stepSize = { bytes: 4096, keys: 20, keysExamined: 2 };
   shards.ask('from', 'HOLDFAST MOVESLOTS to 0-16383');
   let steps = 0;
   shards.runUntil(() => {

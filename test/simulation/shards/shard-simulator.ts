@@ -149,7 +149,7 @@ export class ShardSimulator extends Clusters {
   ): Omit<ClusterPart, 'scheduler' | 'trace'> {
     const prng = this.#prng;
     // Small steps make a move of a few keys as long as a real one.
-    const stepSize = { bytes: prng.pick([64, 4096]), keys: prng.pick([2, 8, 100]), scans: prng.pick([8, 1000]) };
+    const stepSize = { bytes: prng.pick([64, 4096]), keys: prng.pick([2, 8, 100]), keysExamined: prng.pick([8, 1000]) };
     const searchesExpired = prng.chance(0.3);
     return {
       wallSkewMs: (prng.unit() * 2 - 1) * SKEW_MS_MAX,

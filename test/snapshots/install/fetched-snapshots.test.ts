@@ -9,7 +9,7 @@ import type { SnapshotReference } from '../../../src/base/interfaces/link.ts';
 import type { ObjectStore } from '../../../src/base/interfaces/object-store.ts';
 import {
   NEWEST_SNAPSHOT,
-  CHUNK_BYTES_MAX,
+  SNAPSHOT_CHUNK_BYTES_MAX,
   type Chunk,
   type ChunkAnswer,
   type ChunkReader,
@@ -371,7 +371,7 @@ describe('a node gives out', () => {
     manifestSha256: snapshot.sha256,
     part: 'data',
     from: 0,
-    bytesMax: CHUNK_BYTES_MAX,
+    bytesMax: SNAPSHOT_CHUNK_BYTES_MAX,
     ...more,
   });
 

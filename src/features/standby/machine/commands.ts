@@ -30,11 +30,11 @@ const BAD_ADDRESSES = `ERR the addresses are up to ${ADDRESSES_MAX} of the form 
 
 export const STANDBY_HELP = [
   'FOLLOW <host:port>[,<host:port> ...] [TLS] [FLUSH]',
-  '    Make this cluster a follower of that one (for holdfast follow).',
+  '    Make this cluster a standby of that one (for holdfast standby).',
   'FOLLOWING',
   "    This cluster's role towards others, as JSON.",
   'LINK FORGET <cluster-id>',
-  '    Forget a follower, or a replaced primary, that is gone for good.',
+  '    Forget a standby, or a replaced primary, that is gone for good.',
   'PROMOTE [TIMEOUT <milliseconds> | FORCE [INCOMPLETE] | DETACH [INCOMPLETE]]',
   '    Make this cluster a primary (for holdfast promote).',
 ];
@@ -186,7 +186,7 @@ export const standbySubcommands: readonly CommandSpec[] = [
     arity: -3,
     // A standby takes the users of its primary.
     actsAs: { replicaof: always, 'acl|setuser': always, flushall: hasFlush },
-    summary: 'Makes this cluster a follower of another',
+    summary: 'Makes this cluster a standby of another',
     handler: handleFollow,
   }),
   command('following', {
@@ -201,7 +201,7 @@ export const standbySubcommands: readonly CommandSpec[] = [
     arity: -4,
     class: 'write',
     essential: true,
-    summary: 'Tells this cluster of a follower or a successor',
+    summary: 'Notifies this cluster of a standby or a successor',
     propagates: changesNoKey,
     events: noEvents,
     handler: (context) => replyOutcome(context.reply, link(context)),
@@ -221,7 +221,7 @@ export const standbySubcommands: readonly CommandSpec[] = [
     arity: -3,
     class: 'read',
     actsAs: { sync: always, psync: always },
-    summary: 'The next commands for a cluster that follows this one',
+    summary: 'The next commands for a standby of this cluster',
     complexity: 'O(N) where N is the size of the reply',
     handler: pull,
   }),

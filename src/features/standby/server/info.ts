@@ -73,7 +73,7 @@ export function writeStandbyMetrics(text: MetricsText, info: StandbyInfo): void 
   text.one(
     'holdfast_follow_link_up',
     'gauge',
-    '1 if this cluster has a whole copy and hears from its primary; absent if it follows none',
+    '1 if this cluster has a whole copy and its link to the primary is up; absent unless it is a standby',
     link && Number(link === 'up'),
   );
   text.one(

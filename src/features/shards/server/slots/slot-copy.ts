@@ -25,9 +25,9 @@ export interface StepSize {
   readonly bytes: number;
   readonly keys: number;
   /** Keys of any slot that the pass examines. */
-  readonly scans: number;
+  readonly keysExamined: number;
 }
-export const STEP_SIZE: StepSize = { bytes: 512 * KiB, keys: 2048, scans: 32_768 };
+export const STEP_SIZE: StepSize = { bytes: 512 * KiB, keys: 2048, keysExamined: 32_768 };
 
 /** Memory for the names of changed keys, and the share of each beyond its bytes. */
 const CHANGED_BYTES_MAX = 32 * MiB;
@@ -141,7 +141,7 @@ export class SlotCopy implements KeyChanges {
       } else this.#add(file, key);
     }
     this.#left = Math.min(this.#left, db.size);
-    for (let scans = this.#size.scans; scans > 0 && this.#left > 0 && large.hasRoom; scans--) {
+    for (let room = this.#size.keysExamined; room > 0 && this.#left > 0 && large.hasRoom; room--) {
       const key = db.at(--this.#left);
       if (!this.#moves(key)) continue;
       this.#add(file, key);
