@@ -331,6 +331,8 @@ function reads(machine: Machine, seed: number): string[] {
   const context = new CommandContext(machine.keyspace, machine.settings, args, reply, new Prng(seed));
   context.scripting = machine.scripting;
   context.users = machine.users;
+  context.parts = machine.parts;
+  context.slots = machine.slots;
   context.machineVersion = machine.version;
   const names = Object.keys(READS);
   const at: Situation = { random, timeMs: machine.timeMs, appliedIndex: machine.appliedIndex };
