@@ -15,8 +15,8 @@ import { snapshotSubcommands } from './snapshots.ts';
 const HELP = [
   ...MEMBERS_HELP,
   'IMPORTED',
-  '    What follows in this transaction comes from a server that says itself when a',
-  '    key is over (for holdfast import).',
+  '    What follows in this transaction comes from a server that deletes expired',
+  '    keys itself (for holdfast import).',
   'INDEX',
   '    The log index of the newest state that this connection has written or seen,',
   '    for HOLDFAST READ causal on another connection or node.',

@@ -16,13 +16,13 @@ export const MEMBERS_HELP = [
   'MOVENODE <node> <host>:<peer port>[/<client port>]',
   '    Tell all where a member is from now on.',
   'REMOVENODE <node> [FORCE]',
-  '    Have a member leave; it stops by itself. FORCE: also while a new member learns and the rest could bear one failure less, or if a single member with data is left.',
+  '    Have a member leave; it stops by itself. FORCE: also if that lowers the fault tolerance while a new member catches up, or if a single member with data is left.',
   'RESIZE <members>',
   '    Set the number of members. Nodes may then join up to it, and the leader removes those beyond it.',
   'REFUSE <entry> <record>',
-  '    Take a command out of the log that ends every node that applies it, where the members cannot decide it; INFO raft names it.',
+  '    Skip a poison record, which crashes every node, if the members cannot decide that; INFO raft names it.',
   'MEMBERS',
-  '    The members, how far each is, and what it is.',
+  '    The members, with their roles and log indexes.',
 ];
 
 function portOf(text: string | undefined): number {
@@ -148,7 +148,7 @@ export const memberSubcommands: readonly CommandSpec[] = [
   command('members', {
     arity: 2,
     categories: ['connection'],
-    summary: 'The members, how far each is, and what it is',
+    summary: 'The members, with their roles and log indexes',
     handler: members,
   }),
   command('resize', {

@@ -65,7 +65,7 @@ export const importSubcommands: readonly CommandSpec[] = [
     flags: ['write', 'admin', 'noscript'],
     since: '0.1.0',
     machineVersion: 3,
-    summary: 'What follows in this transaction comes from a server that says itself when a key is over',
+    summary: 'What follows in this transaction comes from a server that deletes expired keys itself',
     propagates: changesNoKey,
     events: noEvents,
     handler: (context) => {

@@ -27,7 +27,7 @@ export const OWNERSHIP_HELP = [
   'REPLACESHARD <cluster id> [FORCE]',
   '    Take the place of that cluster, which has the name of this shard.',
   'REPLACESHARD CANCEL',
-  '    Drop that order.',
+  '    Withdraw a REPLACESHARD that has not taken effect.',
   'REMOVESHARD <shard> [FORCE]',
   '    Remove this shard, which must have no slots; or with FORCE another one that is lost.',
   'HANDOVER <step> [<arg> ...]',

@@ -119,7 +119,9 @@ export async function standbyCommand(args: readonly string[]): Promise<void> {
   const options = [...(takeFlag(words, 'primary-tls') ? ['TLS'] : []), ...(takeFlag(words, 'flush') ? ['FLUSH'] : [])];
   await AnyMember.during(words, 'standby', async (cluster) => {
     await cluster.ask(['FOLLOW', primary, ...options]);
-    print(`this cluster is now a standby of ${primary}, also if you end this command. Waiting until it has all data.`);
+    print(
+      `this cluster is now a standby of ${primary}, and stays one if you interrupt this command. Waiting until it has all data.`,
+    );
     const { state, nowMs } = await cluster.watch(
       COPY_POLL_MS,
       ({ state: { role } }) =>
