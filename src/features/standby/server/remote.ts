@@ -26,7 +26,7 @@ export function* withNode<Result>(
 ): Job<Result> {
   if (dial === undefined) throw new OperationalError('CONFIG', 'this node cannot connect to other clusters');
   const { 'standby-user': user, 'standby-password': password } = config.values;
-  const login = { user: user === '' ? undefined : user, password, passwordFrom: 'the directive standby-password' };
+  const login = { user: user === '' ? undefined : user, password, passwordFrom: 'the directive follow-password' };
   const remote = dial(address, { isTls, login, connectMsMax: CONNECT_MS_MAX, silenceMsMax: SILENCE_MS_MAX });
   try {
     return yield* use(remote);
@@ -60,7 +60,7 @@ export class Refusal extends OperationalError {
   readonly word: string;
 
   constructor(address: string, subcommand: string, text: string) {
-    const hint = /^(NOAUTH|NOPERM) /.test(text) ? ' (see the directives standby-user and standby-password)' : '';
+    const hint = /^(NOAUTH|NOPERM) /.test(text) ? ' (see the directives follow-user and follow-password)' : '';
     super('PEER', `${address} answered HOLDFAST ${subcommand} with: ${text}${hint}`);
     this.word = text.split(' ', 1)[0]!;
   }
