@@ -50,7 +50,8 @@ describe('the directory store', () => {
     const free = bavail / blocks;
     const roomy = await openDirectoryStore(dir, { leave: { share: free / 2, bytesMax: Infinity } });
     await roomy.put('a', [content(10)]);
-    const full = await openDirectoryStore(dir, { leave: { share: (1 + free) / 2, bytesMax: Infinity } });
+    // Other tests free space on this disk meanwhile. Only all of it is sure to be more than is left beside 'a'.
+    const full = await openDirectoryStore(dir, { leave: { share: 1, bytesMax: Infinity } });
     expect(await refusal(full.put('b', [content(10)]), 'OBJECT_STORE_FULL')).toMatch(
       /MiB left, and the last \d+ MiB are reserved for the log/,
     );
