@@ -99,7 +99,7 @@ function nodesText(plans: readonly NodePlan[], shards: number): string {
   const addresses = plans.map((plan) => `127.0.0.1:${plan.port}`);
   const nodes = plans.length / Math.max(shards, 1);
   if (shards === 0)
-    return `${nodes === 1 ? 'One node, which' : `${nodes} nodes, any of which`} takes reads and writes:\n    ${addresses.join('  ')}\n`;
+    return `${nodes === 1 ? 'One node' : `${nodes} nodes`}, any of which takes reads and writes:\n    ${addresses.join('  ')}\n`;
   const lines = Array.from(
     { length: shards },
     (_, i) => `    ${shardName(i)}: ${addresses.slice(i * nodes, (i + 1) * nodes).join('  ')}\n`,
