@@ -83,7 +83,13 @@ test.runIf(process.platform === 'linux')('a snapshotter verifies a snapshot with
   // The script spares the log and the network the bytes.
   const script = `for i = 1, 25 do redis.call('SETRANGE', ARGV[1] .. i, 0, string.rep('v', ${MiB})) end`;
   for (let i = 0; i < 8; i++) await node.ask('EVAL', script, 0, `${i}:`);
-  await node.ask('SAVE');
+  // The leader puts off checkpoints for up to two minutes while it digests long strings. SAVE would give up before.
+  await node.ask('BGSAVE');
+  const isPublished = async (): Promise<boolean> => {
+    const info = await node.info('persistence');
+    return info.get('rdb_bgsave_in_progress') === '0' && info.get('rdb_changes_since_last_save') === '0';
+  };
+  await until('a snapshot of all writes', isPublished, { timeoutMs: 240_000, everyMs: 200 });
   const peak = statusBytes(await snapshotterOf(node), 'VmHWM');
   expect(peak).toBeLessThan(2 * dataBytes);
 });
