@@ -111,7 +111,8 @@ test('a client that is slow is closed too, however often it sends a byte', async
   slow.write(Buffer.from([22, 3, 1, 64, 0, 1]));
   const timer = setInterval(() => slow.write(Buffer.alloc(1)), 20);
   cleanUp.push(() => clearInterval(timer));
-  await once(slow.resume(), 'close');
+  // If the last byte is still unread, the close is a reset, at which `once` would reject.
+  await new Promise((resolve) => slow.resume().once('close', resolve));
 });
 
 test('the oldest handshake goes if there is no room for more', async () => {
