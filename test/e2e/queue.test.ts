@@ -124,11 +124,13 @@ test('a clean stop of a node tells those who wait there, and leaves nobody in th
     const members = ((await leader.ask('HOLDFAST', 'STATUS')) as unknown[]).at(-1) as (string | number)[][];
     return members.some((fields) => Number(fields[fields.indexOf('lag-ms') + 1]) > 2500);
   });
-  node!.start();
+  // A starting member opens its port for a moment to check it, and a connection made just then is reset.
+  await node!.start().says(/accepting clients/);
   const [waiting, asking] = [await node!.connect(), await node!.connect()];
   const id = Number(await waiting.ask('CLIENT', 'ID'));
   const unblocked = waiting.send('BLPOP', 'nothing', 0);
-  expect(await asking.ask('CLIENT', 'UNBLOCK', id)).toBe(1);
+  // The node may read the two connections in either order.
+  await until('it to be unblocked', async () => (await asking.ask('CLIENT', 'UNBLOCK', id)) === 1);
   expect(await unblocked).toBeNull();
   const served = waiting.send('BLPOP', 'next', 0);
   await other!.ask('RPUSH', 'next', 'job');
