@@ -1,5 +1,6 @@
 // Sorted sets of a keyspace, with the objects that read and change them.
 import { unreachable } from '../../base/assert.ts';
+import { ByteRanges, SLICES_MAX } from '../../base/byte-ranges.ts';
 import { formatDouble17 } from '../../base/double.ts';
 import { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
@@ -31,6 +32,8 @@ export class Zsets implements TypeValues {
   readonly draft: ZsetDraft;
   readonly #internals: KeyspaceContext;
   readonly #form: ZsetTree;
+  readonly #members = new ByteRanges();
+  readonly #scores = new Float64Array(SLICES_MAX);
 
   constructor(internals: KeyspaceContext) {
     this.#internals = internals;
@@ -89,13 +92,16 @@ export class Zsets implements TypeValues {
     view.open(h);
     if (at === 0) output.length(view.size);
     let rank = at;
-    for (view.seek(at); view.valid; view.next()) {
-      const { score } = view;
-      view.load();
-      output.string(view.memberBytes, view.memberStart, view.memberEnd);
-      output.double(score);
-      rank++;
-      if (output.isFull) return rank;
+    const members = this.#members;
+    for (view.seek(at); view.valid;) {
+      // Members lie scattered in memory. Finding many at once lets their cache misses overlap.
+      view.gather(members, this.#scores, SLICES_MAX, false);
+      for (let i = 0; i < members.count; i++) {
+        output.string(members.bytes[members.where[i]!]!, members.starts[i]!, members.ends[i]!);
+        output.double(this.#scores[i]!);
+        rank++;
+        if (output.isFull) return rank;
+      }
     }
     return 0;
   }
