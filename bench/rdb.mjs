@@ -16,7 +16,7 @@ const valueBytes = Number(option('value', 100));
 const dist = path.resolve(option('dist', 'dist'));
 const load = (file) => import(pathToFileURL(path.join(dist, file)).href);
 const { Keyspace } = await load('store/keyspace/keyspace.js');
-const { RdbWriter } = await load('store/rdb/writer.js');
+const { presentKeys, RdbWriter } = await load('store/rdb/writer.js');
 const { RdbReader } = await load('store/rdb/reader.js');
 const { coreTypes } = await load('commands/all.js');
 const { Crc64 } = await load('base/crc64.js');
@@ -62,14 +62,15 @@ const file = path.join(os.tmpdir(), `holdfast-bench-${process.pid}.rdb`);
 const fd = fs.openSync(file, 'w');
 let bytes = 0;
 for (let round = 0; round < 2; round++) {
-  const writer = new RdbWriter(keyspace, { aux: [['redis-ver', '7.0.15']] });
+  const writer = new RdbWriter(presentKeys(keyspace), { aux: [['redis-ver', '7.0.15']] });
   const took = time((step) => {
     for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) step();
   });
   bytes = writer.bytes;
   report('write', bytes, took);
 }
-for (const chunk of new RdbWriter(keyspace, { aux: [['redis-ver', '7.0.15']] }).chunks()) fs.writeSync(fd, chunk);
+for (const chunk of new RdbWriter(presentKeys(keyspace), { aux: [['redis-ver', '7.0.15']] }).chunks())
+  fs.writeSync(fd, chunk);
 fs.closeSync(fd);
 
 for (let round = 0; round < 2; round++) {

@@ -4,6 +4,13 @@
 // pile up before it collects them.
 import { MiB } from './limits.ts';
 
+/** Snapshotter beside a node, by its `snapshot-source`. One that replays holds a second copy of the data. */
+export type SnapshotterBeside = 'none' | 'node' | 'replay';
+
+/** With `auto` the node gives up the second copy before its memory runs out, so that copy is never needed. */
+export const snapshotterBeside = (hasSnapshotter: boolean, source: string): SnapshotterBeside =>
+  !hasSnapshotter ? 'none' : source === 'replay' ? 'replay' : 'node';
+
 interface Needs {
   readonly nodeBytes: number;
   /** Leaves out the pages of Node.js, which the snapshotter shares with the node. */
@@ -15,25 +22,33 @@ interface Needs {
 export const AT_REST: Needs = { nodeBytes: 100 * MiB, snapshotterBytes: 65 * MiB, factor: 1 };
 const UNDER_LOAD: Needs = { nodeBytes: 240 * MiB, snapshotterBytes: 100 * MiB, factor: 1.1 };
 
+/** Free memory that passing copies of data leave to the rest of the machine. */
+export const SPARE_BYTES_MIN = 128 * MiB;
+
 /** Share of a memory limit that data may always take: a small database with few writes runs in little memory. */
 const CEILING_SHARE_MIN = 1 / 16;
 
 const wholeMiB = (bytes: number): number => Math.max(0, Math.floor(bytes / MiB)) * MiB;
 
-/** Returns the memory for a node with these data. A snapshotter beside it holds a second copy. */
-export function neededBytes(dataBytes: number, hasSnapshotter: boolean, needs = UNDER_LOAD): number {
-  const copyBytes = Math.ceil(needs.factor * dataBytes);
-  return needs.nodeBytes + copyBytes + (hasSnapshotter ? needs.snapshotterBytes + copyBytes : 0);
+const copiesWith = (snapshotter: SnapshotterBeside): number => (snapshotter === 'replay' ? 2 : 1);
+
+/** Returns the memory for a node with these data, and its snapshotter. */
+export function neededBytes(dataBytes: number, snapshotter: SnapshotterBeside, needs = UNDER_LOAD): number {
+  const fixedBytes = needs.nodeBytes + (snapshotter === 'none' ? 0 : needs.snapshotterBytes);
+  return fixedBytes + copiesWith(snapshotter) * Math.ceil(needs.factor * dataBytes);
 }
 
 /** Returns the most data that fit into this memory under load, in whole MiB; 0 if none do. */
-export function fittingBytes(memoryBytes: number, hasSnapshotter: boolean): number {
-  const copies = hasSnapshotter ? 2 : 1;
-  return wholeMiB((memoryBytes - neededBytes(0, hasSnapshotter)) / copies / UNDER_LOAD.factor);
+export function fittingBytes(memoryBytes: number, snapshotter: SnapshotterBeside): number {
+  return wholeMiB((memoryBytes - neededBytes(0, snapshotter)) / copiesWith(snapshotter) / UNDER_LOAD.factor);
 }
 
-/** Returns the memory ceiling under this limit; 0 stands for none in both. */
-export function ceilingBytesOf(limitBytes: number, hasSnapshotter: boolean): number {
+/**
+ * Returns the memory ceiling under this limit; 0 stands for none in both. `checkBytes`: memory that a snapshotter without
+ * a copy of the data needs to check a snapshot, beyond its usual.
+ */
+export function ceilingBytesOf(limitBytes: number, snapshotter: SnapshotterBeside, checkBytes = 0): number {
   if (limitBytes === 0) return 0;
-  return Math.max(MiB, wholeMiB(limitBytes * CEILING_SHARE_MIN), fittingBytes(limitBytes, hasSnapshotter));
+  const fitting = fittingBytes(limitBytes - (snapshotter === 'node' ? checkBytes : 0), snapshotter);
+  return Math.max(MiB, wholeMiB(limitBytes * CEILING_SHARE_MIN), fitting);
 }

@@ -1,7 +1,7 @@
 // Judges the facts that `holdfast doctor` has collected. A problem keeps a node from starting or working, now or later;
 // a note is worth knowing and may be intended.
 import { DESCRIPTORS_KEPT, LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
-import { AT_REST, ceilingBytesOf, fittingBytes, neededBytes } from '../base/memory-needs.ts';
+import { AT_REST, ceilingBytesOf, fittingBytes, neededBytes, snapshotterBeside } from '../base/memory-needs.ts';
 import { shardFindings } from '../features/shards/cli/doctor.ts';
 import { DATA_VOTERS_MIN } from '../log/consensus/membership-changes.ts';
 import { otherOwner } from '../log/disk/data-dir.ts';
@@ -25,6 +25,8 @@ export interface Facts {
   readonly values: Readonly<ConfigValues>;
   readonly file: string | undefined;
   readonly passedOver: readonly string[];
+  /** True if snapshot-log-bytes is not set, so that the log between two snapshots grows with the data. */
+  readonly growsLog?: boolean;
   readonly release: string;
   readonly nowMs: number;
   readonly directory: DirectoryFacts;
@@ -244,7 +246,7 @@ function fileSystem({ directory: { place, fileSystem: type } }: Facts): Finding[
   return [ok(check, `${place} is not on a file system known to lose synced data`)];
 }
 
-function diskSpace({ values, directory, configuredStore, store }: Facts): Finding[] {
+function diskSpace({ values, directory, configuredStore, store, running, growsLog, members }: Facts): Finding[] {
   const check = 'disk space';
   const { freeBytes, totalBytes, logBytes } = directory;
   const isShared = configuredStore?.isOwn === true;
@@ -252,7 +254,10 @@ function diskSpace({ values, directory, configuredStore, store }: Facts): Findin
   const limit = values['log-disk-bytes-max'];
   const snapshot = isShared ? (store?.newestSnapshotBytes ?? 0) : 0;
   // Growth of the log while snapshots are made, as in docs/performance.md.
-  const usual = 3 * values['snapshot-log-bytes'] + values['log-keep-bytes'] + 2 * LOG_DISK_BYTES_MIN;
+  const hasWitness = members.some(({ answer }) => typeof answer !== 'string' && !answer.hasData);
+  const dataBytes = growsLog === true && !hasWitness && typeof running !== 'string' ? running.usedBytes : 0;
+  const usual =
+    3 * Math.max(values['snapshot-log-bytes'], dataBytes) + values['log-keep-bytes'] + 2 * LOG_DISK_BYTES_MIN;
   const hasSnapshots = configuredStore !== undefined || !values['member-data'];
   const needed = !hasSnapshots ? LOG_DISK_BYTES_MIN : Math.min(limit === 0 ? Infinity : limit, usual);
   const room = freeBytes + logBytes;
@@ -365,20 +370,21 @@ function clients({ values, system, running }: Facts): Finding[] {
 function memory({ values, system, running, configuredStore }: Facts): Finding[] {
   const check = 'memory';
   const hasSnapshotter = configuredStore !== undefined && values.snapshotter;
+  const snapshotter = snapshotterBeside(hasSnapshotter, values['snapshot-source']);
   const memoryBytes = Math.min(system.memoryBytes, values['memory-limit'] || Infinity);
   const there = `${sizeText(memoryBytes)} are available`;
-  const most = fittingBytes(memoryBytes, hasSnapshotter) / MiB;
+  const most = fittingBytes(memoryBytes, snapshotter) / MiB;
   const advice =
     most === 0
       ? 'add memory'
-      : `set maxmemory to at most ${most}mb${hasSnapshotter ? ', run the snapshotter elsewhere,' : ''} or add memory`;
+      : `set maxmemory to at most ${most}mb${snapshotter === 'replay' ? ', set snapshot-source auto,' : ''} or add memory`;
   // Maxmemory belongs to the cluster, so a running node knows the value in force.
   const { usedBytes, maxMemoryBytes, ceilingBytes } =
     typeof running === 'string'
       ? {
           usedBytes: 0,
           maxMemoryBytes: values.maxmemory,
-          ceilingBytes: ceilingBytesOf(values['memory-limit'] || system.groupBytes, hasSnapshotter),
+          ceilingBytes: ceilingBytesOf(values['memory-limit'] || system.groupBytes, snapshotter),
         }
       : running;
   const sizes: (readonly [bytes: number, text: string])[] = [[0, 'without any data']];
@@ -389,7 +395,7 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
     );
   const whose = hasSnapshotter ? 'the node and its snapshotter need' : 'the node needs';
   for (const [bytes, text] of sizes) {
-    const needed = neededBytes(bytes, hasSnapshotter, AT_REST);
+    const needed = neededBytes(bytes, snapshotter, AT_REST);
     if (needed > memoryBytes) return [problem(check, `${there}, and ${text} ${whose} ${sizeText(needed)}; ${advice}`)];
   }
   if (!values['member-data']) return [ok(check, `${there}, enough for a witness`)];
@@ -401,13 +407,13 @@ function memory({ values, system, running, configuredStore }: Facts): Finding[] 
       ),
     ];
   for (const [bytes, text] of sizes) {
-    const needed = neededBytes(bytes, hasSnapshotter);
+    const needed = neededBytes(bytes, snapshotter);
     if (needed > memoryBytes)
       return [note(check, `${there}, and ${text} ${whose} ${sizeText(needed)} under load; ${advice}`)];
   }
   const data = usedBytes === 0 ? '' : `; the data take ${sizeText(usedBytes)}`;
   if (maxMemoryBytes > 0) return [ok(check, `${there}, enough for maxmemory (${sizeText(maxMemoryBytes)})${data}`)];
-  if (ceilingBytes > 0 && neededBytes(ceilingBytes, hasSnapshotter, AT_REST) <= memoryBytes)
+  if (ceilingBytes > 0 && neededBytes(ceilingBytes, snapshotter, AT_REST) <= memoryBytes)
     return [ok(check, `${there}${data}; writes get OOM above the memory ceiling of ${sizeText(ceilingBytes)}`)];
   return [
     note(

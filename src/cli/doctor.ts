@@ -86,6 +86,7 @@ async function factsOf(loaded: LoadedConfig): Promise<Facts> {
     values,
     file,
     passedOver,
+    growsLog: !loaded.sources.has('snapshot-log-bytes'),
     release: VERSION,
     nowMs,
     directory,

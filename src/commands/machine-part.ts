@@ -6,7 +6,10 @@ import { OperationalError } from '../base/errors.ts';
 export interface SavedParts {
   /** Fields for the JSON head of a snapshot's sidecar. An empty part has none, so that older releases can read it. */
   readonly fields: Readonly<Record<string, unknown>>;
-  /** Bytes that are too many for JSON. The fields must give their lengths. */
+  /**
+   * Bytes that are too many for JSON. The fields must give their lengths. They must not change any more: a serving node
+   * writes them much later.
+   */
   readonly bytes?: readonly Uint8Array[];
 }
 

@@ -1,14 +1,15 @@
 // Options of the engine, and what it asks of the server.
 import type { MemberAddress } from '../base/configuration.ts';
-import type { LogBase } from '../base/log-base.ts';
 import type { ApplyMarker } from '../base/interfaces/apply-marks.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
 import type { EngineLink, MemberVersion } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import type { LogBase } from '../base/log-base.ts';
 import type { ServerApi, SessionApi } from '../commands/api.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { ApplyPace } from './apply-loop.ts';
+import type { LiveSnapshotHost, LiveSnapshotWriter } from './live-snapshot.ts';
 import type { Bootstrap } from './machine/bootstrap.ts';
 import type { Machine } from './machine/machine.ts';
 import type { Origin } from './machine/record-codec.ts';
@@ -42,6 +43,8 @@ export interface EngineHost {
   /** Handles a message from the engine of another member. */
   fromEngine(from: number, payload: Uint8Array): void;
   applied(): void;
+  /** Called when the machine has dropped its data. */
+  dropped(): void;
   /** Called when consensus has stopped; an empty reason is a clean stop. */
   stopped(reason: string): void;
 }
@@ -77,6 +80,8 @@ export interface EngineOptions {
   readonly startsBehind?: LogBase;
   /** Source of snapshots. Without it this node can't start from any. */
   readonly installer?: SnapshotInstaller | undefined;
+  /** Without it this node writes no snapshots. */
+  readonly makeSnapshotWriter?: ((host: LiveSnapshotHost) => LiveSnapshotWriter) | undefined;
   /**
    * Recycles the memory of a buffer at once. Given only if nothing else refers to the buffers that the link hands over.
    */

@@ -25,6 +25,7 @@ import { ForwardDeduplicator } from './forward-deduplicator.ts';
 import { GracefulStop } from './graceful-stop.ts';
 import { FULL_RECORDS, GroupCommitDelay } from './group-commit-delay.ts';
 import { InternalRecords } from './internal-records.ts';
+import type { LiveSnapshotWriter } from './live-snapshot.ts';
 import { isEssential, LOG_FULL, LogQuota } from './log-quota.ts';
 import { LogVersion } from './log-version.ts';
 import type { Machine } from './machine/machine.ts';
@@ -95,6 +96,7 @@ export class Engine implements ApplyHost {
   /** Returns true when fewer members are connected than min-replicas-to-write asks for. Set by the server. */
   isShortOfReplicas = (): boolean => false;
   readonly #snapshotInstall: SnapshotInstall;
+  readonly #snapshotWriter: LiveSnapshotWriter | undefined;
   readonly #applyLoop: ApplyLoop;
   readonly gracefulStop: GracefulStop;
   readonly #resolver: ProposalResolver;
@@ -122,7 +124,8 @@ export class Engine implements ApplyHost {
     this.logQuota = new LogQuota(options.clock, () => this.role === 'leader');
     this.#groupCommit = new GroupCommitDelay(options.clock, () => this.flush());
     this.requests = new ConsensusRequests(options.link, options.host);
-    this.#snapshotInstall = new SnapshotInstall(options.link, options.logger, options.installer);
+    this.#snapshotWriter = options.makeSnapshotWriter?.(this);
+    this.#snapshotInstall = new SnapshotInstall(options, this.#snapshotWriter, () => this.#dropped());
     this.outbox = new Outbox(options.link, options.clock);
     const machine = options.machine;
     this.#resolver = new ProposalResolver(
@@ -163,6 +166,11 @@ export class Engine implements ApplyHost {
   /** True while entries that were committed before the start are being applied. */
   get loading(): boolean {
     return !this.machine.bootstrapped || this.machine.appliedIndex < (this.#options.replayTo ?? 0);
+  }
+
+  /** True while this node loads data, or is far from having applied what is committed. */
+  get isBehind(): boolean {
+    return this.loading || this.#snapshotInstall.isBusy || (!this.#readiness.isReady && !this.isLeader);
   }
 
   /** Newest commit index that consensus has published. */
@@ -446,6 +454,8 @@ export class Engine implements ApplyHost {
         return;
       case 'restore':
       case 'chunk-asked':
+      case 'may-drop':
+      case 'reread':
         this.#snapshotInstall.asked(message);
         return;
       case 'installed':
@@ -478,6 +488,7 @@ export class Engine implements ApplyHost {
     if (led && role !== 'leader') this.#proposals.limitDeadlines(uncertainAt);
     this.#forwards.limitDeadlines(uncertainAt, term, leader);
     this.logVersion.roleChanged(role, term);
+    this.#snapshotWriter?.stateChanged();
     this.#options.host.stateChanged();
     this.flush();
   }
@@ -537,12 +548,18 @@ export class Engine implements ApplyHost {
     // Entries from consensus may share a buffer; those of this node have their own.
     this.machine.ownsEntry =
       this.#options.discard !== undefined && (bytes !== committed.bytes || bytes.buffer.byteLength === bytes.length);
+    this.#snapshotWriter?.beginEntry(bytes);
     return bytes;
+  }
+
+  preparesEntry(): boolean {
+    return this.#snapshotWriter?.copiesAhead() === true;
   }
 
   endEntry(committed: CommittedEntry): void {
     const own = this.#resolver.end(committed, this.#options.origin);
     if (own !== undefined && !this.#batch.giveBack(own)) this.discard(own);
+    this.#snapshotWriter?.endEntry();
     this.reads.onApplied();
   }
 
@@ -600,6 +617,12 @@ export class Engine implements ApplyHost {
     // Batches may have waited for proposals that are gone now.
     this.flush();
     this.backpressure.check();
+  }
+
+  #dropped(): void {
+    this.#readiness.tick(true, this.#options.clock.monotonicMs());
+    this.#options.host.dropped();
+    this.#options.host.stateChanged();
   }
 
   // --- time

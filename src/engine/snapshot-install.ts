@@ -1,25 +1,40 @@
 // Installation of snapshots, on the engine's side: at a start with a log that begins after one, and when this node is
 // too far behind for the log. A second machine is restored beside the one that serves, and replaces it when consensus
-// agrees.
+// agrees. Where memory is short the serving one drops its data first; if the snapshot then fails, they are rebuilt from
+// an older snapshot and the log.
 //
 // What must hold:
 // - One snapshot at a time. Each request of consensus is answered once, by `restored` or `restore-failed`.
 // - A restored machine is used only if consensus accepts it, and then before the next entry is applied.
+// - Data are dropped only with the consent of consensus, and come back at the same entry or a later one. So this
+//   node's clients and listeners never see an entry twice.
 // - Consensus, which cuts the log after published snapshots, is notified of one only once this node has found it where
 //   the record says: anyone who may write can log such a record, and another node's object store may not be ours.
+import { assert, must } from '../base/assert.ts';
+import { entryIndex, entryTerm, entryTimeMs } from '../base/entry.ts';
 import type { ConsensusMessage, EngineLink, SnapshotReference } from '../base/interfaces/link.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ChunkAnswer, ChunkRequest } from '../base/interfaces/snapshot-chunks.ts';
 import type { LogBase } from '../base/log-base.ts';
+import type { LiveSnapshotWriter } from './live-snapshot.ts';
+import { NO_CLIENTS } from './machine/apply-sink.ts';
 import type { Machine } from './machine/machine.ts';
 import { encodeReference } from './snapshot-reference.ts';
+
+/** Drops the serving machine's data, unless the log has caught up meanwhile. Calls `done` later. */
+export type MakeRoom = (done: (isDropped: boolean) => void) => void;
 
 /** Source of restored machines. Implemented by src/snapshots/install/snapshot-installer.ts. */
 export interface SnapshotInstaller {
   /** Restores the newest snapshot that ends at `base` or later, retrying until there is one. Calls `done` later. */
   start(base: LogBase, done: (machine: Machine) => void): void;
-  /** Restores this snapshot; calls `done` later, with the machine or the reason for failure. */
-  restore(snapshot: SnapshotReference, done: (result: Machine | string) => void): void;
+  /**
+   * Restores this snapshot; calls `done` later, with the machine or the reason for failure. If it has no room, it checks
+   * the snapshot's files, and then calls `makeRoom`.
+   */
+  restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void;
+  /** Returns a machine that has applied nothing. */
+  empty(): Machine;
   /** Returns the snapshot from which the last machine was restored, if peers can be given it. */
   loaded(): SnapshotReference | undefined;
   /**
@@ -33,20 +48,47 @@ export interface SnapshotInstaller {
   confirm(wanted: () => SnapshotReference, done: (found: SnapshotReference, isInStore: boolean) => void): void;
 }
 
+export interface InstallOptions {
+  readonly machine: Machine;
+  readonly link: EngineLink;
+  readonly logger: Logger;
+  readonly installer?: SnapshotInstaller | undefined;
+}
+
 export class SnapshotInstall {
   readonly #link: EngineLink;
   readonly #logger: Logger;
   readonly #installer: SnapshotInstaller | undefined;
+  readonly #writer: LiveSnapshotWriter | undefined;
+  readonly #machine: Machine;
+  readonly #onDropped: () => void;
   #busy = false;
   #restored: Machine | undefined;
+  /** Installer's callback, while consensus is asked whether the data may be dropped. */
+  #roomMade: ((isDropped: boolean) => void) | undefined;
+  /** Place after which the log can be replayed, while the data are dropped. */
+  #droppedBase: LogBase | undefined;
+  /** Machine that applies the log again up to the dropped one's last entry. */
+  #rebuilding: Machine | undefined;
   /** Newest published snapshot. */
   #published: SnapshotReference | undefined;
   #confirming = false;
 
-  constructor(link: EngineLink, logger: Logger, installer: SnapshotInstaller | undefined) {
+  constructor(
+    { machine, link, logger, installer }: InstallOptions,
+    writer: LiveSnapshotWriter | undefined,
+    onDropped: () => void,
+  ) {
+    this.#machine = machine;
+    this.#onDropped = onDropped;
     this.#link = link;
     this.#logger = logger;
     this.#installer = installer;
+    this.#writer = writer;
+  }
+
+  get isBusy(): boolean {
+    return this.#busy;
   }
 
   /** Restores the state up to `base`, where the log begins. */
@@ -55,14 +97,16 @@ export class SnapshotInstall {
     this.#installer?.start(base, (machine) => this.#done(machine));
   }
 
-  /** Handles a request of consensus for a machine, or of a peer for a chunk of a snapshot. */
-  asked(message: Extract<ConsensusMessage, { type: 'restore' | 'chunk-asked' }>): void {
+  asked(message: Extract<ConsensusMessage, { type: 'restore' | 'chunk-asked' | 'may-drop' | 'reread' }>): void {
     if (message.type === 'restore') this.#restore(message.snapshot);
-    else this.#chunk(message.id, message.request);
+    else if (message.type === 'chunk-asked') this.#chunk(message.id, message.request);
+    else if (message.type === 'may-drop') this.#drop(message.base);
+    else this.#rebuild(must(this.#rebuilding), message.entries);
   }
 
   #chunk(id: number, request: ChunkRequest): void {
     const answer = (answered: ChunkAnswer): void => this.#link.send({ type: 'chunk', id, answer: answered });
+    if (this.#writer?.answers(request, answer) === true) return;
     if (this.#installer === undefined) answer({ absent: 'it has no snapshots' });
     else this.#installer.chunk(request, answer);
   }
@@ -80,33 +124,74 @@ export class SnapshotInstall {
       return;
     }
     this.#busy = true;
+    this.#writer?.abandon('it is loading a snapshot itself');
     this.#logger.info(
       { index },
       'too far behind to catch up from the log: loading a snapshot, and serving the current data meanwhile',
     );
-    this.#installer.restore(snapshot, (result) => {
-      if (typeof result !== 'string') {
-        this.#done(result);
-        return;
-      }
-      this.#busy = false;
-      this.#logger.error({ index, reason: result }, 'the snapshot cannot be used; asking the leader again');
-      this.#link.send({ type: 'restore-failed', index });
-    });
+    this.#installer.restore(
+      snapshot,
+      (result) => (typeof result === 'string' ? this.#failed(index, result) : this.#done(result)),
+      (done) => {
+        this.#roomMade = done;
+        this.#link.send({ type: 'drop', index });
+      },
+    );
   }
 
-  #done(machine: Machine): void {
+  #drop(base: LogBase | undefined): void {
+    const done = must(this.#roomMade);
+    this.#roomMade = undefined;
+    this.#droppedBase = base;
+    if (base !== undefined) {
+      this.#logger.warn(
+        { index: this.#machine.appliedIndex },
+        'there is no memory for the snapshot beside the current data: dropping them, and answering LOADING meanwhile',
+      );
+      this.#machine.drop();
+      this.#onDropped();
+    }
+    done(base !== undefined);
+  }
+
+  #failed(index: number, reason: string): void {
+    const base = this.#droppedBase;
+    this.#link.send({ type: 'restore-failed', index });
+    if (base === undefined) {
+      this.#busy = false;
+      return this.#logger.error({ index, reason }, 'the snapshot cannot be used; asking the leader again');
+    }
+    this.#logger.error({ index, reason }, "the snapshot cannot be used; rebuilding the data from this node's log");
+    const installer = must(this.#installer);
+    if (base.index === 0) this.#rebuild(installer.empty(), []);
+    else installer.start(base, (machine) => this.#rebuild(machine, []));
+  }
+
+  #rebuild(machine: Machine, entries: readonly Uint8Array[]): void {
+    for (const entry of entries)
+      machine.apply(entry, entryIndex(entry), entryTerm(entry), entryTimeMs(entry), NO_CLIENTS);
+    const isWhole = machine.appliedIndex >= this.#machine.appliedIndex;
+    const wasReplayed = entries.length > 0;
+    this.#rebuilding = isWhole ? undefined : machine;
+    if (isWhole) this.#done(machine, wasReplayed);
+    else this.#link.send({ type: 'read-again', from: machine.appliedIndex + 1 });
+  }
+
+  #done(machine: Machine, wasReplayed = false): void {
     this.#restored = machine;
     const { appliedIndex: index, appliedTerm: term, timeMs, configuration } = machine;
-    const snapshot = this.#installer?.loaded();
+    const snapshot = wasReplayed ? undefined : this.#installer?.loaded();
     this.#link.send({ type: 'restored', base: { index, term, timeMs }, configuration, snapshot });
   }
 
   /** Ends the installation as consensus decided; returns the machine that takes over now, if it does. */
   installed(accepted: boolean): Machine | undefined {
     const machine = this.#restored;
+    assert(accepted || this.#droppedBase === undefined, 'a machine that has dropped its data takes the restored one');
     this.#restored = undefined;
+    this.#droppedBase = undefined;
     this.#busy = false;
+    if (!accepted && machine?.bootstrapped === true) machine.keyspace.abandon();
     this.#logger.info(
       { index: machine?.appliedIndex, accepted },
       accepted ? 'the snapshot is installed' : 'the log has caught up past the snapshot: it is not needed',

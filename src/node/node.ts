@@ -9,6 +9,7 @@ import { OperationalError } from '../base/errors.ts';
 import type { ClientListener } from '../base/interfaces/client-listener.ts';
 import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import { snapshotterBeside } from '../base/memory-needs.ts';
 import { REPLICATED_SETTING_NAMES } from '../base/replicated-settings.ts';
 import { Engine } from '../engine/engine.ts';
 import { Machine, type MachineReport } from '../engine/machine/machine.ts';
@@ -28,6 +29,7 @@ import { openFilesMax } from '../platform/open-files.ts';
 import { notifyServiceManager } from '../platform/service-manager.ts';
 import { SharedCellReader } from '../platform/shared-cell.ts';
 import { spareBytes } from '../platform/spare-memory.ts';
+import { DiskSpill } from '../platform/spill-file.ts';
 import { StallWatch, watchStalls } from '../platform/stall-watch.ts';
 import { PortEngineLink } from '../platform/thread-link.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
@@ -40,6 +42,7 @@ import { drain } from '../server/sessions/drain.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
 import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
+import { LiveWriter } from '../snapshots/live/writer.ts';
 import type { Access } from './access.ts';
 import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { loggerOptionsOf, threadEntry, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
@@ -48,16 +51,17 @@ import { die } from './die.ts';
 import { openHttpPort, type Phase } from './http-pages.ts';
 import { listenerOptionsOf, tlsWayOf } from './listening.ts';
 import { migrate } from './migration.ts';
+import { NodeMemory } from './node-memory.ts';
 import type { NodeTls } from './node-tls.ts';
 import { whenServing } from './opening.ts';
 import { notifyReady } from './parent.ts';
 import { replayerWith } from './replay-process.ts';
 import { watchForRescue } from './rescue.ts';
-import { SnapshotterChild } from './snapshotter-child.ts';
+import { type ChooseSource, SnapshotterChild } from './snapshotter-child.ts';
 import { SnapshotterDuty } from './snapshotter-duty.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter-members.ts';
 import { snapshotterName } from './snapshotter-process.ts';
-import { nodeStoreOf, openNodeStore } from './store-options.ts';
+import { LEFT_TO_LOG, nodeStoreOf, openNodeStore } from './store-options.ts';
 import { VERSION } from './version.ts';
 import { logWaiting } from './waiting-log.ts';
 
@@ -65,6 +69,8 @@ import { logWaiting } from './waiting-log.ts';
 const LEADER_WAIT_ELECTIONS = 4;
 /** Time for the last replies to leave after a clean stop. */
 const GOODBYE_MS = 200;
+/** Time for which a single node's snapshotter waits to learn the size of the data, so that it need not restart. */
+const SOURCE_WAIT_MS = 5000;
 /** I/O threads that suffice to keep the engine thread busy. */
 const IO_THREADS_USEFUL = 4;
 
@@ -84,6 +90,8 @@ export class Node {
   #isSurplus = false;
   /** End of shutdown-delay for a member that the cluster will remove. */
   #leaving: Timer | undefined;
+  /** Set by `start`. */
+  #memory!: NodeMemory;
   #engine: Engine | undefined;
   #server: Server | undefined;
   #listener: ClientListener | undefined;
@@ -120,6 +128,9 @@ export class Node {
     const config = new Config(this.#loaded, nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
+    const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);
+    this.#memory = new NodeMemory(machine, config.values, snapshotter);
+    if (snapshotter === 'node') this.#memory.watch();
     const server = this.#makeServer(config, machine, ready, services);
     const resolutionMs = this.#loaded.values['stall-resolution-ms'];
     server.stalls = {
@@ -207,6 +218,10 @@ export class Node {
     return this.#phase === 'stopping';
   }
 
+  get #hasSnapshotter(): boolean {
+    return this.#loaded.values.snapshotter && nodeStoreOf(this.#loaded) !== undefined;
+  }
+
   #opened(server: Server): void {
     if (this.#stopping) return;
     this.#phase = 'serving';
@@ -229,13 +244,19 @@ export class Node {
     const { values } = this.#loaded;
     const store = nodeStoreOf(this.#loaded);
     if (store === undefined || !values.snapshotter) return;
+    const chooseSource: ChooseSource = (present) => {
+      if (values['snapshot-source'] !== 'auto') return values['snapshot-source'];
+      const isSingle = server.group.others.length === 0;
+      const mayWait = present === undefined && this.#clock.monotonicMs() - this.#startedMs < SOURCE_WAIT_MS;
+      return isSingle && engine.loading && mayWait ? undefined : this.#memory.source(isSingle, engine.loading, present);
+    };
     let child: SnapshotterChild | undefined;
     config.onChange((changed) => {
       if ([...changed].some(isOfLogin)) child?.send();
     });
     this.#snapshotter = new SnapshotterDuty({
       begin: () => {
-        child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger);
+        child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger, chooseSource);
         child.start();
         return child;
       },
@@ -243,7 +264,8 @@ export class Node {
       clock: this.#clock,
       logger: this.#logger,
       snapshots: server.snapshots,
-      leads: () => engine.isLeader,
+      leaderName: () =>
+        snapshotterName(engine.isLeader ? values['node-id'] : (server.group.member(engine.leader)?.name ?? '')),
     });
     this.#snapshotter.start(store.isOwn);
   }
@@ -298,7 +320,7 @@ export class Node {
       certifies: (host) => this.#tls?.certifies(host) === true,
       machineBytes: Math.min(machineBytes(), config.values['memory-limit'] || Infinity),
       groupMemoryBytes: groupMemoryReader(),
-      hasSnapshotter: config.values.snapshotter && nodeStoreOf(this.#loaded) !== undefined,
+      hasSnapshotter: this.#hasSnapshotter,
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
       dial: dialWith(this.#tls),
       spareBytes,
@@ -331,6 +353,20 @@ export class Node {
       replayTo: ready.members.length === 1 ? ready.lastIndex : ready.commit,
       startsBehind: ready.base,
       installer: this.#makeInstaller(machine, server, ready),
+      makeSnapshotWriter: (host) =>
+        new LiveWriter({
+          machine,
+          host,
+          clock: this.#clock,
+          logger: this.#logger,
+          openSpill: () =>
+            new DiskSpill({
+              dir: path.resolve(values.dir),
+              isEncrypted: values['disk-encryption'],
+              leave: LEFT_TO_LOG,
+            }),
+          isShortOfMemory: this.#memory.isShort,
+        }),
       bootstrap: () => ({
         databases: values.databases,
         hashKey: randomBytes(16),
@@ -365,6 +401,9 @@ export class Node {
       definition: machine.definition,
       report: this.#machineReport(),
       accessClockMs: this.#accessClockMs,
+      mustDrop: this.#memory.mustDrop,
+      onLoaded: this.#memory.loaded,
+      isReplaying: () => server.engine.loading,
       discard,
       clock: this.#clock,
       logger: this.#logger,

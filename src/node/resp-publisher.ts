@@ -1,9 +1,10 @@
 // Publisher over client connections. Publishes through the node beside the snapshotter or, if it does not answer,
 // another member. Reports to all, so that INFO is right everywhere and any member can take BGSAVE.
 import { OperationalError, errorText } from '../base/errors.ts';
-import { greatest } from '../base/extremes.ts';
+import { greatest, least } from '../base/extremes.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type {
+  OtherSnapshotter,
   PublishedSnapshot,
   Publisher,
   SnapshotterOrders,
@@ -106,12 +107,27 @@ export class RespPublisher implements Publisher {
       throw new OperationalError('PEER', reason);
     }
     this.#silent = false;
-    return { snapshotIndexMin: greatest(recent.map(({ orders }) => orders.snapshotIndexMin)) };
+    const others = othersOf(recent);
+    const logBytesMax = least(recent.map(({ orders }) => orders.logBytesMax ?? 0));
+    return {
+      snapshotIndexMin: greatest(recent.map(({ orders }) => orders.snapshotIndexMin)),
+      ...(logBytesMax > 0 && { logBytesMax }),
+      ...(others.length > 0 && { others }),
+    };
   }
 
   close(): void {
     for (const member of this.#members.values()) close(member);
   }
+}
+
+/** Returns the newest that any member knows of each other snapshotter. */
+function othersOf(members: readonly Reporting[]): OtherSnapshotter[] {
+  const nowMs = performance.now();
+  const all = members.flatMap(({ orders: { others = [] }, answeredMs }) =>
+    others.map((other) => ({ ...other, silentMs: other.silentMs + nowMs - answeredMs })),
+  );
+  return [...new Map(all.sort((a, b) => b.silentMs - a.silentMs).map((other) => [other.name, other])).values()];
 }
 
 interface Member {
@@ -201,8 +217,12 @@ function ordersFrom(json: string): SnapshotterOrders {
   } catch (thrown) {
     throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with invalid JSON: ${errorText(thrown)}`);
   }
-  const { snapshotIndexMin } = (orders ?? {}) as { snapshotIndexMin?: unknown };
-  return { snapshotIndexMin: typeof snapshotIndexMin === 'number' ? snapshotIndexMin : 0 };
+  const { snapshotIndexMin, logBytesMax, others } = (orders ?? {}) as Partial<Record<keyof SnapshotterOrders, unknown>>;
+  return {
+    snapshotIndexMin: typeof snapshotIndexMin === 'number' ? snapshotIndexMin : 0,
+    logBytesMax: typeof logBytesMax === 'number' ? logBytesMax : 0,
+    others: Array.isArray(others) ? (others as OtherSnapshotter[]) : [],
+  };
 }
 
 async function within(ms: number, promise: Promise<unknown>): Promise<void> {

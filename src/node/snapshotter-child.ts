@@ -5,6 +5,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { MAIN } from './parent.ts';
+import type { SourceInUse } from './snapshot-source.ts';
 import { isOfLogin } from './snapshotter-members.ts';
 import { CHILD_VARIABLE } from './snapshotter-process.ts';
 
@@ -12,27 +13,55 @@ const PAUSE_MS_MIN = 1000;
 const PAUSE_MS_MAX = 300_000;
 /** Running time after which a restart is quick again. */
 const HEALTHY_MS = 300_000;
+const SOURCE_POLL_MS = 250;
+
+/** Returns where snapshots should come from now; undefined: that is not known yet. */
+export type ChooseSource = (present: SourceInUse | undefined) => SourceInUse | undefined;
 
 export class SnapshotterChild {
   readonly #args: readonly string[];
   readonly #logger: Logger;
   readonly #values: Readonly<ConfigValues>;
+  readonly #chooseSource: ChooseSource;
+  #source: SourceInUse | undefined;
   #child: ChildProcess | undefined;
+  #poll: NodeJS.Timeout | undefined;
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
   #failures = 0;
 
   /** `args`: configuration file and directives; `values`: those in force. */
-  constructor(args: readonly string[], values: Readonly<ConfigValues>, logger: Logger) {
+  constructor(args: readonly string[], values: Readonly<ConfigValues>, logger: Logger, chooseSource: ChooseSource) {
+    this.#chooseSource = chooseSource;
     this.#args = args;
     this.#values = values;
     this.#logger = logger;
   }
 
   start(): void {
-    if (this.#stopped) return;
+    this.#poll = setInterval(() => this.#checkSource(), SOURCE_POLL_MS);
+    this.#checkSource();
+  }
+
+  /** Restarts the snapshotter for another source: that frees all its memory at once. */
+  #checkSource(): void {
+    const before = this.#source;
+    const source = this.#chooseSource(before);
+    if (source === undefined || source === before) return;
+    this.#source = source;
+    if (before === undefined) return this.#spawn();
+    this.#logger.info(
+      { source },
+      "the snapshotter restarts with another snapshot-source, for this node's members or memory",
+    );
+    this.#child?.kill('SIGTERM');
+  }
+
+  #spawn(): void {
+    const source = this.#source;
+    if (this.#stopped || source === undefined) return;
     const startedMs = performance.now();
-    const child = spawn(process.execPath, [MAIN, 'snapshotter', ...this.#args], {
+    const child = spawn(process.execPath, [MAIN, 'snapshotter', ...this.#args, '--snapshot-source', source], {
       stdio: ['pipe', 'inherit', 'inherit'],
       env: { ...process.env, [CHILD_VARIABLE]: String(process.pid) },
     });
@@ -45,13 +74,14 @@ export class SnapshotterChild {
       ended = true;
       this.#child = undefined;
       if (this.#stopped) return;
+      if (source !== this.#source) return this.#spawn();
       this.#failures = performance.now() - startedMs > HEALTHY_MS ? 1 : this.#failures + 1;
       const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(this.#failures - 1, 20));
       this.#logger.warn(
         { reason, seconds: pauseMs / 1000 },
         'the snapshotter has exited; this node keeps serving, and restarts it',
       );
-      this.#timer = setTimeout(() => this.start(), pauseMs);
+      this.#timer = setTimeout(() => this.#spawn(), pauseMs);
     };
     child.on('error', (error) => onEnd(error.message));
     child.on('exit', (code, signal) => onEnd(signal ?? `code ${code}`));
@@ -66,6 +96,7 @@ export class SnapshotterChild {
   stop(): void {
     this.#stopped = true;
     clearTimeout(this.#timer);
+    clearInterval(this.#poll);
     this.#child?.kill('SIGTERM');
   }
 }

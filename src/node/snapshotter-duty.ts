@@ -1,8 +1,10 @@
 // Decides which nodes run a snapshotter. With a configured object-store, every node does unless told otherwise. If each
-// node has only its own folder, one serves the cluster: the leader starts it once no other one reports.
+// node has only its own folder, one serves the cluster: the leader starts it once no other one reports, and any
+// node starts the first one for a SAVE.
 //
 // What must hold: such a cluster always gets a snapshotter again, whichever node is lost. If a network partition leaves
-// two, one ends. Two do no harm meanwhile: the log decides which snapshot counts.
+// two, one ends: the leader's stays, or else that with the first name. Two do no harm meanwhile: the log decides which
+// snapshot counts.
 import type { Clock, Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { Snapshots } from '../server/snapshots.ts';
@@ -15,8 +17,9 @@ export interface DutyOptions {
   readonly name: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly snapshots: Pick<Snapshots, 'isUntended' | 'isTendedBesides'>;
-  readonly leads: () => boolean;
+  readonly snapshots: Pick<Snapshots, 'isUntended' | 'isAskedInVain' | 'reporting'>;
+  /** Returns the name that the leader's snapshotter has, or would have. */
+  readonly leaderName: () => string;
 }
 
 export class SnapshotterDuty {
@@ -39,10 +42,11 @@ export class SnapshotterDuty {
   }
 
   #reconcile(): void {
-    const { begin, name, clock, logger, snapshots, leads } = this.#options;
+    const { begin, name, clock, logger, snapshots, leaderName } = this.#options;
+    const leader = leaderName();
     if (this.#running === undefined) {
-      if (leads() && snapshots.isUntended) this.#running = begin();
-    } else if (!leads() && snapshots.isTendedBesides(name)) {
+      if (snapshots.isAskedInVain || (name === leader && snapshots.isUntended)) this.#running = begin();
+    } else if (name !== leader && snapshots.reporting.some((other) => other === leader || other < name)) {
       logger.info({}, 'another snapshotter tails the log: stopping the one on this node');
       this.#running.stop();
       this.#running = undefined;

@@ -9,20 +9,22 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
-import { LOG_DISK_BYTES_MIN, MiB } from '../base/limits.ts';
 import { DEFINITION } from '../features/all.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
+import { PeerChunks } from '../log/peers/peer-chunks.ts';
 import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
-import { dieFirstWithoutMemory } from '../platform/spare-memory.ts';
+import { dieFirstWithoutMemory, spareBytes } from '../platform/spare-memory.ts';
 import { bar, ProgressLine, sizeText } from '../platform/terminal.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
+import { logRoomOf } from '../server/config/relations.ts';
 import { nameCluster } from '../snapshots/cluster-records.ts';
 import { seedsIn, usableMeta } from '../snapshots/install/snapshot-files.ts';
+import type { SnapshotNodes } from '../snapshots/live/puller.ts';
 import { RestoreFile } from '../snapshots/restore-files.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter-options.ts';
 import { Snapshotter } from '../snapshots/snapshotter.ts';
@@ -85,22 +87,21 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const clock = new NodeClock();
   const entropy = new NodeEntropy();
   const members = new SnapshotterMembers(values);
-  const name = snapshotterName(values['node-id']);
+  const isChild = process.env[CHILD_VARIABLE] !== undefined;
+  const name = isChild ? snapshotterName(values['node-id']) : `snapshotter ${process.pid} on ${os.hostname()}`;
+  const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const tls = peerTlsFrom(values);
   const publisher = new RespPublisher(members.clients, logger, name);
+  const observer = { clusterSecret: values['cluster-secret'], clusterId, name, tls, logger };
+  const nodes: SnapshotNodes = {
+    names: () => members.feed.map((member) => member.name),
+    open: (wanted) => new PeerChunks({ ...observer, members: () => members.feed.filter((one) => one.name === wanted) }),
+    token: sha256(Buffer.from(name)),
+  };
   const making = new Snapshotter({
     clusterId,
     store: await openNodeStore(store),
-    openFeed: () =>
-      new PeerLogFeed({
-        members: () => members.feed,
-        clusterSecret: values['cluster-secret'],
-        clusterId,
-        name,
-        tls,
-        entropy,
-        logger,
-      }),
+    openFeed: () => new PeerLogFeed({ ...observer, members: () => members.feed, entropy }),
     publisher,
     clock,
     entropy,
@@ -108,8 +109,12 @@ export async function snapshotter(file: string | undefined, directives: readonly
     definition: DEFINITION,
     release: VERSION,
     encryptionKeyId: encryptionKeyId(values),
-    sha256: (bytes) => createHash('sha256').update(bytes).digest('hex'),
-    rules: store.isOwn ? ownRulesOf(loaded) : rulesOf(values),
+    sha256,
+    rules: store.isOwn ? ownRulesOf(loaded) : rulesOf(loaded),
+    nodes: values['snapshot-source'] === 'node' ? nodes : undefined,
+    // Whoever starts a snapshotter apart from the nodes wants that one to work.
+    identity: store.isOwn ? undefined : { name, rank: isChild ? 2 : 1 },
+    spareBytes,
     membersChanged: (known) => {
       const before = members.names;
       members.learn(known);
@@ -123,7 +128,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
   });
   const end = (code: number): never => process.exit(code);
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => end(0));
-  if (process.env[CHILD_VARIABLE] !== undefined) {
+  if (isChild) {
     // A kill can't damage anything under way.
     process.stdin.on('end', () => end(0)).on('error', () => end(0));
     createInterface(process.stdin).on('line', (line) => {
@@ -181,10 +186,11 @@ export function lowerPriority(): void {
   }
 }
 
-function rulesOf(values: Readonly<ConfigValues>): SnapshotterRules {
+function rulesOf({ values, sources }: LoadedConfig): SnapshotterRules {
   const retention = values['snapshot-retention'];
   return {
     logBytes: values['snapshot-log-bytes'],
+    growsLog: !sources.has('snapshot-log-bytes'),
     intervalMs: values['snapshot-interval'] * 1000,
     archiveIntervalMs: values['archive-interval-seconds'] * 1000,
     retention: {
@@ -200,14 +206,12 @@ function rulesOf(values: Readonly<ConfigValues>): SnapshotterRules {
  * no more of the past than that takes, unless snapshot-retention is set, and gets snapshots early enough for a log with
  * a small limit.
  */
-function ownRulesOf({ values, sources }: LoadedConfig): SnapshotterRules {
-  const rules = rulesOf(values);
-  const diskMax = values['log-disk-bytes-max'];
-  const logBytes =
-    diskMax === 0 ? rules.logBytes : Math.min(rules.logBytes, Math.max(MiB, (diskMax - LOG_DISK_BYTES_MIN) / 4));
+function ownRulesOf(loaded: LoadedConfig): SnapshotterRules {
+  const { values, sources } = loaded;
+  const rules = rulesOf(loaded);
   return {
     ...rules,
-    logBytes,
+    logBytes: Math.min(rules.logBytes, logRoomOf(values)),
     retention: sources.has('snapshot-retention') ? rules.retention : { ...rules.retention, windowMs: 0 },
   };
 }

@@ -17,6 +17,8 @@ const CHECKPOINT_MS = 60_000;
 const WANTED_CHECKPOINT_MS = 100;
 /** Longest interval between checkpoints while long strings are not digested yet. */
 const DIGEST_CHECKPOINT_MS = 2 * CHECKPOINT_MS;
+/** Longest that a snapshotter waits for that; it reports a fault after half a minute. */
+const DIGEST_WANTED_MS = 10_000;
 /** Elements freed between two looks at the clock. */
 const FREE_STEP_ENTRIES = 256;
 /** Time for freeing memory in one turn. */
@@ -36,6 +38,8 @@ export class Maintenance {
   readonly #expiry: Expiry;
   readonly #evictions: readonly Eviction[];
   #lastCheckpointMs = 0;
+  /** Last time at which no snapshotter waited for a checkpoint. */
+  #unwantedMs = 0;
   #checkpointing = false;
   #freeing = false;
   /** Calls plus applied index at the last check for work. */
@@ -79,7 +83,10 @@ export class Maintenance {
     const isWanted = nowMs - this.#lastCheckpointMs >= WANTED_CHECKPOINT_MS && this.#wantsCheckpoint();
     // A checkpoint now would make every node read long strings to their end at once. A little later that is done in
     // small steps.
-    if (machine.keyspace.owesDigest && nowMs - this.#lastCheckpointMs < DIGEST_CHECKPOINT_MS) return;
+    if (!isWanted) this.#unwantedMs = nowMs;
+    const mayWait =
+      nowMs - this.#lastCheckpointMs < DIGEST_CHECKPOINT_MS && nowMs - this.#unwantedMs < DIGEST_WANTED_MS;
+    if (machine.keyspace.owesDigest && mayWait) return;
     if (isWanted || this.#isCheckpointDue(nowMs, isFull)) this.#checkpoint(nowMs);
   }
 

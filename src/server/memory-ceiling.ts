@@ -5,7 +5,8 @@
 // - A ceiling only refuses writes before they enter the log. It never evicts, and apply does not know it.
 // - A `maxmemory` at or below the ceiling rules alone: writes that wait for evictions must not be refused.
 import { MiB } from '../base/limits.ts';
-import { ceilingBytesOf, neededBytes } from '../base/memory-needs.ts';
+import { ceilingBytesOf, neededBytes, snapshotterBeside } from '../base/memory-needs.ts';
+import { LARGE_VALUE_BYTES } from '../store/keyspace/large-values.ts';
 import type { MemoryLimit } from './eviction.ts';
 import type { ServerHost } from './host.ts';
 
@@ -27,6 +28,8 @@ export class MemoryCeiling {
   ownBytes = 0;
   /** Lowest ceiling, and the name of its member; 0 and '': none. */
   lowest = { bytes: 0, member: '' };
+  /** `#checkBytes` at the last `renew`. */
+  #reservedBytes = 0;
   #readMs = -Infinity;
   #warnedMs = -Infinity;
   #wasAboveCeiling = false;
@@ -57,6 +60,16 @@ export class MemoryCeiling {
     return keyspace.usedBytes - keyspace.pendingFreeBytes + ids.bytes;
   }
 
+  /**
+   * Memory in which a snapshotter checks a snapshot: the largest value, and the ids of commands as bytes and loaded. In
+   * steps, since each new ceiling is logged and sent to the other members.
+   */
+  get #checkBytes(): number {
+    const { machine } = this.#server.engine;
+    if (!machine.bootstrapped) return this.#reservedBytes;
+    return machine.keyspace.largestLoadBytes + 2 * (machine.ids.bytes - (machine.ids.bytes % LARGE_VALUE_BYTES));
+  }
+
   get isReached(): boolean {
     return this.lowest.bytes > 0 && this.#heldBytes >= this.lowest.bytes;
   }
@@ -82,12 +95,14 @@ export class MemoryCeiling {
     const { log, options, profiles } = this.#server;
     const { config, groupMemoryBytes, hasSnapshotter = false } = options;
     const limitBytes = config.values['memory-limit'] || (groupMemoryBytes?.() ?? 0);
-    const ceilingBytes = ceilingBytesOf(limitBytes, hasSnapshotter);
+    const snapshotter = snapshotterBeside(hasSnapshotter, config.values['snapshot-source']);
+    this.#reservedBytes = this.#checkBytes;
+    const ceilingBytes = ceilingBytesOf(limitBytes, snapshotter, this.#reservedBytes);
     if (ceilingBytes !== this.ownBytes) {
       log.info({ ceilingBytes, limitBytes, snapshotter: hasSnapshotter }, 'memory ceiling of this node');
-      if (limitBytes > 0 && limitBytes < neededBytes(ceilingBytes, hasSnapshotter))
+      if (limitBytes > 0 && limitBytes < neededBytes(ceilingBytes, snapshotter))
         log.warn(
-          { limitBytes, neededBytes: neededBytes(ceilingBytes, hasSnapshotter) },
+          { limitBytes, neededBytes: neededBytes(ceilingBytes, snapshotter) },
           'the memory limit is too low, and the kernel may kill this node under load',
         );
     }
@@ -110,7 +125,7 @@ export class MemoryCeiling {
   }
 
   cron(nowMs: number): void {
-    if (nowMs - this.#readMs >= READ_MS) {
+    if (nowMs - this.#readMs >= READ_MS || this.#checkBytes !== this.#reservedBytes) {
       this.#readMs = nowMs;
       this.renew();
     }

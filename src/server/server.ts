@@ -27,6 +27,7 @@ import type { Reply } from '../resp/reply.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { applyListener, guarded, listenerFaultsOf, type ListenerFaults } from './apply-listener.ts';
 import { ClientMoves } from './client-moves.ts';
+import { logRoomOf } from './config/relations.ts';
 import { RunningConfig } from './config/running-config.ts';
 import { EffectStream } from './effects/effect-stream.ts';
 import { Eviction } from './eviction.ts';
@@ -154,6 +155,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       hasObjectStore: options.config.hasObjectStore,
       startedAtMs: this.startedAtMs,
       monotonicMs: () => this.monotonicMs(),
+      // A witness gives no orders, so nobody knows the room on its disk.
+      logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
     });
     this.accounts = new Accounts(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
@@ -461,6 +464,11 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     guarded(() => this.pubsub.applied(), this.#faults.ofChanges);
     this.accounts.cron();
     for (const service of this.services) service.applied?.();
+  }
+
+  dropped(): void {
+    const { machine } = this.engine;
+    machine.listener?.watch(machine.keyspace);
   }
 
   stateChanged(): void {

@@ -3,7 +3,8 @@
 //
 // What must hold: a request is answered only by a published snapshot with everything that was applied here when it was
 // made.
-import type { SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
+import { greatest } from '../base/extremes.ts';
+import type { OtherSnapshotter, SnapshotterOrders, SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import type { SnapshotApi } from '../commands/api.ts';
 import type { PublishedRecord } from '../commands/holdfast/publishing.ts';
 import { saveInProgress } from '../commands/holdfast/snapshots.ts';
@@ -22,6 +23,8 @@ export interface SnapshotsHost {
   readonly hasObjectStore: boolean;
   readonly startedAtMs: number;
   readonly monotonicMs: () => number;
+  /** See SnapshotterOrders. */
+  readonly logBytesMax: () => number;
 }
 
 const REPORTERS_MAX = 16;
@@ -75,6 +78,8 @@ export class Snapshots implements SnapshotApi {
   /** Monotonic. */
   #publishedSeenMs = -Infinity;
   #dirtyAtSave = 0;
+  /** Fault with which a SAVE has failed since the last published snapshot, or empty. */
+  #saveFault = '';
 
   constructor(host: SnapshotsHost) {
     this.#host = host;
@@ -102,7 +107,7 @@ export class Snapshots implements SnapshotApi {
       ['verified-index', report.snapshotIndex],
       ['bytes-done', report.bytesDone],
       ['bytes-total', report.bytesTotal],
-      ['fault', report.fault],
+      ['fault', this.#fault],
     ];
   }
 
@@ -135,7 +140,38 @@ export class Snapshots implements SnapshotApi {
     this.#received.set(received.name, { report: received.report, atMs: this.#host.monotonicMs() });
     if (this.#received.size > REPORTERS_MAX) this.#forgetOldest();
     this.#settle();
-    return JSON.stringify({ snapshotIndexMin: this.#wantedIndex } satisfies SnapshotterOrders);
+    const others = [...this.#received].flatMap(([name, other]) =>
+      name === received.name ? [] : this.#told(name, other),
+    );
+    const orders: SnapshotterOrders = {
+      snapshotIndexMin: this.#wantedIndex,
+      logBytesMax: this.#host.logBytesMax(),
+      ...(others.length > 0 && { others }),
+    };
+    return JSON.stringify(orders);
+  }
+
+  /** Furthest archive of any snapshotter. It stands in for that of one that is still starting. */
+  get #archivedIndex(): number {
+    const reports = [...this.#received.values()].map(({ report }) => report);
+    return greatest(
+      reports.flatMap(({ segmentIndex, archivedIndex }) => (segmentIndex > 0 ? archivedIndex : [])),
+      0,
+    );
+  }
+
+  /** Returns what other snapshotters learn of this one. */
+  #told(name: string, received: ReceivedReport): OtherSnapshotter {
+    const { rank, state, fault: error, segmentIndex: firstIndex, archivedIndex: lastIndex } = received.report;
+    return {
+      name,
+      rank,
+      // Older releases name no segments, so nobody can tell which store they work on.
+      isWorking: state !== 'idle' && error === '' && rank > 0,
+      silentMs: Math.round(this.#host.monotonicMs() - received.atMs),
+      lagMs: Math.round(this.#unarchivedMs(firstIndex > 0 ? lastIndex : this.#archivedIndex)),
+      ...(firstIndex > 0 && { segment: { firstIndex, lastIndex } }),
+    };
   }
 
   /**
@@ -157,16 +193,19 @@ export class Snapshots implements SnapshotApi {
     return false;
   }
 
-  /** Returns whether no snapshotter reports: for long, or never while a client waits for a snapshot. */
+  /** True if no snapshotter has reported for long. */
   get isUntended(): boolean {
-    const silentMs = this.#silentMs();
-    return silentMs > SNAPSHOTTER_SILENT_MS || (this.#wantedIndex > 0 && this.#best === undefined);
+    return this.#silentMs() > SNAPSHOTTER_SILENT_MS;
   }
 
-  /** Returns whether a snapshotter with another name reports. */
-  isTendedBesides(name: string): boolean {
-    for (const [other, received] of this.#received) if (other !== name && !this.#isSilent(received)) return true;
-    return false;
+  /** True if a client of this node has asked for a snapshot, and no snapshotter has ever reported. */
+  get isAskedInVain(): boolean {
+    return this.#wantedIndex > 0 && this.#best === undefined;
+  }
+
+  /** Names of the snapshotters that report. */
+  get reporting(): string[] {
+    return [...this.#received].flatMap(([name, received]) => (this.#isSilent(received) ? [] : name));
   }
 
   /**
@@ -192,7 +231,7 @@ export class Snapshots implements SnapshotApi {
       lastSaveMs: this.lastSaveMs,
       changes: Math.max(0, this.#host.machine().dirty - this.#dirtyAtSave),
       saving: this.#saving,
-      lastOk: (this.#report?.fault ?? '') === '',
+      lastOk: this.#fault === '',
       lastSaveSeconds: this.#lastSaveSeconds,
       currentSaveSeconds: this.#savingSinceMs < 0 ? -1 : Math.floor((nowMs - this.#savingSinceMs) / 1000),
       index: published?.index ?? 0,
@@ -213,7 +252,7 @@ export class Snapshots implements SnapshotApi {
     return false;
   }
 
-  /** Report to show. Prefers active snapshotters, then those without a fault, then the furthest archive. */
+  /** Report to show. Prefers snapshotters that report, then those that work, then those without a fault, then the furthest archive. */
   get #best(): ReceivedReport | undefined {
     let best: ReceivedReport | undefined;
     for (const received of this.#received.values()) {
@@ -221,6 +260,7 @@ export class Snapshots implements SnapshotApi {
         best === undefined
           ? 1
           : Number(this.#isSilent(best)) - Number(this.#isSilent(received)) ||
+            Number(best.report.state === 'idle') - Number(received.report.state === 'idle') ||
             Number(best.report.fault !== '') - Number(received.report.fault !== '') ||
             received.report.archivedIndex - best.report.archivedIndex;
       if (order > 0) best = received;
@@ -230,6 +270,11 @@ export class Snapshots implements SnapshotApi {
 
   get #report(): SnapshotterProgress | undefined {
     return this.#best?.report;
+  }
+
+  /** Reported fault, or else that of the last SAVE: a snapshotter that takes over has none until it fails too. */
+  get #fault(): string {
+    return (this.#report?.fault ?? '') || this.#saveFault;
   }
 
   #isSilent({ atMs }: ReceivedReport): boolean {
@@ -263,9 +308,13 @@ export class Snapshots implements SnapshotApi {
     if (report === undefined) return -1;
     const silentMs = this.#silentMs();
     const saidMs = report.archiveLagMs + (silentMs > SNAPSHOTTER_SILENT_MS ? silentMs : 0);
-    const first = this.#counts.find(({ index }) => index > report.archivedIndex);
-    const seenMs = first === undefined ? 0 : this.#host.monotonicMs() - first.atMs;
-    return Math.floor(Math.max(saidMs, seenMs) / 1000);
+    return Math.floor(Math.max(saidMs, this.#unarchivedMs(report.archivedIndex)) / 1000);
+  }
+
+  /** Returns how long ago this node applied the first entry behind the archive; 0 if there is none. */
+  #unarchivedMs(archivedIndex: number): number {
+    const first = this.#counts.find(({ index }) => index > archivedIndex);
+    return first === undefined ? 0 : this.#host.monotonicMs() - first.atMs;
   }
 
   /** Answers all requests that can be answered. Returns whether a client was waiting. */
@@ -274,6 +323,7 @@ export class Snapshots implements SnapshotApi {
     const publishedIndex = machine.publishing.index;
     if (publishedIndex !== this.#publishedSeen) {
       this.#publishedSeen = publishedIndex;
+      this.#saveFault = '';
       this.#publishedSeenMs = this.#host.monotonicMs();
       // Counts rather too many changes than too few.
       this.#dirtyAtSave = this.#counts.findLast(({ index }) => index <= publishedIndex)?.dirty ?? 0;
@@ -294,11 +344,14 @@ export class Snapshots implements SnapshotApi {
   }
 
   #failure(waitedMs: number): string | undefined {
-    if (this.#silentMs() > SNAPSHOTTER_SILENT_MS) return 'ERR the snapshotter has stopped reporting: check its log';
+    if (this.#silentMs() > SNAPSHOTTER_SILENT_MS) {
+      this.#saveFault = 'the snapshotter has stopped reporting';
+      return `ERR ${this.#saveFault}: check its log`;
+    }
     const error = this.#report?.fault ?? '';
-    return error !== '' && waitedMs > SAVE_ERROR_AFTER_MS
-      ? `ERR the snapshot is not finished: ${error.replace(/[\r\n]/g, ' ')}`
-      : undefined;
+    if (error === '' || waitedMs <= SAVE_ERROR_AFTER_MS) return undefined;
+    this.#saveFault = error;
+    return `ERR the snapshot is not finished: ${error.replace(/[\r\n]/g, ' ')}`;
   }
 
   #noteSaving(): void {
@@ -316,6 +369,8 @@ const COUNTS = [
   'appliedIndex',
   'archivedIndex',
   'commitIndex',
+  'segmentIndex',
+  'rank',
   'archiveLagMs',
   'bytesDone',
   'bytesTotal',
@@ -324,7 +379,6 @@ const COUNTS = [
   'snapshotIndex',
   'snapshotMs',
   'snapshotBytes',
-  'snapshotKeys',
 ] as const satisfies ReadonlyArray<keyof SnapshotterProgress>;
 const TEXT_CHARS_MAX = 1000;
 /**

@@ -48,6 +48,8 @@ export class Archiver {
   readonly #options: ArchiverOptions;
   /** Stored segments that are not applied yet, without a gap. */
   #segments: ArchivedSegment[];
+  /** Newest stored segment. */
+  last: ArchivedSegment | undefined;
   #lastIndex: number;
   #receivedIndex: number;
   #filling: Uint8Array[] = [];
@@ -64,6 +66,7 @@ export class Archiver {
   constructor(options: ArchiverOptions, segments: readonly ArchivedSegment[], afterIndex: number) {
     this.#options = options;
     this.#segments = [...segments];
+    this.last = segments.at(-1);
     this.#lastIndex = segments.at(-1)?.lastIndex ?? afterIndex;
     this.#receivedIndex = this.#lastIndex;
   }
@@ -146,6 +149,7 @@ export class Archiver {
     this.#lastPutMs = this.#nowMs - begunMs;
     this.#options.damaged.delete(segment.key);
     this.#segments.push(segment);
+    this.last = segment;
     this.#newest = { segment, entries };
     this.#lastIndex = lastIndex;
     this.#oldestMs = this.#filling.length === 0 ? undefined : this.#fillingSinceMs;

@@ -3,6 +3,7 @@
 //   cluster-ID/cluster.json                             its name and predecessor (src/snapshots/cluster-records.ts)
 //   cluster-ID/snapshots/INDEX-ATTEMPT/manifest.json    makes the folder a snapshot (src/snapshots/manifest.ts)
 //   cluster-ID/snapshots/INDEX-ATTEMPT/…                the snapshot's parts
+//   cluster-ID/snapshots/INDEX-ATTEMPT/scheduled        empty: nobody asked for the snapshot, so it may be thinned out
 //   cluster-ID/log/FIRST-LAST.segment                   entries FIRST to LAST (src/snapshots/archive-segments.ts)
 //
 // INDEX, FIRST and LAST have 16 digits, so that names sort in the order of the log. ATTEMPT is random: two
@@ -22,7 +23,10 @@ import { MANIFEST_BYTES_MAX, decodeManifest } from './manifest.ts';
 import type { SnapshotManifest, SnapshotPart } from './manifest.ts';
 
 const MANIFEST = 'manifest.json';
+export const SCHEDULED_MARK = 'scheduled';
 const DIGITS = 16;
+/** Longest time between two snapshots that thinning leaves. */
+const THINNED_GAP_MS = 24 * 3_600_000;
 
 const padded = (index: number): string => String(index).padStart(DIGITS, '0');
 export const clusterFolder = (clusterId: string): string => `cluster-${clusterId}/`;
@@ -225,7 +229,6 @@ export function planRetention(
         : [`the published snapshot at index ${publishedIndex} is missing or damaged: nothing is deleted`];
     return { deletions: [], kept: [...catalog.snapshots], reachesBackToMs: undefined, warnings };
   }
-  const timeOf = (snapshot: StoredSnapshot): number => snapshot.manifest?.timeMs ?? 0;
   // Count back from the newest snapshot if the clock is later: a clock that jumps ahead must not empty the store.
   const windowStartMs = Math.min(nowMs, timeOf(newest)) - rules.windowMs;
   // A restore to the window's start begins at the newest snapshot that is not younger than it.
@@ -240,7 +243,8 @@ export function planRetention(
       bases.findIndex(({ index }) => index >= indexMin),
     ),
   );
-  const keptBases = bases.slice(firstKept);
+  const needed = bases.slice(firstKept);
+  const keptBases = rules.windowMs === Infinity ? needed : thinned(needed, indexMin, catalog.segments);
   const oldest = keptBases[0] ?? newest;
   const oldMs = (snapshot: StoredSnapshot): number =>
     hasManifest(snapshot) ? rules.windowMs + rules.unpublishedMs : rules.unpublishedMs;
@@ -277,6 +281,42 @@ export function planRetention(
     warnings,
   };
 }
+
+/**
+ * Returns the snapshots that stay: the oldest, those from `indexMin` on, those that somebody asked for, and enough
+ * others that a restore replays at most about a day of log, or a snapshot's size of it.
+ */
+function thinned(
+  snapshots: readonly StoredSnapshot[],
+  indexMin: number,
+  segments: readonly StoredSegment[],
+): StoredSnapshot[] {
+  const kept: StoredSnapshot[] = [];
+  let chain: readonly StoredSegment[] = [];
+  const isCovered = (snapshot: StoredSnapshot, last: StoredSnapshot): boolean => {
+    const { folder, index, objects } = snapshot;
+    const between = chain.filter(({ firstIndex }) => firstIndex <= index);
+    return (
+      index < indexMin &&
+      objects.some(({ key }) => key === folder + SCHEDULED_MARK) &&
+      (between.at(-1)?.lastIndex ?? last.index) >= index &&
+      timeOf(snapshot) - timeOf(last) < THINNED_GAP_MS &&
+      storedBytesOf(between) <= storedBytesOf(objects)
+    );
+  };
+  for (const snapshot of snapshots) {
+    const last = kept.at(-1);
+    if (last !== undefined && isCovered(snapshot, last)) continue;
+    kept.push(snapshot);
+    chain = segmentChain(segments, snapshot.index).segments;
+  }
+  return kept;
+}
+
+const timeOf = (snapshot: StoredSnapshot): number => snapshot.manifest?.timeMs ?? 0;
+
+const storedBytesOf = (objects: readonly ListedObject[]): number =>
+  objects.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
 
 /** Returns true if the snapshot was complete once, even if its manifest is unreadable now. */
 export const hasManifest = ({ folder, objects }: Pick<StoredSnapshot, 'folder' | 'objects'>): boolean =>

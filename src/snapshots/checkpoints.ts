@@ -4,7 +4,11 @@ import { ENTRY_HEADER_BYTES, entryIndex, EntryKind, entryKind, entryRecordCount 
 import { RecordKind, RecordView } from '../engine/machine/record-codec.ts';
 
 /** Time without the requested record after which a fault is reported. */
-const LATE_MS = 30_000;
+export const LATE_MS = 30_000;
+
+export const lateError = (behind: number): string =>
+  `a snapshot is waiting for a log checkpoint after entry ${behind}: check that the cluster has a ` +
+  'leader with a majority, and that the leader runs this release';
 
 const view = new RecordView();
 
@@ -21,6 +25,8 @@ function hasCheckpoint(entry: Uint8Array): boolean {
 
 export class AwaitedCheckpoint {
   #behind = 0;
+  /** First entry with an awaited record that has arrived; 0: none. */
+  #arrived = 0;
   /** Monotonic clock since when the machine is past `#behind` without a checkpoint record; undefined: not yet. */
   #lateSinceMs: number | undefined;
 
@@ -31,6 +37,7 @@ export class AwaitedCheckpoint {
 
   ask(behind: number): void {
     this.#behind = behind;
+    this.#arrived = 0;
     this.#lateSinceMs = undefined;
   }
 
@@ -42,17 +49,19 @@ export class AwaitedCheckpoint {
   seen(entries: readonly Uint8Array[]): number {
     if (this.#behind === 0) return 0;
     const entry = entries.findLast((each) => entryIndex(each) > this.#behind && hasCheckpoint(each));
-    return entry === undefined ? 0 : entryIndex(entry);
+    if (entry === undefined) return 0;
+    if (this.#arrived === 0) this.#lateSinceMs = undefined;
+    this.#arrived ||= entryIndex(entry);
+    return entryIndex(entry);
   }
 
-  /** Returns a fault if the record is late although everything before the request is applied; else an empty text. */
+  /**
+   * Returns a fault if the record is late although everything before the request is applied; else an empty text. One
+   * that has arrived is not late while it waits for a snapshot to be written.
+   */
   errorOf(appliedIndex: number, nowMs: number): string {
-    if (this.#behind === 0 || appliedIndex < this.#behind) return '';
+    if (this.#behind === 0 || appliedIndex < Math.max(this.#behind, this.#arrived)) return '';
     this.#lateSinceMs ??= nowMs;
-    if (nowMs - this.#lateSinceMs < LATE_MS) return '';
-    return (
-      `a snapshot is waiting for a log checkpoint after entry ${this.#behind}: check that the cluster has a ` +
-      'leader with a majority, and that the leader runs this release'
-    );
+    return nowMs - this.#lateSinceMs < LATE_MS ? '' : lateError(this.#behind);
   }
 }

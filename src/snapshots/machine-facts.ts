@@ -3,9 +3,7 @@ import { settingNamesAt } from '../base/replicated-settings.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 
 export function keysOf({ keyspace }: Machine): number {
-  let keys = 0;
-  for (let number = 0; number < keyspace.databases; number++) keys += keyspace.database(number).size;
-  return keys;
+  return keyspace.visibleDatabases.reduce((keys, { size, forgottenKeys }) => keys + size + forgottenKeys, 0);
 }
 
 /** Returns a text that differs if data or settings do. Ignores records about the log itself (terms, publishing). */

@@ -3,27 +3,36 @@
 // for INFO, the order of keys with a deadline and layouts of tables: they differ from node to node and decide no
 // outcome.
 //
-// What must hold: the machine applies nothing between the first chunk and the sidecar. A restored machine is returned
-// only if it has the written digest. With `isSummedElsewhere` the digest of strings comes from the file's bytes, not
-// from the records made of them: the snapshotter compared those before publishing.
+// What must hold: without a spill file, the machine applies nothing until the last chunk is taken. A restored machine
+// is returned only if it has the written digest. With `isSummedElsewhere` the digest of strings comes from the file's
+// bytes, not from the records made of them: the snapshotter compared those before publishing.
 import { assert } from '../base/assert.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Sums } from '../base/interfaces/byte-sums.ts';
-import { sidecarError } from '../commands/machine-part.ts';
+import type { SpillFile } from '../base/interfaces/spill-file.ts';
+import { type SavedParts, sidecarError } from '../commands/machine-part.ts';
 import { BASE_REDIS_VERSION } from '../commands/server/redis-version.ts';
 import { fitsItem, isItem, setTrailer, trailerOf } from '../commands/string/items.ts';
 import type { MachineDefinition } from '../engine/machine/definition.ts';
-import { digestText, Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
+import {
+  digestText,
+  Machine,
+  MACHINE_VERSION,
+  type MachineReport,
+  type MachineState,
+} from '../engine/machine/machine.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
-import { ValueType } from '../store/keyspace/types.ts';
+import type { Keyspace } from '../store/keyspace/keyspace.ts';
+import { type Digest, ValueType } from '../store/keyspace/types.ts';
 import { settledVersion, VERSION_BUCKETS } from '../store/keyspace/versions.ts';
 import { RdbError } from '../store/rdb/error.ts';
 import { CHECKSUM_BYTES } from '../store/rdb/format.ts';
+import { FrozenKeys } from '../store/rdb/frozen-keys.ts';
 import { RdbReader, WRONG_CHECKSUM } from '../store/rdb/reader.ts';
 import type { RdbReport } from '../store/rdb/report.ts';
-import { RdbWriter } from '../store/rdb/writer.ts';
+import { type KeySource, presentKeys, RdbWriter } from '../store/rdb/writer.ts';
 import { hiddenFields, HiddenReader } from './hidden-data.ts';
-import { decodeSidecar, encodeSidecar, KeyList, KeyListReader, type Sidecar } from './sidecar.ts';
+import { decodeSidecar, encodeSidecar, KeyList, KeyListReader, type Sidecar, sidecarChunks } from './sidecar.ts';
 import { VarintReader, VarintWriter } from './varints.ts';
 
 /** Versions per log entry (store/keyspace/versions.ts). */
@@ -39,31 +48,75 @@ export const AuxField = {
   digest: 'holdfast-digest',
 } as const;
 
+/** Places of a key's facts for the sidecar. `flags` is -1 for a key that is no item. */
+const Fact = { isEnlarged: 0, version: 1, flags: 2, cas: 3, marks: 4, count: 5 } as const;
+
+function describeKey(keyspace: Keyspace, h: Handle, facts: Float64Array): void {
+  facts[Fact.isEnlarged] = keyspace.isEnlarged(h) ? 1 : 0;
+  facts[Fact.version] = keyspace.keyVersion(h);
+  facts[Fact.flags] = -1;
+  if (!isItem(keyspace, h)) return;
+  const { flags, cas, marks } = trailerOf(keyspace, h, true);
+  facts[Fact.flags] = flags;
+  facts[Fact.cas] = cas;
+  facts[Fact.marks] = marks;
+}
+
+export interface WriteOptions {
+  /** With it the machine may go on applying. `frozen` must be closed in the end. */
+  readonly spill?: SpillFile;
+  /** Only noted in the file. It differs from node to node; by default, this machine's. */
+  readonly usedBytes?: number;
+  readonly chunkBytes?: number;
+}
+
+/** Writes the machine as it is when the writer is made. */
 export class SnapshotWriter {
-  readonly #machine: Machine;
+  readonly state: MachineState;
+  readonly digest: Digest;
+  /** Set if there is a spill file. */
+  readonly frozen: FrozenKeys | undefined;
   readonly #rdb: RdbWriter;
   readonly #enlarged = new KeyList();
   readonly #keyVersions = new KeyList();
   readonly #items = new KeyList();
+  readonly #absentVersions: Uint8Array;
 
   /** `createdMs`: only noted in the file. */
-  constructor(machine: Machine, createdMs: number) {
-    this.#machine = machine;
+  constructor(machine: Machine, createdMs: number, { spill, usedBytes, chunkBytes }: WriteOptions = {}) {
+    const { keyspace } = machine;
+    const state = machine.snapshotState();
+    this.state = spill === undefined ? state : { ...state, parts: copyOfParts(state.parts) };
+    this.digest = machine.digest();
+    this.#absentVersions = this.#absentVersionsOf(keyspace);
     const aux = [
       ['redis-ver', BASE_REDIS_VERSION],
       ['redis-bits', '64'],
       ['ctime', String(Math.floor(createdMs / 1000))],
-      ['used-mem', String(machine.keyspace.usedBytes)],
-      [AuxField.index, String(machine.appliedIndex)],
-      [AuxField.term, String(machine.appliedTerm)],
-      [AuxField.timeMs, String(machine.timeMs)],
-      [AuxField.machineVersion, String(machine.version)],
-      [AuxField.digest, digestText(machine.digest())],
+      ['used-mem', String(usedBytes ?? keyspace.usedBytes)],
+      [AuxField.index, String(state.index)],
+      [AuxField.term, String(state.term)],
+      [AuxField.timeMs, String(state.timeMs)],
+      [AuxField.machineVersion, String(state.machineVersion)],
+      [AuxField.digest, digestText(this.digest)],
     ] as const;
     const functions = machine.scripting.libraries.records.map(({ source }) => source);
-    const onKey = (database: Database, position: number, h: Handle): void => this.#note(database, position, h);
-    const lastFields = hiddenFields(machine.keyspace, onKey);
-    this.#rdb = new RdbWriter(machine.keyspace, { aux, functions, onKey, lastFields });
+    this.frozen =
+      spill && new FrozenKeys(keyspace, spill, { count: Fact.count, describe: describeKey, note: this.#note });
+    const { visible, hidden } = this.frozen ?? this.#presentKeys(keyspace);
+    this.#rdb = new RdbWriter(visible, { aux, functions, lastFields: hiddenFields(hidden), chunkBytes });
+  }
+
+  #presentKeys(keyspace: Keyspace): { readonly visible: KeySource; readonly hidden: KeySource } {
+    const facts = new Float64Array(Fact.count);
+    const onKey = (database: Database, position: number, h: Handle): void => {
+      describeKey(keyspace, h, facts);
+      this.#note(database.number, position, facts);
+    };
+    return {
+      visible: presentKeys(keyspace, keyspace.visibleDatabases, onKey),
+      hidden: presentKeys(keyspace, keyspace.hidden.databases, onKey),
+    };
   }
 
   /** Returns the next chunk of the RDB file, which the caller may keep; undefined after the last. */
@@ -89,34 +142,39 @@ export class SnapshotWriter {
 
   /** Returns the sidecar, once the last chunk was taken. */
   sidecar(): Uint8Array<ArrayBuffer> {
-    const machine = this.#machine;
-    return encodeSidecar({
-      state: machine.snapshotState(),
-      digest: machine.digest(),
+    return encodeSidecar(this.#sidecar);
+  }
+
+  /** Does the same in chunks, without a copy of it all. */
+  sidecarChunks(chunkBytes: number): Generator<Uint8Array, void, void> {
+    return sidecarChunks(this.#sidecar, chunkBytes);
+  }
+
+  get #sidecar(): Sidecar {
+    return {
+      state: this.state,
+      digest: this.digest,
       rdbBytes: this.#rdb.bytes,
       rdbChecksum: this.#rdb.checksum,
       enlarged: this.#enlarged.bytes,
       keyVersions: this.#keyVersions.bytes,
-      absentVersions: this.#absentVersions(),
+      absentVersions: this.#absentVersions,
       items: this.#items.bytes,
-    });
+    };
   }
 
-  #note(database: Database, position: number, h: Handle): void {
-    const { keyspace } = this.#machine;
-    if (keyspace.isEnlarged(h)) this.#enlarged.add(database.number, position);
-    if (isItem(keyspace, h)) {
-      const { flags, cas, marks } = trailerOf(keyspace, h, true);
-      this.#items.add(database.number, position, flags, cas, marks);
-    }
-    const version = this.#recent(keyspace.keyVersion(h));
-    if (version !== 0) this.#keyVersions.add(database.number, position, ...this.#numbersOf(version)); // at most 2: index and record
-  }
+  readonly #note = (database: number, position: number, facts: Float64Array): void => {
+    if (facts[Fact.isEnlarged] === 1) this.#enlarged.add(database, position);
+    if (facts[Fact.flags] !== -1)
+      this.#items.add(database, position, facts[Fact.flags]!, facts[Fact.cas]!, facts[Fact.marks]!);
+    const version = this.#recent(facts[Fact.version]!);
+    if (version !== 0) this.#keyVersions.add(database, position, ...this.#numbersOf(version)); // at most 2: index and record
+  };
 
-  #absentVersions(): Uint8Array {
+  #absentVersionsOf(keyspace: Keyspace): Uint8Array {
     const varints = new VarintWriter();
     for (let bucket = 0; bucket < VERSION_BUCKETS; bucket++) {
-      const version = this.#recent(this.#machine.keyspace.absentVersion(bucket));
+      const version = this.#recent(keyspace.absentVersion(bucket));
       if (version === 0) continue;
       varints.put(bucket);
       for (const number of this.#numbersOf(version)) varints.put(number);
@@ -126,16 +184,19 @@ export class SnapshotWriter {
 
   /** Returns 0 for a version that no EXEC can distinguish from others before the last checkpoint. */
   #recent(version: number): number {
-    const { appliedIndex, lastCheckpointIndex } = this.#machine;
-    const settled = settledVersion(version, appliedIndex, lastCheckpointIndex);
-    return settled <= 1 ? 0 : version;
+    return settledVersion(version, this.state.index, this.state.checkpoint.index) <= 1 ? 0 : version;
   }
 
   #numbersOf(version: number): readonly [number, number] {
     const number = Math.floor(version / 2);
     const index = Math.floor(number / RECORDS);
-    return [(index - this.#machine.lastCheckpointIndex) >>> 0, number % RECORDS];
+    return [(index - this.state.checkpoint.index) >>> 0, number % RECORDS];
   }
+}
+
+/** A part's saved form may share objects with the part, which goes on changing. */
+function copyOfParts({ fields, bytes = [] }: SavedParts): SavedParts {
+  return { fields: JSON.parse(JSON.stringify(fields)) as SavedParts['fields'], bytes };
 }
 
 export type FileSums = Pick<Sums, 'crc64' | 'strings'>;
@@ -145,6 +206,11 @@ export interface RestoreOptions {
   readonly isSummedElsewhere: boolean;
   /** Frees a buffer at once that the machine no longer needs. */
   readonly discard?: ((bytes: Uint8Array) => void) | undefined;
+  /**
+   * Only checks the snapshot: keys are dropped whenever they take more than this, and only their digests are kept. The
+   * machine from `end` must not apply anything.
+   */
+  readonly batchBytes?: number | undefined;
 }
 
 /** Restores a machine: takes the sidecar, then the RDB file in chunks, then `end`. */
@@ -154,6 +220,8 @@ export class SnapshotRestore {
   readonly #reader: RdbReader;
   readonly #hidden: HiddenReader;
   readonly #isSummedElsewhere: boolean;
+  /** Lists of the sidecar, each at its first key that is not restored yet. */
+  readonly #lists: Readonly<Record<'enlarged' | 'items' | 'keyVersions', KeyListReader>>;
   /**
    * Arrival time of the chunk being loaded; undefined once all are. In its own object, since the machine keeps a
    * reference to it.
@@ -181,8 +249,27 @@ export class SnapshotRestore {
     this.#machine.restore(this.#sidecar.state);
     this.#accessClockMs = accessClockMs;
     this.#isSummedElsewhere = options.isSummedElsewhere;
-    this.#hidden = new HiddenReader(this.#machine.keyspace);
-    this.#reader = new RdbReader(this.#machine.keyspace, { ...options, lastFields: this.#hidden });
+    const { enlarged, items, keyVersions } = this.#sidecar;
+    this.#lists = {
+      enlarged: new KeyListReader(enlarged, 0),
+      items: new KeyListReader(items, 3),
+      keyVersions: new KeyListReader(keyVersions, 2),
+    };
+    for (const list of Object.values(this.#lists)) list.next();
+    const { batchBytes } = options;
+    const batches = batchBytes === undefined ? undefined : { bytes: batchBytes, take: () => this.#dropBatch() };
+    this.#hidden = new HiddenReader(this.#machine.keyspace, batches);
+    this.#reader = new RdbReader(this.#machine.keyspace, { ...options, lastFields: this.#hidden, batches });
+  }
+
+  /** Memory of the keys that are loaded. */
+  get usedBytes(): number {
+    return this.#machine.keyspace.usedBytes;
+  }
+
+  /** Gives the memory back now, if `end` is not reached or has failed. */
+  abandon(): void {
+    this.#machine.keyspace.abandon();
   }
 
   /** Expected length of the RDB file. */
@@ -214,9 +301,9 @@ export class SnapshotRestore {
       this.#addStrings(sums.strings);
     }
     this.#expectPair(report);
-    yield* this.#restoreEncodings();
-    yield* this.#restoreItems();
-    yield* this.#restoreKeyVersions();
+    yield* this.#restoreListed();
+    if (!Object.values(this.#lists).every(({ isEnded }) => isEnded))
+      throw sidecarError('it names a key that does not exist');
     this.#restoreAbsentVersions();
     const own = digestText(machine.digest());
     const wanted = digestText(this.#sidecar.digest);
@@ -253,44 +340,41 @@ export class SnapshotRestore {
       throw sidecarError(`it belongs to an RDB file of ${rdbBytes} bytes, not ${report.bytes}`);
   }
 
-  #keyAt(database: number, position: number): Handle {
-    const db = this.#machine.keyspace.allDatabases[database];
-    if (db === undefined || position >= db.size) throw sidecarError('it names a key that does not exist');
-    return db.at(position);
+  #dropBatch(): void {
+    for (const steps = this.#restoreListed(); steps.next().done !== true;);
+    this.#machine.keyspace.forgetKeys();
   }
 
-  *#restoreEncodings(): Generator<void, void> {
+  /** Gives the loaded keys what the sidecar lists for them. */
+  *#restoreListed(): Generator<void, void> {
     const { keyspace } = this.#machine;
-    const list = new KeyListReader(this.#sidecar.enlarged, 0);
-    for (let keys = 1; list.next(); keys++) {
-      keyspace.enlarge(keyspace.allDatabases[list.database]!, this.#keyAt(list.database, list.position));
-      if (keys % KEYS_IN_A_STEP === 0) yield;
-    }
-  }
-
-  *#restoreItems(): Generator<void, void> {
-    const { keyspace } = this.#machine;
-    const list = new KeyListReader(this.#sidecar.items, 3);
-    for (let keys = 1, bytes = 0; list.next(); keys++) {
-      const [flags = 0, cas = 0, marks = 0] = list.numbers;
-      const h = this.#keyAt(list.database, list.position);
+    const { enlarged, items, keyVersions } = this.#lists;
+    yield* this.#restoreEach(enlarged, (db, h) => keyspace.enlarge(db, h));
+    yield* this.#restoreEach(items, (db, h) => {
+      const [flags = 0, cas = 0, marks = 0] = items.numbers;
       if (keyspace.type(h) !== ValueType.string || !fitsItem(keyspace, h))
         throw sidecarError('it has flags for a key that cannot have any');
+      setTrailer(keyspace, db, h, { flags, cas, marks });
+    });
+    yield* this.#restoreEach(keyVersions, (_, h) => {
+      const [entries, record] = keyVersions.numbers;
+      keyspace.restoreKeyVersion(h, this.#version(entries!, record!) * 2);
+    });
+  }
+
+  /** Goes through the list up to its first key that is not loaded. */
+  *#restoreEach(list: KeyListReader, restore: (db: Database, h: Handle) => void): Generator<void, void> {
+    const { keyspace } = this.#machine;
+    for (let keys = 1, bytes = 0; !list.isEnded; list.next(), keys++) {
+      const db = keyspace.allDatabases[list.database];
+      const position = list.position - (db?.forgottenKeys ?? 0);
+      if (db === undefined || position < 0 || position >= db.size) return;
+      const h = db.at(position);
       bytes += keyspace.memoryUsage(h);
-      setTrailer(keyspace, keyspace.allDatabases[list.database]!, h, { flags, cas, marks });
+      restore(db, h);
       if (keys % KEYS_IN_A_STEP !== 0 && bytes < BYTES_IN_A_STEP) continue;
       bytes = 0;
       yield;
-    }
-  }
-
-  *#restoreKeyVersions(): Generator<void, void> {
-    const { keyspace } = this.#machine;
-    const list = new KeyListReader(this.#sidecar.keyVersions, 2);
-    for (let keys = 1; list.next(); keys++) {
-      const [entries, record] = list.numbers;
-      keyspace.restoreKeyVersion(this.#keyAt(list.database, list.position), this.#version(entries!, record!) * 2);
-      if (keys % KEYS_IN_A_STEP === 0) yield;
     }
   }
 

@@ -3,6 +3,7 @@
 //
 // What must hold: chunks come whole and in order. After each there is a pause of REST_SHARE times the time that the
 // store took, a few milliseconds at most.
+import type { ByteSource } from '../base/interfaces/object-store.ts';
 import type { ChangeSignal } from './change-signal.ts';
 
 /** Ratio of pause to the store's time. Measured in bench/README.md. */
@@ -14,10 +15,16 @@ const REST_MS_MIN = 2;
  */
 const REST_MS_MAX = 5;
 
-export async function* paced(chunks: Iterable<Uint8Array>, signal: ChangeSignal): AsyncGenerator<Uint8Array> {
+export async function* paced(
+  chunks: ByteSource,
+  signal: ChangeSignal,
+  onBytes: (bytes: number) => void,
+): AsyncGenerator<Uint8Array> {
   const { clock } = signal;
   let owedMs = 0;
-  for (const chunk of chunks) {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    onBytes((bytes += chunk.length));
     const givenMs = clock.monotonicMs();
     yield chunk;
     const takenMs = clock.monotonicMs();

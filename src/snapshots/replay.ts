@@ -8,6 +8,7 @@ import { OperationalError } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import { type ApplySink, NO_CLIENTS } from '../engine/machine/apply-sink.ts';
 import { type Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
+import type { LogPlace } from './same-log.ts';
 
 /** Number of deleted or replaced elements freed at once: a fraction of a millisecond. */
 const UPKEEP_ENTRIES = 5000;
@@ -44,17 +45,22 @@ export class ReplayReport implements MachineReport {
   }
 }
 
+/** Throws if the entry cannot follow the one at this place. `where` begins the text. */
+export function assertFollows({ index: before, term, timeMs }: LogPlace, entry: Uint8Array, where: string): void {
+  const index = entryIndex(entry);
+  assert(index === before + 1, () => `entry ${index} is applied after ${before}`);
+  if (entryTerm(entry) >= term && entryTimeMs(entry) >= timeMs) return;
+  throw new OperationalError(
+    'OBJECT_DAMAGED',
+    `${where}: entry ${index} has term ${entryTerm(entry)} and time ${entryTimeMs(entry)} after an entry of ` +
+      `term ${term} and time ${timeMs}; it belongs to another log`,
+  );
+}
+
 /** Applies the next entry. Throws if it is from another log, or needs a later release. `where` begins the text. */
 export function applyEntry(machine: Machine, entry: Uint8Array, where: string, sink: ApplySink = NO_CLIENTS): void {
   const index = entryIndex(entry);
-  assert(index === machine.appliedIndex + 1, () => `entry ${index} is applied after ${machine.appliedIndex}`);
-  if (entryTerm(entry) < machine.appliedTerm || entryTimeMs(entry) < machine.timeMs) {
-    throw new OperationalError(
-      'OBJECT_DAMAGED',
-      `${where}: entry ${index} has term ${entryTerm(entry)} and time ${entryTimeMs(entry)} after an entry of ` +
-        `term ${machine.appliedTerm} and time ${machine.timeMs}; it belongs to another log`,
-    );
-  }
+  assertFollows({ index: machine.appliedIndex, term: machine.appliedTerm, timeMs: machine.timeMs }, entry, where);
   if (entryMachineVersion(entry) > MACHINE_VERSION) {
     throw new OperationalError(
       'SNAPSHOT',

@@ -1,4 +1,4 @@
-// Deletes objects older than the retention window (planRetention in catalog.ts) and leftovers of unfinished writes,
+// Deletes objects that the retention does not need (planRetention in catalog.ts) and leftovers of unfinished writes,
 // after each published snapshot and once an hour.
 //
 // What must hold: failed deletions are logged, but disturb neither archive nor snapshots. Some stores don't let us
@@ -83,7 +83,7 @@ export class Retention {
     const reachesBackTo = plan.reachesBackToMs === undefined ? 'unknown' : plan.reachesBackToMs;
     logger.info(
       { objects: plan.deletions.length, leftovers, reachesBackToMs: reachesBackTo },
-      'deleted backups older than the retention',
+      'deleted backups that the retention does not need',
     );
   }
 }

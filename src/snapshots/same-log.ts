@@ -9,7 +9,6 @@ import { entryIndex, entryTerm, entryTimeMs } from '../base/entry.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { FeedStatus, LogFeed } from '../base/interfaces/log-feed.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
-import type { Machine } from '../engine/machine/machine.ts';
 import { type ArchivedSegment, damageOf } from './archiver.ts';
 import { readSegmentHeader, ARCHIVE_HEADER_BYTES } from './archive-segments.ts';
 
@@ -26,10 +25,10 @@ export interface LogPlace {
 export async function lastPlace(
   store: ObjectStore,
   segments: readonly ArchivedSegment[],
-  machine: Machine,
+  ofSnapshot: LogPlace,
 ): Promise<LogPlace> {
   const last = segments.at(-1);
-  if (last === undefined) return { index: machine.appliedIndex, term: machine.appliedTerm, timeMs: machine.timeMs };
+  if (last === undefined) return ofSnapshot;
   try {
     const header = await readSegmentHeader(
       await store.get(last.key, { range: { from: 0, to: ARCHIVE_HEADER_BYTES } }),

@@ -24,6 +24,7 @@ import { assert } from '../base/assert.ts';
 import { configurationAtFrom, type ConfigurationAt } from '../base/configuration.ts';
 import { Crc64 } from '../base/crc64.ts';
 import { DATABASES_MAX } from '../base/limits.ts';
+import { writeUint32 } from '../base/uint.ts';
 import { sidecarError } from '../commands/machine-part.ts';
 import type { MachineState } from '../engine/machine/machine.ts';
 import type { Digest } from '../store/keyspace/types.ts';
@@ -72,6 +73,7 @@ export class KeyListReader {
   readonly #varints: VarintReader;
   database = -1;
   position = -1;
+  isEnded = false;
   /** Numbers of the current key; overwritten by `next`. */
   readonly numbers: number[];
 
@@ -85,7 +87,8 @@ export class KeyListReader {
   next(): boolean {
     const varints = this.#varints;
     for (;;) {
-      if (varints.ended) return false;
+      this.isEnded = varints.ended;
+      if (this.isEnded) return false;
       const step = varints.take();
       if (step !== 0) {
         this.position += step;
@@ -112,34 +115,46 @@ export interface Sidecar extends SidecarHead {
   readonly items: Uint8Array;
 }
 
-export function encodeSidecar(sidecar: Sidecar): Uint8Array<ArrayBuffer> {
+/** Yields the sidecar in chunks of at most `chunkBytes`, which are views of its fields. */
+export function* sidecarChunks(sidecar: Sidecar, chunkBytes: number): Generator<Uint8Array, void, void> {
   const hasItems = sidecar.items.length > 0;
   const head = Buffer.from(JSON.stringify({ ...headOf(sidecar), ...(hasItems ? { hasItems } : {}) }), 'utf8');
-  const sections = [sidecar.enlarged, sidecar.keyVersions, sidecar.absentVersions];
+  const sections = [head, sidecar.enlarged, sidecar.keyVersions, sidecar.absentVersions];
   if (hasItems) sections.push(sidecar.items);
-  const { bytes: ofParts = [] } = sidecar.state.parts;
-  const partBytes = ofParts.reduce((sum, { length }) => sum + length, 0);
-  const size =
-    HEAD_AT + head.length + sections.reduce((sum, section) => sum + 4 + section.length, 0) + partBytes + CRC_BYTES;
-  const bytes = new Uint8Array(size);
-  const view = new DataView(bytes.buffer);
-  bytes.set(Buffer.from(MAGIC, 'latin1'));
-  view.setUint32(8, SIDECAR_VERSION, true);
-  view.setUint32(12, head.length, true);
-  bytes.set(head, HEAD_AT);
-  let at = HEAD_AT + head.length;
-  for (const section of sections) {
-    view.setUint32(at, section.length, true);
-    bytes.set(section, at + 4);
-    at += 4 + section.length;
+  const fields: readonly Uint8Array[] = [
+    Buffer.from(MAGIC, 'latin1'),
+    uint32(SIDECAR_VERSION),
+    ...sections.flatMap((section) => [uint32(section.length), section]),
+    ...(sidecar.state.parts.bytes ?? []),
+  ];
+  const crc = new Crc64();
+  for (const field of fields) {
+    for (let at = 0; at < field.length; at += chunkBytes) {
+      const chunk = field.subarray(at, at + chunkBytes);
+      crc.update(chunk);
+      yield chunk;
+    }
   }
-  for (const chunk of ofParts) {
+  const end = new Uint8Array(CRC_BYTES);
+  crc.write(end, 0);
+  yield end;
+}
+
+function uint32(value: number): Uint8Array {
+  const bytes = new Uint8Array(4);
+  writeUint32(bytes, 0, value);
+  return bytes;
+}
+
+/** Returns the sidecar in a buffer of its own. */
+export function encodeSidecar(sidecar: Sidecar): Uint8Array<ArrayBuffer> {
+  const chunks = [...sidecarChunks(sidecar, Infinity)];
+  const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const chunk of chunks) {
     bytes.set(chunk, at);
     at += chunk.length;
   }
-  const crc = new Crc64();
-  crc.update(bytes, 0, at);
-  crc.write(bytes, at);
   return bytes;
 }
 

@@ -4,6 +4,8 @@ import type { SnapshotterOrders } from '../base/interfaces/publisher.ts';
 export interface ScheduleRules {
   /** Bytes of log after which a snapshot is due. */
   readonly logBytes: number;
+  /** True if that grows with the last snapshot's size, so that snapshots take no more of the store than the log. */
+  readonly growsLog?: boolean;
   /** Age of the last snapshot at which the next is due, if data have changed. */
   readonly intervalMs: number;
 }
@@ -19,6 +21,8 @@ export class SnapshotSchedule {
   #orders: SnapshotterOrders = { snapshotIndexMin: 0 };
   /** Bytes applied since the last snapshot. */
   logBytes = 0;
+  /** Size of the last snapshot. */
+  snapshotBytes = 0;
   /** Wall clock before which a failed snapshot is not tried again. */
   notBeforeMs = 0;
 
@@ -61,9 +65,16 @@ export class SnapshotSchedule {
   isDue(nowMs: number, appliedIndex: number, isCaughtUp: boolean, data: () => string): boolean {
     if (nowMs < this.notBeforeMs || appliedIndex <= this.#index) return false;
     if (this.#isRequested() && appliedIndex >= this.#orders.snapshotIndexMin && isCaughtUp) return true;
-    const { logBytes, intervalMs } = this.#rules;
+    const { logBytes: logBytesMin, growsLog, intervalMs } = this.#rules;
+    const logBytesMax = growsLog === true ? (this.#orders.logBytesMax ?? 0) : 0;
+    const logBytes = Math.max(logBytesMin, Math.min(this.snapshotBytes, logBytesMax));
     if (this.logBytes >= (isCaughtUp ? logBytes : 2 * logBytes)) return true;
     return isCaughtUp && this.#sinceMs !== undefined && nowMs - this.#sinceMs >= intervalMs && data() !== this.#data;
+  }
+
+  /** Returns true if a snapshot at this index is the one that somebody waits for. */
+  isAskedFor(index: number): boolean {
+    return this.#isRequested() && index >= this.#orders.snapshotIndexMin;
   }
 
   #isRequested(): boolean {

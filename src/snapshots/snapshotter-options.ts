@@ -7,11 +7,11 @@ import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Publisher } from '../base/interfaces/publisher.ts';
 import type { MachineDefinition } from '../engine/machine/definition.ts';
 import type { RetentionRules } from './catalog.ts';
+import type { SnapshotNodes } from './live/puller.ts';
+import type { ScheduleRules } from './snapshot-schedule.ts';
 import type { SnapshotFacts, SnapshotSource } from './stored-snapshot.ts';
 
-export interface SnapshotterRules {
-  readonly logBytes: number;
-  readonly intervalMs: number;
+export interface SnapshotterRules extends ScheduleRules {
   readonly archiveIntervalMs: number;
   /** Retention rules. With a window of Infinity, only leftovers are deleted. */
   readonly retention: RetentionRules;
@@ -20,6 +20,12 @@ export interface SnapshotterRules {
 /** Snapshot on the node's disk: the cluster began from it (restore-files.ts), or a peer sent it. */
 export interface Seed extends SnapshotFacts {
   readonly source: SnapshotSource;
+}
+
+export interface SnapshotterIdentity {
+  readonly name: string;
+  /** The lower rank works; among equals the one that works already, then the lower name. */
+  readonly rank: number;
 }
 
 export interface SnapshotterOptions {
@@ -37,6 +43,12 @@ export interface SnapshotterOptions {
   /** Returns the hash in hex. */
   readonly sha256: (bytes: Uint8Array) => string;
   readonly rules: SnapshotterRules;
+  /** Members to pull snapshots from. Without them the snapshotter replays the log with a machine of its own. */
+  readonly nodes?: SnapshotNodes | undefined;
+  /** Without it the snapshotter never leaves the work to another. */
+  readonly identity?: SnapshotterIdentity | undefined;
+  /** Returns the memory that this machine has free. Without it there is no limit. */
+  readonly spareBytes?: () => number;
   /** Called with the members according to the log. */
   readonly membersChanged?: (members: readonly MemberAddress[]) => void;
   /** Returns snapshots outside the store, newest first, if the store has none that the log continues. */

@@ -1,40 +1,50 @@
 // Single run of the snapshotter's tasks (snapshotter.ts): from reading the object store until the first task fails.
 import { must } from '../base/assert.ts';
-import { decodeConfiguration, type ConfigurationAt, type MemberAddress } from '../base/configuration.ts';
-import { entryTimeMs, entryIndex, EntryKind, entryKind } from '../base/entry.ts';
+import { entryIndex, entryTimeMs } from '../base/entry.ts';
 import { OperationalError, errorText } from '../base/errors.ts';
 import { randomHex } from '../base/interfaces/entropy.ts';
 import type { LogFeed } from '../base/interfaces/log-feed.ts';
-import type { Logger } from '../base/interfaces/logger.ts';
+import type { ByteSource } from '../base/interfaces/object-store.ts';
 import type { PublishedSnapshot, SnapshotterProgress, SnapshotterState } from '../base/interfaces/publisher.ts';
-import { Machine } from '../engine/machine/machine.ts';
 import { Archiver } from './archiver.ts';
-import { type Catalog, hasManifest, manifestKey, readCatalog, segmentChain, snapshotFolder } from './catalog.ts';
+import {
+  type Catalog,
+  hasManifest,
+  manifestKey,
+  readCatalog,
+  SCHEDULED_MARK,
+  segmentChain,
+  snapshotFolder,
+} from './catalog.ts';
 import { backoffMs, isStoreTrouble, ChangeSignal, Retries, Stopped } from './change-signal.ts';
 import { AwaitedCheckpoint } from './checkpoints.ts';
-import { dataOf, keysOf } from './machine-facts.ts';
+import { NodeMaker } from './live/node-maker.ts';
+import { FAILURES_MAX, NodeFailed } from './live/puller.ts';
+import { LogMembers } from './log-members.ts';
 import { encodeManifest, type SnapshotManifest } from './manifest.ts';
 import { paced } from './pacing.ts';
-import { applyEntry, ReplayReport, upkeep } from './replay.ts';
+import { ReplayMaker } from './replay-maker.ts';
 import { Retention } from './retention.ts';
 import { isCut, lastPlace, SameLog } from './same-log.ts';
+import type { SnapshotMaker, Verdict } from './snapshot-maker.ts';
 import { SnapshotSchedule } from './snapshot-schedule.ts';
-import type { SnapshotterOptions, Seed } from './snapshotter-options.ts';
+import type { SnapshotterOptions } from './snapshotter-options.ts';
 import {
   isSnapshotError,
-  loadSnapshot,
   partKeys,
   soundSnapshots,
+  sourceOf,
   writeSnapshot,
   type WrittenSnapshot,
-  loadMachine,
-  type MachineMaking,
 } from './stored-snapshot.ts';
+import type { TurnTaking } from './turn-taking.ts';
 
 /** Time after which the machine lets sockets and the archive have their turn. */
 const SLICE_MS = 20;
 const REPORT_MS = 1000;
 const POLL_MS = 1000;
+/** Longest pause before another node is asked for the snapshot. */
+const QUICK_MS_MAX = 1000;
 
 /** State that outlives a run. */
 export interface RunMemory {
@@ -42,14 +52,19 @@ export interface RunMemory {
   /** Number of failed snapshots in a row. */
   failures: number;
   notBeforeMs: number;
+  /** Reason why snapshots keep failing their verification; empty: they don't. */
+  fault: string;
   /** End of the archive when the log was found to begin only later; -1: never. */
   cutAt: number;
+  /** Failed attempts in a row of each node to write a snapshot. */
+  readonly nodeFailures: Map<string, number>;
 }
 
 /** Snapshot written and loaded again, but not yet confirmed by a later checkpoint record. */
 interface Unconfirmed extends WrittenSnapshot {
   readonly key: string;
-  /** Data of the machine at the snapshot (dataOf). */
+  readonly keys: number;
+  /** Text for the data at the snapshot (SnapshotMaker.data). */
   readonly data: string;
   /** Bytes of log since the previous snapshot. */
   readonly logBytes: number;
@@ -64,45 +79,55 @@ export class VerificationFailed extends Error {
   }
 }
 
+/** Signals that another snapshotter does the work, which is no fault. */
+export class Relieved extends Error {
+  override readonly name = 'Relieved';
+}
+
 export class SnapshotterRun {
   readonly #options: SnapshotterOptions;
   readonly #memory: RunMemory;
   readonly #signal: ChangeSignal;
   readonly #retries: Retries;
-  readonly #report: ReplayReport;
+  readonly #maker: SnapshotMaker;
+  readonly #turns: TurnTaking | undefined;
   readonly #schedule: SnapshotSchedule;
   readonly #retention: Retention;
   readonly #members: LogMembers;
   #feed: LogFeed | undefined;
   #archiver: Archiver | undefined;
   #sameLog: SameLog | undefined;
-  /**
-   * Machine that tails the log; undefined while one is loaded. Nothing else may hold it across an await, or two would
-   * be in memory.
-   */
-  #machine: Machine | undefined;
   #appliedIndex = 0;
   readonly #awaited = new AwaitedCheckpoint();
+  /** Id of the snapshot that is being made. */
+  #attempt = '';
+  /** Stored snapshot that this run has started from. */
+  #first: WrittenSnapshot | undefined;
   #unconfirmed: Unconfirmed | undefined;
+  /** Other snapshotter that this one leaves the work to, once it has finished its snapshot. */
+  #worker: string | undefined;
   /** Confirmed snapshot that is not known to be published yet. */
   #unpublished: PublishedSnapshot | undefined;
   #publishedIndex = 0;
-  #state: SnapshotterState = 'starting';
+  #state: SnapshotterState = 'idle';
   #commitIndex = 0;
   #bytesDone = 0;
   #bytesTotal = 0;
-  #last = { index: 0, ms: 0, bytes: 0, keys: 0 };
-  #fault = '';
+  #last = { index: 0, ms: 0, bytes: 0 };
+  #fault: string;
   #shortLog = '';
   #late = '';
 
-  constructor(options: SnapshotterOptions, memory: RunMemory) {
-    const { store, clusterId, logger, clock, rules } = options;
+  constructor(options: SnapshotterOptions, memory: RunMemory, turns: TurnTaking | undefined) {
+    const { store, clusterId, logger, clock, rules, nodes } = options;
     this.#options = options;
     this.#memory = memory;
     this.#signal = new ChangeSignal(clock);
     this.#retries = new Retries(this.#signal, logger);
-    this.#report = new ReplayReport(logger);
+    this.#maker =
+      nodes === undefined ? new ReplayMaker(options) : new NodeMaker(options, nodes, this.#signal, memory.nodeFailures);
+    this.#turns = turns;
+    this.#fault = memory.fault;
     this.#schedule = new SnapshotSchedule(rules);
     this.#schedule.notBeforeMs = memory.notBeforeMs;
     this.#members = new LogMembers(options.membersChanged ?? (() => {}));
@@ -126,6 +151,8 @@ export class SnapshotterRun {
       appliedIndex: this.#appliedIndex,
       archivedIndex: Math.max(0, this.archivedIndex),
       commitIndex: this.#commitIndex,
+      segmentIndex: this.#archiver?.last?.firstIndex ?? 0,
+      rank: this.#options.identity?.rank ?? 0,
       archiveLagMs: Math.round(this.#archiver?.lagMs ?? 0),
       bytesDone: this.#bytesDone,
       bytesTotal: this.#bytesTotal,
@@ -134,14 +161,18 @@ export class SnapshotterRun {
       snapshotIndex: this.#last.index,
       snapshotMs: this.#last.ms,
       snapshotBytes: this.#last.bytes,
-      snapshotKeys: this.#last.keys,
       fault: error || this.#shortLog || this.#late || this.#fault,
     };
   }
 
   /** Runs all tasks. Rejects with the error of the first that fails; with Stopped after `stop`. */
   async run(): Promise<void> {
-    await this.#runAll([() => this.#reportProgress(), () => this.#main()]);
+    this.#state = 'starting';
+    try {
+      await this.#runAll([() => this.#reportProgress(), () => this.#main()]);
+    } finally {
+      this.#maker.close();
+    }
   }
 
   async #main(): Promise<void> {
@@ -151,6 +182,7 @@ export class SnapshotterRun {
       () => this.#pump(archiver),
       () => archiver.run(),
       () => this.#tail(archiver),
+      () => this.#checkFirst(),
       () => this.#publish(),
       () => this.#retention.run(() => (this.#sameLog?.proven === true ? this.#publishedIndex : 0)),
     ]);
@@ -178,9 +210,10 @@ export class SnapshotterRun {
   async #begin(): Promise<void> {
     const { store, clusterId, logger, rules } = this.#options;
     const catalog = await this.#retries.run('listing the object store', () => readCatalog(store, clusterId));
-    const machine = await this.#restore(catalog);
+    await this.#restore(catalog);
+    const { place } = this.#maker;
     const segments = catalog.segments.filter(({ key }) => !this.#memory.damaged.has(key));
-    const chain = segmentChain(segments, machine.appliedIndex);
+    const chain = segmentChain(segments, place.index);
     this.#archiver = new Archiver(
       {
         clusterId,
@@ -192,12 +225,13 @@ export class SnapshotterRun {
         damaged: this.#memory.damaged,
       },
       chain.segments,
-      machine.appliedIndex,
+      place.index,
     );
     this.#sameLog = new SameLog(
-      await this.#retries.run('finding the end of the archive', () => lastPlace(store, chain.segments, machine)),
+      await this.#retries.run('finding the end of the archive', () => lastPlace(store, chain.segments, place)),
     );
-    this.#take(machine);
+    this.#counting(0, 0);
+    this.#note();
     this.#state = 'following';
     logger.info(
       { snapshotIndex: this.#last.index, archivedIndex: this.#archiver.lastIndex, store: store.location },
@@ -205,24 +239,22 @@ export class SnapshotterRun {
     );
   }
 
-  async #restore(catalog: Catalog): Promise<Machine> {
-    const { store, logger, definition, sha256 } = this.#options;
-    const making = { definition, report: this.#report };
+  async #restore(catalog: Catalog): Promise<void> {
+    const { store, logger } = this.#options;
     // The store may end before the log begins, if a snapshotter with another store has cut the log meanwhile.
-    const beyond = reachOf(catalog) <= this.#memory.cutAt ? await this.#loadSeed() : undefined;
-    if (beyond !== undefined) return beyond;
+    if (reachOf(catalog) <= this.#memory.cutAt && (await this.#loadSeed())) return;
     for (const { folder, fault: error, objects } of catalog.snapshots) {
       if (error !== undefined && hasManifest({ folder, objects }))
         logger.error({ folder, reason: error }, 'a snapshot in the object store cannot be used');
     }
     for (const { manifest, folder } of soundSnapshots(catalog)) {
       try {
-        const machine = await this.#retries.run(`loading ${folder}`, () =>
-          loadSnapshot(store, manifest, making, this.#counting),
+        await this.#retries.run(`loading ${folder}`, () =>
+          this.#maker.start(sourceOf(store, manifest), manifest, this.#counting),
         );
-        this.#noteSnapshot(manifest, keysOf(machine), dataOf(machine), 0);
-        this.#unpublished = publishedForm(manifest, `${folder}manifest.json`, sha256(encodeManifest(manifest)));
-        return machine;
+        this.#noteSnapshot(manifest, this.#maker.data(), 0);
+        this.#first = { manifest, folder };
+        return;
       } catch (thrown) {
         if (!isSnapshotError(thrown)) throw thrown;
         logger.error(
@@ -231,22 +263,30 @@ export class SnapshotterRun {
         );
       }
     }
-    return (await this.#loadSeed()) ?? new Machine(definition, this.#report, () => 0);
+    await this.#loadSeed();
   }
 
-  /** Loads a snapshot from outside the store that ends behind `cutAt`, if there is one. */
-  async #loadSeed(): Promise<Machine | undefined> {
-    const { logger, definition, seeds } = this.#options;
-    const machine = await loadSeed(
-      (await seeds?.()) ?? [],
-      this.#memory.cutAt,
-      { definition, report: this.#report },
-      logger,
-      this.#counting,
-    );
-    // The store has nothing of this state yet, so a snapshot is due at once.
-    if (machine !== undefined) this.#schedule.begin(0, 0, '', 0);
-    return machine;
+  /**
+   * Begins from the first readable seed that ends behind `cutAt`, if there is one. Seeds are snapshots outside the
+   * object store, for a snapshotter whose store has none that the log continues.
+   */
+  async #loadSeed(): Promise<boolean> {
+    const { logger, seeds } = this.#options;
+    for (const seed of (await seeds?.()) ?? []) {
+      if (seed.index <= this.#memory.cutAt) continue;
+      try {
+        await this.#maker.start(seed.source, seed, this.#counting);
+        // The store has nothing of this state yet, so a snapshot is due at once.
+        this.#schedule.begin(0, 0, '', 0);
+        return true;
+      } catch (thrown) {
+        logger.error(
+          { index: seed.index, reason: errorText(thrown) },
+          'a snapshot on this disk cannot be read: it is ignored',
+        );
+      }
+    }
+    return false;
   }
 
   readonly #counting = (bytes: number, total: number): void => {
@@ -254,25 +294,52 @@ export class SnapshotterRun {
     this.#bytesTotal = total;
   };
 
-  #noteSnapshot(manifest: SnapshotManifest, keys: number, data: string, logBytes: number): void {
+  #noteSnapshot(manifest: SnapshotManifest, data: string, logBytes: number): void {
     const { index, createdMs: ms } = manifest;
-    this.#last = { index, ms, bytes: bytesOf(manifest), keys };
+    this.#last = { index, ms, bytes: bytesOf(manifest) };
     this.#schedule.begin(index, ms, data, logBytes);
+    this.#schedule.snapshotBytes = this.#last.bytes;
   }
 
-  #take(machine: Machine): void {
-    this.#machine = machine;
-    this.#counting(0, 0);
-    this.#note(machine);
-  }
-
-  #note(machine: Machine): void {
-    this.#appliedIndex = machine.appliedIndex;
-    this.#publishedIndex = Math.max(this.#publishedIndex, machine.publishing.index);
-    this.#members.know(machine.configuration);
+  #note(): void {
+    const { place, publishedIndex, configuration } = this.#maker;
+    this.#appliedIndex = place.index;
+    this.#publishedIndex = Math.max(this.#publishedIndex, publishedIndex);
+    this.#members.know(configuration);
   }
 
   // Tasks of the run.
+
+  /**
+   * Has the snapshot of the start published, in case an earlier run ended before that, or replaced if it is damaged. The
+   * archive does not wait for this: reading a large snapshot takes minutes.
+   */
+  async #checkFirst(): Promise<never> {
+    if (this.#first !== undefined) {
+      const { manifest, folder } = this.#first;
+      const isSound = this.#maker.startsWithData || (await this.#isSound(this.#first));
+      const hash = this.#options.sha256(encodeManifest(manifest));
+      if (isSound) this.#unpublished ??= publishedForm(manifest, `${folder}manifest.json`, hash);
+      else if (this.#last.index === manifest.index) this.#schedule.begin(0, 0, '', this.#schedule.logBytes);
+      this.#signal.fire();
+    }
+    for (;;) await this.#signal.wait();
+  }
+
+  /** Checks only the file's SHA-256: it was loaded before it got its manifest. */
+  async #isSound({ manifest, folder }: WrittenSnapshot): Promise<boolean> {
+    const { store, logger } = this.#options;
+    try {
+      await this.#retries.run(`checking ${folder}`, async () => {
+        for await (const _chunk of await sourceOf(store, manifest).rdb()) this.#signal.check();
+      });
+      return true;
+    } catch (thrown) {
+      if (!isSnapshotError(thrown)) throw thrown;
+      logger.error({ folder, reason: thrown.message }, 'a snapshot in the object store cannot be used');
+      return false;
+    }
+  }
 
   async #pump(archiver: Archiver): Promise<void> {
     const feed = this.#options.openFeed();
@@ -315,61 +382,64 @@ export class SnapshotterRun {
     }
   }
 
-  /** Applies archived entries, and makes a due snapshot at the next checkpoint. */
+  /** Takes archived entries, and makes a due snapshot at the next checkpoint. */
   async #step(archiver: Archiver): Promise<void> {
-    const machine = must(this.#machine);
-    if (this.#unconfirmed === undefined && this.#awaited.behind === 0 && this.#isSnapshotDue(archiver))
-      this.#await(archiver);
-    if (this.#isDecided(machine)) await this.#decide(must(this.#unconfirmed), machine);
-    else if (this.#isToBeCut(machine)) await this.#makeSnapshot(archiver);
+    const unconfirmed = this.#unconfirmed;
+    if (this.#worker !== undefined && unconfirmed === undefined && this.#unpublished === undefined)
+      throw new Relieved(this.#worker);
+    const verdict = this.#verdict;
+    if (verdict !== undefined) await this.#decide(must(unconfirmed), verdict);
+    else if (this.#isToBeWritten) await this.#makeSnapshot(archiver);
+    else if (this.#awaited.behind === 0 && this.#isSnapshotDue(archiver)) await this.#prepare(archiver);
     else if (archiver.lastIndex > this.#appliedIndex) await this.#apply(archiver);
-    else if (upkeep(machine)) await this.#signal.turn();
+    else if (this.#maker.upkeep()) await this.#signal.turn();
     else await this.#signal.wait(POLL_MS);
   }
 
-  /** Asks the leader for a checkpoint behind all known entries. */
-  #await(archiver: Archiver): void {
-    this.#awaited.ask(archiver.receivedIndex);
+  async #prepare(archiver: Archiver): Promise<void> {
+    this.#attempt = randomHex(this.#options.entropy, 16);
+    try {
+      this.#await(archiver, await this.#maker.prepare(this.#attempt, archiver.receivedIndex));
+    } catch (thrown) {
+      if (!(thrown instanceof NodeFailed)) throw thrown;
+      this.#postpone(thrown.message, this.#quickRetries);
+    }
+  }
+
+  /** Asks the leader for a checkpoint behind this entry, and all that have arrived. */
+  #await(archiver: Archiver, index: number): void {
+    this.#awaited.ask(Math.max(index, archiver.receivedIndex));
     this.#signal.fire();
   }
 
-  /** Returns true if a snapshot is due and the machine is at a checkpoint, whose digest the next record will hold. */
-  #isToBeCut(machine: Machine): boolean {
-    return (
-      this.#awaited.behind > 0 &&
-      this.#unconfirmed === undefined &&
-      machine.appliedIndex > this.#schedule.index &&
-      machine.isAtCheckpoint
-    );
+  get #isToBeWritten(): boolean {
+    return this.#awaited.behind > 0 && this.#unconfirmed === undefined && this.#maker.isReady;
   }
 
-  /** Returns true once a later checkpoint record has come. */
-  #isDecided(machine: Machine): boolean {
-    return this.#unconfirmed !== undefined && machine.lastCheckpointIndex > this.#unconfirmed.manifest.index;
+  get #verdict(): Verdict | undefined {
+    return this.#unconfirmed && this.#maker.verdict(this.#unconfirmed.manifest);
   }
 
   #isSnapshotDue(archiver: Archiver): boolean {
-    const machine = must(this.#machine);
-    const isCaughtUp = archiver.lastIndex === machine.appliedIndex;
+    const maker = this.#maker;
+    const isCaughtUp = archiver.lastIndex === this.#appliedIndex;
     return (
-      machine.bootstrapped &&
-      this.#schedule.isDue(this.#options.clock.wallMs(), machine.appliedIndex, isCaughtUp, () => dataOf(machine))
+      maker.isBootstrapped &&
+      this.#schedule.isDue(this.#options.clock.wallMs(), this.#appliedIndex, isCaughtUp, () => maker.data())
     );
   }
 
   async #apply(archiver: Archiver): Promise<void> {
-    const { clock, store } = this.#options;
-    const machine = must(this.#machine);
+    const { clock } = this.#options;
     let sliceMs = clock.monotonicMs();
-    for await (const entry of archiver.read(machine.appliedIndex + 1)) {
-      applyEntry(machine, entry, store.location);
-      this.#report.check();
+    for await (const entry of archiver.read(this.#appliedIndex + 1)) {
+      this.#maker.take(entry);
       this.#schedule.logBegan(entryTimeMs(entry));
-      this.#schedule.logBytes += entry.length;
-      this.#note(machine);
-      if (this.#isDecided(machine) || this.#isToBeCut(machine)) break;
+      if (entryIndex(entry) > (this.#unconfirmed?.manifest.index ?? 0)) this.#schedule.logBytes += entry.length;
+      this.#note();
+      if (this.#verdict !== undefined || this.#isToBeWritten) break;
       if (clock.monotonicMs() - sliceMs < SLICE_MS) continue;
-      upkeep(machine);
+      this.#maker.upkeep();
       await this.#signal.turn();
       sliceMs = clock.monotonicMs();
     }
@@ -378,15 +448,11 @@ export class SnapshotterRun {
 
   async #makeSnapshot(archiver: Archiver): Promise<void> {
     const { clock, logger } = this.#options;
-    const attempt = this.#attempt();
     const beganMs = clock.monotonicMs();
-    // Ask now for the checkpoint that confirms it: it may come during the write.
-    this.#await(archiver);
-    const written = await this.#write(attempt);
+    const written = await this.#write(archiver);
     if (written === undefined) return this.#awaited.end();
     const writtenMs = clock.monotonicMs();
-    await this.#verify(written, attempt);
-    const { keys, manifest } = written;
+    const { keys, manifest, folder } = (this.#unconfirmed = await this.#verify(written));
     logger.info(
       {
         index: manifest.index,
@@ -394,38 +460,34 @@ export class SnapshotterRun {
         bytes: bytesOf(manifest),
         writeMs: Math.round(writtenMs - beganMs),
         verifyMs: Math.round(clock.monotonicMs() - writtenMs),
-        folder: written.folder,
+        folder,
       },
       'a snapshot was written and verified',
     );
   }
 
-  #attempt(): string {
-    return randomHex(this.#options.entropy, 16);
-  }
-
-  /** Writes a snapshot. undefined: the store failed, and the snapshot is tried again later. */
-  async #write(attempt: string): Promise<WrittenSnapshot | undefined> {
+  /** Writes a snapshot. undefined: the store or the node failed, and the snapshot is tried again later. */
+  async #write(archiver: Archiver): Promise<WrittenSnapshot | undefined> {
     const { store, clusterId, release, encryptionKeyId, clock } = this.#options;
-    const machine = must(this.#machine);
-    const folder = snapshotFolder(clusterId, machine.appliedIndex, attempt);
+    const attempt = this.#attempt;
+    let folder: string | undefined;
     this.#state = 'writing';
     try {
       const origin = { clusterId, attempt, release, encryptionKeyId, createdMs: clock.wallMs() };
+      const content = await this.#maker.open(origin.createdMs);
+      // Ask now for the checkpoint that confirms it: it may come during the write.
+      this.#await(archiver, content.head.index);
+      folder = snapshotFolder(clusterId, content.head.index, attempt);
       const total = this.#last.bytes;
-      const written = await writeSnapshot(
-        store,
-        machine,
-        origin,
-        (bytes) => this.#counting(bytes, Math.max(bytes, total)),
-        (chunks) => paced(chunks, this.#signal),
-      );
+      const rdb = (): ByteSource =>
+        paced(content.rdb(), this.#signal, (bytes) => this.#counting(bytes, Math.max(bytes, total)));
+      const written = await writeSnapshot(store, { ...content, rdb }, origin);
       this.#signal.check();
       return written;
     } catch (thrown) {
-      if (!isStoreTrouble(thrown)) throw thrown;
-      this.#postpone(errorText(thrown));
-      await this.#discard(folder);
+      if (!isStoreTrouble(thrown) && !(thrown instanceof NodeFailed)) throw thrown;
+      this.#postpone(errorText(thrown), thrown instanceof NodeFailed ? this.#quickRetries : 0);
+      if (folder !== undefined) await this.#discard(folder);
       return undefined;
     } finally {
       this.#counting(0, 0);
@@ -433,13 +495,21 @@ export class SnapshotterRun {
     }
   }
 
-  #postpone(reason: string): void {
+  /** Failures of nodes in a row that are no fault yet: all followers have their tries before the leader gets one. */
+  get #quickRetries(): number {
+    return FAILURES_MAX * (this.#options.nodes?.names().length ?? 0);
+  }
+
+  /** The first `quickRetries` failures in a row are tried again soon, and fail no SAVE. */
+  #postpone(reason: string, quickRetries = 0): void {
     const { clock, logger } = this.#options;
-    const waitMs = backoffMs(++this.#memory.failures + 3);
+    const isQuick = ++this.#memory.failures <= quickRetries;
+    const { failures } = this.#memory;
+    const waitMs = isQuick ? Math.min(QUICK_MS_MAX, backoffMs(failures)) : backoffMs(failures - quickRetries + 3);
     this.#memory.notBeforeMs = clock.wallMs() + waitMs;
     this.#schedule.notBeforeMs = this.#memory.notBeforeMs;
     logger.warn({ reason, seconds: Math.round(waitMs / 1000) }, 'a snapshot failed; will retry');
-    this.#fault = reason;
+    if (!isQuick) this.#fault = reason;
   }
 
   /** Removes objects without a manifest. If this fails, retention does it later. */
@@ -451,60 +521,47 @@ export class SnapshotterRun {
     }
   }
 
-  /** Loads the written snapshot, whose machine replaces the one that wrote it. */
-  async #verify({ manifest, folder, keys }: WrittenSnapshot, attempt: string): Promise<void> {
-    const { store, definition, clusterId } = this.#options;
-    const making = { definition, report: this.#report };
-    // The garbage collector would keep the old copy until the new one is loaded, and the machine has room for only one.
-    must(this.#machine).keyspace.abandon();
-    this.#machine = undefined;
+  async #verify({ manifest, folder }: WrittenSnapshot): Promise<Unconfirmed> {
+    const { store, clusterId } = this.#options;
     this.#state = 'verifying';
-    let machine: Machine;
     try {
-      machine = await this.#retries.run('loading the new snapshot again', () =>
-        loadSnapshot(store, manifest, making, this.#counting),
+      const keys = await this.#retries.run('loading the new snapshot again', () =>
+        this.#maker.verify(sourceOf(store, manifest), manifest, this.#counting),
       );
+      const key = manifestKey(clusterId, manifest.index, this.#attempt);
+      return { manifest, folder, keys, key, data: this.#maker.data(), logBytes: this.#schedule.logBytes };
     } catch (thrown) {
-      if (!isSnapshotError(thrown)) throw thrown;
+      if (!isSnapshotError(thrown) && !(thrown instanceof OperationalError && thrown.code === 'LIMIT')) throw thrown;
       await this.#discard(folder);
       throw new VerificationFailed(folder, thrown);
+    } finally {
+      this.#counting(0, 0);
     }
-    this.#unconfirmed = {
-      manifest,
-      folder,
-      keys,
-      key: manifestKey(clusterId, manifest.index, attempt),
-      data: dataOf(machine),
-      logBytes: this.#schedule.logBytes,
-    };
-    this.#take(machine);
   }
 
   /** Stores the manifest if the log has confirmed the digest; otherwise discards the snapshot. */
-  async #decide(
-    { manifest, folder, keys, key, data, logBytes }: Unconfirmed,
-    { confirmedIndex, lastCheckpointIndex: checkpoint }: Machine,
-  ): Promise<void> {
+  async #decide({ manifest, folder, key, data, logBytes }: Unconfirmed, verdict: Verdict): Promise<void> {
     const { store, sha256, logger } = this.#options;
     const { index, digest } = manifest;
     this.#awaited.end();
     this.#unconfirmed = undefined;
-    if (confirmedIndex === index) {
+    if (verdict.kind === 'confirmed') {
+      const checkpoint = verdict.checkpointIndex;
+      if (!this.#schedule.isAskedFor(index))
+        await this.#retries.run('marking the snapshot', () => store.put(folder + SCHEDULED_MARK, []));
       const bytes = encodeManifest(manifest);
       const hash = sha256(bytes);
       await this.#retries.run('storing the manifest', () =>
         store.put(key, [bytes], { bytes: bytes.length, sha256: hash }),
       );
-      this.#noteSnapshot(manifest, keys, data, this.#schedule.logBytes - logBytes);
+      this.#noteSnapshot(manifest, data, this.#schedule.logBytes - logBytes);
       this.#unpublished = publishedForm(manifest, key, hash);
       this.#memory.failures = 0;
       this.#fault = '';
+      this.#memory.fault = '';
       logger.info({ index, checkpoint, digest }, 'a checkpoint of the log confirms the snapshot');
     } else {
-      this.#postpone(
-        `the log checkpoint at entry ${checkpoint} does not cover the one at entry ${index}, which can happen ` +
-          'after a leader change; the snapshot is not confirmed',
-      );
+      this.#postpone(verdict.reason);
       await this.#discard(folder);
     }
     this.#state = 'following';
@@ -516,10 +573,10 @@ export class SnapshotterRun {
     for (let failures = 0; ;) {
       const snapshot = this.#unpublished;
       if (snapshot === undefined || snapshot.index <= this.#publishedIndex || this.#sameLog?.proven !== true) {
+        if (snapshot !== undefined && snapshot.index <= this.#publishedIndex) this.#unpublished = undefined;
         await this.#signal.wait();
         continue;
       }
-      this.#report.check();
       try {
         const outcome = await publisher.publish(snapshot);
         failures = 0;
@@ -554,7 +611,9 @@ export class SnapshotterRun {
       this.#late = late;
       const progress = this.progress();
       try {
-        this.#schedule.order(await publisher.report(progress));
+        const orders = await publisher.report(progress);
+        this.#worker = await this.#turns?.worker(orders.others ?? [], false);
+        this.#schedule.order(orders);
         this.#archiver?.flush(this.#schedule.wantedIndex);
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown;
@@ -578,70 +637,7 @@ function publishedForm({ index, term, digest }: SnapshotManifest, key: string, s
   return { index, term, manifestKey: key, manifestSha256: sha256, digest };
 }
 
-/**
- * Loads the first readable seed that ends behind entry `behind`. Seeds are snapshots outside the object store, for a
- * snapshotter whose store has none that the log continues.
- */
-async function loadSeed(
-  seeds: readonly Seed[],
-  behind: number,
-  making: MachineMaking,
-  logger: Logger,
-  onBytes: (bytes: number, total: number) => void,
-): Promise<Machine | undefined> {
-  for (const seed of seeds) {
-    if (seed.index <= behind) continue;
-    try {
-      return await loadMachine(seed.source, seed, making, onBytes);
-    } catch (thrown) {
-      logger.error(
-        { index: seed.index, reason: errorText(thrown) },
-        'a snapshot on this disk cannot be read: it is ignored',
-      );
-    }
-  }
-  return undefined;
-}
-
 /** Returns the last index that the store leads to. */
 function reachOf(catalog: Catalog): number {
   return segmentChain(catalog.segments, soundSnapshots(catalog)[0]?.index ?? 0).lastIndex;
-}
-
-/**
- * Tracks the cluster's members by the log, since they may change after the snapshotter was configured.
- *
- * What must hold: members are reported only once the log is proven to be the archive's (same-log.ts). An archive of
- * another cluster with the same id names other members, and their log would match it.
- */
-class LogMembers {
-  readonly #reportProgress: (members: readonly MemberAddress[]) => void;
-  #newest: ConfigurationAt | undefined;
-  #isProven = false;
-
-  constructor(report: (members: readonly MemberAddress[]) => void) {
-    this.#reportProgress = report;
-  }
-
-  /** Takes a configuration; undefined: the members never changed. */
-  know(at: ConfigurationAt | undefined): void {
-    if (at === undefined || at.index <= (this.#newest?.index ?? 0)) return;
-    this.#newest = at;
-    if (this.#isProven) this.#reportProgress(at.configuration.members);
-  }
-
-  /** Takes committed entries on arrival, long before they are applied. */
-  seen(entries: readonly Uint8Array[]): void {
-    for (const entry of entries) {
-      if (entryKind(entry) !== EntryKind.membership) continue;
-      const configuration = decodeConfiguration(EntryKind.membership, entry);
-      if (configuration !== undefined) this.know({ index: entryIndex(entry), configuration });
-    }
-  }
-
-  /** Marks the log as the archive's, and begins to report members. */
-  prove(): void {
-    this.#isProven = true;
-    if (this.#newest !== undefined) this.#reportProgress(this.#newest.configuration.members);
-  }
 }

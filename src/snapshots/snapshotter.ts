@@ -1,18 +1,17 @@
-// Tails a cluster's committed log from outside, archives it, and makes snapshots with a machine of its own. The nodes
-// only hand out their log.
+// Tails a cluster's committed log from outside, archives it, and makes snapshots: it pulls them from a serving node, or
+// writes a machine of its own (snapshot-maker.ts).
 //
 //   feed ──► archiver ──► object store: segments
 //                │ the newest segment from memory, older ones from the store
 //                ▼
-//             machine ──► object store: snapshot ──► loaded again: the machine that goes on
+//              maker ──► object store: snapshot ──► loaded again
 //             at a checkpoint of the log                └──► next checkpoint has its digest ──► manifest ──► published
 //
 // What must hold:
-// - The machine applies only archived entries, so nothing is published, and no log is cut, beyond the archive.
+// - The maker takes only archived entries, so nothing is published, and no log is cut, beyond the archive.
 // - A manifest is stored, and its snapshot published, only after its objects were loaded again with the written digest,
 //   and a later checkpoint record confirmed it as the leader's. So a snapshot is always of the state at a checkpoint.
-// - The machine loaded for that check replaces the one that wrote: two are never in memory.
-// - After a checkpoint that does not match, nothing is published and the run ends; the waiting snapshot is removed.
+// - After a checkpoint that does not match, the waiting snapshot is removed, and not published.
 // - After a crash at any moment, the next run continues from the store: it publishes confirmed snapshots, archives
 //   missing segments, and leaves incomplete snapshots to retention.
 // - The archive is of this log (same-log.ts): otherwise nothing is archived, published or deleted.
@@ -20,29 +19,43 @@
 import { OperationalError, errorText } from '../base/errors.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import { DamagedSegment } from './archiver.ts';
-import { backoffMs } from './change-signal.ts';
+import { backoffMs, ChangeSignal } from './change-signal.ts';
 import type { SnapshotterOptions } from './snapshotter-options.ts';
-import { type RunMemory, SnapshotterRun, VerificationFailed } from './snapshotter-run.ts';
+import { Relieved, type RunMemory, SnapshotterRun, VerificationFailed } from './snapshotter-run.ts';
+import { TurnTaking } from './turn-taking.ts';
+
+const IDLE_REPORT_MS = 1000;
 
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
-  readonly #memory: RunMemory = { damaged: new Set(), failures: 0, notBeforeMs: 0, cutAt: -1 };
-  #stopped = false;
+  readonly #memory: RunMemory = {
+    damaged: new Set(),
+    failures: 0,
+    notBeforeMs: 0,
+    fault: '',
+    cutAt: -1,
+    nodeFailures: new Map(),
+  };
+  readonly #turns: TurnTaking | undefined;
+  readonly #signal: ChangeSignal;
   #run: SnapshotterRun | undefined;
 
   constructor(options: SnapshotterOptions) {
     this.#options = options;
+    this.#turns = options.identity && new TurnTaking(options.identity, options);
+    this.#signal = new ChangeSignal(options.clock);
   }
 
   /** Resolves after `stop`. Rejects if it can't continue, with advice for the operator. */
   async run(): Promise<void> {
-    while (!this.#stopped) {
-      const run = new SnapshotterRun(this.#options, this.#memory);
+    while (!this.#signal.stopped) {
+      const run = new SnapshotterRun(this.#options, this.#memory, this.#turns);
       this.#run = run;
       try {
+        await this.#idle(run);
         await run.run();
       } catch (thrown) {
-        if (this.#stopped) return;
+        if (this.#signal.stopped) return;
         if (this.#mayGoOn(thrown, run)) continue;
         await this.#reportEnd(thrown, run);
         throw thrown;
@@ -50,8 +63,23 @@ export class Snapshotter {
     }
   }
 
+  /** Waits while another snapshotter does the work. */
+  async #idle(run: SnapshotterRun): Promise<void> {
+    const { publisher, logger } = this.#options;
+    for (let before: string | undefined; this.#turns !== undefined; await this.#signal.sleep(IDLE_REPORT_MS)) {
+      const { others = [] } = await publisher.report(run.progress()).catch((thrown: unknown) => {
+        if (!(thrown instanceof OperationalError)) throw thrown;
+        return { others: [] };
+      });
+      const worker = await this.#turns.worker(others, true);
+      if (worker === undefined) return;
+      if (worker !== before) logger.info({ worker }, 'another snapshotter works on this object store: this one idles');
+      before = worker;
+    }
+  }
+
   stop(): void {
-    this.#stopped = true;
+    this.#signal.stop();
     this.#run?.stop();
   }
 
@@ -72,6 +100,7 @@ export class Snapshotter {
   #mayGoOn(thrown: unknown, run: SnapshotterRun): boolean {
     const { logger, clock } = this.#options;
     const memory = this.#memory;
+    if (thrown instanceof Relieved) return true;
     if (thrown instanceof DamagedSegment && !memory.damaged.has(thrown.key)) {
       logger.error(
         { segment: thrown.key, reason: thrown.message },
@@ -81,7 +110,7 @@ export class Snapshotter {
       return true;
     }
     if (thrown instanceof VerificationFailed) {
-      memory.failures++;
+      if (++memory.failures > 1) memory.fault = thrown.message;
       memory.notBeforeMs = clock.wallMs() + backoffMs(memory.failures + 3);
       logger.error(
         { folder: thrown.folder, reason: thrown.message },

@@ -1,13 +1,11 @@
-// Writes a machine as the objects of a snapshot, and loads it again, with the same code for verifying and starting.
+// Stores the objects of a snapshot, and loads them again, with the same code for verifying and starting.
 //
-// What must hold:
-// - The machine applies nothing while it is written.
-// - Objects are used only if their length, SHA-256, CRCs and digest are those of the manifest.
+// What must hold: objects are used only if their length, SHA-256, CRCs and digest are those of the manifest.
 import { OperationalError } from '../base/errors.ts';
 import { type ByteSource, type ObjectStore, readObject } from '../base/interfaces/object-store.ts';
 import type { MachineDefinition } from '../engine/machine/definition.ts';
 import { digestText, type Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
-import { type Catalog, snapshotFolder, type StoredSnapshot } from './catalog.ts';
+import { type Catalog, SCHEDULED_MARK, snapshotFolder, type StoredSnapshot } from './catalog.ts';
 import { SnapshotRestore, SnapshotWriter } from './machine-snapshot.ts';
 import type { SnapshotManifest, SnapshotPart } from './manifest.ts';
 
@@ -17,6 +15,8 @@ const OBJECT_OF = { data: 'data.rdb', state: 'state' } as const;
 export interface MachineMaking {
   readonly definition: MachineDefinition;
   readonly report: MachineReport;
+  /** See RestoreOptions. */
+  readonly batchBytes?: number;
 }
 
 export interface SnapshotOrigin {
@@ -31,38 +31,44 @@ export interface SnapshotOrigin {
 export interface WrittenSnapshot {
   readonly folder: string;
   readonly manifest: SnapshotManifest;
-  readonly keys: number;
 }
 
-/**
- * Stores the two parts. The caller stores the manifest once it has loaded them again. `pace` may slow the chunks down,
- * but not change them.
- */
+export type SnapshotHead = Pick<SnapshotManifest, 'index' | 'term' | 'timeMs' | 'machineVersion' | 'digest'>;
+
+/** Snapshot that is not stored yet. Its parts can be read once, the RDB file first. */
+export interface SnapshotContent {
+  readonly head: SnapshotHead;
+  rdb(): ByteSource;
+  sidecar(): ByteSource;
+}
+
+export function headOf({ state, digest }: SnapshotWriter): SnapshotHead {
+  const { index, term, timeMs, machineVersion } = state;
+  return { index, term, timeMs, machineVersion, digest: digestText(digest) };
+}
+
+/** The machine must apply nothing until the RDB file is read. */
+export function contentOf(machine: Machine, createdMs: number): SnapshotContent {
+  const writer = new SnapshotWriter(machine, createdMs);
+  return { head: headOf(writer), rdb: () => writer.chunks(), sidecar: () => [writer.sidecar()] };
+}
+
+/** Stores the two parts. The caller stores the manifest once it has loaded them again. */
 export async function writeSnapshot(
   store: ObjectStore,
-  machine: Machine,
+  content: SnapshotContent,
   origin: SnapshotOrigin,
-  onBytes: (bytes: number) => void = () => {},
-  pace: (chunks: Iterable<Uint8Array>) => ByteSource = (chunks) => chunks,
 ): Promise<WrittenSnapshot> {
   const { clusterId, release, encryptionKeyId, createdMs } = origin;
-  const { appliedIndex: index, appliedTerm: term, timeMs, version: machineVersion } = machine;
-  const digest = digestText(machine.digest());
+  const { index, term, timeMs, machineVersion, digest } = content.head;
   const folder = snapshotFolder(clusterId, index, origin.attempt);
-  const writer = new SnapshotWriter(machine, createdMs);
-  function* chunks(): Generator<Uint8Array> {
-    for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) {
-      onBytes(writer.bytes);
-      yield chunk;
-    }
-  }
   const put = async (name: keyof typeof OBJECT_OF, source: ByteSource): Promise<SnapshotPart> => {
     const key = folder + OBJECT_OF[name];
     const { bytes, sha256 } = await store.put(key, source);
     return { name: PartName[name], key, bytes, sha256 };
   };
-  const data = await put('data', pace(chunks()));
-  const state = await put('state', [writer.sidecar()]);
+  const data = await put('data', content.rdb());
+  const state = await put('state', content.sidecar());
   const manifest: SnapshotManifest = {
     clusterId,
     index,
@@ -75,12 +81,12 @@ export async function writeSnapshot(
     encryptionKeyId,
     parts: [data, state],
   };
-  return { folder, manifest, keys: writer.keys };
+  return { folder, manifest };
 }
 
 /** Returns the objects that a failed write may have left. */
 export function partKeys(folder: string): string[] {
-  return Object.values(OBJECT_OF).map((name) => folder + name);
+  return [...Object.values(OBJECT_OF), SCHEDULED_MARK].map((name) => folder + name);
 }
 
 export function partOf(manifest: SnapshotManifest, name: keyof typeof PartName): SnapshotPart {
@@ -148,16 +154,26 @@ export async function loadMachine(
   source: SnapshotSource,
   facts: SnapshotFacts,
   making: MachineMaking,
-  onBytes: (bytes: number, total: number) => void = () => {},
+  onBytes: (bytes: number, total: number, usedBytes: number) => void = () => {},
 ): Promise<Machine> {
-  const restore = new SnapshotRestore(making.definition, making.report, () => 0, await source.sidecar());
-  let bytes = 0;
-  for await (const chunk of await source.rdb()) {
-    restore.feed(chunk);
-    bytes += chunk.length;
-    onBytes(bytes, restore.bytes);
+  const { definition, report, batchBytes } = making;
+  const options = { isSummedElsewhere: false, batchBytes };
+  const restore = new SnapshotRestore(definition, report, () => 0, await source.sidecar(), options);
+  try {
+    let bytes = 0;
+    for await (const chunk of await source.rdb()) {
+      restore.feed(chunk);
+      bytes += chunk.length;
+      onBytes(bytes, restore.bytes, restore.usedBytes);
+    }
+    return matching(restore.end(), facts);
+  } catch (thrown) {
+    restore.abandon();
+    throw thrown;
   }
-  const machine = restore.end();
+}
+
+function matching(machine: Machine, facts: SnapshotFacts): Machine {
   const own: SnapshotFacts = {
     index: machine.appliedIndex,
     term: machine.appliedTerm,

@@ -232,6 +232,18 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     /1\.00 GiB are free.*free some space/,
   ],
   [
+    'no room for a log that grows with the data',
+    {
+      ...well,
+      growsLog: true,
+      running: { ...answer, usedBytes: 2 * GiB },
+      directory: { ...directory, freeBytes: 4 * GiB },
+    },
+    'problem',
+    'disk space',
+    /4\.00 GiB are free.*may grow to 6\.\d\d GiB/,
+  ],
+  [
     'a log limit beyond the disk',
     { ...well, directory: { ...directory, freeBytes: 5 * GiB } },
     'note',
@@ -276,25 +288,32 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
   ],
   [
     'more maxmemory than memory',
-    { ...stopped, values: { ...values, maxmemory: 5 * GiB } },
+    { ...stopped, values: { ...values, maxmemory: 9 * GiB } },
     'problem',
     'memory',
-    /its snapshotter need 10\.16 GiB; set maxmemory to at most 3569mb/,
+    /its snapshotter need 9\.16 GiB; set maxmemory to at most 7138mb or add memory/,
+  ],
+  [
+    'a second copy that does not fit',
+    { ...stopped, values: { ...values, maxmemory: 5 * GiB, 'snapshot-source': 'replay' } },
+    'problem',
+    'memory',
+    /need 10\.16 GiB; set maxmemory to at most 3569mb, set snapshot-source auto, or add memory/,
   ],
   [
     "the cluster's maxmemory, not the file's",
-    { ...well, running: { ...answer, maxMemoryBytes: 5 * GiB } },
+    { ...well, running: { ...answer, maxMemoryBytes: 9 * GiB } },
     'problem',
     'memory',
-    /up to maxmemory \(5\.00 GiB\)/,
+    /up to maxmemory \(9\.00 GiB\)/,
   ],
   ['no maxmemory', { ...well, running: { ...answer, maxMemoryBytes: 0 } }, 'note', 'memory', /maxmemory is not set/],
   [
     'a maxmemory that fits only at rest',
-    { ...stopped, values: { ...values, maxmemory: 4000 * MiB } },
+    { ...stopped, values: { ...values, maxmemory: 7500 * MiB } },
     'note',
     'memory',
-    /need 8\.93 GiB under load; set maxmemory to at most 3569mb/,
+    /need 8\.39 GiB under load; set maxmemory to at most 7138mb/,
   ],
   [
     'a memory-limit below maxmemory',
@@ -417,23 +436,23 @@ test.each(CASES)('%s', (_, facts, level, check, text) => {
 
 test('a memory ceiling stands in for maxmemory', () => {
   const limited = { ...stopped, values: { ...values, maxmemory: 0 }, system: { ...system, groupBytes: 8 * GiB } };
-  const running = { ...well, running: { ...answer, maxMemoryBytes: 0, ceilingBytes: 3569 * MiB } };
+  const running = { ...well, running: { ...answer, maxMemoryBytes: 0, ceilingBytes: 7138 * MiB } };
   for (const facts of [limited, running])
     expect(findingsOf(facts).find(({ check }) => check === 'memory')).toMatchObject({
       level: 'ok',
-      text: expect.stringContaining('memory ceiling of 3.49 GiB') as string,
+      text: expect.stringContaining('memory ceiling of 6.97 GiB') as string,
     });
 });
 
 test('a maxmemory above the ceiling is a problem, since nothing would be evicted', () => {
   const facts = {
     ...stopped,
-    values: { ...values, maxmemory: 3700 * MiB },
+    values: { ...values, maxmemory: 7300 * MiB },
     system: { ...system, groupBytes: 8 * GiB },
   };
   expect(findingsOf(facts).find(({ check }) => check === 'memory')).toMatchObject({
     level: 'problem',
-    text: expect.stringContaining('is above the memory ceiling of 3.49 GiB') as string,
+    text: expect.stringContaining('is above the memory ceiling of 6.97 GiB') as string,
   });
 });
 
@@ -478,6 +497,17 @@ test('a snapshot beside the data leaves room for the log', () => {
     level: 'problem',
     text: expect.stringContaining('the next snapshot, about 2.00 GiB, does not fit; ') as string,
   });
+});
+
+test('the log of a cluster with a witness does not grow with the data', () => {
+  const facts: Facts = {
+    ...well,
+    growsLog: true,
+    running: { ...answer, usedBytes: 2 * GiB },
+    directory: { ...directory, freeBytes: 4 * GiB },
+    members: [{ ...member, answer: { ...answer, name: 'n2', hasData: false } }],
+  };
+  expect(findingsOf(facts).find(({ check }) => check === 'disk space')?.level).toBe('note');
 });
 
 test('a member that takes no observers has proved itself all the same', () => {

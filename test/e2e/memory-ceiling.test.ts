@@ -54,10 +54,10 @@ test.runIf(process.platform === 'linux')(
     });
     const [small, other, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
     await cluster.lead(small);
-    await small.running.says(/memory ceiling of this node ceilingBytes=28311552 limitBytes=419430400/);
+    await small.running.says(/memory ceiling of this node ceilingBytes=56623104 limitBytes=419430400/);
     for (const node of [other, third])
-      await until(`${node.name} to know the lowest ceiling`, async () => (await lowestOf(node)) === '27 n1');
-    expect(await fill(other)).toMatch(/^OOM .* memory ceiling of node n1 \(27 MiB\)/);
+      await until(`${node.name} to know the lowest ceiling`, async () => (await lowestOf(node)) === '54 n1');
+    expect(await fill(other)).toMatch(/^OOM .* memory ceiling of node n1 \(54 MiB\)/);
     await small.ask('SAVE');
     const snapshotter = await snapshotterOf(small);
     expect(fs.readFileSync(`/proc/${snapshotter}/oom_score_adj`, 'latin1')).toBe('1000\n');
@@ -78,18 +78,12 @@ test.runIf(process.platform === 'linux')(
 );
 
 test.runIf(process.platform === 'linux')('a snapshotter verifies a snapshot without a second copy', async () => {
-  const node = (await startCluster({ nodes: 1, ownStores: true })).node(0);
+  const node = (await startCluster({ nodes: 1, ownStores: true, directives: ['--snapshot-source', 'replay'] })).node(0);
   const dataBytes = 200 * MiB;
   // The script spares the log and the network the bytes.
   const script = `for i = 1, 25 do redis.call('SETRANGE', ARGV[1] .. i, 0, string.rep('v', ${MiB})) end`;
   for (let i = 0; i < 8; i++) await node.ask('EVAL', script, 0, `${i}:`);
-  // The leader puts off checkpoints for up to two minutes while it digests long strings. SAVE would give up before.
-  await node.ask('BGSAVE');
-  const isPublished = async (): Promise<boolean> => {
-    const info = await node.info('persistence');
-    return info.get('rdb_bgsave_in_progress') === '0' && info.get('rdb_changes_since_last_save') === '0';
-  };
-  await until('a snapshot of all writes', isPublished, { timeoutMs: 240_000, everyMs: 200 });
+  await node.ask('SAVE');
   const peak = statusBytes(await snapshotterOf(node), 'VmHWM');
   expect(peak).toBeLessThan(2 * dataBytes);
 });

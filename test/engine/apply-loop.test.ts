@@ -106,7 +106,7 @@ describe('between two records', () => {
     begun(node);
     client.send('BGSAVE', `HOLDFAST SNAPSHOTTER ${report}`);
     node.clock.oneTurn();
-    expect(client.take()).toContain(`{"snapshotIndexMin":${node.machine.appliedIndex + 1}}`);
+    expect(client.take()).toContain(`{"snapshotIndexMin":${node.machine.appliedIndex + 1},`);
   });
 
   test('messages from consensus behind the entry wait for it, in order', () => {

@@ -40,6 +40,77 @@ function copyOf(machine: Machine): Machine {
   return restore.end();
 }
 
+describe('a follower without memory for two machines', () => {
+  const BASE = { index: 0, term: 0, timeMs: 0 };
+
+  function asking(): { node: ManualNode; machine: Machine; answers: boolean[] } {
+    const node = ManualNode.follower();
+    node.connect().send('SET old 1');
+    node.commitForward(node.forwards[0]!);
+    const machine = ahead(20);
+    const answers: boolean[] = [];
+    node.deliver({ type: 'restore', snapshot: { index: machine.appliedIndex, term: 1, reference } });
+    node.restores[0]!.makeRoom!((isDropped) => answers.push(isDropped));
+    expect(node.outbox.at(-1)).toEqual({ type: 'drop', index: machine.appliedIndex });
+    return { node, machine, answers };
+  }
+
+  function read(node: ManualNode, key: string): string {
+    const client = node.connect();
+    client.send('HOLDFAST READ eventual');
+    client.take();
+    client.send(`GET ${key}`);
+    return client.take();
+  }
+
+  test('keeps its data unless consensus agrees', () => {
+    const { node, answers } = asking();
+    node.deliver({ type: 'may-drop', base: undefined });
+    expect([answers, read(node, 'old')]).toEqual([[false], '$1\r\n1\r\n']);
+  });
+
+  test('frees them, disconnects its replicas, and answers LOADING until the snapshot has taken over', () => {
+    const { node, machine, answers } = asking();
+    const old = node.machine.keyspace;
+    const replica = node.connect();
+    replica.send('SYNC');
+    node.deliver({ type: 'may-drop', base: BASE });
+    expect([answers, old.usedBytes, node.server.replicas.connected]).toEqual([[true], 0, []]);
+    expect(read(node, 'old')).toMatch(/^-LOADING /);
+    node.clock.pass(3000);
+    expect(node.server.info(undefined, ['all'])).toContain('loading:1');
+    node.restores[0]!.done(machine);
+    node.install(machine.appliedIndex);
+    expect(read(node, 'key:7')).toBe('$7\r\nvalue:7\r\n');
+  });
+
+  test("keeps clients of a database that only the cluster's configuration has", () => {
+    const node = ManualNode.follower('--databases', '1');
+    const machine = ahead(20);
+    node.deliver({ type: 'restore', snapshot: { index: machine.appliedIndex, term: 1, reference } });
+    node.restores[0]!.done(machine);
+    node.install(machine.appliedIndex);
+    const client = node.connect();
+    client.send('SELECT 5');
+    node.deliver({ type: 'restore', snapshot: { index: 1000, term: 1, reference } });
+    node.restores[1]!.makeRoom!(() => undefined);
+    node.deliver({ type: 'may-drop', base: BASE });
+    client.send('INFO server');
+    expect(client.take()).toMatch(/^\+OK\r\n\$\d+\r\n# Server/);
+  });
+
+  test('rebuilds them from its own snapshot if the new one fails', () => {
+    const { node } = asking();
+    const own = copyOf(node.machine);
+    node.deliver({ type: 'may-drop', base: { ...BASE, index: own.appliedIndex } });
+    node.restores[0]!.done('it is damaged');
+    expect(read(node, 'old')).toMatch(/^-LOADING /);
+    node.restores[1]!.done(own);
+    node.install(own.appliedIndex);
+    expect(read(node, 'old')).toBe('$1\r\n1\r\n');
+  });
+});
+
 describe('a follower that is too far behind', () => {
   function behind(): { node: ManualNode; machine: Machine } {
     const node = ManualNode.follower();

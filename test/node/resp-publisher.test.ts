@@ -13,6 +13,8 @@ const PROGRESS: SnapshotterProgress = {
   appliedIndex: 1,
   archivedIndex: 1,
   commitIndex: 1,
+  segmentIndex: 1,
+  rank: 2,
   archiveLagMs: 0,
   bytesDone: 0,
   bytesTotal: 0,
@@ -21,7 +23,6 @@ const PROGRESS: SnapshotterProgress = {
   snapshotIndex: 0,
   snapshotMs: 0,
   snapshotBytes: 0,
-  snapshotKeys: 0,
   fault: '',
 };
 const SNAPSHOT = { index: 7, term: 1, manifestKey: 'k', manifestSha256: 'ab'.repeat(32), digest: '0123456789abcdef' };
@@ -51,8 +52,8 @@ async function member(
   return { host: '127.0.0.1', port: (server.address() as AddressInfo).port, password: '', received, connections };
 }
 
-const orders = (index: number) => (): string => {
-  const json = JSON.stringify({ snapshotIndexMin: index });
+const orders = (index: number, logBytesMax?: number) => (): string => {
+  const json = JSON.stringify({ snapshotIndexMin: index, logBytesMax });
   return `$${json.length}\r\n${json}\r\n`;
 };
 
@@ -63,6 +64,12 @@ function publisherTo(...addresses: readonly RespAddress[]): RespPublisher {
 }
 
 const nobody: RespAddress = { host: '127.0.0.1', port: 1, password: '' };
+
+test('the member with the least room for log counts, and one of an older release has none to spare', async () => {
+  const [large, small, old] = [await member(orders(0, 900)), await member(orders(0, 70)), await member(orders(0))];
+  expect((await publisherTo(large, small).report(PROGRESS)).logBytesMax).toBe(70);
+  expect((await publisherTo(large, old).report(PROGRESS)).logBytesMax).toBeUndefined();
+});
 
 test('every member hears how far it is, and any of them can ask for a snapshot', async () => {
   const [first, second, third] = [await member(orders(0)), await member(orders(41)), await member(orders(12))];

@@ -13,6 +13,8 @@ class World {
   leader = 'n1';
   /** Nodes that hear each other. */
   parts: string[][] = [['n1', 'n2', 'n3']];
+  /** Nodes on which a client waits for a snapshot. */
+  asked: string[] = [];
   readonly running = new Set<string>();
   readonly #lastContactMs = new Map<string, number>();
   readonly #duties = new Map<string, SnapshotterDuty>();
@@ -23,11 +25,12 @@ class World {
     const startedMs = this.clock.monotonicMs();
     const isUntended = (): boolean =>
       this.clock.monotonicMs() - startedMs > SILENT_MS && !['n1', 'n2', 'n3'].some(isInContact);
+    const isAsked = (): boolean => this.asked.includes(node) && !['n1', 'n2', 'n3'].some(isInContact);
     const duty = new SnapshotterDuty({
       name: node,
       clock: this.clock,
       logger: silentLogger,
-      leads: () => this.leader === node,
+      leaderName: () => this.leader,
       begin: () => {
         this.running.add(node);
         return { stop: () => void this.running.delete(node) };
@@ -36,7 +39,12 @@ class World {
         get isUntended() {
           return isUntended();
         },
-        isTendedBesides: (name) => ['n1', 'n2', 'n3'].some((other) => other !== name && isInContact(other)),
+        get isAskedInVain() {
+          return isAsked();
+        },
+        get reporting() {
+          return ['n1', 'n2', 'n3'].filter(isInContact);
+        },
       },
     });
     this.#duties.set(node, duty);
@@ -79,14 +87,21 @@ test('a single snapshotter tails the log, whoever leads and whoever is lost, and
   expect(world.pass(3)).toEqual(['n3']);
 });
 
+test.each([['n3'], ['n2', 'n3']])('a SAVE on followers leaves one snapshotter, on %s', (...asked) => {
+  const world = new World();
+  for (const node of ['n1', 'n2', 'n3']) world.start(node);
+  world.asked = asked;
+  expect([world.pass(3), world.pass(100)]).toEqual([[asked[0]], [asked[0]]]);
+});
+
 test('with an object-store that is configured it runs at once, and stays', () => {
   const running: string[] = [];
   const duty = new SnapshotterDuty({
     name: 'n1',
     clock: new StepClock(),
     logger: silentLogger,
-    leads: () => false,
-    snapshots: { isUntended: false, isTendedBesides: () => true },
+    leaderName: () => 'a',
+    snapshots: { isUntended: false, isAskedInVain: false, reporting: ['a'] },
     begin: () => {
       running.push('n1');
       return { stop: () => void running.pop() };

@@ -22,6 +22,7 @@ import type { ApplyPace } from '../../src/engine/apply-loop.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import { defineMachine } from '../../src/engine/machine/definition.ts';
 import { Machine, MACHINE_VERSION, type KeyspaceMemory } from '../../src/engine/machine/machine.ts';
+import type { MakeRoom } from '../../src/engine/snapshot-install.ts';
 import { FEATURES } from '../../src/features/all.ts';
 import type { ShardOptions } from '../../src/features/shards/server/slots/shard-options.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
@@ -233,10 +234,16 @@ export class ManualNode {
   readonly threw: string[] = [];
   /** The other members commit while this node's own appends are not synced. */
   isDiskBehind = false;
+  /** Members that `answerStatus` calls witnesses. */
+  witnesses: readonly number[] = [];
   /** What the audit log would have. */
   readonly audited: object[] = [];
   /** Snapshots that the engine wants a machine of. */
-  readonly restores: { readonly index: number; readonly done: (result: Machine | string) => void }[] = [];
+  readonly restores: {
+    readonly index: number;
+    readonly done: (result: Machine | string) => void;
+    readonly makeRoom?: MakeRoom;
+  }[] = [];
   /** Searches for published snapshots; `find` ends one, with what is wanted then or was before. */
   readonly confirms: {
     readonly wanted: () => SnapshotReference;
@@ -330,7 +337,13 @@ export class ManualNode {
       ...(ManualNode.discard === undefined ? {} : { discard: ManualNode.discard }),
       installer: {
         start: ({ index }, done) => void this.restores.push({ index, done: (result) => done(result as Machine) }),
-        restore: ({ index }, done) => void this.restores.push({ index, done }),
+        restore: ({ index }, done, makeRoom) => void this.restores.push({ index, done, makeRoom }),
+        empty: () =>
+          new Machine(
+            this.machine.definition,
+            { handlerThrew: (command) => this.threw.push(command), diverged: () => this.threw.push('diverged') },
+            () => 0,
+          ),
         chunk: (_request, done) => done({ absent: 'it has none' }),
         loaded: () => undefined,
         confirm: (wanted, done) =>
@@ -493,7 +506,7 @@ export class ManualNode {
       connected,
       ready: connected,
       silentMs: connected ? 1 : 60_000,
-      hasData: true,
+      hasData: !this.witnesses.includes(id),
     }));
     const log = { bytes: 0, bytesMax: 0, isFull: false, heldBy: 0, heldAt: 0, heldEntries: 0, heldBytes: 0 };
     const poison = { at: poisonAt, isStopped, reason: '', refused: 0 };

@@ -53,30 +53,48 @@ function fill(node: ManualNode): string {
   return ask(node, ...Array.from({ length: 200 }, (_, i) => `SET k${i} ${VALUE}`)).replaceAll('+OK\r\n', '');
 }
 
-test.each([true, false])('the ceiling is the most that fits; with a snapshotter: %s', (hasSnapshotter) => {
-  for (const limit of [400 * MiB, GiB, 64 * GiB]) {
-    const ceiling = ceilingBytesOf(limit, hasSnapshotter);
-    expect(neededBytes(ceiling, hasSnapshotter)).toBeLessThanOrEqual(limit);
-    expect(neededBytes(ceiling + MiB, hasSnapshotter)).toBeGreaterThan(limit);
-  }
-  expect([fittingBytes(128 * MiB, hasSnapshotter), ceilingBytesOf(128 * MiB, hasSnapshotter)]).toEqual([0, 8 * MiB]);
-});
+test.each(['none', 'node', 'replay'] as const)(
+  'the ceiling is the most that fits; with a snapshotter: %s',
+  (snapshotter) => {
+    for (const limit of [400 * MiB, GiB, 64 * GiB]) {
+      const ceiling = ceilingBytesOf(limit, snapshotter);
+      expect(neededBytes(ceiling, snapshotter)).toBeLessThanOrEqual(limit);
+      expect(neededBytes(ceiling + MiB, snapshotter)).toBeGreaterThan(limit);
+    }
+    expect([fittingBytes(128 * MiB, snapshotter), ceilingBytesOf(128 * MiB, snapshotter)]).toEqual([0, 8 * MiB]);
+  },
+);
 
 test('a node follows the limit of its control group, unless memory-limit is set', () => {
   let groupBytes = GiB;
   ManualNode.serverOptions = { groupMemoryBytes: () => groupBytes, hasSnapshotter: true };
   const node = ManualNode.leader();
-  expect(ceilings(node)).toEqual([310, 310, 'n1']);
+  expect(ceilings(node)).toEqual([621, 621, 'n1']);
   groupBytes = 0;
   node.clock.pass(11_000);
   expect(ceilings(node)).toEqual([0, 0, '']);
   groupBytes = GiB;
   ask(node, 'CONFIG SET memory-limit 2gb');
-  expect(ceilings(node)).toEqual([776, 776, 'n1']);
+  expect(ceilings(node)).toEqual([1552, 1552, 'n1']);
   deliver(node, 2, { id: 2, sinceMs: 1, ceilingBytes: MiB });
   const metrics = metricsText(metricsSource(node.server));
-  expect(metrics).toContain(`\nholdfast_memory_ceiling_bytes ${776 * MiB}\n`);
+  expect(metrics).toContain(`\nholdfast_memory_ceiling_bytes ${1552 * MiB}\n`);
   expect(metrics).toContain(`\nholdfast_memory_limit_bytes ${MiB}\n`);
+});
+
+test('the ceiling leaves a snapshotter room to check the largest value, while that exists', () => {
+  ManualNode.serverOptions = { groupMemoryBytes: () => GiB, hasSnapshotter: true };
+  const node = ManualNode.leader();
+  const after = (...commands: string[]): unknown => {
+    ask(node, ...commands);
+    node.clock.pass(200);
+    return ceilings(node)[0];
+  };
+  expect(after(`SETRANGE long ${50 * MiB} x`)).toBe(534);
+  expect(after('RENAME long moved', 'EXPIRE moved 1000', 'SWAPDB 0 1', 'SELECT 1', 'APPEND moved y')).toBe(534);
+  expect(after('SELECT 1', 'DEL moved')).toBe(621);
+  expect(after(...Array.from({ length: 40 }, () => `RPUSH list ${'v'.repeat(MiB)}`))).toBe(592);
+  expect(after('FLUSHALL')).toBe(621);
 });
 
 test('a memory-limit without its unit is refused', () => {

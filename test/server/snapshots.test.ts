@@ -57,13 +57,13 @@ test('BGSAVE asks the snapshotter for what is applied, once, with Redis’s repl
   expect(ask(client, 'BGSAVE NOW')).toBe('-ERR syntax error\r\n');
   expect(ask(client, 'BGSAVE SCHEDULE TWICE')).toBe('-ERR syntax error\r\n');
   const snapshotter = node.connect();
-  expect(orders(snapshotter)).toEqual({ snapshotIndexMin: 0 });
+  expect(orders(snapshotter)).toMatchObject({ snapshotIndexMin: 0 });
   client.send('SET a 1');
   node.commitAll();
   client.take();
   const index = node.machine.appliedIndex;
   expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
-  expect(orders(snapshotter)).toEqual({ snapshotIndexMin: index });
+  expect(orders(snapshotter)).toMatchObject({ snapshotIndexMin: index });
   expect(ask(client, 'BGSAVE')).toBe('-ERR Background save already in progress\r\n');
   expect(ask(client, 'SAVE')).toBe('-ERR Background save already in progress\r\n');
   expect(ask(client, 'BGREWRITEAOF')).toBe('+Background append only file rewriting scheduled\r\n');
@@ -83,8 +83,20 @@ test('BGSAVE asks the snapshotter for what is applied, once, with Redis’s repl
     snapshot_index: String(index),
   });
   expect(Number(info(client)['rdb_last_bgsave_time_sec'])).toBeGreaterThanOrEqual(2);
-  expect(orders(snapshotter)).toEqual({ snapshotIndexMin: 0 });
+  expect(orders(snapshotter)).toMatchObject({ snapshotIndexMin: 0 });
   expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
+});
+
+test('the snapshotter learns how much log this node has room for now, and nothing of the kind with a witness', () => {
+  const node = ManualNode.leader(...STORE, '--log-disk-bytes-max', '0');
+  const client = node.connect();
+  expect(orders(client)).toMatchObject({ logBytesMax: Number.MAX_SAFE_INTEGER });
+  expect(ask(client, 'CONFIG SET log-disk-bytes-max 8256mb')).toBe('+OK\r\n');
+  expect(orders(client)).toMatchObject({ logBytesMax: 2 ** 31 });
+  node.witnesses = [3];
+  node.clock.pass(1500);
+  node.answerStatus(true);
+  expect(orders(client)).toMatchObject({ logBytesMax: 0 });
 });
 
 test('a snapshot that the snapshotter makes by itself counts as one under way', () => {
@@ -142,7 +154,10 @@ test('SAVE tells of trouble that lasts, and of a snapshotter that is gone', () =
   node.clock.pass(1000);
   expect(client.take()).toBe('-ERR the snapshot is not finished: the bucket??is full\r\n');
   expect(info(client)['rdb_last_bgsave_status']).toBe('err');
+  // Another snapshotter may have taken over, and not have failed yet.
   orders(snapshotter);
+  expect(info(client)['rdb_last_bgsave_status']).toBe('err');
+  published(node, client, node.machine.appliedIndex);
   expect(info(client)['rdb_last_bgsave_status']).toBe('ok');
   node.clock.pass(SNAPSHOTTER_SILENT_MS + 1000);
   expect(ask(client, 'BGSAVE')).toMatch(/^-ERR no snapshotter reports to this node/);
@@ -427,16 +442,15 @@ test('a node whose store is its own is told when the cluster has no snapshotter,
   const { snapshots } = node.server;
   const client = node.connect();
   expect(info(client)).toMatchObject({ snapshotter_state: 'none' });
-  expect(snapshots.isUntended).toBe(false);
+  expect([snapshots.isUntended, snapshots.isAskedInVain]).toEqual([false, false]);
   // Who asks for a snapshot does not wait for that long.
   expect(ask(client, 'BGSAVE')).toBe('+Background saving started\r\n');
-  expect(snapshots.isUntended).toBe(true);
+  expect(snapshots.isAskedInVain).toBe(true);
   orders(node.connect(), { name: 'snapshotter of n1' });
-  expect([
-    snapshots.isUntended,
-    snapshots.isTendedBesides('snapshotter of n1'),
-    snapshots.isTendedBesides('snapshotter of n2'),
-  ]).toEqual([false, false, true]);
+  expect([snapshots.isUntended || snapshots.isAskedInVain, snapshots.reporting]).toEqual([
+    false,
+    ['snapshotter of n1'],
+  ]);
   node.clock.pass(SNAPSHOTTER_SILENT_MS + 1);
-  expect([snapshots.isUntended, snapshots.isTendedBesides('snapshotter of n2')]).toEqual([true, false]);
+  expect([snapshots.isUntended, snapshots.reporting]).toEqual([true, []]);
 });

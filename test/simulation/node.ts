@@ -362,8 +362,10 @@ export class Life {
       startsBehind: engineBase(this.marks, store),
       pace: this.#pace(),
       installer: sim.snapshots.installer(this),
+      makeSnapshotWriter: (host) => sim.snapshots.live.writer(this, host),
     });
     if (node.hasData) this.server.attach(this.engine);
+    if (node.hasData) sim.part?.prepare?.(this.machine);
     sim.part?.started(this);
   }
 
@@ -406,6 +408,14 @@ export class Life {
     else this.consensusThread.post(0, () => this.#standIn?.stop());
   }
 
+  /** Returns a second machine, which can apply the log from its beginning. */
+  emptyMachine(): Machine {
+    const { sim, time } = this.node;
+    const machine = new Machine(DEFINITION, this.report, () => time.monotonicMs());
+    sim.part?.prepare?.(machine);
+    return machine;
+  }
+
   #machine(): Machine {
     const { node } = this;
     const { sim } = node;
@@ -438,6 +448,7 @@ export class Life {
         for (const { entry, index: at, term, timeMs, state } of this.#unseen) {
           if (at < index) sim.checker.shown(this, at, state);
           if (at < index || record > 0) sim.history.applied(at, term, entry, timeMs);
+          if (at < index) sim.snapshots.live.applied(at, term, entry, timeMs);
           if (at < index || record > 0) sim.consumer.applied(at, term, entry, timeMs);
         }
         this.#unseen = this.#unseen.filter((one) => one.index >= index);

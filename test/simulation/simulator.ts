@@ -6,7 +6,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { MAXMEMORY_POLICIES, type ReplicatedSettingName } from '../../src/base/replicated-settings.ts';
 import { judge } from '../../src/cli/chaos/linearizability.ts';
 import { prefixOf, stringModel } from '../../src/cli/chaos/models.ts';
-import { digestText } from '../../src/engine/machine/machine.ts';
+import { digestText, type Machine } from '../../src/engine/machine/machine.ts';
 import type { ServerOptions } from '../../src/server/host.ts';
 import { ConsensusChecker } from './checkers/consensus-checker.ts';
 import { History } from './checkers/history.ts';
@@ -54,6 +54,8 @@ export interface ClusterPart {
   trace(text: string): void;
   committed(entry: Uint8Array): void;
   serverOptions(life: Life): Pick<Partial<ServerOptions>, 'clusterId' | 'dial' | 'services'>;
+  /** Gives a machine the state that the log begins with, as a restore would. */
+  prepare?(machine: Machine): void;
   started(life: Life): void;
 }
 
@@ -256,6 +258,7 @@ export class Simulator {
     this.snapshots = new Snapshots(
       this,
       snapshotPrng,
+      new Prng(seed, 48),
       options.snapshots ?? (bugs === undefined && snapshotPrng.chance(0.6)),
       bugs ?? {},
       options.snapshotProfile ?? {},
@@ -348,6 +351,7 @@ export class Simulator {
         messages: this.network.stats.sent,
         ...this.judged,
         ...this.snapshots.counts,
+        ...this.snapshots.live.counts,
         ...(this.members.enabled ? this.members.counts : {}),
         ...(this.witnesses.enabled ? this.witnesses.counts : {}),
         ...(this.consumer.enabled ? this.consumer.counts : {}),

@@ -14,6 +14,7 @@ import type { SnapshotInstaller } from '../../src/engine/snapshot-install.ts';
 import { decodeReference, encodeReference } from '../../src/engine/snapshot-reference.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { SnapshotRestore, SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
+import { LiveSnapshots } from './live-snapshots.ts';
 import type { Life } from './node.ts';
 import type { SeededBugs, Simulator } from './simulator.ts';
 import { Violation } from './trace.ts';
@@ -48,20 +49,42 @@ const RETRY_MS = 50;
 export class Snapshots {
   readonly #sim: Simulator;
   readonly #prng: Prng;
+  readonly #livePrng: Prng;
+  readonly live: LiveSnapshots;
   readonly enabled: boolean;
   readonly #bugs: SeededBugs;
-  #coveredIndex = 0;
+  /** Index of the newest published snapshot. */
+  coveredIndex = 0;
   readonly profile: SnapshotProfile;
   readonly #loaded = new WeakMap<Life, SnapshotReference>();
   readonly #stored = new Map<string, Stored>();
   /** The object store is unavailable until this time. */
   outageUntilMs = 0;
-  readonly counts = { snapshots: 0, published: 0, 'made up': 0, cuts: 0, starts: 0, installs: 0, 'failed installs': 0 };
+  readonly counts = {
+    snapshots: 0,
+    published: 0,
+    'made up': 0,
+    cuts: 0,
+    starts: 0,
+    installs: 0,
+    'failed installs': 0,
+    drops: 0,
+    rebuilds: 0,
+  };
 
-  constructor(sim: Simulator, prng: Prng, enabled: boolean, bugs: SeededBugs, profile: Partial<SnapshotProfile>) {
+  constructor(
+    sim: Simulator,
+    prng: Prng,
+    livePrng: Prng,
+    enabled: boolean,
+    bugs: SeededBugs,
+    profile: Partial<SnapshotProfile>,
+  ) {
     this.#sim = sim;
     this.#bugs = bugs;
     this.#prng = prng;
+    this.#livePrng = livePrng;
+    this.live = new LiveSnapshots(livePrng);
     this.enabled = enabled;
     const keepBytes = prng.pick([0, 0, 500, 5000, 50_000]);
     this.profile = {
@@ -78,6 +101,7 @@ export class Snapshots {
     if (!this.enabled) return;
     const meanMs = this.#sim.workload.stopped ? CALM_GAP_MS : this.profile.gapMs;
     this.#sim.scheduler.after(meanMs * 2 * this.#prng.unit(), () => {
+      if (this.#livePrng.chance(0.3)) this.#pull();
       this.#take();
       this.start();
     });
@@ -118,6 +142,22 @@ export class Snapshots {
     this.#sim.scheduler.after(prng.unit() * 200, () => publish(key));
   }
 
+  #pull(): void {
+    const lives = this.#lives();
+    if (lives.length === 0) return;
+    this.live.pull(
+      this.#livePrng.pick(lives),
+      () => this.#lives(),
+      ({ head, rdb, sidecar, published }) => {
+        const { index, term, digest } = head;
+        const key = `s${++this.counts.snapshots}-${index}`;
+        this.#stored.set(key, { index, digest, rdb: [rdb], sidecar, published });
+        this.#sim.trace(`snapshot ${key} is pulled from a node and stored, digest ${digest}`);
+        this.#publish(['HOLDFAST', 'PUBLISH', String(index), String(term), key, digest.repeat(4), digest]);
+      },
+    );
+  }
+
   #publish(words: readonly string[]): void {
     const lives = this.#lives();
     if (lives.length === 0) return;
@@ -139,8 +179,8 @@ export class Snapshots {
   /** Called when a node has applied a publication record. */
   published(newest: PublishedRecord | undefined): void {
     const stored = newest === undefined ? undefined : this.#stored.get(newest.manifestKey);
-    if (stored === undefined || stored.index <= this.#coveredIndex) return;
-    this.#coveredIndex = stored.index;
+    if (stored === undefined || stored.index <= this.coveredIndex) return;
+    this.coveredIndex = stored.index;
     if (!this.profile.tidy) return;
     const old = [...this.#stored].filter(([, { index }]) => index < stored.index).map(([key]) => key);
     this.#sim.scheduler.after(RETAINED_MS, () => {
@@ -152,10 +192,10 @@ export class Snapshots {
   cut(node: number, baseIndex: number): void {
     this.counts.cuts++;
     this.#sim.witnesses.cut(node, baseIndex);
-    if (baseIndex <= this.#coveredIndex || this.#bugs.withoutCutChecks === true) return;
+    if (baseIndex <= this.coveredIndex || this.#bugs.withoutCutChecks === true) return;
     throw new Violation(
       'cut',
-      `the log of node ${node} is cut up to ${baseIndex}, and the newest published snapshot is of ${this.#coveredIndex}`,
+      `the log of node ${node} is cut up to ${baseIndex}, and the newest published snapshot is of ${this.coveredIndex}`,
     );
   }
 
@@ -169,7 +209,20 @@ export class Snapshots {
       void life.engineThread.post(1 + this.#prng.unit() * this.profile.slowMs, task);
     return {
       start: (base, done) => this.#start(life, base, done, later),
-      restore: (snapshot, done) => later(() => done(this.#restore(life, snapshot))),
+      restore: (snapshot, done, makeRoom) =>
+        later(() => {
+          if (!life.machine.bootstrapped || !this.#livePrng.chance(0.7)) return done(this.#restore(life, snapshot));
+          makeRoom((isDropped) =>
+            later(() => {
+              if (!isDropped) return done('simulated: there is no memory');
+              this.counts.drops++;
+              const result = this.#livePrng.chance(0.3) ? 'simulated: it is damaged' : this.#restore(life, snapshot);
+              if (typeof result === 'string') this.counts.rebuilds++;
+              done(result);
+            }),
+          );
+        }),
+      empty: () => life.emptyMachine(),
       loaded: () => this.#loaded.get(life),
       chunk: (_request, done) => later(() => done({ absent: 'there is one object store for all' })),
       confirm: (wanted, done) => {

@@ -7,14 +7,14 @@ import { DEFINITION } from '../../src/features/all.ts';
 import { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import { RdbReader } from '../../src/store/rdb/reader.ts';
 import type { RdbReadOptions, RdbReport } from '../../src/store/rdb/report.ts';
-import { RdbWriter } from '../../src/store/rdb/writer.ts';
+import { presentKeys, RdbWriter } from '../../src/store/rdb/writer.ts';
 
 export function newKeyspace(databases = 16): Keyspace {
   return new Keyspace({ databases, types: DEFINITION.types, hashKey: new Uint8Array(16).fill(9) });
 }
 
 export function write(keyspace: Keyspace, aux: ReadonlyArray<readonly [string, string]> = []): Uint8Array {
-  return Buffer.concat([...new RdbWriter(keyspace, { aux }).chunks()]);
+  return Buffer.concat([...new RdbWriter(presentKeys(keyspace), { aux }).chunks()]);
 }
 
 /** Feeds the file in chunks of at most `chunkMax` bytes, random lengths where a generator is given. */

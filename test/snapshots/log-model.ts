@@ -46,6 +46,8 @@ export class LogModel {
   progress: SnapshotterProgress | undefined;
   /** When it is asked for one. */
   givesCheckpoints = true;
+  /** Called with each new entry. */
+  readonly listeners: ((entry: Uint8Array) => void)[] = [];
   readonly #random: Prng;
   #commands: { db: number; words: readonly unknown[] }[] = [];
   readonly #wakers = new Set<() => void>();
@@ -137,6 +139,7 @@ export class LogModel {
     this.entries.push(entry);
     if (!isWrong) this.machine.apply(entry, index, term, this.timeMs, NO_CLIENTS);
     this.digests.push(!isWrong && this.machine.bootstrapped ? digestText(this.machine.digest()) : '');
+    for (const listener of this.listeners) listener(entry);
     this.wake();
   }
 

@@ -4,7 +4,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
 import { encodingName } from '../../src/store/keyspace/types.ts';
 import { CHUNK_BYTES } from '../../src/store/rdb/format.ts';
-import { RdbWriter } from '../../src/store/rdb/writer.ts';
+import { presentKeys, RdbWriter } from '../../src/store/rdb/writer.ts';
 import { Harness } from '../commands/harness.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { contents, load, newKeyspace, write } from './files.ts';
@@ -61,7 +61,7 @@ describe('a file that is written is loaded again', () => {
     }
     const chunks: Uint8Array[] = [];
     const copies: string[] = [];
-    const writer = new RdbWriter(keyspace, { aux: [] });
+    const writer = new RdbWriter(presentKeys(keyspace), { aux: [] });
     for (const chunk of writer.chunks()) {
       chunks.push(chunk);
       copies.push(Buffer.from(chunk).toString('latin1'));

@@ -10,3 +10,18 @@ test("the first snapshot's age counts from the first entry that has a time; a ne
   const isDue = (nowMs: number): boolean => schedule.isDue(nowMs, 5, true, () => 'changed');
   expect([beganMs + 1000, beganMs + HOUR - 1, beganMs + HOUR].map(isDue)).toEqual([false, false, true]);
 });
+
+test("the log between two snapshots grows with their size, up to the members' room, unless it is set", () => {
+  const dueAt = (snapshotBytes: number, logBytesMax: number, growsLog = true): number | undefined => {
+    const schedule = Object.assign(new SnapshotSchedule({ logBytes: 10, growsLog, intervalMs: HOUR }), {
+      snapshotBytes,
+    });
+    schedule.order({ snapshotIndexMin: 0, logBytesMax });
+    return Array.from({ length: 100 }, (_, i) => i).find((logBytes) =>
+      Object.assign(schedule, { logBytes }).isDue(0, 5, true, () => ''),
+    );
+  };
+  expect([dueAt(5, 50), dueAt(30, 50), dueAt(80, 50), dueAt(80, 0), dueAt(80, 50, false)]).toEqual([
+    10, 30, 50, 10, 10,
+  ]);
+});

@@ -1,5 +1,4 @@
 // The snapshotter over a log that grows and a store that fails or crashes the process at every step in turn.
-import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { MemberAddress } from '../../src/base/configuration.ts';
@@ -11,155 +10,13 @@ import type { CommandContext } from '../../src/commands/context.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { digestText, Machine } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { readSegment } from '../../src/snapshots/archive-segments.ts';
-import { readCatalog, segmentChain } from '../../src/snapshots/catalog.ts';
+import { readCatalog } from '../../src/snapshots/catalog.ts';
 import { SnapshotWriter } from '../../src/snapshots/machine-snapshot.ts';
-import { encodeManifest } from '../../src/snapshots/manifest.ts';
-import type { SnapshotterOptions, SnapshotterRules } from '../../src/snapshots/snapshotter-options.ts';
-import { Snapshotter } from '../../src/snapshots/snapshotter.ts';
 import { loadSnapshot, soundSnapshots } from '../../src/snapshots/stored-snapshot.ts';
 import { freshSeed } from '../lib/seeds.ts';
-import { FastClock } from './fast-clock.ts';
-import { LogModel, silentLogger, silentReport } from './log-model.ts';
-import { Crash, FAULTS, type Fault, Faults, FaultyStore, MemoryStore } from './memory-store.ts';
-
-const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
-const HOUR = 3_600_000;
-const RULES: SnapshotterRules = {
-  logBytes: 1e9,
-  intervalMs: HOUR,
-  archiveIntervalMs: 2000,
-  retention: { windowMs: Infinity, snapshotsMin: 2, unpublishedMs: HOUR },
-};
-
-interface Started {
-  readonly snapshotter: Snapshotter;
-  readonly ended: Promise<unknown>;
-}
-
-class World {
-  readonly clock = new FastClock();
-  readonly store = new MemoryStore(() => this.clock.wallMs());
-  readonly random: Prng;
-  readonly log: LogModel;
-  readonly rules: SnapshotterRules;
-
-  constructor(seed: number, rules: Partial<SnapshotterRules> = {}) {
-    this.random = new Prng(seed);
-    this.log = new LogModel(this.random);
-    this.rules = { ...RULES, ...rules };
-  }
-
-  start(
-    store: ObjectStore = this.store,
-    publisher: Publisher = this.log.publisher,
-    more: Partial<SnapshotterOptions> = {},
-  ): Started {
-    const snapshotter = new Snapshotter({
-      clusterId: 'c',
-      store,
-      publisher,
-      clock: this.clock,
-      logger: silentLogger,
-      definition: DEFINITION,
-      release: 'test',
-      encryptionKeyId: null,
-      sha256,
-      openFeed: () => this.log.feed(),
-      entropy: { uint32: () => this.random.below(0x1_0000_0000) },
-      rules: this.rules,
-      ...more,
-    });
-    // What it ended with, or undefined.
-    return {
-      snapshotter,
-      ended: snapshotter.run().then(
-        () => undefined,
-        (thrown: unknown) => thrown,
-      ),
-    };
-  }
-
-  /** Until `condition`, or the snapshotter has ended; that is an error unless it crashed. Says whether it came. */
-  async until(what: string, started: Started, condition: () => boolean): Promise<boolean> {
-    let end: { thrown: unknown } | undefined;
-    void started.ended.then((thrown) => {
-      end = { thrown };
-    });
-    for (let turns = 0; turns < 100_000; turns++) {
-      if (condition()) return true;
-      if (end !== undefined) {
-        if (end.thrown instanceof Crash) return false;
-        throw new Error(`${what}: the snapshotter ended`, { cause: end.thrown });
-      }
-      await new Promise((resolve) => setImmediate(resolve));
-    }
-    throw new Error(`${what}: waited too long; ${JSON.stringify(this.log.progress)}`);
-  }
-
-  async stop(started: Started): Promise<void> {
-    started.snapshotter.stop();
-    expect(await started.ended).toBeUndefined();
-  }
-
-  get publishedIndex(): number {
-    return this.log.published.at(-1)?.index ?? 0;
-  }
-
-  order(): void {
-    this.log.orders = { snapshotIndexMin: this.log.lastIndex };
-  }
-
-  /** Has a snapshot of `entries` entries in the store, and behind it some more of the log. */
-  async fill(entries: number): Promise<void> {
-    this.log.write(entries);
-    this.order();
-    const started = this.start();
-    await this.until('published', started, () => this.publishedIndex > 0);
-    this.log.write(20);
-    await this.until('archived', started, () => this.log.progress?.archivedIndex === this.log.lastIndex);
-    await this.stop(started);
-  }
-
-  /** Everything that must hold of the store at any moment. */
-  async check(): Promise<void> {
-    const catalog = await readCatalog(this.store, 'c');
-    const sound = soundSnapshots(catalog).reverse();
-    for (const { manifest } of sound) {
-      const machine = await loadSnapshot(this.store, manifest, { definition: DEFINITION, report: silentReport });
-      expect(digestText(machine.digest())).toBe(this.log.digests[manifest.index]);
-    }
-    const newest = this.log.published.at(-1);
-    if (newest !== undefined) {
-      const found = sound.find(({ index }) => index === newest.index);
-      expect(found, 'the newest published snapshot is in the store').toBeDefined();
-      expect(sha256(encodeManifest(found!.manifest))).toBe(newest.manifestSha256);
-      expect(newest.digest).toBe(this.log.digests[newest.index]);
-    }
-    const chain = segmentChain(catalog.segments, sound[0]?.index ?? 0);
-    expect(chain.hasGap).toBe(false);
-    expect(chain.lastIndex).toBeGreaterThanOrEqual(newest?.index ?? 0);
-    for (const { key } of chain.segments) {
-      const { header, entries } = await readSegment(await this.store.get(key), key);
-      let index = header.firstIndex;
-      for await (const entry of entries) expect(Buffer.from(entry).equals(this.log.entries[index++ - 1]!)).toBe(true);
-    }
-  }
-}
-
-function withPut(store: ObjectStore, put: ObjectStore['put']): ObjectStore {
-  const { location } = store;
-  return {
-    location,
-    put,
-    get: (key, options) => store.get(key, options),
-    head: (key) => store.head(key),
-    list: (prefix, options) => store.list(prefix, options),
-    delete: (key) => store.delete(key),
-    removeLeftovers: (olderThanMs) => store.removeLeftovers(olderThanMs),
-    close: () => {},
-  };
-}
+import { LogModel, silentReport } from './log-model.ts';
+import { type Fault, FAULTS, Faults, FaultyStore } from './memory-store.ts';
+import { HOUR, withPut, World } from './snapshotter-world.ts';
 
 /** A table whose first SET of the key "flipped" stores a value with one bit turned over. */
 function flippingTable(): CommandTable {
@@ -185,9 +42,14 @@ function flippingTable(): CommandTable {
   );
 }
 
-describe('the snapshotter', () => {
+const SOURCES = [
+  ['replays', []],
+  ['pulls from a node', ['n1']],
+] as const;
+
+describe.each(SOURCES)('a snapshotter that %s', (_, nodes) => {
   test('a store in which nothing may be deleted is no trouble of the snapshots; once it may, what is old goes', async () => {
-    const world = new World(freshSeed(), { retention: { windowMs: 0, snapshotsMin: 1, unpublishedMs: 0 } });
+    const world = new World(freshSeed(), { retention: { windowMs: 0, snapshotsMin: 1, unpublishedMs: 0 } }, nodes);
     const { store } = world;
     let isForbidden = true;
     let refused = 0;
@@ -219,7 +81,7 @@ describe('the snapshotter', () => {
 
   test('archives what is committed, makes a snapshot when asked, and goes on from it', async () => {
     const seed = freshSeed();
-    const world = new World(seed);
+    const world = new World(seed, {}, nodes);
     world.log.write(40);
     let started = world.start();
     await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
@@ -239,6 +101,322 @@ describe('the snapshotter', () => {
     await world.stop(started);
   });
 
+  test('makes one when enough was logged, and when the last one is old and something has changed', async () => {
+    const world = new World(freshSeed(), { logBytes: 20_000 }, nodes);
+    const started = world.start();
+    while (world.log.entries.reduce((sum, { length }) => sum + length, 0) < 25_000) world.log.write(1);
+    await world.until('the first', started, () => world.publishedIndex > 0);
+    const first = world.publishedIndex;
+    await world.until('hours', started, () => world.clock.wallMs() > 1_700_000_000_000 + 3 * HOUR);
+    // The log has grown by the record of the publishing, the data have not changed.
+    expect(world.publishedIndex).toBe(first);
+    world.log.run(0, ['SET', 'changed', 'yes']);
+    await world.until('an old one', started, () => world.publishedIndex > first);
+    expect(world.log.published.length).toBe(2);
+    await world.check();
+    await world.stop(started);
+  });
+
+  test('nothing is published before a checkpoint has confirmed it, however long none comes, which is told', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    const { log } = world;
+    log.run(0, ['SET', 'a', '1']);
+    log.givesCheckpoints = false;
+    world.order();
+    const started = world.start();
+    const manifests = (): number =>
+      [...world.store.objects.keys()].filter((key) => key.endsWith('manifest.json')).length;
+    const sayIt = /a snapshot is waiting for a log checkpoint after entry \d+: check/;
+    await world.until('told', started, () => sayIt.test(log.progress?.fault ?? ''));
+    expect(log.progress!.checkpointBehind).toBe(log.lastIndex);
+    // One with a command behind it in the same entry is none to be cut at.
+    log.checkpoint({ then: ['SET', 'b', '2'] });
+    const passed = log.lastIndex;
+    // Without a machine, the snapshotter gives up waiting, and asks again.
+    const shown = nodes.length === 0 ? 'appliedIndex' : 'checkpointBehind';
+    await world.until('passed', started, () => log.progress?.[shown] === passed);
+    log.checkpoint();
+    const cut = log.lastIndex;
+    await world.until(
+      'written',
+      started,
+      () => log.progress?.state === 'verifying' && log.progress.checkpointBehind === cut,
+    );
+    await world.until('told again', started, () => sayIt.test(log.progress?.fault ?? ''));
+    expect([manifests(), log.published.length, log.progress!.snapshotIndex]).toEqual([0, 0, 0]);
+    log.checkpoint();
+    await world.until('published', started, () => world.publishedIndex === cut);
+    await world.until(
+      'told',
+      started,
+      () => log.progress?.fault === '' && log.progress.snapshotIndex === cut && log.progress.checkpointBehind === 0,
+    );
+    await world.check();
+    await world.stop(started);
+  });
+
+  test('a snapshot of which the next checkpoint says nothing, as of a new leader, is not published, and made again', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    const { log } = world;
+    log.write(30);
+    log.checkpoint();
+    log.run(0, ['SET', 'a', '1']);
+    log.givesCheckpoints = false;
+    world.order();
+    const started = world.start();
+    await world.until('asked', started, () => (log.progress?.checkpointBehind ?? 0) > 0);
+    const before = log.machine.lastCheckpointIndex;
+    log.checkpoint();
+    const cut = log.lastIndex;
+    await world.until('written', started, () => log.progress?.state === 'verifying');
+    log.checkpoint({ previous: before });
+    await world.until('given up', started, () => /does not cover the one at entry/.test(log.progress?.fault ?? ''));
+    expect([...world.store.objects.keys()].filter((key) => key.includes('/snapshots/'))).toEqual([]);
+    log.givesCheckpoints = true;
+    await world.until('published', started, () => world.publishedIndex > cut);
+    expect(log.published.length).toBe(1);
+    await world.check();
+    await world.stop(started);
+  });
+
+  test('tells who the members are as soon as the log says it, and at its start from what is archived', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    const reported: string[] = [];
+    const membersChanged = (members: readonly MemberAddress[]): void =>
+      void reported.push(members.map(({ name }) => name).join(' '));
+    let isStuck = false;
+    const { store } = world;
+    const sticking = withPut(store, (key, source, options) =>
+      isStuck ? new Promise(() => {}) : store.put(key, source, options),
+    );
+    let started = world.start(sticking, world.log.publisher, { membersChanged });
+    world.log.write(10);
+    world.log.configure('n1', 'n2');
+    world.order();
+    await world.until('published', started, () => world.publishedIndex > 0);
+    expect(reported).toEqual(['n1 n2']);
+    await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
+    // Also while nothing can be archived, and so nothing is applied.
+    isStuck = true;
+    world.log.configure('n2', 'n3');
+    await world.until('told', started, () => reported.length === 2);
+    await world.stop(started);
+    // From the snapshot, then from the log.
+    isStuck = false;
+    started = world.start(sticking, world.log.publisher, { membersChanged });
+    await world.until('told', started, () => reported.length === 4);
+    expect(reported).toEqual(['n1 n2', 'n2 n3', 'n1 n2', 'n2 n3']);
+    await world.stop(started);
+    // The members of another cluster with the same id are nobody's business.
+    const anew = new LogModel(new Prng(freshSeed()));
+    anew.write(5);
+    const another = world.start(store, anew.publisher, { openFeed: () => anew.feed(), membersChanged });
+    await world.until('told', another, () => /ends at entry/.test(anew.progress?.fault ?? ''));
+    expect(reported.length).toBe(4);
+    await world.stop(another);
+  });
+
+  test('a log that was cut behind the archive ends it and says what to do; one with a seed goes on from there', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    world.log.write(50);
+    world.log.cut = 30;
+    const { ended } = world.start();
+    expect(await ended).toMatchObject({
+      code: 'LOG_CUT',
+      message: expect.stringMatching(/ends at entry 0.*copy cluster-c\/ from the old one/s) as string,
+    });
+  });
+
+  test('a store that another one has taken over from: the next snapshotter here goes on from what its node has of that, though logs were cut', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    await world.fill(60);
+    world.log.write(100);
+    const { machine } = world.log;
+    const writer = new SnapshotWriter(machine, 0);
+    const chunks: Uint8Array[] = [];
+    for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) chunks.push(chunk);
+    const sidecar = writer.sidecar();
+    const { appliedIndex: index, appliedTerm: term } = machine;
+    const whole = {
+      index,
+      term,
+      digest: digestText(machine.digest()),
+      source: {
+        sidecar: () => Promise.resolve(sidecar),
+        rdb: () => Readable.from(chunks) as AsyncIterable<Uint8Array>,
+      },
+    };
+    const damaged = { ...whole, index: index + 1 };
+    world.log.write(40);
+    world.log.cut = index;
+    const started = world.start(world.store, world.log.publisher, { seeds: () => Promise.resolve([damaged, whole]) });
+    await world.until('published anew', started, () => world.publishedIndex > index);
+    await world.stop(started);
+    const newest = soundSnapshots(await readCatalog(world.store, 'c'))[0]!;
+    expect(
+      digestText(
+        (await loadSnapshot(world.store, newest.manifest, { definition: DEFINITION, report: silentReport })).digest(),
+      ),
+    ).toBe(world.log.digests[newest.index]);
+  });
+
+  test('an archive of another log under the same id is left alone, whether that log is shorter or longer', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    await world.fill(80);
+    const before = new Map(world.store.objects);
+    // The cluster was made anew: its log begins at 1 once more.
+    const anew = new LogModel(new Prng(freshSeed()));
+    anew.write(30);
+    anew.orders = { snapshotIndexMin: 10 };
+    const started = world.start(world.store, anew.publisher, { openFeed: () => anew.feed() });
+    await world.until('told', started, () =>
+      /ends at entry \d+, but the log of n1 ends at 32/.test(anew.progress?.fault ?? ''),
+    );
+    anew.write(200);
+    expect(await started.ended).toMatchObject({
+      code: 'SNAPSHOT',
+      message: expect.stringMatching(/belongs to another log: entry \d+ has term.*move the old folder away/) as string,
+    });
+    expect(anew.published).toEqual([]);
+    expect([...world.store.objects]).toEqual([...before]);
+    // Where nothing is archived behind the snapshot, its own last entry is looked for.
+    for (const key of before.keys()) if (key.endsWith('.segment')) world.store.objects.delete(key);
+    expect(await world.start(world.store, anew.publisher, { openFeed: () => anew.feed() }).ended).toMatchObject({
+      code: 'SNAPSHOT',
+    });
+    expect(anew.published).toEqual([]);
+  });
+
+  test('a log that was cut right behind the archive goes on', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    world.log.write(60);
+    world.order();
+    let started = world.start();
+    await world.until(
+      'archived',
+      started,
+      () => world.publishedIndex > 0 && world.log.progress?.archivedIndex === world.log.lastIndex,
+    );
+    await world.stop(started);
+    world.log.cut = world.log.lastIndex;
+    started = world.start();
+    world.log.write(10);
+    world.order();
+    const wanted = world.log.lastIndex;
+    await world.until('published', started, () => world.publishedIndex >= wanted);
+    await world.stop(started);
+  });
+
+  test('a damaged segment is archived again from the log; a damaged snapshot is passed over', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    await world.fill(60);
+    const { segments, snapshots } = await readCatalog(world.store, 'c');
+    world.store.damage(segments.at(-1)!.key, 200);
+    world.store.damage(snapshots.at(-1)!.manifest!.parts[0]!.key, 100);
+    world.store.damage(segments[0]!.key, 200);
+    world.order();
+    const wanted = world.log.lastIndex;
+    const started = world.start();
+    await world.until('published again', started, () => world.publishedIndex >= wanted);
+    await world.stop(started);
+    const { manifest } = soundSnapshots(await readCatalog(world.store, 'c'))[0]!;
+    const machine = await loadSnapshot(world.store, manifest, { definition: DEFINITION, report: silentReport });
+    expect(digestText(machine.digest())).toBe(world.log.digests[manifest.index]);
+  });
+
+  test('a damaged segment that was archived again is whole: it is not asked for once more from a log that is cut', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    world.log.write(60);
+    let started = world.start();
+    await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
+    await world.stop(started);
+    const { store, log } = world;
+    const last = (await readCatalog(store, 'c')).segments.at(-1)!;
+    store.damage(last.key, 200);
+    world.order();
+    let spoilt = 0;
+    let again = 0;
+    // The snapshot fails, so that another run begins, after the log has been cut.
+    const spoiling = withPut(store, async (key, source, options) => {
+      const result = await store.put(key, source, options);
+      if (key === last.key && again++ === 0) log.cut = last.lastIndex;
+      if (key.endsWith('data.rdb') && spoilt++ === 0) store.damage(key, 200);
+      return result;
+    });
+    started = world.start(spoiling);
+    await world.until('published', started, () => world.publishedIndex > 0);
+    expect([again, spoilt]).toEqual([1, 2]);
+    await world.stop(started);
+  });
+
+  test('a snapshot that takes minutes on an idle cluster is no fault, and only one that nobody asked for may be thinned', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    const { clock, log, store } = world;
+    const faults = new Set<string>();
+    const slow = withPut(store, async (key, source, options) => {
+      const result = await store.put(key, source, options);
+      for (let seconds = 0; key.endsWith('/state') && seconds < 120; seconds++) {
+        await new Promise<void>((resolve) => clock.after(1000, resolve));
+        faults.add(log.progress!.fault);
+      }
+      return result;
+    });
+    const marks = (): number => [...store.objects.keys()].filter((key) => key.endsWith('/scheduled')).length;
+    log.write(30);
+    world.order();
+    const started = world.start(slow);
+    await world.until('published', started, () => log.published.length === 1);
+    expect([[...faults], marks()]).toEqual([[''], 0]);
+    log.run(0, ['SET', 'changed', 'yes']);
+    await world.until('the hourly one', started, () => log.published.length === 2);
+    expect(marks()).toBe(1);
+    await world.stop(started);
+  });
+
+  test('a snapshot that does not hold when it is loaded again is never published', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    world.log.write(60);
+    world.order();
+    let spoilt = 0;
+    const { store } = world;
+    const spoiling = withPut(store, async (key, source, options) => {
+      const result = await store.put(key, source, options);
+      if (key.endsWith('data.rdb') && spoilt++ < 2) store.damage(key, 200);
+      return result;
+    });
+    const started = world.start(spoiling);
+    await world.until('published', started, () => world.publishedIndex > 0);
+    expect(spoilt).toBe(3);
+    await world.check();
+    await world.stop(started);
+  });
+
+  test('while the store fails, the lag grows and is told; memory stays bounded; then everything follows', async () => {
+    const world = new World(freshSeed(), {}, nodes);
+    let failing = true;
+    const { store } = world;
+    const flaky = withPut(store, (key, source, options) =>
+      failing
+        ? Promise.reject(new OperationalError('OBJECT_STORE_FULL', 'no room; make some'))
+        : store.put(key, source, options),
+    );
+    world.log.write(60);
+    const started = world.start(flaky);
+    await world.until('lag', started, () => (world.log.progress?.archiveLagMs ?? 0) > 60_000);
+    expect(world.log.progress).toMatchObject({
+      state: 'waiting for the object store',
+      fault: 'no room; make some',
+      archivedIndex: 0,
+    });
+    failing = false;
+    await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
+    await world.until('told', started, () => world.log.progress?.fault === '' && world.log.progress.archiveLagMs === 0);
+    await world.check();
+    await world.stop(started);
+  });
+});
+
+describe('a snapshotter with its own machine', () => {
   test('gives all memory of what was replaced and deleted back when it has nothing to apply', async () => {
     const begin = vi.spyOn(Machine.prototype, 'begin');
     onTestFinished(() => begin.mockRestore());
@@ -253,22 +431,6 @@ describe('the snapshotter', () => {
     await world.until('applied', started, () => replayed()?.appliedIndex === world.log.lastIndex);
     expect(replayed()?.keyspace.pendingFreeBytes).toBeGreaterThan(0);
     await world.until('freed', started, () => replayed()?.keyspace.pendingFreeBytes === 0);
-    await world.stop(started);
-  });
-
-  test('makes one when enough was logged, and when the last one is old and something has changed', async () => {
-    const world = new World(freshSeed(), { logBytes: 20_000 });
-    const started = world.start();
-    while (world.log.entries.reduce((sum, { length }) => sum + length, 0) < 25_000) world.log.write(1);
-    await world.until('the first', started, () => world.publishedIndex > 0);
-    const first = world.publishedIndex;
-    await world.until('hours', started, () => world.clock.wallMs() > 1_700_000_000_000 + 3 * HOUR);
-    // The log has grown by the record of the publishing, the data have not changed.
-    expect(world.publishedIndex).toBe(first);
-    world.log.run(0, ['SET', 'changed', 'yes']);
-    await world.until('an old one', started, () => world.publishedIndex > first);
-    expect(world.log.published.length).toBe(2);
-    await world.check();
     await world.stop(started);
   });
 
@@ -330,283 +492,11 @@ describe('the snapshotter', () => {
       await world.stop(again);
     }
   });
-
-  test('nothing is published before a checkpoint has confirmed it, however long none comes, which is told', async () => {
-    const world = new World(freshSeed());
-    const { log } = world;
-    log.run(0, ['SET', 'a', '1']);
-    log.givesCheckpoints = false;
-    world.order();
-    const started = world.start();
-    const manifests = (): number =>
-      [...world.store.objects.keys()].filter((key) => key.endsWith('manifest.json')).length;
-    const sayIt = /a snapshot is waiting for a log checkpoint after entry \d+: check/;
-    await world.until('told', started, () => sayIt.test(log.progress?.fault ?? ''));
-    expect(log.progress!.checkpointBehind).toBe(log.lastIndex);
-    // One with a command behind it in the same entry is none to be cut at.
-    log.checkpoint({ then: ['SET', 'b', '2'] });
-    const passed = log.lastIndex;
-    await world.until('passed', started, () => log.progress?.appliedIndex === passed);
-    log.checkpoint();
-    const cut = log.lastIndex;
-    await world.until(
-      'written',
-      started,
-      () => log.progress?.state === 'verifying' && log.progress.checkpointBehind === cut,
-    );
-    await world.until('told again', started, () => sayIt.test(log.progress?.fault ?? ''));
-    expect([manifests(), log.published.length, log.progress!.snapshotIndex]).toEqual([0, 0, 0]);
-    log.checkpoint();
-    await world.until('published', started, () => world.publishedIndex === cut);
-    await world.until(
-      'told',
-      started,
-      () => log.progress?.fault === '' && log.progress.snapshotIndex === cut && log.progress.checkpointBehind === 0,
-    );
-    await world.check();
-    await world.stop(started);
-  });
-
-  test('a snapshot of which the next checkpoint says nothing, as of a new leader, is not published, and made again', async () => {
-    const world = new World(freshSeed());
-    const { log } = world;
-    log.write(30);
-    log.checkpoint();
-    log.run(0, ['SET', 'a', '1']);
-    log.givesCheckpoints = false;
-    world.order();
-    const started = world.start();
-    await world.until('asked', started, () => (log.progress?.checkpointBehind ?? 0) > 0);
-    const before = log.machine.lastCheckpointIndex;
-    log.checkpoint();
-    const cut = log.lastIndex;
-    await world.until('written', started, () => log.progress?.state === 'verifying');
-    log.checkpoint({ previous: before });
-    await world.until('given up', started, () => /does not cover the one at entry/.test(log.progress?.fault ?? ''));
-    expect([...world.store.objects.keys()].filter((key) => key.includes('/snapshots/'))).toEqual([]);
-    log.givesCheckpoints = true;
-    await world.until('published', started, () => world.publishedIndex > cut);
-    expect(log.published.length).toBe(1);
-    await world.check();
-    await world.stop(started);
-  });
-
-  test('tells who the members are as soon as the log says it, and at its start from what is archived', async () => {
-    const world = new World(freshSeed());
-    const reported: string[] = [];
-    const membersChanged = (members: readonly MemberAddress[]): void =>
-      void reported.push(members.map(({ name }) => name).join(' '));
-    let isStuck = false;
-    const { store } = world;
-    const sticking = withPut(store, (key, source, options) =>
-      isStuck ? new Promise(() => {}) : store.put(key, source, options),
-    );
-    let started = world.start(sticking, world.log.publisher, { membersChanged });
-    world.log.write(10);
-    world.log.configure('n1', 'n2');
-    world.order();
-    await world.until('published', started, () => world.publishedIndex > 0);
-    expect(reported).toEqual(['n1 n2']);
-    await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
-    // Also while nothing can be archived, and so nothing is applied.
-    isStuck = true;
-    world.log.configure('n2', 'n3');
-    await world.until('told', started, () => reported.length === 2);
-    await world.stop(started);
-    // From the snapshot, then from the log.
-    isStuck = false;
-    started = world.start(sticking, world.log.publisher, { membersChanged });
-    await world.until('told', started, () => reported.length === 4);
-    expect(reported).toEqual(['n1 n2', 'n2 n3', 'n1 n2', 'n2 n3']);
-    await world.stop(started);
-    // The members of another cluster with the same id are nobody's business.
-    const anew = new LogModel(new Prng(freshSeed()));
-    anew.write(5);
-    const another = world.start(store, anew.publisher, { openFeed: () => anew.feed(), membersChanged });
-    await world.until('told', another, () => /ends at entry/.test(anew.progress?.fault ?? ''));
-    expect(reported.length).toBe(4);
-    await world.stop(another);
-  });
-
-  test('a log that was cut behind the archive ends it and says what to do; one with a seed goes on from there', async () => {
-    const world = new World(freshSeed());
-    world.log.write(50);
-    world.log.cut = 30;
-    const { ended } = world.start();
-    expect(await ended).toMatchObject({
-      code: 'LOG_CUT',
-      message: expect.stringMatching(/ends at entry 0.*copy cluster-c\/ from the old one/s) as string,
-    });
-  });
-
-  test('a store that another one has taken over from: the next snapshotter here goes on from what its node has of that, though logs were cut', async () => {
-    const world = new World(freshSeed());
-    await world.fill(60);
-    world.log.write(100);
-    const { machine } = world.log;
-    const writer = new SnapshotWriter(machine, 0);
-    const chunks: Uint8Array[] = [];
-    for (let chunk = writer.next(); chunk !== undefined; chunk = writer.next()) chunks.push(chunk);
-    const sidecar = writer.sidecar();
-    const { appliedIndex: index, appliedTerm: term } = machine;
-    const whole = {
-      index,
-      term,
-      digest: digestText(machine.digest()),
-      source: {
-        sidecar: () => Promise.resolve(sidecar),
-        rdb: () => Readable.from(chunks) as AsyncIterable<Uint8Array>,
-      },
-    };
-    const damaged = { ...whole, index: index + 1 };
-    world.log.write(40);
-    world.log.cut = index;
-    const started = world.start(world.store, world.log.publisher, { seeds: () => Promise.resolve([damaged, whole]) });
-    await world.until('published anew', started, () => world.publishedIndex > index);
-    await world.stop(started);
-    const newest = soundSnapshots(await readCatalog(world.store, 'c'))[0]!;
-    expect(
-      digestText(
-        (await loadSnapshot(world.store, newest.manifest, { definition: DEFINITION, report: silentReport })).digest(),
-      ),
-    ).toBe(world.log.digests[newest.index]);
-  });
-
-  test('an archive of another log under the same id is left alone, whether that log is shorter or longer', async () => {
-    const world = new World(freshSeed());
-    await world.fill(80);
-    const before = new Map(world.store.objects);
-    // The cluster was made anew: its log begins at 1 once more.
-    const anew = new LogModel(new Prng(freshSeed()));
-    anew.write(30);
-    anew.orders = { snapshotIndexMin: 10 };
-    const started = world.start(world.store, anew.publisher, { openFeed: () => anew.feed() });
-    await world.until('told', started, () =>
-      /ends at entry \d+, but the log of n1 ends at 32/.test(anew.progress?.fault ?? ''),
-    );
-    anew.write(200);
-    expect(await started.ended).toMatchObject({
-      code: 'SNAPSHOT',
-      message: expect.stringMatching(/belongs to another log: entry \d+ has term.*move the old folder away/) as string,
-    });
-    expect(anew.published).toEqual([]);
-    expect([...world.store.objects]).toEqual([...before]);
-    // Where nothing is archived behind the snapshot, its own last entry is looked for.
-    for (const key of before.keys()) if (key.endsWith('.segment')) world.store.objects.delete(key);
-    expect(await world.start(world.store, anew.publisher, { openFeed: () => anew.feed() }).ended).toMatchObject({
-      code: 'SNAPSHOT',
-    });
-    expect(anew.published).toEqual([]);
-  });
-
-  test('a log that was cut right behind the archive goes on', async () => {
-    const world = new World(freshSeed());
-    world.log.write(60);
-    world.order();
-    let started = world.start();
-    await world.until(
-      'archived',
-      started,
-      () => world.publishedIndex > 0 && world.log.progress?.archivedIndex === world.log.lastIndex,
-    );
-    await world.stop(started);
-    world.log.cut = world.log.lastIndex;
-    started = world.start();
-    world.log.write(10);
-    world.order();
-    const wanted = world.log.lastIndex;
-    await world.until('published', started, () => world.publishedIndex >= wanted);
-    await world.stop(started);
-  });
-
-  test('a damaged segment is archived again from the log; a damaged snapshot is passed over', async () => {
-    const world = new World(freshSeed());
-    await world.fill(60);
-    const { segments, snapshots } = await readCatalog(world.store, 'c');
-    world.store.damage(segments.at(-1)!.key, 200);
-    world.store.damage(snapshots.at(-1)!.manifest!.parts[0]!.key, 100);
-    world.store.damage(segments[0]!.key, 200);
-    world.order();
-    const wanted = world.log.lastIndex;
-    const started = world.start();
-    await world.until('published again', started, () => world.publishedIndex >= wanted);
-    await world.stop(started);
-    const { manifest } = soundSnapshots(await readCatalog(world.store, 'c'))[0]!;
-    const machine = await loadSnapshot(world.store, manifest, { definition: DEFINITION, report: silentReport });
-    expect(digestText(machine.digest())).toBe(world.log.digests[manifest.index]);
-  });
-
-  test('a damaged segment that was archived again is whole: it is not asked for once more from a log that is cut', async () => {
-    const world = new World(freshSeed());
-    world.log.write(60);
-    let started = world.start();
-    await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
-    await world.stop(started);
-    const { store, log } = world;
-    const last = (await readCatalog(store, 'c')).segments.at(-1)!;
-    store.damage(last.key, 200);
-    world.order();
-    let spoilt = 0;
-    let again = 0;
-    // The snapshot fails, so that another run begins, after the log has been cut.
-    const spoiling = withPut(store, async (key, source, options) => {
-      const result = await store.put(key, source, options);
-      if (key === last.key && again++ === 0) log.cut = last.lastIndex;
-      if (key.endsWith('data.rdb') && spoilt++ === 0) store.damage(key, 200);
-      return result;
-    });
-    started = world.start(spoiling);
-    await world.until('published', started, () => world.publishedIndex > 0);
-    expect([again, spoilt]).toEqual([1, 2]);
-    await world.stop(started);
-  });
-
-  test('a snapshot that does not hold when it is loaded again is never published', async () => {
-    const world = new World(freshSeed());
-    world.log.write(60);
-    world.order();
-    let spoilt = 0;
-    const { store } = world;
-    const spoiling = withPut(store, async (key, source, options) => {
-      const result = await store.put(key, source, options);
-      if (key.endsWith('data.rdb') && spoilt++ < 2) store.damage(key, 200);
-      return result;
-    });
-    const started = world.start(spoiling);
-    await world.until('published', started, () => world.publishedIndex > 0);
-    expect(spoilt).toBe(3);
-    await world.check();
-    await world.stop(started);
-  });
-
-  test('while the store fails, the lag grows and is told; memory stays bounded; then everything follows', async () => {
-    const world = new World(freshSeed());
-    let failing = true;
-    const { store } = world;
-    const flaky = withPut(store, (key, source, options) =>
-      failing
-        ? Promise.reject(new OperationalError('OBJECT_STORE_FULL', 'no room; make some'))
-        : store.put(key, source, options),
-    );
-    world.log.write(60);
-    const started = world.start(flaky);
-    await world.until('lag', started, () => (world.log.progress?.archiveLagMs ?? 0) > 60_000);
-    expect(world.log.progress).toMatchObject({
-      state: 'waiting for the object store',
-      fault: 'no room; make some',
-      archivedIndex: 0,
-    });
-    failing = false;
-    await world.until('archived', started, () => world.log.progress?.archivedIndex === world.log.lastIndex);
-    await world.until('told', started, () => world.log.progress?.fault === '' && world.log.progress.archiveLagMs === 0);
-    await world.check();
-    await world.stop(started);
-  });
 });
 
 /** Two snapshots with writes before each; with short retention, so that things are deleted. */
-async function scenario(seed: number, at: number, fault: Fault): Promise<number> {
-  const world = new World(seed, { retention: { windowMs: 0, snapshotsMin: 1, unpublishedMs: 0 } });
+async function scenario(nodes: readonly string[], seed: number, at: number, fault: Fault): Promise<number> {
+  const world = new World(seed, { retention: { windowMs: 0, snapshotsMin: 1, unpublishedMs: 0 } }, nodes);
   const faults = new Faults(at, fault);
   const publisher: Publisher = {
     publish: (snapshot) => faults.step('publish', () => world.log.publisher.publish(snapshot)),
@@ -642,15 +532,18 @@ async function scenario(seed: number, at: number, fault: Fault): Promise<number>
 /** Every nth step goes wrong, each in one of the ways; the steps and the ways differ from run to run. */
 const FAULT_STRIDE = Number(process.env['FAULT_STRIDE'] ?? 4);
 
-test('whichever step fails or crashes, the snapshotter goes on, and all that is published holds', async () => {
-  const seed = freshSeed();
-  const steps = await scenario(seed, 0, 'fails');
-  expect(steps).toBeGreaterThan(40);
-  const random = new Prng(seed, 1);
-  for (let at = 1 + random.below(FAULT_STRIDE); at <= steps; at += FAULT_STRIDE) {
-    const fault = random.pick(FAULTS);
-    await scenario(seed, at, fault).catch((thrown: unknown) => {
-      throw new Error(`seed ${seed}, step ${at} of ${steps} ${fault}`, { cause: thrown });
-    });
-  }
-});
+test.each(SOURCES)(
+  'whichever step fails or crashes, a snapshotter that %s goes on, and all that is published holds',
+  async (_, nodes) => {
+    const seed = freshSeed();
+    const steps = await scenario(nodes, seed, 0, 'fails');
+    expect(steps).toBeGreaterThan(40);
+    const random = new Prng(seed, 1);
+    for (let at = 1 + random.below(FAULT_STRIDE); at <= steps; at += FAULT_STRIDE) {
+      const fault = random.pick(FAULTS);
+      await scenario(nodes, seed, at, fault).catch((thrown: unknown) => {
+        throw new Error(`seed ${seed}, step ${at} of ${steps} ${fault}`, { cause: thrown });
+      });
+    }
+  },
+);

@@ -94,6 +94,7 @@ export interface TwinOptions {
   readonly sought?: readonly string[];
   /** What is broken in a machine that came of a snapshot: a test of the test. */
   readonly damage?: (machine: Machine) => void;
+  readonly afterStep?: (machines: readonly Machine[]) => void;
 }
 
 export class Twins {
@@ -121,6 +122,7 @@ export class Twins {
     for (let step = 0; step < this.#options.steps; step++) {
       const difference = this.#step(1 + Math.floor(step / 100));
       if (difference !== undefined) return `seed ${this.#options.seed}, step ${step}: ${difference}`;
+      this.#options.afterStep?.(this.#machines);
     }
     return this.#compareAll();
   }

@@ -58,7 +58,7 @@ persistence:
   # Empty: the default class.
   storageClass: ''
 
-# A pod holds the data twice: in the node and in its snapshotter. The node refuses writes before it reaches the limit.
+# A pod needs 1.1 times the data and 340 MiB: 2Gi hold 1.5 GiB. The node refuses writes before it reaches the limit.
 resources:
   requests: { cpu: 500m, memory: 2Gi }
   limits: { memory: 2Gi }

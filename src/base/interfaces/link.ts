@@ -73,8 +73,12 @@ export type EngineMessage =
       readonly snapshot?: SnapshotReference | undefined;
     }
   | { readonly type: 'restore-failed'; readonly index: number }
+  /** Asks to drop the machine's data, to make room for the snapshot at `index`. Answered by `may-drop`. */
+  | { readonly type: 'drop'; readonly index: number }
+  /** Asks for entries that were delivered before, to rebuild dropped data. Answered by `reread`. */
+  | { readonly type: 'read-again'; readonly from: number }
   | { readonly type: 'status'; readonly id: number }
-  /** Answers `piece-asked`. */
+  /** Answers `chunk-asked`. */
   | { readonly type: 'chunk'; readonly id: number; readonly answer: ChunkAnswer }
   /** Limits the size of the log on this node's disk; 0 allows as much as there is room for. */
   | { readonly type: 'limit-log'; readonly bytes: number }
@@ -214,6 +218,13 @@ export type ConsensusMessage =
    * else the machine is not needed.
    */
   | { readonly type: 'installed'; readonly index: number; readonly accepted: boolean }
+  /**
+   * With `base`, the data may be dropped. Until the next `restored`, no entry is delivered, this node stands for no
+   * election, and its log can be replayed from `base` on.
+   */
+  | { readonly type: 'may-drop'; readonly base: LogBase | undefined }
+  /** Sealed entries from the index of `read-again` on, at least one. */
+  | { readonly type: 'reread'; readonly entries: readonly Uint8Array[] }
   /** Lists the refused records that the log still holds, envelopes included. Sent again after every change. */
   | { readonly type: 'refused-records'; readonly records: readonly Uint8Array[] }
   /** Reports that the log on this node's disk has reached its limit, or is below it again. */

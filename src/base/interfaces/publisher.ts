@@ -12,7 +12,8 @@ export interface PublishedSnapshot {
   readonly digest: string;
 }
 
-export type SnapshotterState = 'starting' | 'following' | 'writing' | 'verifying' | 'waiting for the object store';
+export type SnapshotterState =
+  'idle' | 'starting' | 'following' | 'writing' | 'verifying' | 'waiting for the object store';
 
 /** Progress for INFO and the log. */
 export interface SnapshotterProgress {
@@ -21,6 +22,10 @@ export interface SnapshotterProgress {
   readonly appliedIndex: number;
   readonly archivedIndex: number;
   readonly commitIndex: number;
+  /** First entry of the segment that ends at `archivedIndex`; 0: there is none. */
+  readonly segmentIndex: number;
+  /** See SnapshotterIdentity. */
+  readonly rank: number;
   /** Delay of the archive in ms; 0 if it has everything. */
   readonly archiveLagMs: number;
   /** Bytes written or verified of the current snapshot, and its total (0: not known yet). */
@@ -34,14 +39,30 @@ export interface SnapshotterProgress {
   readonly snapshotIndex: number;
   readonly snapshotMs: number;
   readonly snapshotBytes: number;
-  readonly snapshotKeys: number;
   /** Present problem, or empty. */
   readonly fault: string;
 }
 
+/** Snapshotter that reports to a node. */
+export interface OtherSnapshotter {
+  readonly name: string;
+  readonly rank: number;
+  /** False if it idles, or has a fault. */
+  readonly isWorking: boolean;
+  readonly silentMs: number;
+  /** Age of the oldest entry that it has not archived. */
+  readonly lagMs: number;
+  /** Newest segment of its archive. */
+  readonly segment?: { readonly firstIndex: number; readonly lastIndex: number };
+}
+
 export interface SnapshotterOrders {
+  /** Absent if no other one reports. */
+  readonly others?: readonly OtherSnapshotter[];
   /** Entry that the next snapshot must include, since someone asked for one; 0: nobody waits. */
   readonly snapshotIndexMin: number;
+  /** Log between two snapshots that every member has room for. Absent if that is unknown. */
+  readonly logBytesMax?: number;
 }
 
 export interface Publisher {

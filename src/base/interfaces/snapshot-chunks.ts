@@ -3,7 +3,7 @@
 //
 // What must hold:
 // - A request names a part of a snapshot by the reference of its manifest, never by a path; or it asks which snapshot
-//   is the newest.
+//   is the newest; or it pulls a snapshot that the node writes for it (src/snapshots/live/messages.ts).
 // - A chunk has the bytes that the peer sent. The reader must check them against the SHA-256 in the reference and in
 //   the manifest.
 import { KiB } from '../limits.ts';
@@ -50,7 +50,7 @@ export interface ChunkReader {
   readonly hasPeers: boolean;
   /**
    * Reads a chunk. Throws OperationalError OBJECT_NOT_FOUND if every peer has answered that it does not have it, PEER
-   * if not all could be asked.
+   * if not all could be asked. Its cause is the peers' reasons, as a text.
    */
   read(request: ChunkRequest): Promise<Chunk>;
   /** Excludes the peer that was last read from until `close`, since its bytes failed their check. */

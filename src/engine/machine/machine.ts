@@ -103,6 +103,8 @@ export class Machine implements MachineHost {
   hashKey: Uint8Array = new Uint8Array(0);
   /** Keyspace, once the bootstrap entry is applied. */
   #keyspace: Keyspace | undefined;
+  /** True from `drop` to `adopt`. */
+  isDropped = false;
   #context: CommandContext | undefined;
   readonly #report: MachineReport;
   readonly #record = new RecordView();
@@ -178,8 +180,9 @@ export class Machine implements MachineHost {
     }
   }
 
+  /** False until the machine has data, and again after `drop`. */
   get bootstrapped(): boolean {
-    return this.#keyspace !== undefined;
+    return this.#keyspace !== undefined && !this.isDropped;
   }
 
   get keyspace(): Keyspace {
@@ -196,6 +199,7 @@ export class Machine implements MachineHost {
   /** Begins an entry that is applied in several steps; `proceed` does the rest. */
   begin(entry: Uint8Array, index: number, term: number, timeMs: number): void {
     assert(this.#open === undefined, () => `entry ${index} begins while another is applied`);
+    assert(!this.isDropped, () => `entry ${index} begins on a machine that has dropped its data`);
     assert(index === this.appliedIndex + 1, () => `entry ${index} is applied after ${this.appliedIndex}`);
     assert(
       entryMachineVersion(entry) <= MACHINE_VERSION,
@@ -328,11 +332,24 @@ export class Machine implements MachineHost {
   adopt(other: Machine): void {
     assert(!this.isOpen, 'an entry that was begun is applied');
     assert(
-      other.appliedIndex > this.appliedIndex,
+      other.appliedIndex > this.appliedIndex || (this.isDropped && other.appliedIndex === this.appliedIndex),
       () => `a machine at ${this.appliedIndex} is to go back to ${other.appliedIndex}`,
     );
     this.#take(other.#stateWithoutParts(), other.keyspace);
     adoptParts(this.parts.all, other.parts.all);
+    this.isDropped = false;
+  }
+
+  /**
+   * Frees all keys, to make room for a machine that `adopt` will take over. Until then nothing may be applied or read.
+   * An empty keyspace stands in, by which listeners notice that theirs is gone.
+   */
+  drop(): void {
+    assert(!this.isOpen, 'an entry that was begun is applied');
+    const { keyspace } = this;
+    this.#begin(keyspace.databases, this.hashKey, []);
+    this.isDropped = true;
+    keyspace.hidden.silently(() => keyspace.forgetKeys());
   }
 
   digest(): Digest {

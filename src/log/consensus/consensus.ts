@@ -7,6 +7,7 @@
 // - After the log store fails, this node sends, acknowledges and publishes nothing as leader again.
 // - While its disk is full, this node behaves like a paused one.
 import { must } from '../../base/assert.ts';
+import { copyBytes } from '../../base/bytes.ts';
 import type { ConfigurationAt } from '../../base/configuration.ts';
 import { EntryKind, entryRecordCount, entryTimeMs } from '../../base/entry.ts';
 import { errorText } from '../../base/errors.ts';
@@ -41,7 +42,7 @@ import {
   encodeRaftHead,
   raftBody,
 } from './peer-message.ts';
-import { PoisonRecords } from './poison-records.ts';
+import { engineBase, PoisonRecords } from './poison-records.ts';
 import { ProposalIndex } from './proposal-index.ts';
 import { ProposalQueue } from './proposal-queue.ts';
 import { raftConfig } from './raft-config.ts';
@@ -336,6 +337,17 @@ export class Consensus {
       case 'restore-failed':
         this.#raft.restoreFailed(message.index);
         return;
+      case 'drop': {
+        const { marks } = this.#options;
+        const base = marks === undefined ? this.#log.base : engineBase(marks, this.#log);
+        link.send({ type: 'may-drop', base: this.#raft.unload(message.index) ? base : undefined });
+        return;
+      }
+      case 'read-again': {
+        const entries = this.#log.peek(message.from, this.#delivered, COMMITTED_MESSAGE_BYTES_MAX);
+        link.send({ type: 'reread', entries: entries.map(({ bytes }) => copyBytes(bytes, 0, bytes.length)) });
+        return;
+      }
       case 'applied':
         this.#unappliedBytes -= message.bytes;
         this.#deliver();

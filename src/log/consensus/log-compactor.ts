@@ -3,6 +3,7 @@
 //
 // What must hold:
 // - Nothing after the newest published snapshot is cut, nor anything that is not on this node's disk.
+// - Nothing is cut while this node has no data: it may rebuild them from an older snapshot and the log.
 // - For a connected follower that starts from a snapshot, the entries after it are kept, up to startKeepBytes, until
 //   the follower is within keepBytesMax of the end. Otherwise it would soon need the next snapshot, and so on.
 // - Entries kept for followers must not leave the log at its limit on disk after a snapshot is published: writes would
@@ -170,7 +171,7 @@ export class LogCompactor {
     const { log, raft, keepBytes } = this.#options;
     const followers = this.#followers();
     this.#noteStarting(followers);
-    if (this.#published === undefined || this.#published.index <= log.base.index) return 0;
+    if (this.#published === undefined || this.#published.index <= log.base.index || raft.loading) return 0;
     const wanted = Math.min(log.cutKeeping(keepBytes), this.#need(followers).has);
     const starting = this.#need(followers.filter(({ id }) => this.#starting.has(id))).has;
     return Math.min(

@@ -83,8 +83,9 @@ export class PeerChunks implements ChunkReader {
       if (typeof answer === 'object') absent++;
       reasons.push(`${member.name}: ${typeof answer === 'object' ? answer.absent : answer}`);
     }
-    const text = `no peer can serve the snapshot ${request.manifestKey}: ${reasons.join('; ') || 'there is no peer to ask'}`;
-    throw new OperationalError(absent === all.length ? 'OBJECT_NOT_FOUND' : 'PEER', text);
+    const cause = reasons.join('; ') || 'there is no peer to ask';
+    const text = `no peer can serve the snapshot ${request.manifestKey}: ${cause}`;
+    throw new OperationalError(absent === all.length ? 'OBJECT_NOT_FOUND' : 'PEER', text, { cause });
   }
 
   /** Returns the chunk, that this member lacks it (`absent`), or what went wrong. */

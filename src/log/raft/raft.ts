@@ -37,7 +37,7 @@ import {
   sendHeldCommit,
   tickLeader,
 } from './replication.ts';
-import { handleSnapshot, handleSnapshotResponse, offerSnapshot, restored, restoreFailed } from './snapshot.ts';
+import { handleSnapshot, handleSnapshotResponse, offerSnapshot, restored, restoreFailed, unload } from './snapshot.ts';
 import { abortTransfer, beginTransfer } from './transfer.ts';
 import type {
   ChangeResult,
@@ -231,6 +231,11 @@ export class RaftNode {
     restored(this.#core, base, configuration);
   }
 
+  /** Returns true if the driver may drop its state for the snapshot in Ready.restore. Then it is `loading` again. */
+  unload(index: number): boolean {
+    return unload(this.#core, index);
+  }
+
   /** Records that the driver can't get the snapshot in Ready.restore; the leader will offer one again. */
   restoreFailed(index: number): void {
     restoreFailed(this.#core, index);
@@ -252,7 +257,7 @@ export class RaftNode {
     return this.#core.voteBlockedTicks > 0;
   }
 
-  /** True until the first `restored`, if RaftConfig.loading was set. */
+  /** True until the next `restored`, if RaftConfig.loading was set, or after `unload`. */
   get loading(): boolean {
     return this.#core.loading;
   }

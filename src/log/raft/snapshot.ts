@@ -130,6 +130,16 @@ function assertSameHistory({ id, log }: RaftCore, base: LogBase): void {
   else assert(base.term >= (log.term(log.commit) ?? 0), () => text(`which has entries of a later term before it`));
 }
 
+/**
+ * Begins loading again, as at a start, if this node is a follower that still needs the snapshot at `index`. Returns
+ * whether it does.
+ */
+export function unload(core: RaftCore, index: number): boolean {
+  if (core.role !== 'follower' || core.restoring?.index !== index || core.log.commit >= index) return false;
+  core.loading = true;
+  return true;
+}
+
 export function restoreFailed(core: RaftCore, index: number): void {
   const asked = core.restoring;
   if (asked?.index !== index) return;

@@ -201,7 +201,9 @@ const snapshots = {
   }),
   'snapshot-log-bytes': memory(GiB, MiB, SAFE_MAX, {
     group: 'snapshots',
-    docs: 'A snapshot is made when the log has grown by this many bytes since the last one.',
+    docs:
+      'A snapshot is made when the log has grown by this many bytes since the last one. Not set: the size of the ' +
+      'last snapshot if that is more and no member is a witness, up to a quarter of the least log-disk-bytes-max.',
   }),
   'snapshot-interval': int(3600, 1, INT_MAX, {
     group: 'snapshots',
@@ -241,6 +243,13 @@ const snapshots = {
     docs:
       'Run the snapshotter, the process that makes snapshots and archives the log, next to this node. If ' +
       'object-store is not set, it runs on one node of the cluster at a time.',
+  }),
+  'snapshot-source': oneOf('auto', ['auto', 'node', 'replay'], {
+    group: 'snapshots',
+    docs:
+      "Where this node's snapshotter gets its snapshots. node: a serving node writes them, a follower if there is " +
+      'one. replay: it replays the log into a second copy of the data. auto: node, but replay on a single node ' +
+      'that has the memory, and for holdfast snapshotter.',
   }),
 };
 

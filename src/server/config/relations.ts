@@ -68,6 +68,11 @@ const logDiskBytesNeeded = (values: Readonly<ConfigValues>): number =>
   LOG_DISK_BYTES_MIN +
   (values['object-store'] === '' ? 0 : 2 * (values['snapshot-log-bytes'] + values['log-keep-bytes-max']));
 
+/** Returns the most log between two snapshots that keeps it well within its limit on disk. */
+export function logRoomOf({ 'log-disk-bytes-max': diskMax }: Readonly<ConfigValues>): number {
+  return diskMax === 0 ? Number.MAX_SAFE_INTEGER : Math.max(MiB, (diskMax - LOG_DISK_BYTES_MIN) / 4);
+}
+
 /** Returns the default of `log-disk-bytes-max`. The rest of the disk is for snapshots and other programs. */
 export function logDiskBytesOn(diskBytes: number, values: Readonly<ConfigValues>): number {
   const half = Math.floor(diskBytes / 2 / MiB) * MiB;

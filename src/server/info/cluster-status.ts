@@ -88,6 +88,10 @@ export class ClusterStatus {
     return this.#members.find((member) => member.id === id);
   }
 
+  get hasWitness(): boolean {
+    return this.#states.some(({ hasData }) => !hasData);
+  }
+
   /** Returns the other members with data, the leader first. */
   get others(): MemberAddress[] {
     const { engine, options } = this.#server;

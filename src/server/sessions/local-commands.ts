@@ -174,7 +174,7 @@ export class LocalCommands {
   #prepare(session: SessionView, reply: Reply, timeMs: number, db: number): CommandContext {
     const { machine } = this.#server.engine;
     // Until the bootstrap entry is applied, PING, AUTH, INFO and the like see an empty keyspace.
-    const keyspace = machine.bootstrapped ? machine.keyspace : this.#emptyKeyspace;
+    const keyspace = machine.bootstrapped || machine.isDropped ? machine.keyspace : this.#emptyKeyspace;
     let context = this.#context;
     if (context === undefined || context.keyspace !== keyspace) {
       context = new CommandContext(keyspace, machine.settings, this.#readArgs, reply, this.#random);

@@ -120,7 +120,10 @@ export class WaitingReads {
       if (deleting) return false;
       // A snapshot may contain the later writes, and the state before them is gone.
       const isOvertaken = order.sent > after && host.engine.takeovers !== takeovers;
-      const error = isOvertaken ? Errors.skipped : (failure ?? (judged ? undefined : waiting.error));
+      const { isDropped } = host.engine.machine;
+      const error = isOvertaken
+        ? Errors.skipped
+        : (failure ?? (isDropped ? Errors.loading : judged ? undefined : waiting.error));
       if (error !== undefined) {
         giveUp(error);
         return true;

@@ -120,9 +120,10 @@ export class FetchedSnapshots {
 
   /**
    * Fetches the snapshot from any peer, unless it is on this disk. After a failure its files stay for the next time.
+   * Older ones are removed; with `keepsOldest` all but the one that the log continues.
    */
-  fetch(snapshot: SnapshotReference): Promise<FetchedNow> {
-    return this.#inTurn(() => this.#fetch(snapshot));
+  fetch(snapshot: SnapshotReference, keepsOldest = false): Promise<FetchedNow> {
+    return this.#inTurn(() => this.#fetch(snapshot, keepsOldest));
   }
 
   #inTurn<T>(task: () => Promise<T>): Promise<T> {
@@ -145,7 +146,7 @@ export class FetchedSnapshots {
     throw new OperationalError('OBJECT_NOT_FOUND', `no peer has a snapshot at entry ${index} or later`);
   }
 
-  async #fetch(snapshot: SnapshotReference): Promise<FetchedNow> {
+  async #fetch(snapshot: SnapshotReference, keepsOldest: boolean): Promise<FetchedNow> {
     const { clusterId, logger, clock, chunks } = this.#options;
     const named = namedManifest(snapshot.reference);
     const folder = path.join(this.#root, `${String(snapshot.index).padStart(16, '0')}-${named.sha256.slice(0, 16)}`);
@@ -167,7 +168,8 @@ export class FetchedSnapshots {
         const seconds = Number(((clock.monotonicMs() - startedMs) / 1000).toFixed(1));
         logger.info({ index, folder, seconds }, 'a snapshot was fetched from a peer and verified');
       }
-      this.#removeUpTo(index, (one) => one !== folder);
+      const [kept] = keepsOldest ? this.list().sort((a, b) => a.meta.index - b.meta.index) : [];
+      this.#removeUpTo(index, (one) => one !== folder && one !== kept?.folder);
       return { folder, meta, manifest, manifestBytes };
     } finally {
       chunks?.close();

@@ -3,6 +3,7 @@
 // that the present one goes on serving. Continues interrupted downloads.
 //
 // What must hold: a snapshot counts only if its length, SHA-256, CRCs and digest are those of the manifest.
+import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
@@ -20,8 +21,8 @@ import {
 import { KiB, MiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import type { MachineDefinition } from '../../engine/machine/definition.ts';
-import { digestText, type Machine, type MachineReport } from '../../engine/machine/machine.ts';
-import type { SnapshotInstaller } from '../../engine/snapshot-install.ts';
+import { digestText, Machine, type MachineReport } from '../../engine/machine/machine.ts';
+import type { MakeRoom, SnapshotInstaller } from '../../engine/snapshot-install.ts';
 import { namedManifest } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
 import { RdbStrings } from '../../store/rdb/strings.ts';
@@ -66,6 +67,11 @@ export interface InstallerOptions {
   readonly discard?: (bytes: Uint8Array) => void;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Returns true if there is no memory for a snapshot with an RDB file of this size beside the present data. */
+  readonly mustDrop?: (fileBytes: number) => boolean;
+  readonly onLoaded?: (machine: Machine) => void;
+  /** Returns true while the node applies its old log, which may name snapshots that retention has deleted since. */
+  readonly isReplaying?: () => boolean;
   /** Computes the checksums of an RDB file; undefined: this thread does. */
   readonly sums?: () => ByteSums;
 }
@@ -138,11 +144,7 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   start(base: LogBase, done: (machine: Machine) => void): void {
     const { logger } = this.#options;
-    try {
-      this.#removeStale(base);
-    } catch (thrown) {
-      logger.warn({ reason: errorText(thrown) }, 'an obsolete snapshot cannot be removed from this disk');
-    }
+    this.#tidy(() => this.#removeStale(base));
     const attempt = async (failures: number): Promise<void> => {
       try {
         done(await this.#newest(base, failures));
@@ -159,8 +161,13 @@ export class StoredSnapshots implements SnapshotInstaller {
     void attempt(1);
   }
 
-  restore(snapshot: SnapshotReference, done: (result: Machine | string) => void): void {
-    this.#named(snapshot).then(done, (thrown: unknown) => done(errorText(thrown)));
+  restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void {
+    this.#named(snapshot, makeRoom).then(done, (thrown: unknown) => done(errorText(thrown)));
+  }
+
+  empty(): Machine {
+    const { definition, report, accessClockMs, discard } = this.#options;
+    return new Machine(definition, report, accessClockMs, { discard });
   }
 
   confirm(wanted: () => SnapshotReference, done: (found: SnapshotReference, isInStore: boolean) => void): void {
@@ -182,7 +189,7 @@ export class StoredSnapshots implements SnapshotInstaller {
       }
       const seconds = backoffMs(failures) / 1000;
       const isLogged = failures <= CONFIRM_FAILURES_LOGGED || failures % CONFIRM_LOG_EVERY === 0;
-      if (isLogged)
+      if (isLogged && wanted() === snapshot && this.#options.isReplaying?.() !== true)
         logger.warn(
           { index: snapshot.index, reason, seconds },
           "a published snapshot is missing from this node's object store: its log is not compacted, and grows " +
@@ -273,10 +280,17 @@ export class StoredSnapshots implements SnapshotInstaller {
     return found.sort((a, b) => b.facts.index - a.facts.index);
   }
 
-  async #named(snapshot: SnapshotReference): Promise<Machine> {
+  async #named(snapshot: SnapshotReference, makeRoom: MakeRoom): Promise<Machine> {
+    let isDropped = false;
+    const prepare = async (candidate: Candidate, manifest: SnapshotManifest): Promise<Candidate> => {
+      isDropped ||= await this.#makeRoomFor(candidate, manifest, makeRoom);
+      return candidate;
+    };
     try {
       const { store, manifest, key } = await this.#manifestOf(snapshot);
-      return await this.#load({ ...this.#storedCandidate(store, manifest, ATTEMPTS), from: key });
+      return await this.#load(
+        await prepare({ ...this.#storedCandidate(store, manifest, ATTEMPTS), from: key }, manifest),
+      );
     } catch (thrown) {
       if (!this.#isElsewhere(thrown)) throw thrown;
       this.#options.logger.info(
@@ -284,7 +298,34 @@ export class StoredSnapshots implements SnapshotInstaller {
         'this node has no object store that holds the snapshot: fetching it from a peer',
       );
     }
-    return this.#fetchAndLoad(snapshot);
+    // Dropped data are rebuilt from the older snapshot if this one can't be loaded.
+    const fetched = await this.#fetch(snapshot, true);
+    return this.#load(await prepare(this.#fetchedCandidate(fetched), fetched.manifest));
+  }
+
+  /** Returns whether the present data were dropped. That happens only for a snapshot whose files are sound. */
+  async #makeRoomFor(
+    { source, from, tried }: Candidate,
+    manifest: SnapshotManifest,
+    makeRoom: MakeRoom,
+  ): Promise<boolean> {
+    const [data, state] = [partOf(manifest, 'data'), partOf(manifest, 'state')];
+    if (this.#options.mustDrop?.(data.bytes) !== true) return false;
+    for (const [part, read] of [
+      [state, async () => [await source.sidecar()]],
+      [data, () => source.rdb()],
+    ] as const) {
+      const hash = createHash('sha256');
+      for await (const chunk of await read()) hash.update(chunk);
+      if (hash.digest('hex') === part.sha256) continue;
+      tried?.(false);
+      throw new OperationalError(
+        'OBJECT_DAMAGED',
+        `the ${part.name} of ${from} does not match the SHA-256 in its manifest`,
+      );
+    }
+    if (await new Promise<boolean>(makeRoom)) return true;
+    throw new OperationalError('SNAPSHOT', 'this node has no memory for it beside its data, and keeps those for now');
   }
 
   async #fetchAndLoad(snapshot: SnapshotReference): Promise<Machine> {
@@ -307,7 +348,8 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   #fetchedCandidate(one: FetchedSnapshot): Candidate {
     const tried = (isLoaded: boolean): void => {
-      if (!isLoaded) this.#fetched.markSuspect(one);
+      if (isLoaded) this.#tidy(() => this.#fetched.removeBefore(one.meta.index));
+      else this.#fetched.markSuspect(one);
     };
     return {
       facts: one.meta,
@@ -327,8 +369,8 @@ export class StoredSnapshots implements SnapshotInstaller {
     );
   }
 
-  async #fetch(snapshot: SnapshotReference): Promise<FetchedNow> {
-    const fetched = await this.#fetched.fetch(snapshot);
+  async #fetch(snapshot: SnapshotReference, keepsOldest = false): Promise<FetchedNow> {
+    const fetched = await this.#fetched.fetch(snapshot, keepsOldest);
     this.#given.note(snapshot, fetched.manifest, fetched.manifestBytes, this.#fetchedPlace(fetched));
     return fetched;
   }
@@ -359,6 +401,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     try {
       const machine = await this.#loadSumming(candidate, sums);
       isLoaded = true;
+      this.#options.onLoaded?.(machine);
       this.#loaded = await this.#giveToPeers(candidate);
       return machine;
     } finally {
@@ -378,8 +421,23 @@ export class StoredSnapshots implements SnapshotInstaller {
     }
   }
 
-  async #loadSumming({ facts, from, source }: Candidate, sums: ByteSums): Promise<Machine> {
-    const { definition, report, accessClockMs, clock, logger, discard } = this.#options;
+  async #loadSumming(candidate: Candidate, sums: ByteSums): Promise<Machine> {
+    const { definition, report, accessClockMs, discard } = this.#options;
+    const restore = new SnapshotRestore(definition, report, accessClockMs, await candidate.source.sidecar(), {
+      isSummedElsewhere: true,
+      discard,
+    });
+    try {
+      return await this.#fill(restore, candidate, sums);
+    } catch (thrown) {
+      // The next attempt may need this memory before the garbage collector frees it.
+      restore.abandon();
+      throw thrown;
+    }
+  }
+
+  async #fill(restore: SnapshotRestore, { facts, from, source }: Candidate, sums: ByteSums): Promise<Machine> {
+    const { clock, logger } = this.#options;
     const startedMs = clock.monotonicMs();
     let sliceMs = startedMs;
     const breathe = async (): Promise<void> => {
@@ -387,10 +445,6 @@ export class StoredSnapshots implements SnapshotInstaller {
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       sliceMs = clock.monotonicMs();
     };
-    const restore = new SnapshotRestore(definition, report, accessClockMs, await source.sidecar(), {
-      isSummedElsewhere: true,
-      discard,
-    });
     logger.info({ from, index: facts.index, megabytes: Math.round(restore.bytes / MiB) }, 'loading a snapshot');
     let bytes = 0;
     let reportedMs = startedMs;
@@ -465,6 +519,14 @@ export class StoredSnapshots implements SnapshotInstaller {
   #readLocalMeta(): RestoreMeta | undefined {
     const { dir, clusterId, logger } = this.#options;
     return usableMeta(path.join(dir, RestoreFile.folder), clusterId, logger);
+  }
+
+  #tidy(remove: () => void): void {
+    try {
+      remove();
+    } catch (thrown) {
+      this.#options.logger.warn({ reason: errorText(thrown) }, 'an obsolete snapshot cannot be removed from this disk');
+    }
   }
 
   /** Removes snapshots on this disk from before the log. */

@@ -284,6 +284,7 @@ export class Database extends KeyTable {
     const { memory, records, access } = this.internals;
     if (length > INLINE_VALUE_BYTES_MAX || records.isExternal(h) || records.isVolatile(h)) return false;
     if (memory.usableBytes(h) !== memory.roundUp(recordBytes(keyLength, false, length))) return false;
+    this.frozen?.beforeChange(h);
     records.overwrite(h, encoding, access.touched(records.clock(h)), length, value, vStart, vEnd, this.#int);
     this.addSum();
     this.stamp(h);

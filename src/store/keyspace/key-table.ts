@@ -5,6 +5,7 @@
 // What must hold:
 // - Orders, versions and digest depend only on the sequence of changes and beginRecord calls.
 // - A key with a deadline is in the volatile order, at the position that its record says.
+// - A key leaves the digest before it changes, in `subtractPart` or `Database.#overwrite`. Snapshots rely on that.
 // - A change allocates all that it needs before it modifies anything, except that it may first free the old value.
 import { assert } from '../../base/assert.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
@@ -12,8 +13,10 @@ import { copyWords } from '../memory/bytes.ts';
 import { DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
 import { SEGMENT_SHIFT } from '../memory/segments.ts';
-import { digestChunks, type Lanes } from './digest.ts';
+import { digestChunks, Lanes } from './digest.ts';
+import { FrozenTable, type KeepKey } from './frozen-table.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
+import { LARGE_VALUE_BYTES, LargeValues } from './large-values.ts';
 import { LongDigests } from './long-digests.ts';
 import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
 import { assertEncoding, type Encoding, type Handle, type ValueType } from './types.ts';
@@ -33,8 +36,14 @@ export class KeyTable {
   #digestLow = 0;
   #digestHigh = 0;
   readonly longDigests: LongDigests;
+  /** Counts them by the memory that loading one takes. */
+  readonly largeValues = new LargeValues();
+  /** Number of keys that are only in the digest. */
+  forgottenKeys = 0;
   /** Sum of `memoryUsage` over all keys. An array, since changing a double in a field allocates. */
   readonly #keyBytes = new Float64Array(1);
+  /** Set while a snapshot needs the keys as they were. */
+  protected frozen: FrozenTable | undefined;
 
   constructor(number: number, internals: KeyspaceContext) {
     this.#number = number;
@@ -76,6 +85,16 @@ export class KeyTable {
   /** For those that exchange databases only. */
   renumber(number: number): void {
     this.#number = number;
+  }
+
+  /** Returns the table as it is now, and passes keys to `keep` before they change, until it is released. */
+  freeze(keep: KeepKey): FrozenTable {
+    assert(this.frozen === undefined, 'a table is frozen for one reader at a time');
+    return (this.frozen = new FrozenTable(this, this.keys, this.internals, keep, () => (this.frozen = undefined)));
+  }
+
+  get isFrozen(): boolean {
+    return this.frozen !== undefined;
   }
 
   find(bytes: Uint8Array, start: number, end: number): Handle {
@@ -137,6 +156,8 @@ export class KeyTable {
     const { dictionary, records, versions } = this.internals;
     this.internals.changes?.removed(this.#number, h);
     this.subtract(h);
+    // The last key moves into the gap.
+    this.frozen?.beforeChange(this.at(this.size - 1));
     if (records.isVolatile(h)) this.removeVolatile(records.volatilePosition(h));
     else versions.stampAbsent(records.hash(h), this.#number);
     dictionary.remove(this.keys, 0, h);
@@ -370,10 +391,21 @@ export class KeyTable {
     this.#digestLow = 0;
     this.#digestHigh = 0;
     this.longDigests.clear();
+    this.largeValues.clear();
     const bytes = this.#keyBytes[0]!;
     this.#keyBytes[0] = 0;
-    this.internals.discard(keys, bytes);
+    if (this.frozen === undefined) this.internals.discard(keys, bytes);
+    else this.frozen.hold(bytes);
     this.internals.changes?.cleared(this.#number);
+  }
+
+  /** Removes all keys, but keeps them in the digest. See Keyspace.forgetKeys. */
+  forget(): void {
+    const lanes = new Lanes();
+    this.digestTo(lanes);
+    this.forgottenKeys += this.size;
+    this.clear();
+    this.addDigest(lanes.low, lanes.high);
   }
 
   version(bytes: Uint8Array, start: number, end: number, nowMs: number): number {
@@ -515,16 +547,25 @@ export class KeyTable {
   }
 
   protected subtractPart(h: Handle, from: number, to: number): void {
+    this.frozen?.beforeChange(h);
     const { records } = this.internals;
     records.digests.part(h, from, this.longDigests.take(h, from, to) ? from : to);
     const { sum } = records.digests;
     this.addDigest(-sum.low, -sum.high);
-    this.#keyBytes[0]! -= records.memoryUsage(h);
+    this.#countBytes(h, -1);
   }
 
   /** Adds the key's memory to the accounting, once a change has left the key complete. */
   protected addBytes(h: Handle): void {
-    this.#keyBytes[0]! += this.internals.records.memoryUsage(h);
+    this.#countBytes(h, 1);
+  }
+
+  #countBytes(h: Handle, sign: 1 | -1): void {
+    const { records } = this.internals;
+    const bytes = records.memoryUsage(h);
+    this.#keyBytes[0]! += sign * bytes;
+    // A value in one piece is loaded through a buffer of its size.
+    if (bytes >= LARGE_VALUE_BYTES) this.largeValues.count(records.kind(h) === undefined ? 2 * bytes : bytes, sign);
   }
 
   /** Adds the result of the last digest. */

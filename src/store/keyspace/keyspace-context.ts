@@ -88,6 +88,10 @@ export class KeyspaceContext {
   /** Records in a database's order that are not in its table yet, oldest first; only while a database is loaded. */
   readonly arrivals = new Uint32Array(ARRIVALS_MAX);
   arrived = 0;
+  /** Tables that a snapshot still reads; how many of them were flushed since, and their bytes (frozen-table.ts). */
+  frozenTables = 0;
+  heldTables = 0;
+  heldBytes = 0;
   /** Dictionaries (their words) of flushed databases. */
   readonly #discarded: Uint32Array[] = [];
   /** Removed keys whose values are too large to be freed at once: the words of a HandleArray. */
@@ -139,6 +143,7 @@ export class KeyspaceContext {
     this.#pending[0]! += bytes + this.dictionary.size(keys, 0) * TABLE_BYTES_PER_KEY;
     this.freedLater += this.dictionary.size(keys, 0);
     this.#discarded.push(keys);
+    if (this.heldTables > 0) return;
     for (const database of this.#databases) if (database.size > 0) return;
     this.#discarded.length = 0;
     this.#large.fill(0);
@@ -194,7 +199,7 @@ export class KeyspaceContext {
   }
 
   get pendingFreeBytes(): number {
-    return this.#pending[0]!;
+    return this.#pending[0]! + this.heldBytes;
   }
 
   /**

@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import { DATABASES_MAX } from '../../base/limits.ts';
 import { BIG_BYTES, Memory } from '../memory/allocator.ts';
-import { SEGMENT_SHIFT } from '../memory/segments.ts';
+import { releaseMemory, SEGMENT_SHIFT } from '../memory/segments.ts';
 import { AccessClock, type AccessPolicy } from './access.ts';
 import { Database } from './database.ts';
 import { Lanes } from './digest.ts';
@@ -111,6 +111,16 @@ export class Keyspace {
     return this.#internals.pendingFreeBytes;
   }
 
+  /** Memory that loading the largest value takes, rounded down to LARGE_VALUE_BYTES. */
+  get largestLoadBytes(): number {
+    return this.#all.reduce((most, { largeValues }) => Math.max(most, largeValues.largestBytes), 0);
+  }
+
+  /** Part of pendingFreeBytes that was flushed, but is freed only after the snapshot that is being written. */
+  get heldBytes(): number {
+    return this.#internals.heldBytes;
+  }
+
   /** Numbers of keys for INFO: waiting to be freed, and freed after a wait since the last reset. */
   get lazyFreeing(): { readonly pending: number; readonly done: number } {
     const { pendingFreeKeys, freedLater } = this.#internals;
@@ -124,6 +134,24 @@ export class Keyspace {
   /** Gives the memory of all keys and values back now. The keyspace must not be used afterwards. */
   abandon(): void {
     this.#internals.memory.abandon();
+  }
+
+  /**
+   * Frees all keys at once, but keeps them in the digest, so that a file can be checked without room for all its data.
+   * The keyspace can't serve afterwards.
+   */
+  forgetKeys(): void {
+    const big = this.#internals.memory.bigBytes.filter(({ length }) => length > 0);
+    for (const database of this.#all) database.forget();
+    for (const bytes of big) releaseMemory(bytes);
+  }
+
+  /**
+   * Returns a keyspace without keys that can read this one's by their handles. It has its own cursors and scratch
+   * objects, so it may be used in the middle of a command.
+   */
+  secondReader(): Keyspace {
+    return new Keyspace({ databases: 1, types: this.types, hashKey: this.hashKey, memory: this.#internals.memory });
   }
 
   get reservedBytes(): number {
@@ -334,6 +362,8 @@ export class Keyspace {
   defragStep(budgetBytes: number): boolean {
     const { memory } = this.#internals;
     const databases = this.#all;
+    // A snapshot keeps handles from one slice to the next.
+    if (this.#internals.frozenTables > 0) return false;
     if (!this.#defragging) {
       if (!memory.beginEvacuation()) return false;
       this.#defragging = true;
@@ -393,10 +423,11 @@ export class Keyspace {
     let low = 0;
     let high = 0;
     for (const database of this.#all) {
-      if (database.size === 0) continue;
+      const size = database.size + database.forgottenKeys;
+      if (size === 0) continue;
       database.digestTo(lanes);
       lanes.word(database.number);
-      lanes.close(database.size);
+      lanes.close(size);
       low = (low + lanes.low) >>> 0;
       high = (high + lanes.high) >>> 0;
     }

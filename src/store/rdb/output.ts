@@ -12,18 +12,25 @@ export class RdbOutput {
   /** Includes chunks that were taken. */
   written = 0;
   readonly #crc = new Crc64();
+  readonly #isSummed: boolean;
   readonly #chunkBytes: number;
   #chunk: Uint8Array;
   #at = 0;
 
-  /** `chunkBytes` must be at least COPY_BYTES. */
-  constructor(chunkBytes = CHUNK_BYTES) {
+  /** Without `isSummed`, `end` and `checksum` are of no use. */
+  constructor(chunkBytes = CHUNK_BYTES, isSummed = true) {
+    this.#isSummed = isSummed;
     this.#chunkBytes = chunkBytes;
     this.#chunk = new Uint8Array(chunkBytes);
   }
 
   get isFull(): boolean {
     return this.ready.length > 0;
+  }
+
+  /** Number of bytes so far, with those of the open chunk. */
+  get position(): number {
+    return this.written + this.#at;
   }
 
   byte(value: number): void {
@@ -118,12 +125,15 @@ export class RdbOutput {
     return this.#crc.text();
   }
 
-  /** `size` must fit in a whole chunk. */
   #reserve(size: number): void {
-    if (this.#at + size <= this.#chunkBytes) return;
-    this.#crc.update(this.#chunk, 0, this.#at);
+    if (this.#at + size > this.#chunk.length) this.endChunk(size);
+  }
+
+  /** Makes the open chunk ready, however full it is. The next has room for `size` bytes at least. */
+  endChunk(size = 0): void {
+    if (this.#isSummed) this.#crc.update(this.#chunk, 0, this.#at);
     this.#hand();
-    this.#chunk = new Uint8Array(this.#chunkBytes);
+    this.#chunk = new Uint8Array(Math.max(size, this.#chunkBytes));
     this.#at = 0;
   }
 

@@ -48,6 +48,7 @@ export class RdbReader {
   readonly #keyspace: Keyspace;
   readonly #databases: readonly Database[];
   readonly #lastFields: RdbReadOptions['lastFields'];
+  readonly #batches: RdbReadOptions['batches'];
   readonly #nowMs: number | undefined;
   /** Readers by RDB type, made when their first value comes. */
   readonly #readers = new Map<number, () => ValueReader | ValueLoader>();
@@ -93,6 +94,7 @@ export class RdbReader {
     this.#keyspace = keyspace;
     this.#databases = options.databases ?? keyspace.visibleDatabases;
     this.#lastFields = options.lastFields;
+    this.#batches = options.batches;
     this.#nowMs = options.nowMs;
     this.#isSummedElsewhere = options.isSummedElsewhere === true;
     this.#input = new RdbInput(!this.#isSummedElsewhere);
@@ -280,7 +282,7 @@ export class RdbReader {
   #readSizes(): void {
     const keys = this.#input.length();
     this.#input.length();
-    this.#expectedKeys = keys;
+    if (this.#batches === undefined) this.#expectedKeys = keys;
   }
 
   #readAux(): void {
@@ -347,6 +349,10 @@ export class RdbReader {
   #readKey(opcode: number): void {
     const input = this.#input;
     const key = this.#key;
+    if (this.#batches !== undefined && this.#keyspace.usedBytes > this.#batches.bytes) {
+      this.#settle();
+      this.#batches.take();
+    }
     const type = typeIn(this.#isValkey, opcode);
     let reader = this.#readers.get(type)?.();
     if (reader === undefined && MISSING_TYPES[type] === undefined) throw this.#unknown(opcode);

@@ -23,6 +23,8 @@ export interface RdbReadOptions {
   readonly mayBeFollowed?: boolean;
   /** Databases by their numbers in the file. Default: the visible ones. */
   readonly databases?: readonly Database[];
+  /** Calls `take` between two keys whenever the keyspace uses more than `bytes`. It must empty the keyspace. */
+  readonly batches?: { readonly bytes: number; take(): void } | undefined;
   /** Takes the values of the AUX fields with its name, and may load other databases meanwhile. */
   readonly lastFields?: { readonly name: string; take(value: Uint8Array): void };
 }

@@ -2,24 +2,52 @@
 // dense order, so that loading gives the same orders. Packed values are copied, large ones written element by element;
 // nothing is compressed. Memory holds one or two chunks, or one key, field or member if that is longer.
 //
-// What must hold: the keyspace is neither changed nor defragmented from the first chunk to the last.
+// What must hold: the keyspace is neither changed nor defragmented from the first chunk to the last, unless its keys
+// are frozen (frozen-keys.ts).
 import type { Database, Handle } from '../keyspace/database.ts';
+import type { TableSizes } from '../keyspace/frozen-table.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { Opcode, RDB_HEADER_BYTES, RDB_WRITTEN } from './format.ts';
 import { RdbOutput } from './output.ts';
-import { ValueWriter } from './value-writer.ts';
+import type { ValueWriter } from './value-writer.ts';
 
 export interface RdbWriteOptions {
   /** Names and values at the head of the file. */
   readonly aux: ReadonlyArray<readonly [string, string]>;
   /** Sources of function libraries, as latin1. */
   readonly functions?: readonly string[];
-  /** Called for every key with its position in the dense order. */
-  readonly onKey?: (database: Database, position: number, h: Handle) => void;
-  /** Default: the visible ones. */
-  readonly databases?: readonly Database[];
   /** Names and values of AUX fields behind the last key. They are taken one at a time. */
   readonly lastFields?: Iterator<readonly [string, Uint8Array], void, void>;
+  readonly chunkBytes?: number | undefined;
+}
+
+/** Keys for a file. */
+export interface KeySource {
+  /** Databases that have keys. */
+  readonly databases: readonly TableSizes[];
+  /** Writes a key of `databases[database]`, or the beginning of a large one. Returns true if `more` must follow. */
+  begin(database: number, position: number, output: RdbOutput): boolean;
+  /** Goes on with that key for about one chunk. Returns true while there is more. */
+  more(output: RdbOutput): boolean;
+}
+
+/** Returns the keys of databases that do not change while they are written. `onKey` is called before each. */
+export function presentKeys(
+  keyspace: Keyspace,
+  all: readonly Database[] = keyspace.visibleDatabases,
+  onKey?: (database: Database, position: number, h: Handle) => void,
+): KeySource {
+  const databases = all.filter(({ size }) => size > 0);
+  let h: Handle = 0;
+  let at = 0;
+  const more = (output: RdbOutput): boolean => (at = keyspace.values(keyspace.type(h)).write(h, at, output)) !== 0;
+  const begin = (database: number, position: number, output: RdbOutput): boolean => {
+    h = databases[database]!.at(position);
+    onKey?.(databases[database]!, position, h);
+    putKeyHead(keyspace, output, keyspace.values(keyspace.type(h)).rdbType(h), h);
+    return more(output);
+  };
+  return { databases, begin, more };
 }
 
 /** Writes everything before the first database. `header` has RDB_HEADER_BYTES. */
@@ -71,22 +99,20 @@ export function putKeyHead(keyspace: Keyspace, output: RdbOutput, rdbType: numbe
 
 export class RdbWriter {
   keys = 0;
-  readonly #keyspace: Keyspace;
-  readonly #databases: readonly Database[];
+  readonly #source: KeySource;
   readonly #options: RdbWriteOptions;
-  readonly #output = new RdbOutput();
-  readonly #values: ValueWriter;
+  readonly #output: RdbOutput;
   /** Current database and position of its next key; -1 before the database's head. */
   #database = 0;
   #position = -1;
+  #isInKey = false;
   #begun = false;
   #ended = false;
 
-  constructor(keyspace: Keyspace, options: RdbWriteOptions) {
-    this.#keyspace = keyspace;
-    this.#databases = options.databases ?? keyspace.visibleDatabases;
+  constructor(source: KeySource, options: RdbWriteOptions) {
+    this.#source = source;
     this.#options = options;
-    this.#values = new ValueWriter(keyspace, this.#output);
+    this.#output = new RdbOutput(options.chunkBytes);
   }
 
   /** Returns the next chunk, which the caller may keep; undefined after the last. */
@@ -94,9 +120,10 @@ export class RdbWriter {
     const { ready } = this.#output;
     if (!this.#begun) this.#writeHead();
     while (ready.length === 0 && !this.#ended) {
-      if (!this.#values.isDone) this.#values.more();
-      else if (this.#database === this.#databases.length) this.#writeEnd();
-      else this.#writeSome(this.#databases[this.#database]!);
+      const database = this.#source.databases[this.#database];
+      if (this.#isInKey) this.#isInKey = this.#source.more(this.#output);
+      else if (database === undefined) this.#writeEnd();
+      else this.#writeSome(database);
     }
     return ready.shift();
   }
@@ -134,24 +161,18 @@ export class RdbWriter {
   }
 
   /** Goes on until a chunk is full, a value takes several steps, or the database ends. */
-  #writeSome(database: Database): void {
+  #writeSome(database: TableSizes): void {
     const output = this.#output;
     if (this.#position < 0) {
-      if (database.size > 0) putDatabase(output, database.number, database);
+      putDatabase(output, database.number, database);
       this.#position = 0;
     }
     while (this.#position < database.size) {
-      this.#writeKey(database, this.#position++);
-      if (output.isFull || !this.#values.isDone) return;
+      this.keys++;
+      this.#isInKey = this.#source.begin(this.#database, this.#position++, output);
+      if (output.isFull || this.#isInKey) return;
     }
     this.#database++;
     this.#position = -1;
-  }
-
-  #writeKey(database: Database, position: number): void {
-    const h = database.at(position);
-    this.keys++;
-    this.#options.onKey?.(database, position, h);
-    putKey(this.#keyspace, this.#output, this.#values, h);
   }
 }

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { MessageType } from '../../../src/log/raft/types.ts';
 import { entry, Follower } from './one-consensus.ts';
+import { Group } from './poison-group.ts';
 
 const BASE = { index: 40, term: 1, timeMs: 1040 };
 
@@ -45,4 +46,24 @@ test('alone it leads as soon as it has it', () => {
   node.fromEngine({ type: 'restored', base: BASE, configuration: undefined });
   node.clock.pass(10);
   expect(node.consensus.raft.role).toBe('leader');
+});
+
+test('dropped data are rebuilt behind an entry that this node has passed only by a snapshot', () => {
+  const member = new Group(3).member(1);
+  member.endsAt({ index: 41, record: 0 });
+  member.marks.skip();
+  member.marks.forgetEnded();
+  const node = new Follower(
+    undefined,
+    (store) => {
+      store.base = BASE;
+      store.entries = [entry(41, 1, 'a').bytes, entry(42, 1, 'b').bytes];
+      store.hardState = { term: 1, vote: 2, commit: 42 };
+    },
+    { marks: member.marks },
+  );
+  node.fromEngine({ type: 'restored', base: { ...BASE, index: 41 }, configuration: undefined });
+  node.receive(MessageType.snapshot, 2, { term: 1, index: 90, logTerm: 1, reference: new Uint8Array(1) });
+  node.fromEngine({ type: 'drop', index: 90 });
+  expect(node.reported.at(-1)?.message).toMatchObject({ type: 'may-drop', base: { index: 41 } });
 });

@@ -90,6 +90,7 @@ export abstract class Clusters {
         ...this.counts,
         leaders: sum(({ checker }) => checker.leadersElected),
         'snapshots loaded': sum(({ snapshots }) => snapshots.counts.starts + snapshots.counts.installs),
+        'live snapshots': sum(({ snapshots }) => snapshots.live.counts['live snapshots']),
       },
       faults: sum(({ faults }) => faults.struck) + (this.counts['link faults'] ?? 0),
       failure,

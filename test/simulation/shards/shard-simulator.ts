@@ -158,10 +158,10 @@ export class ShardSimulator extends Clusters {
         clusterId: id,
         services: servicesWith({ name, firstSlots, hasSeeds: seeds.length > 0, network: this.#network(id, life) }),
       }),
+      prepare: (machine) => ownershipOf(machine).restore(restored),
       started: ({ machine, node, server }) => {
         const ownership = ownershipOf(machine);
         if (!node.hasData) return;
-        ownership.restore(restored);
         // Without the search, expired keys are still there when their slot moves.
         server.expiry.active = searchesExpired;
         keeperOf(server).source.stepSize = stepSize;

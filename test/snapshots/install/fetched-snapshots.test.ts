@@ -28,7 +28,7 @@ import { StoredSnapshots } from '../../../src/snapshots/install/snapshot-install
 import { SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
 import { encodeManifest, type SnapshotManifest } from '../../../src/snapshots/manifest.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../../src/snapshots/restore-files.ts';
-import { partOf, writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
+import { contentOf, type SnapshotHead, partOf, writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
 import { logKeys } from '../../log/disk/log-forms.ts';
@@ -123,15 +123,20 @@ class World {
   }
 
   /** One of the log as it is, which the peer has. */
-  async snapshot(writes = 200): Promise<Taken> {
+  async snapshot(writes = 200, head: Partial<SnapshotHead> = {}): Promise<Taken> {
     this.log.write(writes);
-    const { manifest } = await writeSnapshot(this.store, this.log.machine, {
-      clusterId: 'c',
-      attempt: ATTEMPT,
-      release: 'test',
-      encryptionKeyId: null,
-      createdMs: 0,
-    });
+    const content = contentOf(this.log.machine, 0);
+    const { manifest } = await writeSnapshot(
+      this.store,
+      { ...content, head: { ...content.head, ...head } },
+      {
+        clusterId: 'c',
+        attempt: ATTEMPT,
+        release: 'test',
+        encryptionKeyId: null,
+        createdMs: 0,
+      },
+    );
     const bytes = encodeManifest(manifest);
     const key = manifestKey('c', manifest.index, ATTEMPT);
     await this.store.put(key, [bytes]);
@@ -154,7 +159,7 @@ class World {
 }
 
 const restored = (installer: StoredSnapshots, snapshot: SnapshotReference): Promise<Machine | string> =>
-  new Promise((resolve) => installer.restore(snapshot, resolve));
+  new Promise((resolve) => installer.restore(snapshot, resolve, (done) => done(false)));
 const expectMachine = (machine: Machine | string, { index, digest }: Taken): void => {
   if (typeof machine === 'string') throw new Error(machine);
   expect([machine.appliedIndex, digestText(machine.digest())]).toEqual([index, digest]);
@@ -456,6 +461,20 @@ describe('a node that has no store with the snapshot in it', () => {
       snapshot,
     );
     expect(() => again.assertCanStart({ index: 1, term: 1, timeMs: 0 }, false)).not.toThrow();
+  });
+
+  test('keeps the snapshot that its log continues until a newer one is loaded, to rebuild dropped data', async () => {
+    const world = new World();
+    const installer = world.installer();
+    const old = await world.snapshot();
+    await restored(installer, old);
+    for (let i = 0; i < 2; i++)
+      expect(await restored(installer, await world.snapshot(200, { digest: '0'.repeat(16) }))).toMatch(/has digest/);
+    expect(world.folders()).toHaveLength(2);
+    expectMachine(await new Promise<Machine>((resolve) => installer.start({ ...old, timeMs: 0 }, resolve)), old);
+    const sound = await world.snapshot();
+    expectMachine(await restored(installer, sound), sound);
+    expect(world.folders()).toHaveLength(1);
   });
 
   test('keeps no copy of before its log', async () => {

@@ -26,7 +26,7 @@ import { StoredSnapshots, type InstallerOptions } from '../../../src/snapshots/i
 import { SnapshotWriter } from '../../../src/snapshots/machine-snapshot.ts';
 import { encodeManifest } from '../../../src/snapshots/manifest.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../../src/snapshots/restore-files.ts';
-import { writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
+import { contentOf, writeSnapshot } from '../../../src/snapshots/stored-snapshot.ts';
 import { RdbStrings } from '../../../src/store/rdb/strings.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { tempDir } from '../../lib/temp-dir.ts';
@@ -95,7 +95,7 @@ class World {
   /** Takes a snapshot of the log as it is, into the store. */
   async snapshot(): Promise<SnapshotReference & { readonly digest: string }> {
     const { machine } = this.log;
-    const { manifest } = await writeSnapshot(this.store, machine, {
+    const { manifest } = await writeSnapshot(this.store, contentOf(machine, 0), {
       clusterId: 'c',
       attempt: ATTEMPT,
       release: 'test',
@@ -137,7 +137,7 @@ class World {
   }
 
   restored(snapshot: SnapshotReference): Promise<Machine | string> {
-    return new Promise((resolve) => this.installer.restore(snapshot, resolve));
+    return new Promise((resolve) => this.installer.restore(snapshot, resolve, (done) => done(false)));
   }
 }
 
@@ -349,6 +349,22 @@ describe('a snapshot that the log says is published', () => {
     await checked(world, 'its log is not compacted');
     world.store.objects.set(key, whole);
     expect(await confirmed).toBe(snapshot);
+  });
+
+  test('is missed without a warning while the node replays its log', async () => {
+    const world = new World();
+    world.log.write(30);
+    const snapshot = await world.snapshot();
+    world.store.objects.clear();
+    const warnedBefore: boolean[] = [];
+    const isReplaying = (): boolean => warnedBefore.push(world.lines.join().includes('is missing')) === 1;
+    const installer = world.make(() => Promise.resolve(world.store), { isReplaying });
+    installer.confirm(
+      () => snapshot,
+      () => expect.unreachable(),
+    );
+    await checked(world, 'is missing');
+    expect(warnedBefore.slice(0, 2)).toEqual([false, false]);
   });
 
   test('is not, where the record is made up, of another entry, or too new for this release', async () => {

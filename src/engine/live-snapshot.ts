@@ -1,0 +1,24 @@
+// Writer of snapshots from the serving machine, as the engine sees it. Implemented by src/snapshots/live/writer.ts.
+import type { ChunkAnswer, ChunkRequest } from '../base/interfaces/snapshot-chunks.ts';
+
+export interface LiveSnapshotWriter {
+  /** Calls `done` with the answer, now or later. Returns false, and does nothing, if the request is for a stored snapshot. */
+  answers(request: ChunkRequest, done: (answer: ChunkAnswer) => void): boolean;
+  /** Called before an entry's records are applied. */
+  beginEntry(entry: Uint8Array): void;
+  /** Copies a slice of a large value that the open entry may change. Returns true while the entry must wait. */
+  copiesAhead(): boolean;
+  /** Called once an entry is applied. */
+  endEntry(): void;
+  /** Called after each change of role or leader. */
+  stateChanged(): void;
+  /** Gives up the snapshot that is being written, if any. */
+  abandon(reason: string): void;
+}
+
+/** State of the node that decides whether it writes a snapshot. */
+export interface LiveSnapshotHost {
+  readonly isLeader: boolean;
+  /** True while the node loads data or catches up. */
+  readonly isBehind: boolean;
+}

@@ -1,0 +1,100 @@
+// Spill file in a data directory. It has no name while it is used, so the kernel removes it however the process ends.
+// With encryption, its key exists only in this process.
+import { createCipheriv, randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import type { SpillFile } from '../base/interfaces/spill-file.ts';
+import { MiB } from '../base/limits.ts';
+
+const NAME = 'snapshot.spill';
+/** Bytes appended between two checks of the free space. */
+const CHECK_BYTES = 8 * MiB;
+/** Bytes after which a sync begins. The kernel would write all at once, and the log's syncs would wait for that. */
+const SYNC_BYTES = MiB;
+const BLOCK_BYTES = 16;
+
+export interface SpillOptions {
+  readonly dir: string;
+  readonly isEncrypted: boolean;
+  /** Space that is left to the log: a share of the disk, up to a limit. */
+  readonly leave: { readonly share: number; readonly bytesMax: number };
+}
+
+export class DiskSpill implements SpillFile {
+  readonly #options: SpillOptions;
+  readonly #key: Uint8Array | undefined;
+  readonly #fd: number;
+  #length = 0;
+  #checkedLength = -Infinity;
+  #syncedLength = 0;
+  #isSyncing = false;
+  #isClosed = false;
+  #syncFailure: Error | null = null;
+
+  constructor(options: SpillOptions) {
+    this.#options = options;
+    this.#key = options.isEncrypted ? randomBytes(32) : undefined;
+    const file = path.join(options.dir, NAME);
+    this.#fd = fs.openSync(file, 'w+', 0o600);
+    fs.unlinkSync(file);
+  }
+
+  append(bytes: Uint8Array): void {
+    if (this.#length - this.#checkedLength >= CHECK_BYTES) this.#checkRoom();
+    const stored = this.#crypt(bytes, this.#length);
+    for (let at = 0; at < stored.length;)
+      at += fs.writeSync(this.#fd, stored, at, stored.length - at, this.#length + at);
+    this.#length += stored.length;
+    this.#sync();
+  }
+
+  #sync(): void {
+    if (this.#isSyncing || this.#length - this.#syncedLength < SYNC_BYTES) return;
+    this.#isSyncing = true;
+    this.#syncedLength = this.#length;
+    fs.fdatasync(this.#fd, (failure) => {
+      this.#syncFailure ??= failure;
+      this.#isSyncing = false;
+      if (this.#isClosed) this.close();
+      else this.#sync();
+    });
+  }
+
+  read(target: Uint8Array, from: number): void {
+    if (this.#syncFailure !== null) throw this.#syncFailure;
+    for (let at = 0; at < target.length;) {
+      const read = fs.readSync(this.#fd, target, at, target.length - at, from + at);
+      if (read === 0) throw new RangeError(`it ends at byte ${from + at}, before ${from + target.length}`);
+      at += read;
+    }
+    if (this.#key !== undefined) target.set(this.#crypt(target, from));
+  }
+
+  /** Closes on another thread: freeing gigabytes takes the kernel a while. A failed close loses nothing. */
+  close(): void {
+    this.#isClosed = true;
+    if (!this.#isSyncing) fs.close(this.#fd, () => undefined);
+  }
+
+  #checkRoom(): void {
+    const { dir, leave } = this.#options;
+    const { bsize, blocks, bavail } = fs.statfsSync(dir);
+    const left = Math.min(leave.bytesMax, leave.share * blocks * bsize);
+    if (bavail * bsize < left)
+      throw new RangeError(
+        `${dir} has ${Math.round((bavail * bsize) / MiB)} MiB left, and the last ${Math.round(left / MiB)} MiB are ` +
+          'reserved for the log; free some space',
+      );
+    this.#checkedLength = this.#length;
+  }
+
+  /** Counter mode, so that any range can be read. The snapshot's digest detects changed bytes. */
+  #crypt(bytes: Uint8Array, offset: number): Uint8Array {
+    if (this.#key === undefined) return bytes;
+    const counter = Buffer.alloc(BLOCK_BYTES);
+    counter.writeUIntBE(Math.floor(offset / BLOCK_BYTES), BLOCK_BYTES - 6, 6);
+    const cipher = createCipheriv('aes-256-ctr', this.#key, counter);
+    cipher.update(new Uint8Array(offset % BLOCK_BYTES));
+    return cipher.update(bytes);
+  }
+}

@@ -1,0 +1,64 @@
+// Requests by which a snapshotter pulls a snapshot from a serving node, as requests for chunks
+// (src/base/interfaces/snapshot-chunks.ts). A release without them answers that it has not found the snapshot.
+//
+//  manifest key               part          answer
+//  live/ATTEMPT/INDEX/ROLE    manifest      LiveStatus as JSON. The node begins at its first checkpoint after INDEX.
+//                                           ROLE: `follower` if it must not lead, else `any`
+//  live/ATTEMPT               manifest      LiveStatus as JSON
+//  live/ATTEMPT               data, state   the next bytes of the RDB file, then of the sidecar
+//
+// In place of a manifest's SHA-256, requests have that of the snapshotter's name. A part's length is not known ahead:
+// `totalBytes` is the chunk's end in the last answer, and more in the others.
+import { isCount, isRecord } from '../../base/checks.ts';
+import type { SnapshotHead } from '../stored-snapshot.ts';
+
+export type LiveStatus =
+  /** The node writes a snapshot for another snapshotter. */
+  | { readonly state: 'busy' }
+  /** The node waits for a checkpoint after this entry. */
+  | { readonly state: 'waiting'; readonly afterIndex: number }
+  | { readonly state: 'writing'; readonly head: SnapshotHead };
+
+export interface LiveKey {
+  readonly attempt: string;
+  /** Set in the first request only. */
+  readonly begin?: { readonly afterIndex: number; readonly mayLead: boolean };
+}
+
+const KEY = /^live\/([0-9a-f]{8,32})(?:\/(\d{1,15})\/(follower|any))?$/;
+
+export function encodeLiveKey({ attempt, begin }: LiveKey): string {
+  return `live/${attempt}${begin === undefined ? '' : `/${begin.afterIndex}/${begin.mayLead ? 'any' : 'follower'}`}`;
+}
+
+export function decodeLiveKey(key: string): LiveKey | undefined {
+  const [, attempt, index, role] = KEY.exec(key) ?? [];
+  if (attempt === undefined) return undefined;
+  return index === undefined ? { attempt } : { attempt, begin: { afterIndex: Number(index), mayLead: role === 'any' } };
+}
+
+export const encodeLiveStatus = (status: LiveStatus): Uint8Array => new TextEncoder().encode(JSON.stringify(status));
+
+/** Returns undefined for a malformed one. */
+export function decodeLiveStatus(bytes: Uint8Array): LiveStatus | undefined {
+  let status: unknown;
+  try {
+    status = JSON.parse(new TextDecoder().decode(bytes));
+  } catch (thrown) {
+    if (!(thrown instanceof SyntaxError)) throw thrown;
+  }
+  return isStatus(status) ? status : undefined;
+}
+
+function isStatus(status: unknown): status is LiveStatus {
+  if (!isRecord(status)) return false;
+  const { state, afterIndex, head } = status;
+  if (state === 'busy') return true;
+  if (state === 'waiting') return isCount(afterIndex);
+  return (
+    state === 'writing' &&
+    isRecord(head) &&
+    ['index', 'term', 'timeMs', 'machineVersion'].every((name) => isCount(head[name])) &&
+    typeof head['digest'] === 'string'
+  );
+}

@@ -1,0 +1,334 @@
+// Writes a snapshot from a serving node's machine, for the snapshotter that pulls it (messages.ts). It begins at a
+// checkpoint, and is written in slices while apply goes on; keys that change meanwhile are copied first
+// (src/store/rdb/frozen-keys.ts).
+//
+// What must hold:
+// - The snapshot has the same bytes as one written by a machine that stopped at that checkpoint.
+// - Nothing here throws into apply, or changes its outcome. Any failure abandons the snapshot.
+// - One snapshot at a time. Its memory and spill file are freed even if the snapshotter dies.
+import { assert } from '../../base/assert.ts';
+import { errorText } from '../../base/errors.ts';
+import type { Clock, Timer } from '../../base/interfaces/clock.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import {
+  type ChunkAnswer,
+  type ChunkRequest,
+  SNAPSHOT_CHUNK_BYTES_MAX,
+} from '../../base/interfaces/snapshot-chunks.ts';
+import type { SpillFile } from '../../base/interfaces/spill-file.ts';
+import { KiB } from '../../base/limits.ts';
+import type { LiveSnapshotHost, LiveSnapshotWriter } from '../../engine/live-snapshot.ts';
+import type { Machine } from '../../engine/machine/machine.ts';
+import type { Database, Handle } from '../../store/keyspace/database.ts';
+import { SnapshotWriter } from '../machine-snapshot.ts';
+import { headOf } from '../stored-snapshot.ts';
+import { largeKeysOf } from './entry-keys.ts';
+import { decodeLiveKey, encodeLiveStatus, type LiveKey, type LiveStatus } from './messages.ts';
+
+const SLICE_MS = 1;
+/** Rest between two slices while the node applies writes. */
+const REST_MS = 1;
+/** Bytes that are written ahead of the next request. */
+const AHEAD_BYTES = SNAPSHOT_CHUNK_BYTES_MAX;
+const SIZES: Sizes = { chunkBytes: 64 * KiB, largeBytes: 256 * KiB };
+/** Records whose keys are looked up between two readings of the clock. */
+const RECORDS_IN_A_STEP = 64;
+const CHECK_MS = 100;
+/** Silence after which a snapshotter's attempt is given up; after the shorter one, another snapshotter may take over. */
+export const PULLER_SILENT_MS = 60_000;
+export const PULLER_REPLACED_MS = 10_000;
+
+interface Sizes {
+  /** Bytes that are written between two readings of the clock. */
+  readonly chunkBytes: number;
+  /** Size from which a value is copied in slices before its entry, and not at once by the command that changes it. */
+  readonly largeBytes: number;
+}
+
+export interface LiveWriterOptions {
+  readonly machine: Machine;
+  readonly host: LiveSnapshotHost;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly openSpill: () => SpillFile;
+  /** Returns true if the node has no room to keep flushed keys until the snapshot has them. */
+  readonly isShortOfMemory: () => boolean;
+  /** For the simulation, which has few data. */
+  readonly sizes?: Sizes;
+}
+
+interface Attempt {
+  readonly id: string;
+  /** Token of the snapshotter. */
+  readonly puller: string;
+  readonly afterIndex: number;
+  readonly mayLead: boolean;
+  /** Monotonic clock at the last request. */
+  askedMs: number;
+  /** Set at the checkpoint. */
+  writer: SnapshotWriter | undefined;
+  /** Part that is being given, its bytes given so far, and its next bytes. */
+  part: 'data' | 'state';
+  chunks: Iterator<Uint8Array, void> | undefined;
+  given: number;
+  ahead: Uint8Array[];
+  aheadBytes: number;
+  /** True once `ahead` has the rest of the part. */
+  isWritten: boolean;
+  waiting: { readonly bytesMax: number; readonly done: (answer: ChunkAnswer) => void } | undefined;
+}
+
+export class LiveWriter implements LiveSnapshotWriter {
+  readonly #options: LiveWriterOptions;
+  #attempt: Attempt | undefined;
+  /** Last attempt that was given up, and why. */
+  #abandoned = { id: '', reason: '' };
+  #timer: Timer | undefined;
+  #isSliceScheduled = false;
+  #slicedAtIndex = 0;
+  /** Large keys of the open entry's remaining records, and of the record whose keys are being copied. */
+  #entryKeys: ReturnType<typeof largeKeysOf> | undefined;
+  #recordKeys: Array<readonly [Database, Handle]> = [];
+
+  constructor(options: LiveWriterOptions) {
+    this.#options = options;
+  }
+
+  answers(request: ChunkRequest, done: (answer: ChunkAnswer) => void): boolean {
+    const key = decodeLiveKey(request.manifestKey);
+    if (key === undefined) return false;
+    const attempt = this.#attempt;
+    if (key.begin !== undefined) done(this.#begin(key.attempt, request.manifestSha256, key.begin));
+    else if (attempt?.id !== key.attempt)
+      done({ absent: this.#abandoned.id === key.attempt ? this.#abandoned.reason : 'it is not writing this snapshot' });
+    else {
+      attempt.askedMs = this.#options.clock.monotonicMs();
+      if (request.part === 'manifest') done(answerOf(statusOf(attempt)));
+      else this.#pull(attempt, request, done);
+    }
+    return true;
+  }
+
+  #begin(id: string, puller: string, { afterIndex, mayLead }: NonNullable<LiveKey['begin']>): ChunkAnswer {
+    const { clock, host, machine } = this.#options;
+    if (host.isLeader && !mayLead) return { absent: 'it is the leader' };
+    if (host.isBehind) return { absent: 'it is catching up' };
+    const nowMs = clock.monotonicMs();
+    const other = this.#attempt;
+    if (other !== undefined && other.puller !== puller && nowMs - other.askedMs < PULLER_REPLACED_MS)
+      return answerOf({ state: 'busy' });
+    this.abandon('a snapshotter has begun another one');
+    const attempt: Attempt = {
+      id,
+      puller,
+      afterIndex: Math.max(afterIndex, machine.appliedIndex),
+      mayLead,
+      askedMs: nowMs,
+      writer: undefined,
+      part: 'data',
+      chunks: undefined,
+      given: 0,
+      ahead: [],
+      aheadBytes: 0,
+      isWritten: false,
+      waiting: undefined,
+    };
+    this.#attempt = attempt;
+    this.#check(attempt);
+    return answerOf(statusOf(attempt));
+  }
+
+  #check(attempt: Attempt): void {
+    const { clock, isShortOfMemory, machine } = this.#options;
+    const failure = attempt.writer?.frozen?.failure;
+    if (failure !== undefined) this.abandon(failure.message);
+    else if (clock.monotonicMs() - attempt.askedMs > PULLER_SILENT_MS) this.abandon('its snapshotter is silent');
+    else if (attempt.writer !== undefined && machine.keyspace.heldBytes > 0 && isShortOfMemory())
+      this.abandon('it needs the memory of flushed keys');
+    else this.#timer = clock.after(CHECK_MS, () => this.#check(attempt));
+  }
+
+  stateChanged(): void {
+    if (this.#attempt?.mayLead === false && this.#options.host.isLeader) this.abandon('it has become the leader');
+  }
+
+  abandon(reason: string): void {
+    const attempt = this.#attempt;
+    if (attempt === undefined) return;
+    if (attempt.writer !== undefined)
+      this.#options.logger.warn({ index: attempt.writer.state.index, reason }, 'this node has abandoned a snapshot');
+    this.#abandoned = { id: attempt.id, reason };
+    this.#end(attempt);
+    attempt.waiting?.done({ absent: reason });
+  }
+
+  #end(attempt: Attempt): void {
+    this.#attempt = undefined;
+    this.#timer?.cancel();
+    this.#entryKeys = undefined;
+    this.#recordKeys = [];
+    attempt.writer?.frozen?.close();
+  }
+
+  // Apply.
+
+  beginEntry(entry: Uint8Array): void {
+    const attempt = this.#attempt;
+    if (attempt?.writer === undefined || attempt.isWritten || attempt.part !== 'data') return;
+    const { machine, sizes = SIZES } = this.#options;
+    this.#entryKeys = largeKeysOf(machine, entry, sizes.largeBytes);
+  }
+
+  copiesAhead(): boolean {
+    const keys = this.#entryKeys;
+    const frozen = this.#attempt?.writer?.frozen;
+    if (keys === undefined || frozen === undefined) return false;
+    try {
+      for (let records = 0; records < RECORDS_IN_A_STEP;) {
+        if (frozen.isSpilling) {
+          frozen.spillSome();
+          return true;
+        }
+        const key = this.#recordKeys.pop();
+        if (key !== undefined) {
+          frozen.spillAhead(key[0], key[1]);
+          continue;
+        }
+        const next = keys.next();
+        if (next.done === true) {
+          this.#entryKeys = undefined;
+          return false;
+        }
+        if (next.value.length > 0) this.#recordKeys = [...next.value];
+        records++;
+      }
+      return true;
+    } catch (thrown) {
+      this.abandon(errorText(thrown));
+      return false;
+    }
+  }
+
+  endEntry(): void {
+    const attempt = this.#attempt;
+    if (attempt === undefined || attempt.writer !== undefined) return;
+    const { clock, logger, machine, openSpill, sizes = SIZES } = this.#options;
+    if (machine.appliedIndex <= attempt.afterIndex || !machine.isAtCheckpoint) return;
+    let spill: SpillFile | undefined;
+    try {
+      spill = openSpill();
+      attempt.writer = new SnapshotWriter(machine, clock.wallMs(), { spill, chunkBytes: sizes.chunkBytes });
+      attempt.chunks = attempt.writer.chunks();
+    } catch (thrown) {
+      spill?.close();
+      return this.abandon(`it cannot begin: ${errorText(thrown)}`);
+    }
+    logger.info({ index: machine.appliedIndex }, 'this node is writing a snapshot');
+    this.#scheduleSlice();
+  }
+
+  // Writing.
+
+  #pull(attempt: Attempt, { part, from, bytesMax }: ChunkRequest, done: (answer: ChunkAnswer) => void): void {
+    if (
+      attempt.writer === undefined ||
+      attempt.waiting !== undefined ||
+      part !== attempt.part ||
+      from !== attempt.given
+    ) {
+      const absent = `it is at byte ${attempt.given} of its ${attempt.part}, and was asked for byte ${from} of its ${part}`;
+      this.abandon(absent);
+      return done({ absent });
+    }
+    attempt.waiting = { bytesMax, done };
+    this.#give(attempt);
+    this.#scheduleSlice();
+  }
+
+  #scheduleSlice(): void {
+    const attempt = this.#attempt;
+    if (this.#isSliceScheduled || attempt?.writer === undefined || !wantsMore(attempt)) return;
+    this.#isSliceScheduled = true;
+    const { clock, machine } = this.#options;
+    if (machine.appliedIndex === this.#slicedAtIndex && attempt.writer.frozen?.isSpilling !== true)
+      clock.endOfTurn(this.#slice);
+    else clock.after(REST_MS, this.#slice);
+    this.#slicedAtIndex = machine.appliedIndex;
+  }
+
+  readonly #slice = (): void => {
+    this.#isSliceScheduled = false;
+    const attempt = this.#attempt;
+    const writer = attempt?.writer;
+    if (attempt === undefined || writer === undefined) return;
+    const { clock } = this.#options;
+    const untilMs = clock.monotonicMs() + SLICE_MS;
+    try {
+      // Writing on would copy the rest of a value at once that an entry is waiting for.
+      while (wantsMore(attempt) && writer.frozen?.isSpilling !== true && clock.monotonicMs() < untilMs) {
+        const chunk = attempt.chunks?.next().value;
+        attempt.isWritten = chunk === undefined;
+        if (chunk === undefined) break;
+        attempt.ahead.push(chunk);
+        attempt.aheadBytes += chunk.length;
+      }
+    } catch (thrown) {
+      return this.abandon(errorText(thrown));
+    }
+    this.#give(attempt);
+    this.#scheduleSlice();
+  };
+
+  /** Answers the waiting request, if enough is written. */
+  #give(attempt: Attempt): void {
+    const { waiting, writer } = attempt;
+    if (waiting === undefined || writer === undefined || wantsMore(attempt)) return;
+    attempt.waiting = undefined;
+    const bytes = takeAhead(attempt, waiting.bytesMax);
+    attempt.given += bytes.length;
+    const isLast = attempt.isWritten && attempt.aheadBytes === 0;
+    const totalBytes = attempt.given + (isLast ? 0 : 1);
+    if (isLast && attempt.part === 'state') this.#end(attempt);
+    else if (isLast) this.#beginSidecar(attempt, writer);
+    waiting.done({ bytes, totalBytes });
+  }
+
+  #beginSidecar(attempt: Attempt, writer: SnapshotWriter): void {
+    const { frozen, state, keys, bytes } = writer;
+    assert(frozen !== undefined, 'a live snapshot has a spill file');
+    frozen.close();
+    this.#options.logger.info(
+      { index: state.index, keys, bytes, spilledBytes: frozen.spilledBytes },
+      'this node has written a snapshot',
+    );
+    const chunks = writer.sidecarChunks((this.#options.sizes ?? SIZES).chunkBytes);
+    Object.assign(attempt, { part: 'state', chunks, given: 0, isWritten: false });
+  }
+}
+
+/** Asks for one byte more than a full answer, so that the last answer is known to be the last. */
+const wantsMore = ({ isWritten, aheadBytes }: Attempt): boolean => !isWritten && aheadBytes <= AHEAD_BYTES;
+
+/** Returns the next bytes in a buffer of their own, since it is transferred to another thread. */
+function takeAhead(attempt: Attempt, bytesMax: number): Uint8Array {
+  const bytes = new Uint8Array(Math.min(bytesMax, attempt.aheadBytes - (attempt.isWritten ? 0 : 1)));
+  for (let at = 0; at < bytes.length;) {
+    const chunk = attempt.ahead[0]!;
+    const length = Math.min(chunk.length, bytes.length - at);
+    bytes.set(chunk.subarray(0, length), at);
+    at += length;
+    if (length === chunk.length) attempt.ahead.shift();
+    else attempt.ahead[0] = chunk.subarray(length);
+  }
+  attempt.aheadBytes -= bytes.length;
+  return bytes;
+}
+
+function statusOf({ afterIndex, writer }: Attempt): LiveStatus {
+  return writer === undefined ? { state: 'waiting', afterIndex } : { state: 'writing', head: headOf(writer) };
+}
+
+function answerOf(status: LiveStatus): ChunkAnswer {
+  const bytes = encodeLiveStatus(status);
+  return { bytes, totalBytes: bytes.length };
+}

@@ -1,0 +1,133 @@
+// Snapshots without a second copy of the data, on real processes.
+import fs from 'node:fs';
+import path from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { KiB, MiB } from '../../src/base/limits.ts';
+import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { type Cluster, startCluster, tempDir } from './lib/cluster.ts';
+import { runHoldfast, type TestNode } from './lib/node-process.ts';
+import { until } from './lib/until.ts';
+
+const WRITTEN = /this node has written a snapshot/;
+const CUT = /the log was compacted/;
+const PATIENT = ['--election-timeout-ms', '3000'];
+
+function sharedStore(): string {
+  const dir = tempDir();
+  onTestFinished(() => removeWhole(dir));
+  return dir;
+}
+
+/** Adds keys of 64 KiB by a script, which spares the log and the network the bytes. */
+async function fill(node: TestNode, megabytes: number, prefix = 'k'): Promise<void> {
+  const script = `for i = 1, 160 do redis.call('SET', ARGV[1] .. i, string.rep(ARGV[1], 65536 / #ARGV[1])) end`;
+  for (let i = 0; i < megabytes / 10; i++) await node.ask('EVAL', script, 0, `${prefix}${i}:`);
+}
+
+const snapshotterOf = (node: TestNode): number =>
+  Number([...node.output.matchAll(/snapshotter started.* pid=(\d+)/g)].at(-1)?.[1]);
+
+const peakBytes = (pid: number): number =>
+  Number(/^VmHWM:\s+(\d+) kB/m.exec(fs.readFileSync(`/proc/${pid}/status`, 'latin1'))![1]) * KiB;
+
+const snapshotsIn = (store: string): string[] =>
+  fs.readdirSync(store, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('manifest.json'));
+
+async function verified(store: string, ...more: string[]): Promise<void> {
+  const { exit, output } = await runHoldfast(['snapshot', 'verify', '--from', store, ...more]);
+  expect(exit.code, output).toBe(0);
+}
+
+const working = (cluster: Cluster): TestNode[] =>
+  cluster.alive.filter(({ output }) => output.lastIndexOf('tailing the log') > output.lastIndexOf('this one idles'));
+
+test.runIf(process.platform === 'linux')(
+  'a follower writes the snapshot under writes, one snapshotter stores it, and none holds the data',
+  async () => {
+    const store = sharedStore();
+    const keyFile = path.join(sharedStore(), 'keys');
+    fs.writeFileSync(keyFile, `one ${'ab'.repeat(32)}\n`, { mode: 0o600 });
+    const cluster = await startCluster({
+      directives: [...PATIENT, '--object-store', store, '--object-store-key-file', keyFile, '--disk-encryption', 'yes'],
+    });
+    const leader = await cluster.leader();
+    await fill(leader, 250);
+    await until('one snapshotter to work', () => working(cluster).length === 1);
+    let isSaved = false;
+    const writing = (async () => {
+      for (let i = 0; !isSaved; i++) await leader.ask('APPEND', `k${24 - (i % 25)}:${1 + (i % 160)}`, 'more');
+    })();
+    await leader.ask('SAVE').finally(() => (isSaved = true));
+    await writing;
+    const writers = cluster.nodes.filter(({ output }) => WRITTEN.test(output));
+    expect([writers.length, writers.includes(leader), snapshotsIn(store).length]).toEqual([1, false, 1]);
+    expect(writers[0]!.output).toMatch(/has written a snapshot.* spilledBytes=[1-9]/);
+    expect(fs.readdirSync(writers[0]!.dir).filter((name) => name.includes('spill'))).toEqual([]);
+    for (const node of cluster.nodes) expect(peakBytes(snapshotterOf(node))).toBeLessThan(220 * MiB);
+
+    // Another snapshotter takes over when the working one's machine is lost.
+    await working(cluster)[0]!.kill9();
+    await cluster.leader();
+    await until('another snapshotter to work', () => working(cluster).length === 1);
+    await (await cluster.leader()).ask('FLUSHALL');
+    await until('a second snapshot', async () => (await (await cluster.leader()).ask('SAVE')) === 'OK');
+    await verified(store, '--key-file', keyFile);
+  },
+);
+
+test('a single node gives up the second copy when its data grow, and goes on making snapshots', async () => {
+  const node = (await startCluster({ nodes: 1, ownStores: true, directives: ['--memory-limit', '500mb'] })).node(0);
+  await fill(node, 10);
+  await node.ask('SAVE');
+  expect(node.output).not.toMatch(WRITTEN);
+  await fill(node, 70, 'more');
+  await node.running.says(/the snapshotter restarts with another snapshot-source.* source=node/);
+  await node.ask('SAVE');
+  expect(node.output).toMatch(WRITTEN);
+  await verified(path.join(node.dir, 'objects'));
+});
+
+test('a member without memory for two copies drops its data for a snapshot, but not for a damaged one', async () => {
+  const store = sharedStore();
+  const cluster = await startCluster({
+    directives: [
+      ...PATIENT,
+      '--object-store',
+      store,
+      '--enable-debug-command',
+      'yes',
+      '--log-keep-bytes',
+      '0',
+      '--log-keep-bytes-max',
+      '0',
+    ],
+    nodeDirectives: (place) =>
+      place === 0 ? [] : ['--snapshotter', 'no', ...(place === 2 ? ['--memory-limit', '330mb'] : [])],
+  });
+  const [first, , small] = cluster.nodes as [TestNode, TestNode, TestNode];
+  await cluster.lead(first);
+  await fill(first, 50);
+  await cluster.sameDigest();
+  await small.kill9();
+  // A log of a few bytes is not compacted.
+  for (const value of ['v'.repeat(MiB), 'w'.repeat(MiB), 'yes']) await first.ask('SET', 'missed', value);
+  await first.ask('SAVE');
+  await first.running.says(CUT);
+  const file = path.join(store, path.dirname(snapshotsIn(store)[0]!), 'data.rdb');
+  const flip = (): void => {
+    const fd = fs.openSync(file, 'r+');
+    const byte = Buffer.alloc(1);
+    fs.readSync(fd, byte, 0, 1, MiB);
+    fs.writeSync(fd, Buffer.from([byte[0]! ^ 1]), 0, 1, MiB);
+    fs.closeSync(fd);
+  };
+  flip();
+  const running = small.start();
+  await running.says(/the snapshot cannot be used; asking the leader again.*does not match the SHA-256/);
+  expect(running.output).not.toMatch(/dropping them/);
+  flip();
+  await running.says(/dropping them, and answering LOADING meanwhile[^]*the snapshot is installed/);
+  await small.waitReady();
+  expect(await small.ask('GET', 'missed')).toBe('yes');
+  await cluster.sameDigest();
+});
