@@ -42,15 +42,19 @@ export class FatalRecords {
   readonly counts = { 'fatal records': 0, 'ended processes': 0, 'refused by an operator': 0 };
   /** First pause before a node tries a record again. Often so short that retries race with the members' decision. */
   retryPauseMs: number;
-  /** Plans by name, with the deaths of each node so far. */
-  readonly #plans = new Map<string, Plan & { readonly died: Map<number, number> }>();
+  /** Plans by name, with the deaths of each node so far, and the entry at which it has applied the record. */
+  readonly #plans = new Map<string, Plan & Readonly<Record<'died' | 'appliedAt', Map<number, number>>>>();
   /** Lives whose client ports are open. */
   readonly #open = new WeakSet<Life>();
+  /** Lives whose engines run. A start may be slow, and opens no port. */
+  readonly #loaded = new WeakSet<Life>();
   /** Plans of a test's own that no client has sent yet. */
   readonly planted: Plan[] = [];
   #nextMs = 1000;
   #undecided = '';
   #undecidedMs = 0;
+  /** Times at which records first needed the operator. Retries may change the leader all the time. */
+  readonly #askedMs = new Map<string, number>();
 
   constructor(sim: Simulator, prng: Prng, enabled: boolean) {
     this.#sim = sim;
@@ -66,7 +70,10 @@ export class FatalRecords {
     const { electionTicks, tickMs } = this.#sim.options;
     const patienceMs = PATIENCE_ELECTIONS * electionTicks * tickMs;
     const opening = { engine, nodeId: node.id, clock: engineThread.clock, logger: SILENT, patienceMs };
-    engineThread.post(0, () => whenServing(opening, () => this.#open.add(life)));
+    engineThread.post(0, () => {
+      this.#loaded.add(life);
+      whenServing(opening, () => this.#open.add(life));
+    });
   }
 
   isOpen(life: Life): boolean {
@@ -98,7 +105,7 @@ export class FatalRecords {
     const { how, nodes, deaths, isLate } = plan;
     const whom = nodes === undefined ? 'all' : `n${nodes.join('n')}`;
     const name = `${whom}${deaths === Infinity ? '' : `-x${deaths}`}${isLate ? '-late' : ''}-${++this.counts['fatal records']}`;
-    this.#plans.set(name, { ...plan, died: new Map() });
+    this.#plans.set(name, { ...plan, died: new Map(), appliedAt: new Map() });
     return ['DEBUG', 'RECORD', how, name, ''];
   }
 
@@ -107,7 +114,9 @@ export class FatalRecords {
     const { id } = life.node;
     const plan = this.#plans.get(name);
     const died = plan?.died.get(id) ?? 0;
-    if (plan === undefined || plan.nodes?.includes(id) === false || died === plan.deaths) return;
+    if (plan === undefined) return;
+    if (plan.nodes?.includes(id) === false || died === plan.deaths)
+      return void plan.appliedAt.set(id, life.machine.appliedIndex + 1);
     plan.died.set(id, died + 1);
     this.counts['ended processes']++;
     this.#sim.note(`${name} ends the process of node ${id} by a ${plan.how}`);
@@ -117,6 +126,17 @@ export class FatalRecords {
     };
     if (plan.isLate) life.endsAfterRecord = end;
     else end();
+  }
+
+  /**
+   * Returns true if this node has applied a record that keeps crashing others, and no published snapshot has it yet.
+   * Losing the node could then take a restore.
+   */
+  isNeeded(id: number): boolean {
+    const { coveredIndex } = this.#sim.snapshots;
+    return [...this.#plans.values()].some(
+      ({ deaths, appliedAt }) => deaths > 1 && (appliedAt.get(id) ?? 0) > coveredIndex,
+    );
   }
 
   /** Returns true if `thrown` is a simulated crash of this life's process. */
@@ -147,22 +167,21 @@ export class FatalRecords {
     const state = leader?.consensus.poison?.state;
     const at: LogPlace | undefined = state?.at;
     const undecided = leader === undefined || at === undefined ? '' : `${at.index} ${at.record} ${state?.reason}`;
-    if (undecided !== this.#undecided) this.#undecidedMs = scheduler.nowMs;
+    if (undecided !== this.#undecided || (leader !== undefined && !this.#loaded.has(leader)))
+      this.#undecidedMs = scheduler.nowMs;
     this.#undecided = undecided;
-    if (
-      leader === undefined ||
-      at === undefined ||
-      state === undefined ||
-      !NEEDS_OPERATOR.test(state.reason) ||
-      scheduler.nowMs - this.#undecidedMs < OPERATOR_MS
-    )
-      return;
-    if (!this.isOpen(leader))
+    if (leader === undefined || at === undefined || state === undefined || !NEEDS_OPERATOR.test(state.reason)) return;
+    const place = `${at.index} ${at.record}`;
+    if (!this.#askedMs.has(place)) this.#askedMs.set(place, scheduler.nowMs);
+    const isSteady = scheduler.nowMs - this.#undecidedMs >= OPERATOR_MS;
+    const isOverdue = scheduler.nowMs - this.#askedMs.get(place)! >= 3 * OPERATOR_MS;
+    if (isSteady && !this.isOpen(leader))
       throw new Violation('closed port', `node ${leader.node.id} waits for an operator, who cannot reach it`);
+    // A record that a client may know of must come through by retries, or the run fails for lack of progress.
+    if (!(isSteady || isOverdue) || !this.isOpen(leader) || history.mayBeKnown(at)) return;
     this.#undecidedMs = scheduler.nowMs;
+    this.#askedMs.delete(place);
     this.#sim.note(`the operator has entry ${at.index}, record ${at.record} refused, for ${state.reason}`);
-    if (history.mayBeKnown(at))
-      throw new Violation('refusal', `an operator has to refuse entry ${at.index}, which a client may know`);
     this.counts['refused by an operator']++;
     leader.consensusThread.post(0, () => void leader.consensus.poison?.refuseByOperator(at));
   }

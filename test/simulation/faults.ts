@@ -343,7 +343,7 @@ export class Faults {
         this.#oldCopy(node, lastsMs);
         return;
       case 'replace':
-        if (nodes.some((each) => each.rejoining)) return;
+        if (nodes.some((each) => each.rejoining) || this.#sim.fatal.isNeeded(node.id)) return;
         node.replace();
         this.#restartLater(node);
         return;

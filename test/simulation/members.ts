@@ -120,7 +120,8 @@ export class MemberWork {
       this.#change(leader, { kind: 'add', name, host: name, peerPort: 16379, clientPort: 6379 });
     } else if (voters.length > this.#votersMin) {
       const member = prng.chance(0.3) ? members.find(({ id }) => id === leader.node.id) : prng.pick([...members]);
-      if (member === undefined || !this.#sim.witnesses.mayRemove(member.id)) return;
+      if (member === undefined || !this.#sim.witnesses.mayRemove(member.id) || this.#sim.fatal.isNeeded(member.id))
+        return;
       this.counts['removals asked']++;
       this.#change(leader, { kind: 'remove', name: member.name, isForced: true });
     }
