@@ -26,8 +26,10 @@ import { Peers } from './lib/peers.mjs';
 import { hasPageMonitor } from './lib/processes.mjs';
 import { benchMove } from './move.mjs';
 import { benchOnce } from './once.mjs';
+import { benchResident } from './resident.mjs';
 import { benchRestart } from './restart.mjs';
 import { benchSnapshot } from './snapshot.mjs';
+import { benchSnapshotWaits } from './snapshot-waits.mjs';
 import { benchSoak } from './soak.mjs';
 import { benchThroughput } from './throughput.mjs';
 import { benchTls } from './tls.mjs';
@@ -53,6 +55,8 @@ const RUN = {
   long: benchLong,
   growth: benchGrowth,
   snapshot: benchSnapshot,
+  'snapshot-waits': benchSnapshotWaits,
+  resident: benchResident,
   restart: benchRestart,
   key: benchKey,
   join: benchJoin,

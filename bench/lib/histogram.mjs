@@ -47,6 +47,7 @@ export class Histogram {
     return 0;
   }
 
+  /** @returns {{ p50: number, p99: number, p999: number, max: number }} */
   summary() {
     return { p50: this.percentile(0.5), p99: this.percentile(0.99), p999: this.percentile(0.999), max: this.maxMs };
   }

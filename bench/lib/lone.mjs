@@ -23,7 +23,14 @@ const addressOf = (port) => `127.0.0.1:${port + PEER_PORT_OFFSET}/${port}`;
 
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Polls until `check` returns something other than undefined or false, and resolves to that. */
+/**
+ * Polls until `check` returns something other than undefined or false, and resolves to that.
+ * @template T
+ * @param {string} what
+ * @param {number} msMax
+ * @param {() => T | undefined | false | Promise<T | undefined | false>} check
+ * @returns {Promise<T>}
+ */
 export async function until(what, msMax, check) {
   const deadline = nowMs() + msMax;
   for (;;) {
@@ -72,11 +79,15 @@ export class Workplace {
     );
   }
 
-  /** Creates the nodes of one cluster, which share an object store. */
-  cluster(ids, directives) {
+  /**
+   * Creates the nodes of one cluster, which share an object store. `own` has more directives by id.
+   * @param {string[]} ids
+   * @returns {import('./three-nodes.mjs').Member[]}
+   */
+  cluster(ids, directives, own = {}) {
     const ports = ids.map((_, i) => this.#nextPort + i);
     const peers = ids.map((id, i) => `${id}=${addressOf(ports[i])}`).join(',');
-    return ids.map((id) => this.#member(id, this.#objects, ['--peers', peers, ...directives]));
+    return ids.map((id) => this.#member(id, this.#objects, ['--peers', peers, ...directives, ...(own[id] ?? [])]));
   }
 
   /** Creates a node to be added to the cluster. If `objects` is undefined, it has no object store. */
@@ -406,8 +417,9 @@ async function dbSize(port) {
     client = await Client.open(port);
     const size = await Promise.race([client.call('DBSIZE'), pause(2000)]);
     return typeof size === 'number' ? size : undefined;
-  } catch {
-    return undefined;
+  } catch (error) {
+    // A witness has no keys.
+    return error.message.includes('LOGONLY') ? 0 : undefined;
   } finally {
     client?.close();
   }

@@ -22,6 +22,8 @@ export const BENCHES = [
   'long',
   'growth',
   'snapshot',
+  'snapshot-waits',
+  'resident',
   'restart',
   'key',
   'join',

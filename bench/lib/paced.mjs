@@ -85,7 +85,10 @@ export class PacedLoad {
       this.#fail(new Error(`${UNANSWERED_MAX} commands wait for replies: this rate is not held`));
   }
 
-  /** Counts the commands sent while `run` runs in a new window. Resolves to the window and the result of `run`. */
+  /**
+   * Counts the commands sent while `run` runs in a new window. Resolves to the window and the result of `run`.
+   * @param {() => Promise<unknown>} run
+   */
   async during(run) {
     const window = (this.#window = newWindow());
     const startMs = nowMs();

@@ -195,7 +195,10 @@ export const CHOOSABLE_PEERS = [
 ];
 /** Returns the peers, each of Holdfast followed by its twin of the base build. */
 export const withBase = (names) => names.flatMap((name) => (`${name}-base` in KINDS ? [name, `${name}-base`] : [name]));
-/** Returns the peers that a bench measures unless `--peers` is given, and says which of them are not installed. */
+/**
+ * Returns the peers that a bench measures unless `--peers` is given, and says which of them are not installed.
+ * @param {string[]} names
+ */
 export function installedOf(names) {
   return names.filter((name) => {
     const missing = KINDS[name].server && whyMissing(KINDS[name].server);

@@ -78,6 +78,7 @@ export function printTable(head, rows) {
   console.log('');
 }
 
+/** @type {(value: number | undefined, digits?: number) => string | undefined} */
 export const fixed = (value, digits = 2) => (value === undefined ? undefined : value.toFixed(digits));
 
 export function printRatioTable(table) {
