@@ -1,5 +1,5 @@
-// Measures what clients of a cluster wait over a snapshot, while a large sorted set changes all the time: on the leader,
-// and on the follower that writes the snapshot and has to copy that set first.
+// Measures what clients of a cluster wait over a snapshot, while a large sorted set changes all the time: on the
+// leader, and on the follower that writes the snapshot and has to copy that set first.
 import { execFileSync } from 'node:child_process';
 import os from 'node:os';
 import { loadBoard } from './lib/datasets.mjs';

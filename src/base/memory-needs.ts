@@ -44,8 +44,8 @@ export function fittingBytes(memoryBytes: number, snapshotter: SnapshotterBeside
 }
 
 /**
- * Returns the memory ceiling under this limit; 0 stands for none in both. `checkBytes`: memory that a snapshotter without
- * a copy of the data needs to check a snapshot, beyond its usual.
+ * Returns the memory ceiling under this limit; 0 stands for none in both. `checkBytes`: memory that a snapshotter
+ * without a copy of the data needs to check a snapshot, beyond its usual.
  */
 export function ceilingBytesOf(limitBytes: number, snapshotter: SnapshotterBeside, checkBytes = 0): number {
   if (limitBytes === 0) return 0;

@@ -2,7 +2,7 @@
 import type { ChunkAnswer, ChunkRequest } from '../base/interfaces/snapshot-chunks.ts';
 
 export interface LiveSnapshotWriter {
-  /** Calls `done` with the answer, now or later. Returns false, and does nothing, if the request is for a stored snapshot. */
+  /** Calls `done` with the answer, now or later. Returns false, and does nothing, for a stored snapshot. */
   answers(request: ChunkRequest, done: (answer: ChunkAnswer) => void): boolean;
   /** Called before an entry's records are applied. */
   beginEntry(entry: Uint8Array): void;

@@ -29,8 +29,8 @@ export interface SnapshotInstaller {
   /** Restores the newest snapshot that ends at `base` or later, retrying until there is one. Calls `done` later. */
   start(base: LogBase, done: (machine: Machine) => void): void;
   /**
-   * Restores this snapshot; calls `done` later, with the machine or the reason for failure. If it has no room, it checks
-   * the snapshot's files, and then calls `makeRoom`.
+   * Restores this snapshot; calls `done` later, with the machine or the reason for failure. If it has no room, it
+   * checks the snapshot's files, and then calls `makeRoom`.
    */
   restore(snapshot: SnapshotReference, done: (result: Machine | string) => void, makeRoom: MakeRoom): void;
   /** Returns a machine that has applied nothing. */

@@ -3,8 +3,10 @@
 import { createCipheriv, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import { promisify } from 'node:util';
 import type { SpillFile } from '../base/interfaces/spill-file.ts';
 import { MiB } from '../base/limits.ts';
+import { freeGradually } from './free-gradually.ts';
 
 const NAME = 'snapshot.spill';
 /** Bytes appended between two checks of the free space. */
@@ -55,7 +57,7 @@ export class DiskSpill implements SpillFile {
     fs.fdatasync(this.#fd, (failure) => {
       this.#syncFailure ??= failure;
       this.#isSyncing = false;
-      if (this.#isClosed) this.close();
+      if (this.#isClosed) this.#free();
       else this.#sync();
     });
   }
@@ -70,10 +72,16 @@ export class DiskSpill implements SpillFile {
     if (this.#key !== undefined) target.set(this.#crypt(target, from));
   }
 
-  /** Closes on another thread: freeing gigabytes takes the kernel a while. A failed close loses nothing. */
   close(): void {
+    if (this.#isClosed) return;
     this.#isClosed = true;
-    if (!this.#isSyncing) fs.close(this.#fd, () => undefined);
+    if (!this.#isSyncing) this.#free();
+  }
+
+  /** A failure loses nothing: the content is no longer needed, and closing frees what truncating has left. */
+  #free(): void {
+    const close = (): void => fs.close(this.#fd, () => undefined);
+    freeGradually(this.#length, (length) => promisify(fs.ftruncate)(this.#fd, length)).then(close, close);
   }
 
   #checkRoom(): void {

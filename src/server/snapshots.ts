@@ -252,7 +252,10 @@ export class Snapshots implements SnapshotApi {
     return false;
   }
 
-  /** Report to show. Prefers snapshotters that report, then those that work, then those without a fault, then the furthest archive. */
+  /**
+   * Report to show. Prefers snapshotters that report, then those that work, then those without a fault, then the
+   * furthest archive.
+   */
   get #best(): ReceivedReport | undefined {
     let best: ReceivedReport | undefined;
     for (const received of this.#received.values()) {

@@ -311,8 +311,8 @@ export class SnapshotterRun {
   // Tasks of the run.
 
   /**
-   * Has the snapshot of the start published, in case an earlier run ended before that, or replaced if it is damaged. The
-   * archive does not wait for this: reading a large snapshot takes minutes.
+   * Has the snapshot of the start published, in case an earlier run ended before that, or replaced if it is damaged.
+   * The archive does not wait for this: reading a large snapshot takes minutes.
    */
   async #checkFirst(): Promise<never> {
     if (this.#first !== undefined) {

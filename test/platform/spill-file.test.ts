@@ -1,5 +1,6 @@
 import fs from 'node:fs';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { MiB } from '../../src/base/limits.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { DiskSpill } from '../../src/platform/spill-file.ts';
 import { freshSeed } from '../lib/seeds.ts';
@@ -34,4 +35,17 @@ test('a spill file leaves the last of the disk to the log', () => {
   const spill = new DiskSpill({ dir: tempDir(), isEncrypted: false, leave: { share: 2, bytesMax: Infinity } });
   expect(() => spill.append(new Uint8Array(1))).toThrow(/MiB are reserved for the log; free some space/);
   spill.close();
+});
+
+test('a closed spill file is freed in steps, and its descriptor once', async () => {
+  const truncate = vi.spyOn(fs, 'ftruncate');
+  const close = vi.spyOn(fs, 'close');
+  onTestFinished(() => void vi.restoreAllMocks());
+  const spill = new DiskSpill({ dir: tempDir(), isEncrypted: false, leave: LEAVE });
+  spill.append(new Uint8Array(7 * MiB));
+  spill.close();
+  spill.close();
+  await vi.waitUntil(() => close.mock.calls.length > 0, 60_000);
+  expect(truncate.mock.calls.map(([, length]) => length)).toEqual([5 * MiB, 3 * MiB, MiB]);
+  expect(close).toHaveBeenCalledTimes(1);
 });

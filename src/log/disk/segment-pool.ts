@@ -11,6 +11,7 @@ import { setTimeout as after } from 'node:timers/promises';
 import { assert, must } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
+import { freeGradually } from '../../platform/free-gradually.ts';
 import { syncPath, syncPathAside } from '../../platform/fsync.ts';
 import { isOutOfDescriptors } from '../../platform/open-files.ts';
 import type { LogKeys } from './log-keys.ts';
@@ -28,10 +29,8 @@ const ROOM_SEGMENTS_MIN = 64;
 /** Shares of the active segment that are full when a spare for the next one is begun, and when it must be ready. */
 const BEGIN_SHARE = 0.25;
 const READY_SHARE = 0.75;
-/** Interval between checks whether a spare's next slice is due, and between freeing two parts of a segment. */
+/** Interval between checks whether a spare's next slice is due. */
 const REST_MS = 5;
-/** Bytes freed at once. Freeing blocks delays writes: by 7 to 30 ms for 16 MiB. */
-const FREED_BYTES = 2 * MiB;
 
 export interface SegmentPoolOptions {
   /** Directory of the log. */
@@ -313,14 +312,8 @@ export class SegmentPool {
     const file = await fs.promises.open(segment.path, 'r+').catch(() => undefined);
     try {
       await fs.promises.unlink(segment.path);
-      for (
-        let left = segment.bytes - FREED_BYTES;
-        file !== undefined && left > 0 && !this.#closed;
-        left -= FREED_BYTES
-      ) {
-        await file.truncate(left);
-        await after(REST_MS, undefined, { ref: false });
-      }
+      const isClosed = (): boolean => this.#closed;
+      if (file !== undefined) await freeGradually(segment.bytes, (length) => file.truncate(length), isClosed);
     } finally {
       await file?.close();
     }

@@ -53,7 +53,7 @@ export class Puller {
     this.#attempt = attempt;
   }
 
-  /** Finds a node that will begin at a checkpoint after this entry. Returns the entry that the checkpoint must follow. */
+  /** Finds a node that will begin at a checkpoint after this entry. Returns the entry that it must follow. */
   async begin(afterIndex: number): Promise<number> {
     for (;;) {
       const waiting = await this.#askAll(afterIndex);

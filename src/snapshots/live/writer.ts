@@ -34,7 +34,7 @@ const SIZES: Sizes = { chunkBytes: 64 * KiB, largeBytes: 256 * KiB };
 /** Records whose keys are looked up between two readings of the clock. */
 const RECORDS_IN_A_STEP = 64;
 const CHECK_MS = 100;
-/** Silence after which a snapshotter's attempt is given up; after the shorter one, another snapshotter may take over. */
+/** Silence after which a snapshotter's attempt is given up; after the shorter one, another may take over. */
 export const PULLER_SILENT_MS = 60_000;
 export const PULLER_REPLACED_MS = 10_000;
 

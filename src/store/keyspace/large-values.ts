@@ -1,4 +1,4 @@
-// Counts the large values of a database by their size, so that the largest is known without a search. Local to the node.
+// Counts the large values of a database by size, so that the largest is known without a search. Local to the node.
 import { MiB } from '../../base/limits.ts';
 
 /** Size from which a value counts, and the unit in which it does. */
