@@ -4,6 +4,7 @@
 //
 // Invariant, so that a fault found is the product's: a stored snapshot is of a state that the log has had.
 import { must } from '../../src/base/assert.ts';
+import { greatest } from '../../src/base/extremes.ts';
 import type { SnapshotReference } from '../../src/base/interfaces/link.ts';
 import type { LogBase } from '../../src/base/log-base.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -117,7 +118,10 @@ export class Snapshots {
     const prng = this.#prng;
     const lives = this.#lives().filter(({ machine }) => machine.bootstrapped && !machine.isOpen);
     if (lives.length === 0) return;
-    const { machine } = prng.pick(lives);
+    // Nodes that are held before a poison record need a snapshot from behind it, as a real snapshotter would make.
+    const newest = greatest(lives.map(({ machine }) => machine.appliedIndex));
+    const isCalm = this.#sim.workload.stopped;
+    const { machine } = prng.pick(isCalm ? lives.filter((life) => life.machine.appliedIndex === newest) : lives);
     const { appliedIndex: index, appliedTerm: term } = machine;
     const writer = new SnapshotWriter(machine, 0);
     const rdb: Uint8Array[] = [];
