@@ -168,8 +168,7 @@ export class SnapshotWriter {
     if (facts[Fact.flags] !== -1)
       this.#items.add(database, position, facts[Fact.flags]!, facts[Fact.cas]!, facts[Fact.marks]!);
     const version = this.#recent(facts[Fact.version]!);
-    // At most two numbers: index and record.
-    if (version !== 0) this.#keyVersions.add(database, position, ...this.#numbersOf(version));
+    if (version !== 0) this.#keyVersions.add(database, position, ...this.#numbersOf(version)); // at most 2: index, record
   };
 
   #absentVersionsOf(keyspace: Keyspace): Uint8Array {
