@@ -139,12 +139,7 @@ async function measureRedis(peers, data) {
   try {
     // A rewrite of the append-only file would fork too, and refuse the BGSAVE.
     await peer.control.call('CONFIG', 'SET', 'auto-aof-rewrite-percentage', '0');
-    return await measure(
-      peer,
-      [peer.pid, ...peer.replicas.map(({ pid }) => pid)],
-      true,
-      data,
-    );
+    return await measure(peer, [peer.pid, ...peer.replicas.map(({ pid }) => pid)], true, data);
   } finally {
     await peers.stop(peer);
   }
