@@ -31,6 +31,9 @@ const RESTART_MS = 700;
 const NEEDS_OPERATOR = /a client may have been told|has left the cluster|within an hour/;
 /** Time without a decision after which the operator steps in. */
 const OPERATOR_MS = 3000;
+/** Time after the faults in which retries may come far sooner than a real node's, and so leave no time for a decision. */
+const RACING_MS = 10_000;
+const CALM_RETRY_MS = 1000;
 /** Election timeouts after which a node opens its ports if no other member serves, as in src/node/node.ts. */
 const PATIENCE_ELECTIONS = 4;
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
@@ -53,6 +56,8 @@ export class FatalRecords {
   #nextMs = 1000;
   #undecided = '';
   #undecidedMs = 0;
+  /** Time at which the faults ended. */
+  #calmMs: number | undefined;
   /** Times at which records first needed the operator. Retries may change the leader all the time. */
   readonly #askedMs = new Map<string, number>();
 
@@ -163,6 +168,8 @@ export class FatalRecords {
    */
   operate(): void {
     const { nodes, scheduler, history } = this.#sim;
+    this.#calmMs ??= scheduler.nowMs;
+    if (scheduler.nowMs - this.#calmMs > RACING_MS) this.retryPauseMs = Math.max(this.retryPauseMs, CALM_RETRY_MS);
     const leader = nodes.find(({ life }) => life?.cell.current.selfIsLeader === true)?.life;
     const state = leader?.consensus.poison?.state;
     const at: LogPlace | undefined = state?.at;
