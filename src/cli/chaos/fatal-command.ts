@@ -1,6 +1,7 @@
 // Writes a command that ends every node that applies it, as a fault in the product could. Restarts the nodes, as a
 // service manager does, until they agree to refuse it.
 import { setTimeout as pause } from 'node:timers/promises';
+import { greatest } from '../../base/extremes.ts';
 import { errorOf, RespClient } from '../../node/resp-client.ts';
 import type { Member } from './client.ts';
 import { NotDone, until } from './member-faults.ts';
@@ -10,10 +11,16 @@ const DECISION_MS_MAX = 90_000;
 const POLL_MS = 250;
 const ANSWER_MS_MAX = 1000;
 
-/** Reads before which poison record a node has stopped; undefined: it does not answer. */
-async function poisonAt(
-  member: Member,
-): Promise<{ readonly at: string; readonly reason: string; readonly refused: number } | undefined> {
+interface Standing {
+  /** Place of the poison record before which the node has stopped; empty: none. */
+  readonly at: string;
+  readonly reason: string;
+  readonly appliedIndex: number;
+  readonly lastIndex: number;
+}
+
+/** Returns undefined if the node does not answer. */
+async function poisonAt(member: Member): Promise<Standing | undefined> {
   try {
     const info = await RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) =>
       client.askText('INFO', 'raft'),
@@ -22,7 +29,8 @@ async function poisonAt(
     return {
       at: field('raft_held_at'),
       reason: field('raft_held_reason'),
-      refused: Number(field('raft_refused_records')),
+      appliedIndex: Number(field('raft_applied_index')),
+      lastIndex: Number(field('raft_last_index')),
     };
   } catch {
     return undefined;
@@ -35,20 +43,22 @@ export async function writeFatalCommand(nodes: ChaosNodes, kind: string): Promis
   const isOver = new Promise<'over'>((resolve) => {
     end = () => resolve('over');
   });
+  let hasEndedNode = false;
   const keepers = nodes.members.map(async (_, node) => {
-    while ((await Promise.race([nodes.ended(node), isOver])) !== 'over') nodes.start(node);
+    while ((await Promise.race([nodes.ended(node), isOver])) !== 'over') {
+      hasEndedNode = true;
+      nodes.start(node);
+    }
   });
   try {
-    let before = 0;
     await until('a leader that takes the command', async () => {
       const leader = nodes.members[(await nodes.leader()) ?? -1];
       const poison = leader && (await poisonAt(leader));
       if (leader === undefined || poison === undefined) return false;
-      before = poison.refused;
-      // `before` makes each command different, since a refused one is not accepted again.
-      return mayBeLogged(leader, ['DEBUG', 'RECORD', kind, '', String(before)]);
+      // The index makes each command different, since a refused one is not accepted again.
+      return mayBeLogged(leader, ['DEBUG', 'RECORD', kind, '', String(poison.lastIndex)]);
     });
-    await untilPast(nodes, before);
+    await untilPast(nodes, () => hasEndedNode);
   } finally {
     end();
     await Promise.all(keepers);
@@ -67,10 +77,19 @@ function mayBeLogged(member: Member, words: readonly string[]): Promise<boolean>
   });
 }
 
-async function untilPast(nodes: ChaosNodes, before: number): Promise<void> {
+/**
+ * Once the command has ended a node it is in the log, and only a refusal lets nodes apply the log to its end. The number
+ * of refusals would not tell: those behind a snapshot are forgotten.
+ */
+async function untilPast(nodes: ChaosNodes, hasEndedNode: () => boolean): Promise<void> {
+  let endIndex: number | undefined;
   for (const untilMs = performance.now() + DECISION_MS_MAX; performance.now() < untilMs; await pause(POLL_MS)) {
+    if (!hasEndedNode()) continue;
     const all = await Promise.all(nodes.serving.map(poisonAt));
-    if (all.every((poison) => poison !== undefined && poison.at === '' && poison.refused > before)) return;
+    if (all.every((poison) => poison !== undefined)) {
+      const end = (endIndex ??= greatest(all.map(({ lastIndex }) => lastIndex)));
+      if (all.every(({ at, appliedIndex }) => at === '' && appliedIndex >= end)) return;
+    }
     // After some refusals within an hour, the members leave the next to an operator.
     const stuck = all.find((poison) => poison?.reason.includes('within an hour'));
     const [entry = '', record = ''] = stuck?.at.split(' ') ?? [];
