@@ -9,7 +9,7 @@ import { Harness } from './harness.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 
 /** Seeds that failed once. */
-const REGRESSIONS: readonly number[] = [];
+const REGRESSIONS: readonly number[] = [3014649693];
 const COMMANDS_PER_SEED = 12_000;
 const FRESH_SEEDS = 2;
 /** As on both sides: low, so that sets of all forms are about. */
@@ -83,6 +83,8 @@ class Stream {
     const command = random.pick(this.#makers)();
     if (random.chance(0.01)) command.push(random.pick(['x', 'COUNT', '']));
     if (random.chance(0.01) && command.length > 1) command.pop();
+    // After subtracting several sets the encoding may differ (docs/compatibility.md), so both sides choose it anew.
+    if (command[0] === 'SDIFFSTORE' && command.length > 4) this.#queued.push(['SUNIONSTORE', command[1]!, command[1]!]);
     if (random.chance(0.2)) command[0] = String(command[0]).toLowerCase();
     return command;
   }
