@@ -11,7 +11,8 @@ import { DataPeak, type SourceInUse, sourceFor } from './snapshot-source.ts';
 const DROPPED_BYTES_MIN = 16 * MiB;
 /** Memory for each byte of an RDB file, as a guess on the safe side. */
 const LOADED_PER_FILE_BYTE = 2;
-const SEGMENTS_FILL_MAX = 0.9;
+/** Share of the segments from which memory is short. It lies above what writes may fill, which freeing lags behind. */
+const SEGMENTS_SHORT = 0.9;
 /** Interval at which the control group is read again, since a container may be resized while it runs. */
 const READ_MS = 10_000;
 const SAMPLE_MS = 250;
@@ -49,7 +50,7 @@ export class NodeMemory {
   /** Returns true if the keyspace, with all that it has not freed yet, takes more than it may. */
   readonly isShort = (): boolean => {
     const { segmentUsedBytes, segmentBytesMax } = this.#machine.keyspace;
-    return !this.#hasRoom(0) || segmentUsedBytes > SEGMENTS_FILL_MAX * segmentBytesMax;
+    return !this.#hasRoom(0) || segmentUsedBytes > SEGMENTS_SHORT * segmentBytesMax;
   };
 
   /** Returns true if the present data must go before a snapshot with an RDB file of this size is loaded. */

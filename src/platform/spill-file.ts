@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import type { SpillFile } from '../base/interfaces/spill-file.ts';
 import { MiB } from '../base/limits.ts';
 import { freeGradually } from './free-gradually.ts';
+import { writeAll } from './write-all.ts';
 
 const NAME = 'snapshot.spill';
 /** Bytes appended between two checks of the free space. */
@@ -44,8 +45,7 @@ export class DiskSpill implements SpillFile {
   append(bytes: Uint8Array): void {
     if (this.#length - this.#checkedLength >= CHECK_BYTES) this.#checkRoom();
     const stored = this.#crypt(bytes, this.#length);
-    for (let at = 0; at < stored.length;)
-      at += fs.writeSync(this.#fd, stored, at, stored.length - at, this.#length + at);
+    writeAll(this.#fd, stored, this.#length);
     this.#length += stored.length;
     this.#sync();
   }

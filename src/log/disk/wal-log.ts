@@ -28,6 +28,7 @@ import { LOG_START, type LogBase } from '../../base/log-base.ts';
 import { LogShape } from '../../base/log-shape.ts';
 import type { HardState, LogAppend, LogStore } from '../../base/interfaces/log-store.ts';
 import { isOutOfDescriptors } from '../../platform/open-files.ts';
+import { writeAll } from '../../platform/write-all.ts';
 import { encoded, type EntryForm } from './entry-form.ts';
 import type { EntryPlaces } from './entry-places.ts';
 import { LogKeys } from './log-keys.ts';
@@ -38,7 +39,7 @@ import { FRAME_HEADER_BYTES, FrameFlag, NO_VALUES, aligned, bareFrame, headBytes
 import type { FrameState } from './wal-frame.ts';
 import { recoverLog } from './wal-recovery.ts';
 import type { RecoveredLog } from './wal-recovery.ts';
-import { SEGMENT_HEADER_BYTES, createLogDirectory, isOutOfRoom, writeAll } from './wal-segment.ts';
+import { SEGMENT_HEADER_BYTES, createLogDirectory, isOutOfRoom } from './wal-segment.ts';
 import type { LogIdentity, Segment } from './wal-segment.ts';
 
 const SEGMENT_BYTES = 16 * MiB;

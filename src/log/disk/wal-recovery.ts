@@ -21,6 +21,7 @@ import { KiB, MiB } from '../../base/limits.ts';
 import type { LogBase } from '../../base/log-base.ts';
 import { LogShape } from '../../base/log-shape.ts';
 import { readUint32 } from '../../base/uint.ts';
+import { writeAll } from '../../platform/write-all.ts';
 import { EntryPlaces } from './entry-places.ts';
 import { isKeyError, type LogKeys } from './log-keys.ts';
 import { SealedFile, SegmentReader } from './segment-reader.ts';
@@ -42,7 +43,6 @@ import {
   removeUnfinished,
   segmentPath,
   segmentPlaces,
-  writeAll,
 } from './wal-segment.ts';
 import type { LogIdentity, Segment } from './wal-segment.ts';
 

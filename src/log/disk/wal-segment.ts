@@ -22,6 +22,7 @@ import { crc32 } from '../../base/crc32.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
 import { SLICE_BYTES, syncPath } from '../../platform/fsync.ts';
+import { writeAll } from '../../platform/write-all.ts';
 import { type EntryForm, plainForm, KEY_PART_BYTES } from './entry-form.ts';
 import type { LogKeys } from './log-keys.ts';
 import { DIRECT_BLOCK_BYTES, alignedFor } from './wal-direct.ts';
@@ -91,12 +92,6 @@ function headerOf(place: number, salt: Uint8Array, bytes: number, identity: LogI
   if (form.keyPart !== undefined) header.set(form.keyPart, KEY_PART_AT);
   writeUint32(header, 0, crc32(header, 4));
   return header;
-}
-
-/** Writes all of `bytes` at `at`; a single write may take fewer than it is given. */
-export function writeAll(fd: number, bytes: Uint8Array, at: number): void {
-  for (let written = 0; written < bytes.length;)
-    written += fs.writeSync(fd, bytes, written, bytes.length - written, at + written);
 }
 
 /** Creates an empty segment of `bytes` at once, durable on return. */
