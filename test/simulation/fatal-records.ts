@@ -45,6 +45,8 @@ export class FatalRecords {
   readonly counts = { 'fatal records': 0, 'ended processes': 0, 'refused by an operator': 0 };
   /** First pause before a node tries a record again. Often so short that retries race with the members' decision. */
   retryPauseMs: number;
+  /** Time at which the latest record first crashed a node. One that waited in the log is a fault that begins only then. */
+  struckMs = 0;
   /** Plans by name, with the deaths of each node so far, and the entry at which it has applied the record. */
   readonly #plans = new Map<string, Plan & Readonly<Record<'died' | 'appliedAt', Map<number, number>>>>();
   /** Lives whose client ports are open. */
@@ -122,6 +124,7 @@ export class FatalRecords {
     if (plan === undefined) return;
     if (plan.nodes?.includes(id) === false || died === plan.deaths)
       return void plan.appliedAt.set(id, life.machine.appliedIndex + 1);
+    if (plan.died.size === 0) this.struckMs = this.#sim.scheduler.nowMs;
     plan.died.set(id, died + 1);
     this.counts['ended processes']++;
     this.#sim.note(`${name} ends the process of node ${id} by a ${plan.how}`);

@@ -406,9 +406,9 @@ export class Simulator {
 
   /** Runs until `condition` holds, and fails if that takes longer than `limitMs`. */
   #await(what: string, limitMs: number, condition: () => boolean): void {
-    const deadlineMs = this.scheduler.nowMs + limitMs;
+    const startMs = this.scheduler.nowMs;
     while (!condition()) {
-      if (this.scheduler.nowMs >= deadlineMs)
+      if (this.scheduler.nowMs >= Math.max(startMs, this.fatal.struckMs) + limitMs)
         throw new Violation('liveness', `after ${limitMs} ms without faults: ${what}; ${this.#state()}`);
       this.fatal.operate();
       this.#runUntil(this.scheduler.nowMs + 20);
