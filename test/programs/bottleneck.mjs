@@ -9,6 +9,9 @@ await program('bottleneck (two limiters, one limit)', async () => {
       maxConcurrent: 2,
       minTime: 10,
       timeout: 120_000,
+      // A limiter that is a second late gets 1970 as the time when it was last seen, and is forgotten. It cannot register
+      // again, since it does not expect the `ERR` before UNKNOWN_CLIENT that Redis has sent since 7.0.
+      clientTimeout: 2 * Date.now(),
     });
   const both = [limiter(), limiter()];
   for (const one of both) {

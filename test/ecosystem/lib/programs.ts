@@ -46,5 +46,5 @@ export async function expectToWork(
     error.code === 'ENOENT' ? { code: 0, output: `skipped: ${error.message}` } : Promise.reject(error),
   );
   if (outcome.output.startsWith('skipped')) context.skip(outcome.output);
-  expect(outcome).toEqual({ code: 0, output: expect.stringMatching(/^ok /m) as string });
+  expect(outcome, outcome.output).toEqual({ code: 0, output: expect.stringMatching(/^ok /m) as string });
 }
