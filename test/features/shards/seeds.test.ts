@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { SlotSet } from '../../../src/base/slot-set.ts';
-import { ORIGINS_SINCE } from '../../../src/commands/stamps.ts';
+import { ORIGINS_SINCE, STAMPS_SINCE } from '../../../src/commands/stamps.ts';
 import { itemText } from '../../../src/features/shards/machine/common-items.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { CommonItems } from '../../../src/features/shards/server/common-items.ts';
@@ -127,6 +127,18 @@ test.each(
   await sharing.settle();
   expect([itemsOf(a), itemsOf(b), b.server.accounts.isOpen]).toEqual([AS_RUNNING, AS_RUNNING, false]);
   expect(reloaded(b.machine).digest()).toEqual(b.machine.digest());
+});
+
+test('a newcomer logs no items in vain while a missing member keeps its machine version too low, and takes all afterwards', async () => {
+  const [sharing] = await Sharing.running();
+  const b = sharing.start('b', JOINING, { version: STAMPS_SINCE - 1 });
+  await sharing.settle();
+  const { appliedIndex } = b.machine;
+  await sharing.settle();
+  expect(b.machine.appliedIndex).toBe(appliedIndex);
+  b.othersRun(MACHINE_VERSION);
+  await sharing.settle();
+  expect(itemsOf(b)).toEqual(AS_RUNNING);
 });
 
 test('a shard that was started first, and has waited for the cluster to become a shard, is the newcomer', async () => {

@@ -13,7 +13,14 @@
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { DEFAULT_USER, type UserState } from '../../../commands/acl/user.ts';
-import { isEarlier, ITEM_KINDS, type ItemKind, type Origin, ORIGINS_SINCE } from '../../../commands/stamps.ts';
+import {
+  isEarlier,
+  ITEM_KINDS,
+  type ItemKind,
+  type Origin,
+  ORIGINS_SINCE,
+  STAMPS_SINCE,
+} from '../../../commands/stamps.ts';
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -152,7 +159,8 @@ export class CommonItems {
     const { digest } = this;
     if (digest !== this.#announced) this.#others.announce();
     this.#announced = digest;
-    if (this.#isBusy || nowMs < this.#retryMs) return;
+    // A new cluster has no SHARDTAKE until all its members have told their versions.
+    if (this.#isBusy || nowMs < this.#retryMs || engine.machine.version < STAMPS_SINCE) return;
     if (this.#hadOrigins !== this.#hasOrigins) this.#taken.clear();
     this.#hadOrigins = this.#hasOrigins;
     const origin = this.#ownOrigin();
