@@ -1,9 +1,8 @@
 // Arguments of any length and in any number: no command throws for them, or takes more than linear time. Where that is
 // tested by the time, the limit is a hundred times what it takes, and a tenth of what the fault took.
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { ReplyWriter } from '../../src/resp/reply-writer.ts';
+import { collectGarbage } from '../lib/garbage.ts';
 import { type Argument, Harness } from './harness.ts';
 
 /** Milliseconds of this process's processor time. */
@@ -13,9 +12,6 @@ function processorMs(run: () => void): number {
   const { user, system } = process.cpuUsage(before);
   return (user + system) / 1000;
 }
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
 
 /** Bytes of the JavaScript heap that the command holds when it begins its reply. */
 function heapHeldBy(harness: Harness, words: readonly Argument[]): number {

@@ -76,8 +76,9 @@ export class PeerLink {
 
   /**
    * Messages with a body that are not yet wholly in the socket: #queue from #queueAt on; the first may be partly sent.
+   * Earlier slots are empty, since the queue to a slow peer may not drain for long.
    */
-  #queue: BulkEncoder[] = [];
+  #queue: (BulkEncoder | undefined)[] = [];
   #queueAt = 0;
   /** Sum of bytesLeft over the queue. */
   #queueBytes = 0;
@@ -341,7 +342,7 @@ export class PeerLink {
 
   #dequeue(): void {
     this.#queueBytes -= PEER_FRAME_HEADER_BYTES;
-    this.#queueAt++;
+    this.#queue[this.#queueAt++] = undefined;
     if (this.#queueAt === this.#queue.length) this.#queue.length = 0;
     else if (this.#queueAt >= 1024) this.#queue.splice(0, this.#queueAt);
     else return;

@@ -6,6 +6,7 @@ import type { PeerAddress } from '../../../src/base/interfaces/transport.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { encodeMessage } from '../../../src/log/peers/peer-frame.ts';
 import { clusterSecretWarning, PENDING_MAX, timingsFor } from '../../../src/log/peers/tcp-peers.ts';
+import { collectGarbage } from '../../lib/garbage.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import {
   addressBook,
@@ -206,6 +207,30 @@ describe('two nodes', () => {
     await until(() => !a.up.has(2) || a.transport.queuedBytes(2) === 0, 'the old queue goes');
     await until(() => a.up.has(2), 'it connects again');
     await getsThrough(a, b, 2, 'on');
+  });
+
+  test('a queue that never gets empty does not keep the bodies that have left', async () => {
+    const [a, b] = await pair(
+      { timings: { ...TIMINGS, idleTimeoutMs: 60_000 } },
+      { timings: { ...TIMINGS, idleTimeoutMs: 60_000 } },
+    );
+    await bothUp(a, b);
+    const send = (): WeakRef<Uint8Array> => {
+      const body = new Uint8Array(MiB);
+      a.send(2, 'bulk', [body]);
+      return new WeakRef(body);
+    };
+    // The kernel's buffers take some of these at once, so the last is the one that has waited in the queue.
+    const last = Array.from({ length: 24 }, send).at(-1)!;
+    a.send(2, 'long', [new Uint8Array(64 * MiB)]);
+    let seen: unknown;
+    b.message = (_from, _head, body) => {
+      if (b.received.push({ from: 1, head: '', body }) !== 24) return;
+      collectGarbage();
+      seen = { isQueued: a.transport.queuedBytes(2) > 0, isKept: last.deref() !== undefined };
+    };
+    await until(() => seen !== undefined, 'they arrive');
+    expect(seen).toEqual({ isQueued: true, isKept: false });
   });
 
   test('a message over the limits is dropped with a log line', async () => {

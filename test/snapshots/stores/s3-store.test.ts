@@ -2,20 +2,16 @@
 // test with: it stores the bytes that the SDK sends, and refuses what is signed wrongly.
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { readObject } from '../../../src/base/interfaces/object-store.ts';
 import { PART_BYTES_MIN, openS3Store } from '../../../src/snapshots/stores/s3-store.ts';
 import type { S3Store, S3StoreOptions } from '../../../src/snapshots/stores/s3-store.ts';
+import { collectGarbage } from '../../lib/garbage.ts';
 import { content, inChunks, keysOf, refusal, sha256 } from './content.ts';
 import { FaultProxy } from './fault-proxy.ts';
 import type { Fault, SeenRequest } from './fault-proxy.ts';
 import { CREDENTIALS, makeBucket, rawClient, startSwift, swiftMissing } from './swift-server.ts';
 import type { SwiftServer } from './swift-server.ts';
-
-setFlagsFromString('--expose-gc');
-const collect = runInNewContext('gc') as () => void;
 
 const LARGE = content(PART_BYTES_MIN + 1000, 7);
 const LARGER = content(2 * PART_BYTES_MIN + 1000, 7);
@@ -280,7 +276,7 @@ describe.skipIf(swiftMissing !== undefined)(
       const peak = { bytes: 0 };
       // Garbage is collected before each look: that of earlier tests would otherwise count, with either sign.
       const liveBytes = (): number => {
-        collect();
+        collectGarbage();
         return process.memoryUsage().arrayBuffers;
       };
       const before = liveBytes();
