@@ -30,7 +30,7 @@ export const PEER_MESSAGE_BYTES_MAX = ENTRY_BYTES_MAX + 1 * MiB;
 /** Uncommitted bytes in the leader's log above which proposals are refused. Sockets stop being read long before. */
 export const UNCOMMITTED_BYTES_MAX = 256 * MiB;
 /** Most bytes of entries sent from consensus to the engine and not applied yet. */
-export const APPLY_WINDOW_BYTES = 64 * MiB;
+export const APPLY_WINDOW_BYTES = 16 * MiB;
 /** Most of these bytes in one message, unless its first entry alone is larger. */
 export const COMMITTED_MESSAGE_BYTES_MAX = 1 * MiB;
 /**
