@@ -16,29 +16,69 @@ export interface GroupLimits {
 export function groupLimits(pid: number | 'self' = 'self', root = '/'): GroupLimits {
   let memoryBytes = Infinity;
   let cpus = Infinity;
-  for (const line of textOf(root, `proc/${pid}/cgroup`).split('\n')) {
-    const [, names, group] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? [];
-    // A group outside this process's namespace is not below the mounted one.
-    if (names === undefined || group === undefined || group.split('/').includes('..')) continue;
-    const controllers = names.split(',');
-    let inherited: string | undefined;
-    for (const folder of foldersOf(path.join(root, 'sys/fs/cgroup', names), group)) {
-      if (names === '') {
-        const [quota, period] = textOf(folder, 'cpu.max').split(' ');
-        memoryBytes = Math.min(memoryBytes, limitOf(textOf(folder, 'memory.max')));
-        cpus = Math.min(cpus, shareOf(quota, period));
-      }
-      if (controllers.includes('memory')) {
-        // A container does not see its parent groups, but version 1 tells their lowest limit. Only the innermost
-        // group is asked, since the kernel sums the statistics of all groups below.
-        inherited ??= /^hierarchical_memory_limit (\d+)$/m.exec(textOf(folder, 'memory.stat'))?.[1];
-        memoryBytes = Math.min(memoryBytes, limitOf(textOf(folder, 'memory.limit_in_bytes')), limitOf(inherited));
-      }
-      if (controllers.includes('cpu'))
-        cpus = Math.min(cpus, shareOf(textOf(folder, 'cpu.cfs_quota_us'), textOf(folder, 'cpu.cfs_period_us')));
-    }
+  for (const group of groupsOf(pid, root)) {
+    const { controllers, folder } = group;
+    memoryBytes = Math.min(memoryBytes, memoryLimitOf(group));
+    if (controllers.includes('')) {
+      const [quota, period] = textOf(folder, 'cpu.max').split(' ');
+      cpus = Math.min(cpus, shareOf(quota, period));
+    } else if (controllers.includes('cpu'))
+      cpus = Math.min(cpus, shareOf(textOf(folder, 'cpu.cfs_quota_us'), textOf(folder, 'cpu.cfs_period_us')));
   }
   return { memoryBytes, cpus };
+}
+
+/**
+ * Returns the memory that this process can take before one of its groups is at its limit. The page cache counts as
+ * free, since the kernel gives it back.
+ */
+export function groupSpareBytes(root = '/'): number {
+  let spareBytes = Infinity;
+  for (const group of groupsOf('self', root)) {
+    const limitBytes = memoryLimitOf(group);
+    if (limitBytes === Infinity) continue;
+    const usedBytes =
+      statisticOf(group, group.controllers.includes('') ? 'anon' : 'total_rss') ?? process.memoryUsage.rss();
+    spareBytes = Math.min(spareBytes, limitBytes - Number(usedBytes));
+  }
+  return spareBytes;
+}
+
+interface Group {
+  /** Version 2 has one, without a name. */
+  readonly controllers: readonly string[];
+  readonly folder: string;
+  readonly isInnermost: boolean;
+}
+
+function groupsOf(pid: number | 'self', root: string): Group[] {
+  return textOf(root, `proc/${pid}/cgroup`)
+    .split('\n')
+    .flatMap((line) => {
+      const [, names, group] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? [];
+      // A group outside this process's namespace is not below the mounted one.
+      if (names === undefined || group === undefined || group.split('/').includes('..')) return [];
+      return foldersOf(path.join(root, 'sys/fs/cgroup', names), group)
+        .filter((folder) => fs.existsSync(folder))
+        .map((folder, i) => ({ controllers: names.split(','), folder, isInnermost: i === 0 }));
+    });
+}
+
+function memoryLimitOf(group: Group): number {
+  const { controllers, folder, isInnermost } = group;
+  if (controllers.includes('')) return limitOf(textOf(folder, 'memory.max'));
+  if (!controllers.includes('memory')) return Infinity;
+  // A container does not see its parent groups, but version 1 tells their lowest limit. Only the innermost group is
+  // asked, since the kernel sums the statistics of all groups below.
+  const inherited = isInnermost ? statisticOf(group, 'hierarchical_memory_limit') : undefined;
+  return Math.min(limitOf(textOf(folder, 'memory.limit_in_bytes')), limitOf(inherited));
+}
+
+function statisticOf({ folder }: Group, name: string): string | undefined {
+  const line = textOf(folder, 'memory.stat')
+    .split('\n')
+    .find((each) => each.startsWith(`${name} `));
+  return line?.slice(name.length + 1);
 }
 
 /** Returns a reader of this process's memory limit; 0: none below the machine's memory. */
