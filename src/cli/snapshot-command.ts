@@ -92,10 +92,12 @@ function takeSnapshot(catalog: Catalog, words: string[]): SoundSnapshot {
   const found = text === undefined ? sound[0] : sound.find(({ index }) => index === Number(text));
   if (found !== undefined) return found;
   const there = sound.map(({ index }) => index).join(', ') || 'none';
-  const broken = catalog.snapshots.find((one: StoredSnapshot) => one.index === Number(text))?.fault;
+  const isMeant = (one: StoredSnapshot): boolean =>
+    text === undefined ? hasManifest(one) : one.index === Number(text);
+  const broken = catalog.snapshots.findLast(isMeant)?.fault;
   throw new OperationalError(
     'SNAPSHOT',
-    `there is no complete snapshot${text === undefined ? '' : ` at index ${text}${broken === undefined ? '' : ` (${broken})`}`}; ` +
+    `there is no complete snapshot${text === undefined ? '' : ` at index ${text}`}${broken === undefined ? '' : ` (${broken})`}; ` +
       `available: ${there}`,
   );
 }

@@ -72,6 +72,7 @@ test.runIf(process.platform === 'linux')(
     await (await cluster.leader()).ask('FLUSHALL');
     await until('a second snapshot', async () => (await (await cluster.leader()).ask('SAVE')) === 'OK');
     await verified(store, '--key-file', keyFile);
+    expect((await runHoldfast(['snapshot', 'verify', '--from', store])).output).toContain('use --key-file');
   },
 );
 
