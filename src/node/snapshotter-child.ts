@@ -3,6 +3,7 @@
 // JSON on it carry logins and TLS directives changed by CONFIG SET: on a command line, everyone could read a password.
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Logger } from '../base/interfaces/logger.ts';
+import { MiB } from '../base/limits.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import { MAIN } from './parent.ts';
 import type { SourceInUse } from './snapshot-source.ts';
@@ -14,6 +15,11 @@ const PAUSE_MS_MAX = 300_000;
 /** Running time after which a restart is quick again. */
 const HEALTHY_MS = 300_000;
 const SOURCE_POLL_MS = 250;
+/**
+ * Makes glibc give large buffers back to the system. By default it raises this threshold to the largest that was freed,
+ * and then keeps some tens of MiB that the memory ceiling has no room for.
+ */
+const MALLOC = { MALLOC_MMAP_THRESHOLD_: String(MiB) };
 
 /** Returns where snapshots should come from now; undefined: that is not known yet. */
 export type ChooseSource = (present: SourceInUse | undefined) => SourceInUse | undefined;
@@ -63,7 +69,7 @@ export class SnapshotterChild {
     const startedMs = performance.now();
     const child = spawn(process.execPath, [MAIN, 'snapshotter', ...this.#args, '--snapshot-source', source], {
       stdio: ['pipe', 'inherit', 'inherit'],
-      env: { ...process.env, [CHILD_VARIABLE]: String(process.pid) },
+      env: { ...MALLOC, ...process.env, [CHILD_VARIABLE]: String(process.pid) },
     });
     this.#child = child;
     child.stdin.on('error', () => {});

@@ -6,7 +6,7 @@
 // - A `maxmemory` at or below the ceiling rules alone: writes that wait for evictions must not be refused.
 import { MiB } from '../base/limits.ts';
 import { ceilingBytesOf, neededBytes, snapshotterBeside } from '../base/memory-needs.ts';
-import { LARGE_VALUE_BYTES } from '../store/keyspace/large-values.ts';
+import { LARGE_UNIT_BYTES } from '../store/keyspace/large-values.ts';
 import type { MemoryLimit } from './eviction.ts';
 import type { ServerHost } from './host.ts';
 
@@ -67,7 +67,7 @@ export class MemoryCeiling {
   get #checkBytes(): number {
     const { machine } = this.#server.engine;
     if (!machine.bootstrapped) return this.#reservedBytes;
-    return machine.keyspace.largestLoadBytes + 2 * (machine.ids.bytes - (machine.ids.bytes % LARGE_VALUE_BYTES));
+    return machine.keyspace.largestLoadBytes + 2 * (machine.ids.bytes - (machine.ids.bytes % LARGE_UNIT_BYTES));
   }
 
   get isReached(): boolean {

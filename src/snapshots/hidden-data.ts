@@ -41,6 +41,10 @@ export class HiddenReader {
     this.#reader.feed(chunk);
   }
 
+  get waitingBytes(): number {
+    return this.#reader?.waitingBytes ?? 0;
+  }
+
   /** Throws if the fields are no whole file. */
   end(): void {
     this.#reader?.end();

@@ -213,6 +213,8 @@ export interface RestoreOptions {
   readonly batchBytes?: number | undefined;
 }
 
+export type RestoreMemory = Pick<SnapshotRestore, 'usedBytes' | 'waitingBytes'>;
+
 /** Restores a machine: takes the sidecar, then the RDB file in chunks, then `end`. */
 export class SnapshotRestore {
   readonly #sidecar: Sidecar;
@@ -265,6 +267,11 @@ export class SnapshotRestore {
   /** Memory of the keys that are loaded. */
   get usedBytes(): number {
     return this.#machine.keyspace.usedBytes;
+  }
+
+  /** Bytes of a value that is loaded, by a copy, only once it is whole. */
+  get waitingBytes(): number {
+    return this.#reader.waitingBytes + this.#hidden.waitingBytes;
   }
 
   /** Gives the memory back now, if `end` is not reached or has failed. */

@@ -6,7 +6,7 @@ import { type ByteSource, type ObjectStore, readObject } from '../base/interface
 import type { MachineDefinition } from '../engine/machine/definition.ts';
 import { digestText, type Machine, MACHINE_VERSION, type MachineReport } from '../engine/machine/machine.ts';
 import { type Catalog, SCHEDULED_MARK, snapshotFolder, type StoredSnapshot } from './catalog.ts';
-import { SnapshotRestore, SnapshotWriter } from './machine-snapshot.ts';
+import { type RestoreMemory, SnapshotRestore, SnapshotWriter } from './machine-snapshot.ts';
 import type { SnapshotManifest, SnapshotPart } from './manifest.ts';
 
 export const PartName = { data: 'data', state: 'state' } as const;
@@ -154,7 +154,7 @@ export async function loadMachine(
   source: SnapshotSource,
   facts: SnapshotFacts,
   making: MachineMaking,
-  onBytes: (bytes: number, total: number, usedBytes: number) => void = () => {},
+  onBytes: (bytes: number, total: number, memory: RestoreMemory) => void = () => {},
 ): Promise<Machine> {
   const { definition, report, batchBytes } = making;
   const options = { isSummedElsewhere: false, batchBytes };
@@ -164,7 +164,7 @@ export async function loadMachine(
     for await (const chunk of await source.rdb()) {
       restore.feed(chunk);
       bytes += chunk.length;
-      onBytes(bytes, restore.bytes, restore.usedBytes);
+      onBytes(bytes, restore.bytes, restore);
     }
     return matching(restore.end(), facts);
   } catch (thrown) {

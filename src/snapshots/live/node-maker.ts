@@ -8,6 +8,7 @@ import { OperationalError } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
 import type { ChangeSignal } from '../change-signal.ts';
 import { keysOf } from '../machine-facts.ts';
+import type { RestoreMemory } from '../machine-snapshot.ts';
 import { ReplayReport } from '../replay.ts';
 import type { LogPlace } from '../same-log.ts';
 import { decodeSidecar } from '../sidecar.ts';
@@ -18,8 +19,13 @@ import { LogTracker } from './log-tracker.ts';
 import { Puller, type SnapshotNodes } from './puller.ts';
 
 export const CHECK_BATCH_BYTES = 8 * MiB;
-/** Memory that the check of a large value leaves to the machine: little, since no log is compacted without it. */
-const LAST_BYTES = 64 * MiB;
+/**
+ * Memory that the check of a large value leaves to the machine. It is little, since no log is compacted without the
+ * check, and a node at its memory ceiling leaves room for the value and no more.
+ */
+const LAST_BYTES = 2 * CHECK_BATCH_BYTES;
+/** Largest value that is loaded without a look at the free memory. */
+const UNCHECKED_BYTES_MAX = 16 * MiB;
 
 export class NodeMaker implements SnapshotMaker {
   readonly #options: SnapshotterOptions;
@@ -89,10 +95,10 @@ export class NodeMaker implements SnapshotMaker {
     const making = { definition, report: new ReplayReport(logger), batchBytes: CHECK_BATCH_BYTES };
     const checkRoom = this.#roomCheck();
     try {
-      const machine = await loadMachine(source, facts, making, (bytes, total, usedBytes) => {
+      const machine = await loadMachine(source, facts, making, (bytes, total, memory) => {
         this.#signal.check();
         onBytes(bytes, total);
-        checkRoom(bytes, usedBytes);
+        checkRoom(memory);
       });
       const keys = keysOf(machine);
       machine.keyspace.abandon();
@@ -106,17 +112,14 @@ export class NodeMaker implements SnapshotMaker {
   }
 
   /** Returns a function for each chunk, which throws before a large value takes the machine's last memory. */
-  #roomCheck(): (bytes: number, usedBytes: number) => void {
-    let batch = { from: 0, usedBytes: 0, checkedBytes: 2 * CHECK_BATCH_BYTES };
-    return (bytes, usedBytes) => {
-      if (usedBytes < batch.usedBytes) batch = { from: bytes, usedBytes, checkedBytes: 2 * CHECK_BATCH_BYTES };
-      batch.usedBytes = usedBytes;
-      // A long string waits in the reader until it is whole, and is then copied.
-      const readBytes = bytes - batch.from;
-      const valueBytes = Math.max(usedBytes, readBytes);
-      if (valueBytes <= batch.checkedBytes) return;
-      batch.checkedBytes = valueBytes + CHECK_BATCH_BYTES;
-      if ((this.#options.spareBytes?.() ?? Infinity) >= LAST_BYTES + Math.max(0, readBytes - usedBytes)) return;
+  #roomCheck(): (memory: RestoreMemory) => void {
+    let checkedBytes = 0;
+    return ({ usedBytes, waitingBytes }) => {
+      // The batch may have other keys before the value.
+      const valueBytes = Math.max(usedBytes - CHECK_BATCH_BYTES, waitingBytes);
+      if (valueBytes <= UNCHECKED_BYTES_MAX || Math.abs(valueBytes - checkedBytes) < CHECK_BATCH_BYTES) return;
+      checkedBytes = valueBytes;
+      if ((this.#options.spareBytes?.() ?? Infinity) >= LAST_BYTES + waitingBytes) return;
       throw new OperationalError(
         'LIMIT',
         `the snapshot has a value of more than ${Math.floor(valueBytes / MiB)} MiB, and the snapshotter's machine has ` +

@@ -111,7 +111,7 @@ export class Keyspace {
     return this.#internals.pendingFreeBytes;
   }
 
-  /** Memory that loading the largest value takes, rounded down to LARGE_VALUE_BYTES. */
+  /** Memory that loading the largest value takes, rounded up to LARGE_UNIT_BYTES; 0 if none is large. */
   get largestLoadBytes(): number {
     return this.#all.reduce((most, { largeValues }) => Math.max(most, largeValues.largestBytes), 0);
   }

@@ -1,15 +1,16 @@
 // Counts the large values of a database by size, so that the largest is known without a search. Local to the node.
 import { MiB } from '../../base/limits.ts';
 
-/** Size from which a value counts, and the unit in which it does. */
-export const LARGE_VALUE_BYTES = 16 * MiB;
+/** Size from which a value counts. */
+export const LARGE_VALUE_BYTES = 4 * MiB;
+export const LARGE_UNIT_BYTES = 16 * MiB;
 
 export class LargeValues {
-  /** Numbers of values by their size in units, rounded down. */
+  /** Numbers of values by their size in units, rounded up. */
   readonly #counts = new Map<number, number>();
 
   count(bytes: number, change: 1 | -1): void {
-    const units = Math.floor(bytes / LARGE_VALUE_BYTES);
+    const units = Math.ceil(bytes / LARGE_UNIT_BYTES);
     this.#counts.set(units, (this.#counts.get(units) ?? 0) + change);
   }
 
@@ -17,13 +18,13 @@ export class LargeValues {
     this.#counts.clear();
   }
 
-  /** Rounded down to the unit. */
+  /** Rounded up to the unit. */
   get largestBytes(): number {
     let largest = 0;
     for (const [units, count] of this.#counts) {
       if (count === 0) this.#counts.delete(units);
       else largest = Math.max(largest, units);
     }
-    return largest * LARGE_VALUE_BYTES;
+    return largest * LARGE_UNIT_BYTES;
   }
 }

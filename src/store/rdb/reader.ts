@@ -149,6 +149,11 @@ export class RdbReader {
     input.rest();
   }
 
+  /** Bytes of a string or packed value that is not whole yet. */
+  get waitingBytes(): number {
+    return this.#input.left;
+  }
+
   end(): RdbReport {
     assert(this.#state !== State.broken, 'a reader that has failed cannot end');
     if (this.#state !== State.ended) {

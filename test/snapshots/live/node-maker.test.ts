@@ -228,7 +228,7 @@ test('a second snapshotter waits for a busy follower, and does not trouble the l
 
 test('a value that the snapshotter has no memory to check is a fault with advice, and not published', async () => {
   const { world } = cluster(['n1']);
-  for (let i = 0; i < 40; i++)
+  for (let i = 0; i < 50; i++)
     world.log.run(0, ['EVAL', `for i = 1, 60 do redis.call('RPUSH', 'long', ARGV[1]) end`, 0, VALUE]);
   let spareBytes = MiB;
   world.order();
@@ -239,5 +239,15 @@ test('a value that the snapshotter has no memory to check is a fault with advice
   spareBytes = Infinity;
   await save(world, started);
   await world.until('no fault', started, () => world.log.progress?.fault === '');
+  await world.stop(started);
+});
+
+test('values of a few MiB are checked although no memory is spare', async () => {
+  const { world } = cluster(['n1']);
+  for (const [i, megabytes] of [7, 12, 8, 8].entries())
+    world.log.run(0, ['SETRANGE', `long${i}`, megabytes * MiB, 'x']);
+  const started = world.start(world.store, world.log.publisher, { spareBytes: () => 0 });
+  await save(world, started);
+  expect(attempts(world)).toEqual([1]);
   await world.stop(started);
 });
