@@ -4,8 +4,10 @@ import { OperationalError } from '../../src/base/errors.ts';
 import type { ObjectStore } from '../../src/base/interfaces/object-store.ts';
 import type { Publisher, SnapshotterOrders } from '../../src/base/interfaces/publisher.ts';
 import { Snapshots } from '../../src/server/snapshots.ts';
-import { readCatalog } from '../../src/snapshots/catalog.ts';
+import { readCatalog, segmentKey } from '../../src/snapshots/catalog.ts';
+import type { SnapshotterOptions } from '../../src/snapshots/snapshotter-options.ts';
 import { soundSnapshots } from '../../src/snapshots/stored-snapshot.ts';
+import { TurnTaking } from '../../src/snapshots/turn-taking.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { MemoryStore } from './memory-store.ts';
 import { type Started, withPut, World } from './snapshotter-world.ts';
@@ -124,6 +126,23 @@ test('an idle snapshotter takes over from one that reports, but whose store refu
   await cluster.pass(60);
   expect(cluster.working).toHaveLength(1);
   await cluster.end();
+});
+
+test('a snapshotter that is far behind keeps the work while its archive grows, and loses it when that ends', async () => {
+  let nowMs = 0;
+  const clock = { monotonicMs: () => nowMs };
+  const store = new MemoryStore();
+  const options = { clock, clusterId: 'c', rules: { archiveIntervalMs: 1000 }, store } as unknown as SnapshotterOptions;
+  const turns = new TurnTaking({ name: 'b', rank: 2 }, options);
+  const workerAfter = async (seconds: number, lastIndex: number): Promise<string | undefined> => {
+    nowMs += 1000 * seconds;
+    await store.put(segmentKey('c', lastIndex, lastIndex), []);
+    const segment = { firstIndex: lastIndex, lastIndex };
+    return turns.worker([{ name: 'a', rank: 2, isWorking: true, silentMs: 0, lagMs: 600_000, segment }], true);
+  };
+  for (const lastIndex of [1, 2, 3, 4]) expect(await workerAfter(10, lastIndex)).toBe('a');
+  expect(await workerAfter(10, 4)).toBe('a');
+  expect(await workerAfter(10, 4)).toBeUndefined();
 });
 
 test('a snapshotter that never gets beyond starting stops nobody, and keeps nobody idle for long', async () => {
