@@ -35,7 +35,8 @@ export function groupLimits(pid: number | 'self' = 'self', root = '/'): GroupLim
 export function groupSpareBytes(root = '/'): number {
   let spareBytes = Infinity;
   for (const group of groupsOf('self', root)) {
-    const limitBytes = memoryLimitOf(group);
+    // Above memory.high the kernel kills nobody, but slows the whole group down.
+    const limitBytes = Math.min(memoryLimitOf(group), limitOf(textOf(group.folder, 'memory.high')));
     if (limitBytes === Infinity) continue;
     const usedBytes =
       statisticOf(group, group.controllers.includes('') ? 'anon' : 'total_rss') ?? process.memoryUsage.rss();
@@ -83,16 +84,25 @@ function statisticOf({ folder }: Group, name: string): string | undefined {
 
 /** Returns a reader of this process's memory limit; 0: none below the machine's memory. */
 export function groupMemoryReader(read: () => GroupLimits = groupLimits): () => number {
-  let lastBytes = 0;
+  return keepingLast(0, () => {
+    const { memoryBytes } = read();
+    return memoryBytes < os.totalmem() ? memoryBytes : 0;
+  });
+}
+
+/**
+ * Returns `read`, but with its last result, or `first`, while the groups' files can't be opened. A node that is out of
+ * file descriptors must go on, and needs its limit all the more.
+ */
+export function keepingLast(first: number, read: () => number): () => number {
+  let last = first;
   return () => {
     try {
-      const { memoryBytes } = read();
-      lastBytes = memoryBytes < os.totalmem() ? memoryBytes : 0;
+      last = read();
     } catch (thrown) {
-      // A node that is out of file descriptors needs its limit all the more.
       if (!PASSING_ERRORS.includes((thrown as NodeJS.ErrnoException).code ?? '')) throw thrown;
     }
-    return lastBytes;
+    return last;
   };
 }
 

@@ -81,6 +81,12 @@ test.each<[string, string, Record<string, string>, number]>([
     50,
   ],
   [
+    'version 2 with a soft limit',
+    '0::/',
+    { 'memory.max': 'max', 'memory.high': '300', 'memory.stat': 'anon 100' },
+    200,
+  ],
+  [
     'version 1 on a busy machine',
     '4:memory:/a\n0::/',
     {
