@@ -117,7 +117,8 @@ export class NodeMaker implements SnapshotMaker {
     return ({ usedBytes, waitingBytes }) => {
       // The batch may have other keys before the value.
       const valueBytes = Math.max(usedBytes - CHECK_BATCH_BYTES, waitingBytes);
-      if (valueBytes <= UNCHECKED_BYTES_MAX || Math.abs(valueBytes - checkedBytes) < CHECK_BATCH_BYTES) return;
+      if (valueBytes <= UNCHECKED_BYTES_MAX) return void (checkedBytes = 0);
+      if (Math.abs(valueBytes - checkedBytes) < CHECK_BATCH_BYTES) return;
       checkedBytes = valueBytes;
       if ((this.#options.spareBytes?.() ?? Infinity) >= LAST_BYTES + waitingBytes) return;
       throw new OperationalError(
