@@ -57,7 +57,7 @@ test('log, snapshots and what came from peers: no key and no value stands on the
   });
   const leader = await cluster.leader();
   await write(leader, 3000);
-  expect(await leader.ask('SAVE')).toBe('OK');
+  await leader.save();
   await until('every log to be cut', () => cluster.nodes.every((node) => /the log was compacted/.test(node.output)));
   await write(leader, 100);
   const { dump } = await cluster.agree();

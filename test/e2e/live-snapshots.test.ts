@@ -57,7 +57,7 @@ test.runIf(process.platform === 'linux')(
     const writing = (async () => {
       for (let i = 0; !isSaved; i++) await leader.ask('APPEND', `k${24 - (i % 25)}:${1 + (i % 160)}`, 'more');
     })();
-    await leader.ask('SAVE').finally(() => (isSaved = true));
+    await leader.save().finally(() => (isSaved = true));
     await writing;
     const writers = cluster.nodes.filter(({ output }) => WRITTEN.test(output));
     expect([writers.length, writers.includes(leader), snapshotsIn(store).length]).toEqual([1, false, 1]);
@@ -79,11 +79,11 @@ test.runIf(process.platform === 'linux')(
 test('a single node gives up the second copy when its data grow, and goes on making snapshots', async () => {
   const node = (await startCluster({ nodes: 1, ownStores: true, directives: ['--memory-limit', '500mb'] })).node(0);
   await fill(node, 10);
-  await node.ask('SAVE');
+  await node.save();
   expect(node.output).not.toMatch(WRITTEN);
   await fill(node, 70, 'more');
   await node.running.says(/the snapshotter restarts with another snapshot-source.* source=node/);
-  await node.ask('SAVE');
+  await node.save();
   expect(node.output).toMatch(WRITTEN);
   await verified(path.join(node.dir, 'objects'));
 });
@@ -112,7 +112,7 @@ test('a member without memory for two copies drops its data for a snapshot, but 
   await small.kill9();
   // A log of a few bytes is not compacted.
   for (const value of ['v'.repeat(MiB), 'w'.repeat(MiB), 'yes']) await first.ask('SET', 'missed', value);
-  await first.ask('SAVE');
+  await first.save();
   await first.running.says(CUT);
   const file = path.join(store, path.dirname(snapshotsIn(store)[0]!), 'data.rdb');
   const flip = (): void => {

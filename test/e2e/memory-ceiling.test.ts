@@ -58,7 +58,7 @@ test.runIf(process.platform === 'linux')(
     for (const node of [other, third])
       await until(`${node.name} to know the lowest ceiling`, async () => (await lowestOf(node)) === '54 n1');
     expect(await fill(other)).toMatch(/^OOM .* memory ceiling of node n1 \(54 MiB\)/);
-    await small.ask('SAVE');
+    await small.save();
     const snapshotter = await snapshotterOf(small);
     expect(fs.readFileSync(`/proc/${snapshotter}/oom_score_adj`, 'latin1')).toBe('1000\n');
     expect(peakBytes(small.running.pid, snapshotter)).toBeLessThan(LIMIT_BYTES);
@@ -83,7 +83,7 @@ test.runIf(process.platform === 'linux')('a snapshotter verifies a snapshot with
   // The script spares the log and the network the bytes.
   const script = `for i = 1, 25 do redis.call('SETRANGE', ARGV[1] .. i, 0, string.rep('v', ${MiB})) end`;
   for (let i = 0; i < 8; i++) await node.ask('EVAL', script, 0, `${i}:`);
-  await node.ask('SAVE');
+  await node.save();
   const peak = statusBytes(await snapshotterOf(node), 'VmHWM');
   expect(peak).toBeLessThan(2 * dataBytes);
 });

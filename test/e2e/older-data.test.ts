@@ -27,7 +27,7 @@ test.each([...commits])('a node goes on with the data directory and the object s
   node.start('--object-store', store);
   await node.waitReady();
   await demandAll(cluster, expected);
-  expect(await node.ask('SAVE')).toBe('OK');
+  await node.save();
   const { output } = await runHoldfast(['snapshot', 'verify', '--all', '--from', store]);
   expect(output).toContain('are intact');
 });

@@ -21,7 +21,7 @@ test('logs are cut without an object-store; a damaged snapshot and a lost one ar
   const cluster = await startCluster({ ownStores: true, directives: DIRECTIVES });
   const leader = await cluster.leader();
   await write(leader, 4000);
-  expect(await leader.ask('SAVE')).toBe('OK');
+  await leader.save();
   await until('every log to be cut', () => cluster.nodes.every((node) => CUT.test(node.output)));
   expect(cluster.nodes.filter((node) => /snapshotter started/.test(node.output))).toEqual([leader]);
   expect(leader.output).not.toMatch(/this node's object store/);
@@ -48,7 +48,7 @@ test('a node alone cuts its log too, and restarts from its own folder', async ()
     nodes: [node],
   } = (await startCluster({ nodes: 1, ownStores: true, directives: DIRECTIVES })) as unknown as { nodes: [TestNode] };
   await write(node, 2000);
-  expect(await node.ask('SAVE')).toBe('OK');
+  await node.save();
   await until('its log to be cut', () => CUT.test(node.output));
   await node.kill9();
   node.start();
@@ -62,7 +62,7 @@ test('a new password, and then a user of its own, reach the snapshotter that run
     nodes: [node],
   } = (await startCluster({ nodes: 1, ownStores: true })) as unknown as { nodes: [TestNode] };
   await write(node, 10);
-  expect(await node.ask('SAVE')).toBe('OK');
+  await node.save();
   const client = await node.connect();
   const savesAnew = async (): Promise<void> => {
     await client.ask('CLIENT', 'KILL', 'TYPE', 'normal');

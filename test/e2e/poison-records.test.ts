@@ -104,7 +104,7 @@ test('a record that ends one node only stays: that node goes on from a snapshot 
   await until('the node to ask for a snapshot', () => follower!.output.split('DEBUG RECORD THROW').length > 2, {
     timeoutMs: RECOVERY_MS,
   });
-  expect(await leader.withClient((client) => client.ask('SAVE'))).toBe('OK');
+  await leader.save();
   await follower!.waitReady(RECOVERY_MS);
   await cluster.agree();
 });

@@ -66,7 +66,7 @@ test('a wiped member and a new one start from a peer, through kill -9; logs are 
   });
   const snapshot = async (): Promise<void> => {
     const from = new Map(cluster.alive.map((node) => [node, node.output.length]));
-    expect(await first.ask('SAVE')).toBe('OK');
+    await first.save();
     await until(
       'every log to be cut',
       () => cluster.alive.every((node) => CUT.test(node.output.slice(from.get(node)))),

@@ -86,12 +86,12 @@ test('clients and operators are told what it is, and no client is sent there', a
 test('a witness keeps the entries that only it has beside a lost leader, passes them on, and hands over', async () => {
   const { leader, follower, log } = await start({ ownStores: true, directives: KEEP_NOTHING });
   await write(leader, 'before');
-  await leader.ask('SAVE');
+  await leader.save();
   await log.running.says(/the log was compacted up to a published snapshot/);
   await follower.kill9();
   const firstIndex = Number(await field(leader, 'raft_last_index'));
   await write(leader, 'after');
-  await leader.ask('SAVE');
+  await leader.save();
   await until(
     'the log to wait for the follower',
     async () => (await field(log, 'log_waits_for')) === `follower ${follower.name}`,
@@ -115,7 +115,7 @@ test('behind the compaction of the others it begins anew, and acknowledges again
   const { cluster, leader, follower, log } = await start({ ownStores: true, directives: KEEP_NOTHING });
   await log.kill9();
   await write(leader, 'key');
-  await leader.ask('SAVE');
+  await leader.save();
   for (const node of [leader, follower]) await node.running.says(/the log was compacted up to a published snapshot/);
   await log.start().says(/this log begins anew after its snapshot/);
   await follower.kill9();

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { init } from '../../../src/cli/init.ts';
+import { saveInProgress } from '../../../src/commands/holdfast/snapshots.ts';
 import { withCodeCache } from './code-cache.ts';
 import { RespClient } from './resp.ts';
 import { PATIENCE_MS, pause, until, within } from './until.ts';
@@ -221,6 +222,15 @@ export class TestNode {
   /** Sends one command on a new connection. An error reply throws. */
   async ask(...words: readonly (string | number)[]): Promise<unknown> {
     return this.withClient((client) => client.ask(...words));
+  }
+
+  /** Sends SAVE, again if it meets a scheduled snapshot or the report of one. Any other error throws. */
+  async save(): Promise<void> {
+    const { reply } = await until('the snapshot in progress to end', async () => {
+      const reply = await this.ask('SAVE').catch((thrown: unknown) => thrown as Error);
+      return !(reply instanceof Error && reply.message.endsWith(saveInProgress)) && { reply };
+    });
+    if (reply !== 'OK') throw new Error(`${this.name} has not saved`, { cause: reply });
   }
 
   /** True once a linearizable read is answered: there is a leader, and this node has caught up. */
