@@ -74,7 +74,8 @@ export function segmentPlaces(dir: string): number[] {
 /** Removes segments and spares that were being made when the process ended. */
 export function removeUnfinished(dir: string): void {
   for (const name of fs.readdirSync(dir)) {
-    if (/\.(new|prepared)$/.test(name)) fs.rmSync(join(dir, name));
+    // A log that this process has just closed may still be removing its own.
+    if (/\.(new|prepared)$/.test(name)) fs.rmSync(join(dir, name), { force: true });
   }
 }
 
