@@ -2,6 +2,7 @@
 import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
+import type { Word } from '../effects/effects.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { asSent, byHandler, wordsOf } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
@@ -24,8 +25,8 @@ import {
 import { streamInfoCommands } from './info.ts';
 import { ADDED, DELETED_ID, STREAM_ENTRY_BYTES_MAX, LAST_ID, setBigint } from './layout.ts';
 import { streamReadCommands } from './read.ts';
-import { trimBy } from './references.ts';
 import { entryBytes } from './streams.ts';
+import { trimByPolicy, trimKeepingReferences } from './trim.ts';
 import {
   type Dialect,
   laterTrimOptions,
@@ -101,17 +102,12 @@ function handleAdd(context: CommandContext): void {
   const entries = settings['stream-node-max-entries'];
   streams.append(id, args, options.at + 1, { bytes: settings['stream-node-max-bytes'], entries });
   const trim = options.strategy === 'none' ? undefined : trimOf(options, entries);
-  let trimmed = trim !== undefined && policy === 'KEEPREF' ? streams.trim(trim) : 0;
-  // How much `~` trims depends on the server's blocks: propagate the length.
-  context.effects?.add(context, [
-    'XADD',
-    args.view(1),
-    ...(trimmed > 0 ? ['MAXLEN', '=', streams.count(h)] : []),
-    idText(id, 0),
-    ...wordsOf(args, options.at + 1),
-  ]);
+  const entry = (): Word[] => [idText(id, 0), ...wordsOf(args, options.at + 1)];
+  let trimmed = 0;
+  if (trim !== undefined && policy === 'KEEPREF') trimmed = trimKeepingReferences(context, h, trim, entry);
+  else context.effects?.add(context, ['XADD', args.view(1), ...entry()]);
   if (identity !== undefined) remember(context, h, identity, id);
-  if (trim !== undefined && policy !== 'KEEPREF') trimmed = trimBy(context, h, trim, policy);
+  if (trim !== undefined && policy !== 'KEEPREF') trimmed = trimByPolicy(context, h, trim, policy);
   streams.end(db, h);
   if (trimmed > 0) context.effects?.notify(context, h, 't', 'xtrim');
   context.dirty++;
@@ -130,8 +126,8 @@ function handleTrim(context: CommandContext): void {
   const { policy = 'KEEPREF' } = options;
   if (policy === 'KEEPREF' && !streams.trims(key, trim)) return reply.integer(0);
   streams.begin(db, key);
-  const deleted = policy === 'KEEPREF' ? streams.trim(trim) : trimBy(context, key, trim, policy);
-  if (policy === 'KEEPREF') context.effects?.add(context, ['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)]);
+  const deleted =
+    policy === 'KEEPREF' ? trimKeepingReferences(context, key, trim) : trimByPolicy(context, key, trim, policy);
   if (policy === 'KEEPREF' || deleted > 0) streams.end(db, key);
   else endUnchanged(context, key);
   context.dirty += deleted;

@@ -3,11 +3,10 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import type { CommandContext } from '../context.ts';
-import { ALL_BUT_HOLDFAST, Audience } from '../effects/effects.ts';
 import type { GroupForm } from './group-form.ts';
-import { compareIds, copyId, type Id, ID_MAX, increment, newId } from './ids.ts';
+import { compareIds, copyId, type Id, ID_MAX, newId } from './ids.ts';
 import { GROUP_LAST_ID, GROUP_PENDING, GROUP_WORDS, GROUPS } from './layout.ts';
-import type { Trim, TrimFilter } from './streams.ts';
+import type { TrimFilter } from './streams.ts';
 import { idText, streamsOf } from './values.ts';
 
 /**
@@ -87,32 +86,4 @@ export class References implements TrimFilter {
 
 function lowerTo(id: Id, words: Uint32Array, at: number): void {
   if (compareIds(words, at, id, 0) < 0) copyId(words, at, id, 0);
-}
-
-/**
- * Trims the stream at argument 1 by DELREF or ACKED, within a change. Returns how many entries it deleted. Replicas get
- * commands of Redis 7.0: XDEL for entries behind one that stays, and XTRIM for those before. Another cluster gets the
- * policy, since XDEL would raise its max-deleted-entry-id, and an exact threshold, since its blocks may differ.
- */
-export function trimBy(context: CommandContext, key: Handle, trim: Trim, policy: Policy): number {
-  const { args, effects, keyspace } = context;
-  const streams = streamsOf(keyspace);
-  const references = new References(context, key, policy);
-  let hasKept = false;
-  const last = newId();
-  const deleted = streams.trim(trim, {
-    keepsFrom: (id) => references.keepsFrom(id),
-    admits: (id) => {
-      const isAdmitted = references.admits(id);
-      if (!isAdmitted) hasKept = true;
-      else if (hasKept) effects?.add(context, ['XDEL', args.view(1), idText(id, 0)], ALL_BUT_HOLDFAST);
-      if (isAdmitted) last.set(id);
-      return isAdmitted;
-    },
-  });
-  if (deleted === 0 || effects === undefined) return deleted;
-  const threshold = increment(last) ? ['MINID', idText(last, 0)] : ['MAXLEN', 0];
-  effects.add(context, ['XTRIM', args.view(1), ...threshold, policy], Audience.holdfast);
-  effects.add(context, ['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)], ALL_BUT_HOLDFAST);
-  return deleted;
 }

@@ -15,7 +15,7 @@ import { Listpack } from '../../store/memory/listpack.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
 import { EntryCursor } from './entries.ts';
 import { StreamForm } from './form.ts';
-import { compareIds, copyId, ID_MAX, type Id, IdText } from './ids.ts';
+import { compareIds, copyId, ID_MAX, ID_WORDS, type Id, IdText } from './ids.ts';
 import {
   ADDED,
   addOne,
@@ -64,6 +64,8 @@ export interface TrimFilter {
   keepsFrom(id: Id): boolean;
   /** Returns true if the entry may be deleted, which it then is. */
   admits(id: Id): boolean;
+  /** Takes the id of the block at which the limit has ended the trim. */
+  limitedAt?(id: Id): void;
 }
 
 /** Returns the most bytes of an entry whose fields begin at argument `from`. */
@@ -110,6 +112,27 @@ export class Streams implements TypeValues {
 
   root(h: Handle): number {
     return this.#internals.records.rootAt(h);
+  }
+
+  blockCount(h: Handle): number {
+    return this.form.blocks.size(this.words(h), this.root(h) + BLOCKS);
+  }
+
+  /** Returns the highest id that no block and no entry lies below. */
+  lowestId(h: Handle): Id {
+    const [words, root] = [this.words(h), this.root(h)];
+    this.form.blocks.seekRank(words, root + BLOCKS, 0, this.#blocks);
+    if (!this.#blocks.valid) return ID_MAX;
+    const id = this.#idOf(this.#blocks.handle);
+    // After XSETID an entry can have a lower id than its block.
+    if (words[root + LENGTH]! > 0 && compareIds(words, root + FIRST_ID, id, 0) < 0)
+      copyId(words, root + FIRST_ID, id, 0);
+    return id;
+  }
+
+  #idOf(block: Handle): Id {
+    const at = (block & UNIT_MASK) << 1;
+    return this.#internals.memory.words[block >>> SEGMENT_SHIFT]!.slice(at, at + ID_WORDS);
   }
 
   /** Moves to the first entry from this id on, or backwards to the last one up to it. */
@@ -405,7 +428,10 @@ export class Streams implements TypeValues {
       const block = this.#blocks.handle;
       form.open(block, list);
       const entries = list.integer(list.first()).low;
-      if (trim.limit > 0 && deleted + entries > trim.limit) break;
+      if (trim.limit > 0 && deleted + entries > trim.limit) {
+        filter?.limitedAt?.(this.#idOf(block));
+        break;
+      }
       const isBeyond = this.#isBeyond(block, entries, trim);
       if (filter === undefined && !isBeyond && trim.isApproximate) break;
       const count = filter === undefined && isBeyond ? entries : this.#markTrimmed(block, trim, filter);
