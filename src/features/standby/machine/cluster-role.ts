@@ -104,16 +104,21 @@ export class ClusterRole {
     this.onChange?.();
   }
 
-  /** Undefined if the cluster never had to do with another. */
-  get record(): StandbyState | undefined {
-    return this.state === ALONE ? undefined : this.state;
+  /** True once the cluster has had to do with another. */
+  get isUsed(): boolean {
+    return this.state !== ALONE;
   }
 
-  /** For the digest. Names are sorted, since their order may differ after a snapshot. */
-  get text(): string {
+  /** For snapshots and the digest. Names are sorted, since their order depends on whether the state was loaded. */
+  get record(): StandbyState | undefined {
     const sorted = (_name: string, value: unknown): unknown =>
       isRecord(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
-    return this.state === ALONE ? '' : `following=${JSON.stringify(this.state, sorted)};`;
+    return this.isUsed ? (JSON.parse(JSON.stringify(this.state, sorted)) as StandbyState) : undefined;
+  }
+
+  /** For the digest. */
+  get text(): string {
+    return this.isUsed ? `following=${JSON.stringify(this.record)};` : '';
   }
 
   /** True while the keys must not be served. */

@@ -15,7 +15,7 @@ export function start(server: ServerHost): Service {
   const { source } = standbyServer;
   server.apis.add(STANDBY_API, standbyServer);
   // A cluster that never had to do with another needs no observer.
-  clusterRole.onChange = () => clusterRole.record && observers.add(source);
+  clusterRole.onChange = () => clusterRole.isUsed && observers.add(source);
   clusterRole.onChange();
   const watch = (): void => source.watch();
   const info = (): StandbyInfo => ({
