@@ -140,6 +140,15 @@ export class Effects {
     }
   }
 
+  /** States that this audience gets the key whole, in place of the write's commands. */
+  addWhole({ db }: Running, h: Handle, audience: number): void {
+    try {
+      this.writeWhole(this.keys.of(db.number, h), audience);
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
   /** States HOLDFAST EFFECT, for other clusters only. Before its machine version they may not know it. */
   addBookkeeping(running: Running, h: Handle, kind: string, words: readonly Word[]): void {
     if (running.machineVersion < EFFECTS_SINCE || (this.audience & Audience.holdfast) === 0)

@@ -150,7 +150,8 @@ function handleStream(context: CommandContext): void {
   reply.bulkText('length');
   reply.integer(streams.count(key));
   reply.bulkText('radix-tree-keys');
-  reply.integer(streams.blockCount(key));
+  const blocks = streams.form.blocks.size(words, root + BLOCKS);
+  reply.integer(blocks);
   reply.bulkText('radix-tree-nodes');
   reply.integer(streams.form.blocks.nodes(words, root + BLOCKS));
   reply.bulkText('last-generated-id');

@@ -15,7 +15,7 @@ import { Listpack } from '../../store/memory/listpack.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
 import { EntryCursor } from './entries.ts';
 import { StreamForm } from './form.ts';
-import { compareIds, copyId, ID_MAX, ID_WORDS, type Id, IdText } from './ids.ts';
+import { compareIds, copyId, ID_MAX, type Id, IdText } from './ids.ts';
 import {
   ADDED,
   addOne,
@@ -64,8 +64,6 @@ export interface TrimFilter {
   keepsFrom(id: Id): boolean;
   /** Returns true if the entry may be deleted, which it then is. */
   admits(id: Id): boolean;
-  /** Takes the id of the block at which the limit has ended the trim. */
-  limitedAt?(id: Id): void;
 }
 
 /** Returns the most bytes of an entry whose fields begin at argument `from`. */
@@ -112,27 +110,6 @@ export class Streams implements TypeValues {
 
   root(h: Handle): number {
     return this.#internals.records.rootAt(h);
-  }
-
-  blockCount(h: Handle): number {
-    return this.form.blocks.size(this.words(h), this.root(h) + BLOCKS);
-  }
-
-  /** Returns the highest id that no block and no entry lies below. */
-  lowestId(h: Handle): Id {
-    const [words, root] = [this.words(h), this.root(h)];
-    this.form.blocks.seekRank(words, root + BLOCKS, 0, this.#blocks);
-    if (!this.#blocks.valid) return ID_MAX;
-    const id = this.#idOf(this.#blocks.handle);
-    // After XSETID an entry can have a lower id than its block.
-    if (words[root + LENGTH]! > 0 && compareIds(words, root + FIRST_ID, id, 0) < 0)
-      copyId(words, root + FIRST_ID, id, 0);
-    return id;
-  }
-
-  #idOf(block: Handle): Id {
-    const at = (block & UNIT_MASK) << 1;
-    return this.#internals.memory.words[block >>> SEGMENT_SHIFT]!.slice(at, at + ID_WORDS);
   }
 
   /** Moves to the first entry from this id on, or backwards to the last one up to it. */
@@ -416,8 +393,11 @@ export class Streams implements TypeValues {
     );
   }
 
-  /** Deletes entries from the start. With a filter `~` only limits their number, as in Redis. Returns how many. */
-  trim(trim: Trim, filter?: TrimFilter): number {
+  /**
+   * Deletes entries from the start, and returns how many. With a filter `~` only limits their number, as in Redis.
+   * `onDrop` gets the id of the last entry, live or not, of each block that goes.
+   */
+  trim(trim: Trim, onDrop: (lastId: Id) => void, filter?: TrimFilter): number {
     const { form } = this;
     const [words, root] = [this.#words, this.#root];
     const list = this.#list;
@@ -428,15 +408,14 @@ export class Streams implements TypeValues {
       const block = this.#blocks.handle;
       form.open(block, list);
       const entries = list.integer(list.first()).low;
-      if (trim.limit > 0 && deleted + entries > trim.limit) {
-        filter?.limitedAt?.(this.#idOf(block));
-        break;
-      }
+      if (trim.limit > 0 && deleted + entries > trim.limit) break;
       const isBeyond = this.#isBeyond(block, entries, trim);
       if (filter === undefined && !isBeyond && trim.isApproximate) break;
       const count = filter === undefined && isBeyond ? entries : this.#markTrimmed(block, trim, filter);
       deleted += count;
       if (isBeyond && count === entries) {
+        this.cursor.enterLast(block);
+        onDrop(this.cursor.id);
         form.remove(words, root, block);
         this.#countOut(entries);
         continue;

@@ -1,38 +1,56 @@
 // Trims the stream at argument 1 within a change, and propagates that.
 //
-// How much `~` trims depends on the blocks, which may differ on a receiver, so every propagated trim is exact. Another
-// cluster with the same blocks must also keep and drop the same ones, even those without a live entry: XINFO STREAM
-// counts them.
+// What must hold:
+// - A receiver keeps the same entries, whatever its blocks. What `~` and ACKED trim depends on the blocks, so no trim is
+//   propagated as it was sent.
+// - Another cluster with the same blocks keeps and drops the same ones, even those without a live entry, which XINFO
+//   STREAM counts.
+// - After XSETID a live entry may follow a deleted one with a higher id. Where no threshold then tells what was trimmed,
+//   another cluster gets the whole key. One with other blocks may have such an entry where this one has none, and a trim
+//   by DELREF or ACKED then deletes less there.
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience, type Word } from '../effects/effects.ts';
+import { compareIds, ID_MIN, type Id, increment, isZeroId, newId } from './ids.ts';
 import { type Policy, References } from './references.ts';
 import type { Trim } from './streams.ts';
 import { idText, streamsOf } from './values.ts';
 
-const thresholdOf = ({ lengthMax, minId }: Trim): Word[] =>
-  minId === undefined ? ['MAXLEN', lengthMax] : ['MINID', idText(minId, 0)];
+function raiseTo(highest: Id, id: Id): void {
+  if (compareIds(id, 0, highest, 0) > 0) highest.set(id);
+}
+
+/** Returns the threshold that reaches this id, and none above it. */
+function thresholdThrough(id: Id): Word[] {
+  const next = id.slice();
+  return increment(next) ? ['MINID', idText(next, 0)] : ['MAXLEN', 0];
+}
 
 /** Trims by KEEPREF, and returns how many entries it deleted. With the id and fields of a new `entry`, propagates XADD. */
 export function trimKeepingReferences(context: CommandContext, key: Handle, trim: Trim, entry?: () => Word[]): number {
   const { args, effects, keyspace } = context;
   const streams = streamsOf(keyspace);
-  const blocks = streams.blockCount(key);
-  const deleted = streams.trim(trim);
+  const dropped = newId();
+  const deleted = streams.trim(trim, (lastId) => raiseTo(dropped, lastId));
   if (effects === undefined) return deleted;
   const add = (threshold: Word[], audience?: number): void =>
     effects.add(context, [entry ? 'XADD' : 'XTRIM', args.view(1), ...threshold, ...(entry?.() ?? [])], audience);
-  const byLength = entry && deleted === 0 ? [] : ['MAXLEN', '=', streams.count(key)];
-  if (trim.minId !== undefined && !trim.isApproximate) {
-    // MINID can leave a block without live entries, which MAXLEN would drop.
-    add(byLength, ALL_BUT_HOLDFAST);
-    add(thresholdOf(trim), Audience.holdfast);
+  const length = streams.count(key);
+  const byLength = entry && deleted === 0 ? [] : ['MAXLEN', '=', length];
+  const minId = trim.isApproximate ? undefined : trim.minId;
+  if ((minId === undefined && !trim.isApproximate) || (deleted === 0 && isZeroId(dropped, 0))) {
+    add(byLength);
     return deleted;
   }
-  add(byLength);
-  // `~` goes on over blocks without live entries, where MAXLEN stops.
-  if (trim.isApproximate && streams.blockCount(key) < blocks)
-    effects.add(context, ['XTRIM', args.view(1), 'MINID', idText(streams.lowestId(key), 0)], Audience.holdfast);
+  add(byLength, ALL_BUT_HOLDFAST);
+  const first = streams.seek(key, ID_MIN, false);
+  if (first.valid && (minId ? compareIds(first.id, 0, minId, 0) < 0 : compareIds(first.id, 0, dropped, 0) <= 0))
+    effects.addWhole(context, key, Audience.holdfast);
+  else {
+    // MINID treats blocks without live entries as this trim did. MAXLEN settles the entries where blocks differ.
+    add(minId ? ['MINID', idText(minId, 0)] : thresholdThrough(dropped), Audience.holdfast);
+    effects.add(context, ['XTRIM', args.view(1), 'MAXLEN', '=', length], Audience.holdfast);
+  }
   return deleted;
 }
 
@@ -45,21 +63,29 @@ export function trimByPolicy(context: CommandContext, key: Handle, trim: Trim, p
   const { args, effects, keyspace } = context;
   const streams = streamsOf(keyspace);
   const references = new References(context, key, policy);
-  const blocks = streams.blockCount(key);
-  let hasKept = false;
-  let exact = trim;
-  const deleted = streams.trim(trim, {
-    keepsFrom: (id) => references.keepsFrom(id),
+  let [hasKept, isInOrder] = [false, true];
+  // Highest ids: of the entries that the trim has reached, of the live ones among them, and of all that it has removed.
+  const [reached, judged, removed] = [newId(), newId(), newId()];
+  const deleted = streams.trim(trim, (lastId) => raiseTo(removed, lastId), {
+    keepsFrom: (id) => {
+      raiseTo(reached, id);
+      return references.keepsFrom(id);
+    },
     admits: (id) => {
+      isInOrder &&= compareIds(id, 0, reached, 0) === 0;
+      judged.set(id);
       const isAdmitted = references.admits(id);
       if (!isAdmitted) hasKept = true;
       else if (hasKept) effects?.add(context, ['XDEL', args.view(1), idText(id, 0)], ALL_BUT_HOLDFAST);
+      if (isAdmitted) raiseTo(removed, id);
       return isAdmitted;
     },
-    limitedAt: (minId) => (exact = { ...trim, minId }),
   });
-  if (deleted > 0 || streams.blockCount(key) < blocks)
-    effects?.add(context, ['XTRIM', args.view(1), ...thresholdOf(exact), policy], Audience.holdfast);
-  if (deleted > 0) effects?.add(context, ['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)], ALL_BUT_HOLDFAST);
+  if (effects === undefined || isZeroId(removed, 0)) return deleted;
+  if (deleted > 0) effects.add(context, ['XTRIM', args.view(1), 'MAXLEN', '=', streams.count(key)], ALL_BUT_HOLDFAST);
+  const next = increment(judged) ? streams.seek(key, judged, false) : undefined;
+  if (!isInOrder || (next?.valid === true && compareIds(next.id, 0, removed, 0) <= 0))
+    effects.addWhole(context, key, Audience.holdfast);
+  else effects.add(context, ['XTRIM', args.view(1), ...thresholdThrough(removed), policy], Audience.holdfast);
   return deleted;
 }

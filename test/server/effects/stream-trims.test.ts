@@ -1,51 +1,74 @@
 // Trims of streams with tiny blocks. A block whose entries are all deleted may stay, XINFO STREAM counts it, and later
-// trims by `~` depend on it. So a standby must keep and drop the same blocks as its primary.
+// trims by `~` depend on it. So a standby must keep and drop the same blocks as its primary. Where its blocks differ
+// anyway, it must still keep the same entries. XSETID can move the last id back below deleted entries.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { Regions } from '../../features/standby/regions.ts';
-import { differenceOf, observed } from './observed.ts';
 
-const STREAMS = 100;
-const STEPS = 60;
+const STREAMS = 600;
+const ROUNDS = 4;
 
-/** Makes a random command for a stream whose last id is `last`-0. */
-function commandOf(random: Prng, key: string, last: number): string[] {
-  const id = () => `${Math.max(1, last - random.below(9))}-0`;
-  const trim = () => {
-    const isApproximate = random.chance(0.5);
-    const sign = isApproximate ? '~' : '=';
-    return [
-      ...(random.chance(0.5) ? ['MINID', sign, id()] : ['MAXLEN', sign, String(random.below(6))]),
-      ...(isApproximate && random.chance(0.5) ? ['LIMIT', String(random.below(6))] : []),
-      random.pick(['KEEPREF', 'KEEPREF', 'DELREF', 'ACKED']),
+/** Makes the commands that add to a stream, delete and acknowledge some of its entries, and trim it. */
+function* roundOf(random: Prng, stream: { key: string; last: number }, movesBack: boolean): Generator<string[]> {
+  const { key } = stream;
+  const recent = () => Array.from({ length: Math.min(stream.last, 12) }, (_, i) => `${stream.last - i}-0`);
+  const add = (...options: string[]) => ['XADD', key, ...options, `${++stream.last}-0`, 'f', 'v'];
+  for (let left = 1 + random.below(8); left > 0; left--) {
+    yield add();
+    if (!movesBack || !random.chance(0.2)) continue;
+    const ahead = `${stream.last + 1 + random.below(6)}-0`;
+    yield* [
+      ['XADD', key, ahead, 'f', 'v'],
+      ['XDEL', key, ahead],
+      ['XSETID', key, `${stream.last}-0`],
     ];
-  };
-  if (random.chance(0.45)) return ['XADD', key, ...(random.chance(0.2) ? trim() : []), `${last + 1}-0`, 'f', 'v'];
-  if (random.chance(0.4)) return ['XDEL', key, id(), id()];
-  if (random.chance(0.5)) return ['XTRIM', key, ...trim()];
-  if (random.chance(0.5)) return ['XACK', key, 'g', id(), id(), id()];
-  return ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', key, '>'];
+  }
+  const share = random.pick([0, 0.3, 0.7]);
+  yield ['XDEL', key, '0-1', ...recent().filter(() => random.chance(share))];
+  yield ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', key, '>'];
+  yield ['XACK', key, 'g', '0-1', ...recent().filter(() => random.chance(0.7))];
+  const sign = random.pick(['~', '=']);
+  const trim = [
+    ...(random.chance(0.5) ? ['MINID', sign, random.pick(recent())] : ['MAXLEN', sign, String(random.below(6))]),
+    ...(sign === '~' && random.chance(0.5) ? ['LIMIT', String(random.below(6))] : []),
+    random.pick(['KEEPREF', 'DELREF', 'ACKED']),
+  ];
+  yield random.chance(0.3) ? add(...trim) : ['XTRIM', key, ...trim];
 }
 
-test('a standby has the blocks of its primary after every trim', async () => {
-  const regions = new Regions();
-  const [primary, standby] = ['a', 'b'].map((name) => regions.add(name, '--stream-node-max-entries', '3'));
-  await regions.becomeStandby(standby!, primary!);
-  const random = new Prng(1);
-  const streams = Array.from({ length: STREAMS }, (_, i) => ({ key: `x${i}`, last: 0, sent: [] as string[] }));
-  for (const { key } of streams) primary!.ask(['XGROUP', 'CREATE', key, 'g', '0', 'MKSTREAM']);
-  for (let step = 0; step < STEPS; step++) {
-    for (const stream of streams) {
-      const command = commandOf(random, stream.key, stream.last);
-      expect(String(primary!.ask(command)), command.join(' ')).not.toMatch(/ERR|NOGROUP/);
-      stream.sent.push(command.join(' '));
-      if (command[0] === 'XADD') stream.last++;
+const BLOCKS = ['XINFO', 'STREAM', 'KEY', 'FULL', 'COUNT', '0'];
+const ENTRIES = ['XRANGE', 'KEY', '-', '+'];
+
+test.each([
+  { same: 'blocks', sizes: [3, 3], movesBack: false, read: BLOCKS },
+  { same: 'blocks', sizes: [3, 3], movesBack: true, read: BLOCKS },
+  { same: 'entries', sizes: [3, 100], movesBack: false, read: ENTRIES },
+  { same: 'entries', sizes: [100, 2], movesBack: false, read: ENTRIES },
+  { same: 'entries', sizes: [100, 1], movesBack: true, read: ENTRIES },
+])(
+  'a standby has the $same of its primary after every trim: blocks of $sizes, XSETID $movesBack',
+  async ({ sizes, movesBack, read }) => {
+    const regions = new Regions();
+    const [primary, standby] = ['a', 'b'].map((name) => regions.add(name, '--stream-node-max-entries', `${sizes[0]}`));
+    await regions.becomeStandby(standby!, primary!);
+    standby!.node.machine.settings['stream-node-max-entries'] = sizes[1]!;
+    const random = new Prng(1);
+    const streams = Array.from({ length: STREAMS }, (_, i) => ({ key: `x${i}`, last: 0, sent: [] as string[] }));
+    for (const { key } of streams) primary!.ask(['XGROUP', 'CREATE', key, 'g', '0', 'MKSTREAM']);
+    for (let round = 0; round < ROUNDS; round++) {
+      for (const stream of streams) {
+        for (const command of roundOf(random, stream, movesBack)) {
+          stream.sent.push(command.join(' '));
+          expect(String(primary!.ask(command)), stream.sent.join('\n')).not.toMatch(/ERR|NOGROUP/);
+        }
+      }
+      await regions.caughtUp(standby!, primary!);
+      for (const { key, sent } of streams) {
+        const words = read.map((word) => (word === 'KEY' ? key : word));
+        expect(standby!.ask(words), sent.join('\n')).toEqual(primary!.ask(words));
+      }
     }
-    await regions.caughtUp(standby!, primary!);
-    const difference = differenceOf(observed(primary!.node.machine), observed(standby!.node.machine));
-    const differing = streams.find(({ key }) => difference?.startsWith(`0 ${key}\n`));
-    expect(difference, differing?.sent.join('\n')).toBeUndefined();
-  }
-  expect(primary!.node.server.effects.effects!.unstated).toBe(0);
-  expect(standby!.state.role).toMatchObject({ copies: 1 });
-});
+    expect(primary!.node.server.effects.effects!.unstated).toBe(0);
+    expect(standby!.state.role).toMatchObject({ copies: 1 });
+  },
+);
