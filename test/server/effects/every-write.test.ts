@@ -132,7 +132,8 @@ function toShard(seed: number): void {
   writer.stop();
   const sent = dataOf(source.machine);
   const { machine } = shards.node('to');
-  shards.runUntil(() => ownershipOf(machine).open.has(0));
+  // If keys change faster than they are sent, the slots move in several batches.
+  shards.runUntil(() => ownershipOf(machine).open.text === '0-16383');
   const difference = differenceOf(sent, dataOf(machine));
   expect(difference, `seed ${seed}, after\n${writer.last}`).toBeUndefined();
 }
