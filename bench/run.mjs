@@ -35,6 +35,7 @@ import { benchThroughput } from './throughput.mjs';
 import { benchTls } from './tls.mjs';
 import { benchTypes } from './types.mjs';
 import { benchWatching } from './watching.mjs';
+import { benchWrites } from './writes.mjs';
 
 const RUN = {
   throughput: benchThroughput,
@@ -42,6 +43,7 @@ const RUN = {
   leaderboard: benchLeaderboard,
   types: benchTypes,
   cost: benchCost,
+  writes: benchWrites,
   encryption: benchEncryption,
   tls: benchTls,
   once: benchOnce,

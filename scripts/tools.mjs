@@ -81,6 +81,13 @@ export function ensureMemcached() {
   return works(MEMCACHED[0].check);
 }
 
+/** Installs a C compiler, for a benchmark's load generator. Returns whether it is there. */
+export function ensureCompiler() {
+  const compiler = { name: 'cc', package: 'gcc libc6-dev', check: ['cc', ['--version']] };
+  ensure([compiler]);
+  return works(compiler.check);
+}
+
 function ensure(tools) {
   const missing = tools.filter(({ check }) => !works(check));
   if (missing.length === 0) return;

@@ -9,6 +9,7 @@ export const BENCHES = [
   'leaderboard',
   'types',
   'cost',
+  'writes',
   'encryption',
   'tls',
   'once',

@@ -107,6 +107,21 @@ const KINDS = {
     server: REDIS_8,
     command: (port, dir) => redis(port, dir, REPLICATED, REDIS_8.program),
   },
+  'redis-8-waited': {
+    title: `redis-server ${REDIS_8.version}, two replicas, clients wait for two disks`,
+    offset: 26,
+    nodes: 0,
+    replicas: 2,
+    server: REDIS_8,
+    command: (port, dir) => redis(port, dir, REPLICATED, REDIS_8.program),
+  },
+  floor: {
+    title: 'The floor, three processes',
+    offset: 23,
+    nodes: 0,
+    replicas: 2,
+    command: (port) => [process.execPath, [path.join(root, 'bench/floor/main.mjs'), '--port', String(port)]],
+  },
   'holdfast-1': { title: 'Holdfast, one node', offset: 10, nodes: 1, command: holdfast(1) },
   'holdfast-1-twin': { title: 'Holdfast, one node, beside another', offset: 40, nodes: 1, command: holdfast(1) },
   'holdfast-1-standby': { title: 'Holdfast, one node, as a standby', offset: 39, nodes: 1, command: holdfast(1) },
@@ -176,6 +191,9 @@ export const UNWATCHED_PEER = 'holdfast-1-unwatched';
 export const WITNESS_PEER = 'holdfast-2-log';
 /** For the bench that moves slots. */
 export const SHARDS_PEER = 'holdfast-3x2';
+/** For the bench of writes: the clients of this redis-server follow their writes with WAITAOF. */
+export const WAITED_PEER = 'redis-8-waited';
+export const FLOOR_PEER = 'floor';
 /** For the bench of TLS. */
 export const TLS_PEERS = ['redis-tls', 'holdfast-1-tls'];
 /** For the bench beside memcached. */
@@ -193,7 +211,10 @@ export const CHOOSABLE_PEERS = [
   ...IO_THREAD_PEERS,
   'holdfast-3',
 ];
-/** Returns the peers, each of Holdfast followed by its twin of the base build. */
+/**
+ * Returns the peers, each of Holdfast followed by its twin of the base build.
+ * @param {string[]} names
+ */
 export const withBase = (names) => names.flatMap((name) => (`${name}-base` in KINDS ? [name, `${name}-base`] : [name]));
 /**
  * Returns the peers that a bench measures unless `--peers` is given, and says which of them are not installed.
@@ -232,18 +253,18 @@ class Peer {
     return isHoldfast(this.name);
   }
 
-  get #serverPids() {
+  get serverPids() {
     return this.isHoldfast ? this.nodePids : [this.pid, ...this.replicas.map(({ pid }) => pid)];
   }
 
   /** Stops its processes, all at once: to a cluster no time passes. */
   freeze() {
-    for (const pid of this.#serverPids) kill(pid, 'SIGSTOP');
+    for (const pid of this.serverPids) kill(pid, 'SIGSTOP');
   }
 
   /** Lets them go on, and waits until a write is acknowledged. */
   async thaw() {
-    for (const pid of this.#serverPids) kill(pid, 'SIGCONT');
+    for (const pid of this.serverPids) kill(pid, 'SIGCONT');
     const deadline = Date.now() + READY_MS_MAX;
     for (;;) {
       try {
@@ -312,7 +333,8 @@ class Peer {
 }
 
 export class Peers {
-  #scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-bench-'));
+  /** A folder that `stopAll` removes. */
+  scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-bench-'));
   #firstPort;
   #dist;
   #baseDist;
@@ -333,7 +355,7 @@ export class Peers {
     const kind = KINDS[name];
     const port = this.#firstPort + kind.offset;
     if (await answers(port)) throw new Error(`something answers on port ${port} already; choose another with --port`);
-    const dir = path.join(this.#scratch, `${name}-${++this.#started}`);
+    const dir = path.join(this.scratch, `${name}-${++this.#started}`);
     fs.mkdirSync(dir);
     const log = fs.openSync(`${dir}.log`, 'w');
     const [command, args] = kind.command(port, dir, kind.isBase ? this.#baseDist : this.#dist, [
@@ -361,12 +383,13 @@ export class Peers {
     return peer;
   }
 
-  /** Starts a replica of a redis-server, and waits until it has the data. */
+  /** Starts a replica of a redis-server or of the floor, and waits until it has the data. */
   async #addReplica(peer, port) {
     const dir = path.join(peer.dir, `replica-${port}`);
     fs.mkdirSync(dir);
     const [command, args] = KINDS[peer.name].command(port, dir);
-    peer.replicas.push(spawn(command, [...args, '--replicaof', '127.0.0.1', String(peer.port)], { stdio: 'ignore' }));
+    const leader = ['--replicaof', '127.0.0.1', String(peer.port)];
+    peer.replicas.push(spawn(command, [...args, ...leader], { cwd: dir, stdio: 'ignore' }));
     const deadline = Date.now() + READY_MS_MAX;
     while ((await peer.control.call('WAIT', String(peer.replicas.length), '100')) < peer.replicas.length) {
       if (Date.now() > deadline) throw new Error(`the replica of ${peer.name} on port ${port} does not follow`);
@@ -403,7 +426,7 @@ export class Peers {
 
   async stopAll() {
     for (const peer of [...this.#running]) await this.stop(peer);
-    fs.rmSync(this.#scratch, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
+    fs.rmSync(this.scratch, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
   }
 }
 
