@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { ensureCompiler } from '../scripts/tools.mjs';
 import { FLOOR_PEER, installedOf, WAITED_PEER, withBase } from './lib/peers.mjs';
 import { childrenOf, threadMs } from './lib/processes.mjs';
+import { Client } from './lib/resp.mjs';
 import { alternate, fixed, median, printTable, record } from './lib/results.mjs';
 import { compileSetLoad } from './lib/set-load.mjs';
 
@@ -13,7 +14,8 @@ const LOADS = [
   { name: '50 clients, P16', clients: 50, pipeline: 16 },
   { name: '1 client', clients: 1, pipeline: 1 },
 ];
-const PEERS = [WAITED_PEER, 'redis-8-replicated', FLOOR_PEER, 'holdfast-3'];
+const REDIS_PEERS = [WAITED_PEER, 'redis-8-replicated'];
+const PEERS = [...REDIS_PEERS, FLOOR_PEER, 'holdfast-3'];
 const WINDOW_MS = 2000;
 const WARM_UP_MS = 4000;
 /** Snapshotters have archived a window's log once they use less than IDLE_MS in POLL_MS. */
@@ -61,14 +63,26 @@ function usedBy({ pid, serverPids, isHoldfast }) {
 }
 
 /**
+ * Turns off the rewrites of a redis-server's AOF, and of its replicas': a fork would run on in other peers' windows.
+ * @param {Peer} peer
+ */
+async function stopRewrites({ port, serverPids }) {
+  for (let i = 0; i < serverPids.length; i++) {
+    const client = await Client.open(port + i);
+    await client.call('CONFIG', 'SET', 'auto-aof-rewrite-percentage', '0');
+    client.close();
+  }
+}
+
+/**
  * Runs one window. Processor time is in µs a SET.
  * @param {Peer} peer
- * @param {() => Promise<{ sets: number, seconds: number }>} run
+ * @param {() => Promise<{ sets: number, rps: number }>} run
  * @returns {Promise<Sample>}
  */
 async function sampleOf(peer, run) {
   const before = usedBy(peer);
-  const { sets, seconds } = await peer.checked(run);
+  const { sets, rps } = await peer.checked(run);
   const after = usedBy(peer);
   for (let earlier = -Infinity; peer.isHoldfast && after.snapshotters - earlier >= IDLE_MS;) {
     earlier = after.snapshotters;
@@ -76,7 +90,7 @@ async function sampleOf(peer, run) {
     after.snapshotters = usedBy(peer).snapshotters;
   }
   const parts = partsOf((part) => ((after[part] - before[part]) * 1000) / sets);
-  return { rps: sets / seconds, all: sum(Object.values(parts)), ...parts };
+  return { rps, all: sum(Object.values(parts)), ...parts };
 }
 
 /**
@@ -149,6 +163,7 @@ export async function benchWrites(options, peers) {
     const names = installedOf(PEERS);
     for (const name of options.base === undefined ? names : withBase(names))
       running.push(await peers.start(name, { snapshotter: true }));
+    for (const peer of running) if (REDIS_PEERS.includes(peer.name)) await stopRewrites(peer);
     for (const peer of running) for (const load of LOADS) await windowOf(WARM_UP_MS)(peer, load);
     /** @type {Samples} */
     const samples = await alternate({

@@ -3,7 +3,8 @@
 //
 //   set-load PORT CLIENTS PIPELINE MILLISECONDS WAITS(0|1)
 //
-// Prints the number of acknowledged SETs and the seconds that they took. An error reply ends it with status 1.
+// Prints how many SETs were acknowledged in time, and how many in all. The last replies do not count for a rate:
+// without further writes, Redis takes up to a second to answer WAITAOF. An error reply ends it with status 1.
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -85,8 +86,8 @@ int main(int argc, char **argv) {
   if (epoll < 0 || clients == NULL) fail("start");
   for (int i = 0; i < busy; i++) open_client(&clients[i], atoi(argv[1]), epoll);
 
-  long sets = 0;
-  double began = now(), ends = began + atof(argv[4]) / 1000;
+  long in_time = 0, sets = 0;
+  double ends = now() + atof(argv[4]) / 1000;
   for (int i = 0; i < busy; i++) ask(&clients[i]);
   while (busy > 0) {
     struct epoll_event events[EVENTS_MAX];
@@ -103,7 +104,8 @@ int main(int argc, char **argv) {
       if (goes_on) ask(events[i].data.ptr);
       else busy--;
     }
+    if (goes_on) in_time = sets;
   }
-  printf("%ld %f\n", sets, now() - began);
+  printf("%ld %ld\n", in_time, sets);
   return 0;
 }

@@ -11,14 +11,14 @@ const SOURCE = fileURLToPath(new URL('set-load.c', import.meta.url));
 /**
  * Compiles the generator into a folder. Returns the function that runs one load.
  * @param {string} folder
- * @returns {(load: SetLoad) => Promise<{ sets: number, seconds: number }>}
+ * @returns {(load: SetLoad) => Promise<{ sets: number, rps: number }>}
  */
 export function compileSetLoad(folder) {
   const program = path.join(folder, 'set-load');
   execFileSync('cc', ['-O2', '-Wall', '-o', program, SOURCE]);
   return async ({ port, clients, pipeline, ms, waits }) => {
     const { stdout } = await promisify(execFile)(program, [port, clients, pipeline, ms, Number(waits)].map(String));
-    const [sets, seconds] = stdout.split(' ');
-    return { sets: Number(sets), seconds: Number(seconds) };
+    const [inTime, sets] = stdout.split(' ');
+    return { sets: Number(sets), rps: (Number(inTime) * 1000) / ms };
   };
 }
