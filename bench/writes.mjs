@@ -41,8 +41,9 @@ const PARTS = /** @type {const} */ (['leader', 'leaderOthers', 'followers', 'fol
 
 const sum = (/** @type {number[]} */ values) => values.reduce((a, b) => a + b, 0);
 const mainMs = (/** @type {number} */ pid) => threadMs(pid, pid);
-const allMs = (/** @type {number} */ pid) =>
-  sum(fs.readdirSync(`/proc/${pid}/task`).map((thread) => threadMs(pid, thread)));
+const othersMs = (/** @type {number} */ pid) =>
+  sum(fs.readdirSync(`/proc/${pid}/task`).map((thread) => (Number(thread) === pid ? 0 : threadMs(pid, thread))));
+const allMs = (/** @type {number} */ pid) => mainMs(pid) + othersMs(pid);
 const partsOf = (/** @type {(part: keyof Parts) => number} */ value) =>
   /** @type {Parts} */ (Object.fromEntries(PARTS.map((part) => [part, value(part)])));
 
@@ -55,9 +56,9 @@ function usedBy({ pid, serverPids, isHoldfast }) {
   const followers = serverPids.filter((each) => each !== pid);
   return {
     leader: mainMs(pid),
-    leaderOthers: allMs(pid) - mainMs(pid),
+    leaderOthers: othersMs(pid),
     followers: sum(followers.map(mainMs)),
-    followersOthers: sum(followers.map((each) => allMs(each) - mainMs(each))),
+    followersOthers: sum(followers.map(othersMs)),
     snapshotters: isHoldfast ? sum(serverPids.flatMap(childrenOf).map(allMs)) : 0,
   };
 }
