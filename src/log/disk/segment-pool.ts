@@ -110,6 +110,11 @@ export class SegmentPool {
     return this.#leaving.length === 0;
   }
 
+  /** True while a segment is being made or removed. */
+  get isBusy(): boolean {
+    return this.#isSupplying || !this.isTrimmed;
+  }
+
   /** Returns the next segment, made at once if it is not ready. */
   next(): Segment {
     if (this.#syncFailure !== undefined) throw this.#syncFailure;
@@ -185,7 +190,7 @@ export class SegmentPool {
           continue;
         }
         if (making === undefined) {
-          if (this.#prepared !== undefined && !(await this.#hasRoomToSpare())) break;
+          if (this.#prepared !== undefined && !(await this.#hasRoomToSpare())) continue;
           making = await SpareFile.create(
             sparePath(this.#dir, ++this.#lastSpareNumber),
             this.#segmentBytes,
@@ -216,9 +221,11 @@ export class SegmentPool {
 
   /** Checks the disk space for a spare that may never be needed. Without enough, the next segment checks again. */
   async #hasRoomToSpare(): Promise<boolean> {
+    // The log may begin another segment during the check, and that one still needs its successor.
+    const { place } = must(this.#segments.at(-1));
     const { bavail, bsize } = await fs.promises.statfs(this.#dir);
     const hasRoom = bavail * bsize >= ROOM_SEGMENTS_MIN * this.#segmentBytes;
-    if (!hasRoom) this.#failedAt = this.#segments.at(-1)?.place;
+    if (!hasRoom) this.#failedAt = place;
     return hasRoom;
   }
 

@@ -131,6 +131,7 @@ class SegmentedLog implements WalLog {
   readonly #onTrouble: ((text: string) => void) | undefined;
   readonly #failpoints: LogFailpoints;
   readonly #keys: LogKeys;
+  readonly #segmentBytes: number;
   readonly #pool: SegmentPool;
   readonly #sealed: SealedFile;
   /** Hard state, shape and values of the log, including appends handed over after a failure. */
@@ -174,7 +175,8 @@ class SegmentedLog implements WalLog {
     this.#written = found.state;
     this.#writtenValues = new Map(found.values);
     this.#direct = DirectWriter.open(this.#active.path);
-    this.#pool = new SegmentPool(options, options.segmentBytes ?? SEGMENT_BYTES, found);
+    this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
+    this.#pool = new SegmentPool(options, this.#segmentBytes, found);
     this.#trim();
   }
 
@@ -483,14 +485,19 @@ class SegmentedLog implements WalLog {
     await new Promise((resolve) => setTimeout(resolve, DESCRIPTOR_WAIT_MS));
   }
 
-  /** Waits until there is room for a whole segment: with less the disk would be full again at once. */
+  /**
+   * Waits until there is room for a whole segment: with less the disk would be full again at once. Segments that were
+   * just being made or removed may give the append what it needs with less room, so it gets one more try after that.
+   */
   async #room(error: unknown): Promise<void> {
     this.#waitsForRoom ??= `${this.#path}: ${errorText(error)}`;
+    const wasBusy = this.#pool.isBusy;
     for (let hasRoom = false; !hasRoom && !this.#closed;) {
       await new Promise((resolve) => setTimeout(resolve, ROOM_WAIT_MS));
+      if (wasBusy && !this.#pool.isBusy) return;
       // If the disk can't report its room, let the append try: its error gives the reason.
       hasRoom = await fs.promises.statfs(this.#path).then(
-        ({ bavail, bsize }) => bavail * bsize >= SEGMENT_BYTES,
+        ({ bavail, bsize }) => bavail * bsize >= this.#segmentBytes,
         () => true,
       );
     }

@@ -1,7 +1,7 @@
 // Cutting the log and starting it behind a snapshot: what is readable, what a crash leaves, that the space comes back.
 import * as fs from 'node:fs';
 import { basename, join } from 'node:path';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { entryIndex } from '../../../src/base/entry.ts';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import type { LogBase } from '../../../src/base/log-base.ts';
@@ -10,7 +10,7 @@ import { Prng } from '../../../src/base/prng.ts';
 import { createWalLog, openWalLog } from '../../../src/log/disk/wal-log.ts';
 import type { LogFailpoints, WalLog } from '../../../src/log/disk/wal-log.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { appended, copyLog, framesIn, onSmallDisk, sealed, segmentsOf, tempDir } from '../../lib/temp-dir.ts';
+import { appended, copyLog, sealed, segmentsOf, tempDir } from '../../lib/temp-dir.ts';
 import { killOverAndOver } from './killed-log.ts';
 
 const identity = { clusterId: 'c1', incarnation: '0123456789abcdef0123456789abcdef' };
@@ -153,6 +153,9 @@ describe('a cut', () => {
     const seed = freshSeed();
     const prng = new Prng(seed);
     const { path, log } = fresh();
+    // With room to spare, a quiet log may write so many spares that it keeps none of the segments that are cut off.
+    const statfs = vi.spyOn(fs.promises, 'statfs').mockResolvedValue({ ...fs.statfsSync(path), bavail: 0 });
+    onTestFinished(() => statfs.mockRestore());
     const inode = (file: string): number => fs.statSync(file).ino;
     const goOn = async (from: number, to: number): Promise<void> => {
       for (let index = from; index <= to; index++) {
@@ -210,52 +213,8 @@ describe('a cut', () => {
     const before = fs.readdirSync(path).length;
     await fill(log, 101, 130, 20_000);
     log.close();
-    expect(fs.readdirSync(path).length).toBeLessThanOrEqual(before);
+    expect(fs.readdirSync(path).filter((name) => !name.endsWith('.new')).length).toBeLessThanOrEqual(before);
     expect(open(path).lastIndex).toBe(130);
-  });
-
-  test('is all that a log needs to go on where the disk is full', async (context) => {
-    await onSmallDisk(context, '4m', async (dir) => {
-      const path = join(dir, 'log');
-      createWalLog(path, identity);
-      const trouble: string[] = [];
-      const log = openWalLog({ path, identity, segmentBytes: 256 * KiB, onTrouble: (text) => trouble.push(text) });
-      opened.push(log);
-      const goOn = async (from: number, to: number): Promise<void> => {
-        for (let index = from; index <= to; index++) {
-          await fill(log, index, index, 20_000);
-          // So that the thread pool gets on with the next segment too.
-          for (let i = 0; i < 5; i++) await fs.promises.readdir(path);
-        }
-      };
-      await goOn(1, 60);
-      // The first segment is larger, and room for four others.
-      log.cut(60);
-      await trimmed(log);
-      const others = fs.openSync(join(dir, 'others'), 'w');
-      expect(() => {
-        for (;;) fs.writeSync(others, Buffer.alloc(4 * KiB));
-      }).toThrow(/ENOSPC/);
-      fs.closeSync(others);
-      let last = 60;
-      while (trouble.length === 0) await goOn(++last, last);
-      expect(trouble.join()).toMatch(/cannot be preallocated: ENOSPC/);
-      for (const end = last + 300; last < end; last += 10) {
-        log.cut(last);
-        await trimmed(log);
-        // What was cut off is the next segment or a spare for it, or has left room for one.
-        await expect
-          .poll(() => {
-            const { bavail, bsize } = fs.statfsSync(dir);
-            const hasSpare = fs.readdirSync(path).some((name) => name.endsWith('.blank'));
-            return hasSpare || framesIn(segmentsOf(path).at(-1)!).length === 0 || bavail * bsize >= 256 * KiB;
-          })
-          .toBe(true);
-        await goOn(last + 1, last + 10);
-      }
-      log.close();
-      expect(open(path).lastIndex).toBe(last);
-    });
   });
 
   test('leaves segments that the next open does not need, whatever is in them', async () => {

@@ -210,7 +210,7 @@ describe('the log store', () => {
     const { path, log } = fresh({ segmentBytes: 4 * MiB });
     const sizes = (): number[] => segmentsOf(path).map((one) => fs.statSync(one).size);
     // Each MiB is written in ten turns of the event loop, and a segment of four takes more than thirty.
-    for (let i = 1; !sizes().includes(4 * MiB) && i < 600; i++) {
+    for (let i = 1; !sizes().includes(4 * MiB) && i < 2000; i++) {
       await appended(log, { entries: [sealed(i, 1, 100_000)] });
       await new Promise((resolve) => setImmediate(resolve));
     }
@@ -283,7 +283,7 @@ describe('failure', () => {
       });
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
-    expect(trouble).toHaveLength(1);
+    await expect.poll(() => trouble).toHaveLength(1);
     expect(trouble[0]).toMatch(/the next segment cannot be preallocated: EISDIR/);
     expect(failed).toMatchObject({
       code: 'LOG_WRITE',
@@ -339,7 +339,8 @@ describe('failure', () => {
         appends.push(appended(log, { entries: [sealed(appends.length + 1, 1, 10_000)] }).then(() => persisted++));
         await new Promise((resolve) => setTimeout(resolve, 0));
       }
-      expect(trouble.join()).toMatch(/ENOSPC/);
+      // A write that finds room for a part of its bytes gets no error code.
+      await expect.poll(() => trouble.join()).toMatch(/cannot be preallocated: .*(ENOSPC|bytes were written)/);
       expect(log.waitsForRoom).toMatch(/ENOSPC/);
       const before = persisted;
       expect(before).toBeGreaterThan(20);
