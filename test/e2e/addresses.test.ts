@@ -68,6 +68,8 @@ test('a member that comes back under another address is found by all, by its nam
   await allMeet();
 
   await n3.kill9();
+  // The command needs a leader, and n3 may have been it.
+  await cluster.lead(n1);
   const peerPort = (await freePort()) + 10_000;
   const moved = await runHoldfast([
     'movenode',
@@ -87,6 +89,7 @@ test('a member that comes back under another address is found by all, by its nam
   await n1.kill9();
   n1.start();
   await allMeet();
+  await cluster.waitReady();
   await n1.ask('SET', 'here', 'yes');
   expect(await n3.ask('GET', 'here')).toBe('yes');
 });

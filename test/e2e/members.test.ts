@@ -165,6 +165,7 @@ test('a cluster of one grows to three, and survives its first node', async () =>
   // One loses its disk: which id is its own, a member knows.
   const last = others[1]!;
   await last.kill9();
+  await cluster.lead(first);
   removeWhole(last.dir);
   const { exit, output } = await runHoldfast(['init', ...last.directives, '--join', `127.0.0.1:${first.port}`]);
   expect([exit.code, output]).toEqual([
