@@ -14,7 +14,11 @@ test('a member that comes back under another address is found by all, by its nam
   const dir = tempDir();
   const namesFile = path.join(dir, 'names.json');
   const names: Record<string, string> = { 'n1.test': '127.0.0.1', 'n2.test': '127.0.0.1', 'n3.test': '127.0.0.1' };
-  const resolve = (): void => fs.writeFileSync(namesFile, JSON.stringify(names));
+  // Nodes may read the file at any moment.
+  const resolve = (): void => {
+    fs.writeFileSync(`${namesFile}.new`, JSON.stringify(names));
+    fs.renameSync(`${namesFile}.new`, namesFile);
+  };
   const ports = [await freePort(), await freePort(), await freePort()];
   const peers = ports.map((port, i) => `n${i + 1}=n${i + 1}.test:${port + 10_000}/${port}`).join(',');
   const nodes = ports.map((port, i) => {

@@ -24,6 +24,12 @@ async function expectToStepAside(
   const others = cluster.nodes.filter((node) => node !== failing);
   load.start();
   await load.pace.full(failing.running.says(says));
+  // Writes that were committed before the failure may still be answered after its log line.
+  await until(
+    'the engine to know',
+    async () => (await failing.info('persistence')).get('aof_last_write_status') === 'err',
+  );
+  await failing.ask('PING');
   const acked = load.ackedOn(failing);
   load.mark();
   const { firstMs } = await load.flowing(others);

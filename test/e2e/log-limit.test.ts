@@ -77,15 +77,17 @@ test('a store that fails: writes are refused at the limit, and come back when it
   expect([info.get('log_disk_bytes_max'), info.get('log_waits_for')]).toEqual([String(LIMIT), 'snapshot']);
   expect(Number(info.get('log_disk_bytes'))).toBeGreaterThanOrEqual(LIMIT);
   expect(Number(info.get('log_entries_behind'))).toBeGreaterThan(100);
-  expect(Number(info.get('archive_lag_seconds'))).toBeGreaterThan(0);
+  await until(
+    'the archive to lag',
+    async () => Number((await leader.info('persistence')).get('archive_lag_seconds')) > 0,
+  );
 
   // Raised, it takes writes at once; a leader that comes anew is under the limit too.
   await leader.ask('CONFIG', 'SET', 'log-disk-bytes-max', '1gb');
   await until('the leader to take writes', async () => (await leader.ask('SET', 'raised', '1')) === 'OK');
   await leader.ask('CONFIG', 'SET', 'log-disk-bytes-max', String(LIMIT));
   await until('the leader to refuse them', async () => FULL.test(await fill(leader, acked, 'c')));
-  await leader.ask('HOLDFAST', 'TRANSFER', follower!.name);
-  await until('the other to lead', async () => (await cluster.leader()) === follower);
+  await cluster.lead(follower!);
   expect(await fill(leader, acked, 'd')).toMatch(FULL);
 
   fs.renameSync(away, store);

@@ -45,6 +45,11 @@ test.each(KINDS)(
       await forgetful.waitReady();
     }
     await write(WRITES);
+    // A follower may apply an entry before it has synced and acknowledged it.
+    await until('the leader to have all acknowledgements', async () => {
+      const members = (await leader.ask('HOLDFAST', 'MEMBERS')) as readonly unknown[][];
+      return new Set(members.map((fields) => fields[fields.indexOf('match-index') + 1])).size === 1;
+    });
     await forgetful.kill9();
     if (copies) {
       fs.rmSync(forgetful.dir, { recursive: true });

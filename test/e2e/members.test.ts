@@ -97,7 +97,9 @@ test('a fourth node comes, starts from a snapshot, votes; a follower and then th
   const leader = cluster.node(2);
   await holdfast('removenode', 'n3', '--to', `127.0.0.1:${leader.port}`);
   await stopsRemoved(leader);
+  load.mark();
   await load.flowing(cluster.alive);
+  await fourth.waitReady();
   expect(await roles(fourth)).toEqual({ n1: 'voter', n4: 'voter' });
 
   // One that was removed and is started again is turned away, and stops again.

@@ -80,6 +80,13 @@ const upTo = (last: number, first = 1): number[] => Array.from({ length: last - 
 
 test('published on any node, heard on every node once, in order and after the writes before it, also past kill -9 of the leader', async () => {
   const cluster = await startCluster();
+  // A node sends a message only to the members that it has reached since its start.
+  const allConnected = (): Promise<boolean> =>
+    until('every node to reach the others', async () => {
+      const infos = await Promise.all(cluster.nodes.map((node) => node.info()));
+      return infos.every((info) => info.get('raft_members_connected') === '3');
+    });
+  await allConnected();
   const killed = await cluster.leader();
   const others = await cluster.followers();
   const [doomed, ...listeners] = await Promise.all([killed, ...others].map((node) => Listener.on(node)));
@@ -94,6 +101,7 @@ test('published on any node, heard on every node once, in order and after the wr
   await more();
   killed.start();
   await killed.waitReady();
+  await allConnected();
   const late = await Listener.on(killed);
   const back = new Publisher('back', killed);
   await more();

@@ -155,6 +155,8 @@ test.each(sampleOf(LIBRARIES))(
           ]),
         );
         if (result.outcome !== 'acked' || result.value === null) continue;
+        // A transaction that has waited out the failover may find its window's key expired, and count from 1 again.
+        if (Date.now() >= (window + 4) * windowMs) continue;
         if (Number(result.value[0]) <= limit) allowed.set(window, (allowed.get(window) ?? 0) + 1);
         else denied++;
       }

@@ -114,7 +114,8 @@ test('certificates and their authority are replaced node by node under load, and
   };
   dirs.forEach((_, i) => put(i, ca.sign(`old-${i}`), [ca.cert]));
   const cluster = await startCluster({
-    directives: ['--tls-cluster', 'yes'],
+    // On a busy machine a short timeout brings an election, which refuses writes.
+    directives: ['--tls-cluster', 'yes', '--election-timeout-ms', '2000'],
     nodeDirectives: (i) => [
       '--tls-cert-file',
       dirs[i]!.cert,

@@ -8,7 +8,8 @@ import { HoldfastProcess, runHoldfast } from './lib/node-process.ts';
 import { until } from './lib/until.ts';
 
 test('restarts the followers, then the leader, each once the one before votes again', async () => {
-  const cluster = await startCluster();
+  // On a busy machine a short timeout brings an election, which changes the order.
+  const cluster = await startCluster({ directives: ['--election-timeout-ms', '2000'] });
   const leader = await cluster.leader();
   const asked = path.join(cluster.dir, 'asked');
   fs.writeFileSync(asked, '');
