@@ -7,6 +7,7 @@
 // - Snapshots and the digest use the order of REPLICATED_SETTING_NAMES: only add names, at its end.
 // - The class has fields only: its keys are the settings.
 import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
+import { REDIS_8_MACHINE_VERSION } from './machine-version.ts';
 import { NOTIFICATION_CLASSES_MAX } from './notification-classes.ts';
 
 /** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
@@ -51,6 +52,8 @@ export class ReplicatedSettings {
   'once-retention' = 600;
   'once-bytes-max' = 256 * MiB;
   'once-reply-bytes-max' = 4096;
+  /** Index in REPLY_FORMS. */
+  'reply-forms' = 0;
 }
 
 /** Eviction policies. Records and snapshots store an index: only add names, at the end. */
@@ -66,7 +69,17 @@ export const MAXMEMORY_POLICIES = [
 ] as const;
 export type MaxmemoryPolicy = (typeof MAXMEMORY_POLICIES)[number];
 
+/** Releases of Redis whose wording a right reply can have. Records and snapshots store an index. */
+export const REPLY_FORMS = ['redis-7', 'redis-8'] as const;
+export const REDIS_8_FORMS = REPLY_FORMS.indexOf('redis-8');
+
 export type ReplicatedSettingName = keyof ReplicatedSettings;
+
+/** Words of the settings whose value is an index. */
+export const REPLICATED_SETTING_WORDS: Readonly<Partial<Record<ReplicatedSettingName, readonly string[]>>> = {
+  'maxmemory-policy': MAXMEMORY_POLICIES,
+  'reply-forms': REPLY_FORMS,
+};
 
 export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'proto-max-bulk-len',
@@ -91,6 +104,7 @@ export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'once-retention',
   'once-bytes-max',
   'once-reply-bytes-max',
+  'reply-forms',
 ];
 
 export interface ReplicatedSettingRange {
@@ -125,6 +139,7 @@ export const REPLICATED_SETTING_RANGES: Readonly<Record<ReplicatedSettingName, R
   'once-retention': { min: 1, max: 86_400 },
   'once-bytes-max': { min: 0, max: ONCE_BYTES_MAX },
   'once-reply-bytes-max': { min: 0, max: ONCE_REPLY_BYTES_MAX },
+  'reply-forms': { min: 0, max: REPLY_FORMS.length - 1 },
 };
 
 /** Older names that Redis accepts. */
@@ -149,6 +164,7 @@ const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, n
   'once-retention': 5,
   'once-bytes-max': 5,
   'once-reply-bytes-max': 5,
+  'reply-forms': REDIS_8_MACHINE_VERSION,
 };
 
 export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;

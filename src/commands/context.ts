@@ -5,9 +5,10 @@
 // - In `apply` mode everything that a handler reads here is replicated or derived from replicated state.
 // - `reply`, `session` and `server` never influence the state. Write handlers never use `session` or `server`.
 import { must } from '../base/assert.ts';
+import { REDIS_8_MACHINE_VERSION } from '../base/machine-version.ts';
 import type { Prng } from '../base/prng.ts';
 import { Registry } from '../base/registry.ts';
-import type { ReplicatedSettings } from '../base/replicated-settings.ts';
+import { REDIS_8_FORMS, type ReplicatedSettings } from '../base/replicated-settings.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
@@ -207,6 +208,16 @@ export class CommandContext {
   /** apply: takes the commands and events that a handler states. Undefined while nobody listens for them. */
   get effects(): Effects | undefined {
     return this.listener?.effects;
+  }
+
+  /** Commands have the results, options and error codes of Redis 8.8. An older log replays with those of 7.0. */
+  get hasRedis8Results(): boolean {
+    return this.machineVersion >= REDIS_8_MACHINE_VERSION;
+  }
+
+  /** Replies that were right in Redis 7.0 too are worded as in 8.8 (`reply-forms`). Implies `hasRedis8Results`. */
+  get hasRedis8Forms(): boolean {
+    return this.settings['reply-forms'] === REDIS_8_FORMS;
   }
 
   /** Time before which deadlines have passed. */

@@ -1,7 +1,8 @@
 // Shared helpers for tests that send the same commands to this node and to a live redis-server.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type NewerServer, whyMissing } from '../../scripts/newer-servers.mjs';
+import { type NewerServer, REDIS_8, whyMissing } from '../../scripts/newer-servers.mjs';
 import { freshSeed } from '../lib/seeds.ts';
+import { AS_REDIS_7, AS_REDIS_8, type Dialect } from './dialects.ts';
 import { Oracle, oracleMissing } from './oracle.ts';
 
 type Tests = (oracle: () => Oracle) => void;
@@ -26,6 +27,16 @@ export function besideRedis(what: string, options: readonly string[], tests: Tes
 export function besideNewer(server: NewerServer, what: string, options: readonly string[], tests: Tests): void {
   const start = (): Promise<Oracle> => Oracle.startOf(server.program, '--bind', '127.0.0.1', ...options);
   beside(`${what}: the same replies as ${server.name} ${server.version}`, whyMissing(server), start, tests);
+}
+
+/** Declares the tests twice: beside Redis 8.8, and for the old forms and older logs beside 7.0. */
+export function besideBoth(
+  what: string,
+  options: readonly string[],
+  tests: (oracle: () => Oracle, dialect: Dialect) => void,
+): void {
+  besideNewer(REDIS_8, what, options, (oracle) => tests(oracle, AS_REDIS_8));
+  besideRedis(what, options, (oracle) => tests(oracle, AS_REDIS_7));
 }
 
 /** Declares one test per seed: the seeds that failed once, and `fresh` new ones. */

@@ -3,7 +3,7 @@
 // available as wire text and as plain values.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
+import { ReplicatedSettings, REPLY_FORMS } from '../../src/base/replicated-settings.ts';
 import { Users } from '../../src/commands/acl/users.ts';
 import { CommandContext } from '../../src/commands/context.ts';
 import { Scripting } from '../../src/commands/scripting/state.ts';
@@ -14,6 +14,7 @@ import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import type { ValueTypeDefinition } from '../../src/store/keyspace/value-type.ts';
+import { BY_DEFAULT, type Dialect } from './dialects.ts';
 import { parseReply, RecordedReply, type ReplyValue } from './recorded-reply.ts';
 
 export type Argument = string | number | bigint | Uint8Array;
@@ -24,6 +25,7 @@ export interface HarnessOptions {
   readonly types?: readonly ValueTypeDefinition[];
   readonly protocol?: 2 | 3;
   readonly seed?: number;
+  readonly dialect?: Dialect;
 }
 
 export class Harness {
@@ -57,7 +59,9 @@ export class Harness {
       this.reply,
       new Prng(options.seed ?? 1),
     );
-    this.context.machineVersion = MACHINE_VERSION;
+    const { machineVersion, forms } = options.dialect ?? BY_DEFAULT;
+    this.context.machineVersion = machineVersion;
+    this.settings['reply-forms'] = REPLY_FORMS.indexOf(forms);
     this.context.scripting = new Scripting(this.table);
     this.context.users = new Users();
     this.context.parts = new Machine(

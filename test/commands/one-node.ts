@@ -8,7 +8,7 @@ import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
 import { Engine } from '../../src/engine/engine.ts';
-import { Machine } from '../../src/engine/machine/machine.ts';
+import { Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
@@ -16,6 +16,7 @@ import { Config } from '../../src/server/config/config.ts';
 import { Server } from '../../src/server/server.ts';
 import { SERVICES } from '../lib/features.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
+import type { Dialect } from './dialects.ts';
 import { replyEnd } from './recorded-reply.ts';
 
 type Word = string | number | Uint8Array;
@@ -38,8 +39,10 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
     this.#handler = handler;
   }
 
-  lead(): void {
-    this.#deliver({ type: 'versions', others: [] });
+  /** Takes office. A member of an older release keeps the log at an older `machineVersion`. */
+  lead(machineVersion: number): void {
+    const others = machineVersion < MACHINE_VERSION ? [{ id: 2, name: 'n2', machineVersion }] : [];
+    this.#deliver({ type: 'versions', others });
     this.#deliver({ type: 'state', role: 'leader', leader: 1, term: 1 });
     const bytes = makeEntry(EntryKind.noop, 0, 0, Date.now(), new Uint8Array(0));
     this.#commit(bytes, 0);
@@ -180,7 +183,7 @@ export class OneNode {
   readonly #engine: Engine;
   #connections = 0;
 
-  private constructor(directives: readonly string[]) {
+  private constructor(directives: readonly string[], machineVersion: number) {
     const loaded = loadConfig(new MemoryFiles(), undefined, directives);
     const clock = new NodeClock();
     const random = new Prng(1, 2);
@@ -239,13 +242,20 @@ export class OneNode {
     });
     this.server.attach(this.#engine);
     this.#engine.start();
-    consensus.lead();
+    consensus.lead(machineVersion);
   }
 
   static async start(...directives: string[]): Promise<OneNode> {
-    const node = new OneNode(directives);
-    while (!node.#engine.machine.bootstrapped) await new Promise((resolve) => setImmediate(resolve));
-    return node;
+    return new OneNode(directives, MACHINE_VERSION).#bootstrapped();
+  }
+
+  static async startAs({ machineVersion, forms }: Dialect, ...directives: string[]): Promise<OneNode> {
+    return new OneNode(['--reply-forms', forms, ...directives], machineVersion).#bootstrapped();
+  }
+
+  async #bootstrapped(): Promise<this> {
+    while (!this.#engine.machine.bootstrapped) await new Promise((resolve) => setImmediate(resolve));
+    return this;
   }
 
   connect(): Connection {

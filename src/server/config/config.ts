@@ -4,11 +4,12 @@
 // - `values` changes only through `apply`: all local directives of a CONFIG SET or none.
 // - Replicated settings are read from the machine. `values` only seeds them: at bootstrap, or when the log reaches the
 //   machine version that a newer setting needs. Until then, that setting belongs to this node alone.
+import { must } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
 import {
-  MAXMEMORY_POLICIES,
   REPLICATED_SETTING_NAMES,
+  REPLICATED_SETTING_WORDS,
   ReplicatedSettings,
   settingMachineVersion,
   type MaxmemoryPolicy,
@@ -49,7 +50,7 @@ export interface ClusterSettings {
   readonly version: number;
 }
 
-type SettingValue = number | MaxmemoryPolicy;
+type SettingValue = number | string;
 
 const IMMUTABLE = "can't set immutable config";
 /** Fixed directives that Redis refuses to change with the same words. */
@@ -58,8 +59,8 @@ const IMMUTABLE_IN_REDIS: ReadonlySet<DirectiveName> = new Set(['daemonize', 're
 const NAMES_FILE = /^(tls|token)-.*-(file|dir)$/;
 
 /** Returns the number for the value in records and snapshots. */
-const settingOf = (value: SettingValue): number =>
-  typeof value === 'number' ? value : MAXMEMORY_POLICIES.indexOf(value);
+const settingOf = (name: ReplicatedSettingName, value: SettingValue): number =>
+  typeof value === 'number' ? value : must(REPLICATED_SETTING_WORDS[name], `${name} has words`).indexOf(value);
 
 const MAXMEMORY_SHARED_SINCE = settingMachineVersion('maxmemory');
 
@@ -124,7 +125,7 @@ export class Config {
   /** Returns the replicated settings from the file, for bootstrap. */
   seed(): ReplicatedSettings {
     const settings = new ReplicatedSettings();
-    for (const name of REPLICATED_SETTING_NAMES) settings[name] = settingOf(this.#values[name]);
+    for (const name of REPLICATED_SETTING_NAMES) settings[name] = settingOf(name, this.#values[name]);
     return settings;
   }
 
@@ -175,7 +176,7 @@ export class Config {
   #current(name: DirectiveName): unknown {
     if (!this.#isShared(name)) return this.#values[name];
     const value = this.#cluster().settings[name];
-    return name === 'maxmemory-policy' ? MAXMEMORY_POLICIES[value] : value;
+    return REPLICATED_SETTING_WORDS[name]?.[value] ?? value;
   }
 
   /**
@@ -245,7 +246,7 @@ export class Config {
         passedOver.set(name, text);
         continue;
       }
-      if (this.#isShared(name)) replicated.push([name, settingOf(parsed.value as SettingValue)]);
+      if (this.#isShared(name)) replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
       else (local as Record<string, unknown>)[name] = parsed.value;
     }
     if ((local.maxclients ?? 0) > this.#clientsMax) {

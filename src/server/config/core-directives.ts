@@ -1,5 +1,6 @@
 // Directives that belong to no feature. Names and values are Redis's wherever Redis has the directive.
 import { DATABASES_MAX, GiB, MiB } from '../../base/limits.ts';
+import { REPLY_FORMS } from '../../base/replicated-settings.ts';
 import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { announceDirectives } from './announce-directives.ts';
 import * as kinds from './config-kinds.ts';
@@ -431,6 +432,14 @@ const operation = {
     docs:
       'Keyspace notifications to publish: K for __keyspace@…, E for __keyevent@…, and the event classes; A is ' +
       'all but m and n. Empty: none.',
+  }),
+  'reply-forms': oneOf('redis-7', REPLY_FORMS, {
+    group: 'operation',
+    runtime: true,
+    replicated: true,
+    docs:
+      'Wording of replies that Redis has changed since 7.0, such as the digits of scores and the names of ' +
+      'encodings. A cluster that holdfast start founds has redis-8.',
   }),
   'tracking-table-max-keys': int(1_000_000, 0, SAFE_MAX, {
     group: 'operation',
