@@ -3,7 +3,7 @@
 // itself reply a constant or are refused.
 import { pong } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
-import { waitAofInScript } from '../server/admin.ts';
+import { waitAofInScript, waitInScript } from '../server/admin.ts';
 import { withoutEntries } from '../server/command-log.ts';
 import { debugProtocol } from '../server/debug.ts';
 import { redisVersionInScripts } from '../server/redis-version.ts';
@@ -122,6 +122,7 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   select,
   debug,
   ping: pong,
+  wait: waitInScript,
   waitaof: waitAofInScript,
   lastsave: ({ reply, publishing }) => reply.integer(Math.floor((publishing.newest?.timeMs ?? 0) / 1000)),
   info: ({ reply, machineVersion }) =>
@@ -137,9 +138,16 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   'pubsub|channels': ({ reply }) => reply.array(0),
 };
 
-/** Refuses BLOCK, since a script can't wait. */
+/** Commands that the scripts of older logs may not call, whatever the flags say. None of them waits in a script. */
+const SINCE_REDIS_8: ReadonlySet<string> = new Set([
+  ...['blpop', 'brpop', 'brpoplpush', 'blmove', 'bzpopmin', 'bzpopmax'],
+  'wait',
+]);
+
+/** Refuses BLOCK in older logs, as Redis 7.0 does. */
 function withoutBlock(handler: Handler): Handler {
   return (context) => {
+    if (context.hasRedis8Results) return handler(context);
     const { args, reply } = context;
     for (let i = 1; i < args.count && !args.is(i, 'STREAMS'); i++) {
       if (args.is(i, 'BLOCK'))
@@ -156,6 +164,7 @@ export interface Callable {
   readonly handler: Handler;
   readonly mayWrite: boolean;
   readonly needsMemory: boolean;
+  readonly needsRedis8Results: boolean;
   /** Reads whole values or all keys (whole-values.ts). */
   readonly isThroughWhole: boolean;
 }
@@ -178,6 +187,7 @@ export class CallableCommands {
       handler,
       mayWrite: spec.class === 'write' || flags.includes('write'),
       needsMemory: flags.includes('denyoom'),
+      needsRedis8Results: SINCE_REDIS_8.has(this.#table.fullName(spec)),
       isThroughWhole: goesThroughWhole(spec),
     };
     this.#callable.set(spec, callable);
@@ -188,7 +198,7 @@ export class CallableCommands {
     const name = this.#table.fullName(spec);
     const inPlace = Object.hasOwn(IN_PLACE, name) ? IN_PLACE[name] : undefined;
     if (inPlace !== undefined) return inPlace;
-    if (spec.flags.includes('noscript')) return undefined;
+    if (spec.flags.includes('noscript') && !SINCE_REDIS_8.has(name)) return undefined;
     const follows =
       spec.class === 'write' || (spec.class === 'read' ? repliesAlikeEverywhere(spec, name) : ARGUMENTS_ONLY.has(name));
     if (!follows) return undefined;

@@ -191,7 +191,7 @@ export class ScriptCalls {
       spec.arity;
     const { count } = this.#args;
     if (arity >= 0 ? count !== arity : count < -arity) return Refusal.arity;
-    if (callable === undefined) return Refusal.forbidden;
+    if (callable === undefined || (callable.needsRedis8Results && !context.hasRedis8Results)) return Refusal.forbidden;
     if (context.user !== undefined) {
       context.args = this.#args;
       const refused = denialIn(context, this.#table, spec, 'lua');

@@ -141,15 +141,21 @@ interface SyncWanted {
 
 const INT64_MAX = 2n ** 63n - 1n;
 
+function waitTimeoutAt(args: Args, i: number, nowMs: number): number | string {
+  const timeoutMs = args.integer64(i);
+  if (timeoutMs === undefined) return 'ERR timeout is not an integer or out of range';
+  if (timeoutMs < 0n) return 'ERR timeout is negative';
+  return timeoutMs > INT64_MAX - BigInt(Math.floor(nowMs)) ? 'ERR timeout is out of range' : Number(timeoutMs);
+}
+
 function parseWaitAof(args: Args, nowMs: number): SyncWanted | string {
-  const [local, replicas, timeoutMs] = [1, 2, 3].map((i) => args.integer64(i));
+  const [local, replicas] = [1, 2].map((i) => args.integer64(i));
   if (local === undefined) return Errors.notInteger;
   if (local !== 0n && local !== 1n) return 'ERR value is out of range, value must between 0 and 1';
   if (replicas === undefined || replicas < 0n) return 'ERR value is out of range, must be positive';
-  if (timeoutMs === undefined) return 'ERR timeout is not an integer or out of range';
-  if (timeoutMs < 0n) return 'ERR timeout is negative';
-  if (timeoutMs > INT64_MAX - BigInt(Math.floor(nowMs))) return 'ERR timeout is out of range';
-  return { needsOwnDisk: local === 1n, replicas: Number(replicas), timeoutMs: Number(timeoutMs) };
+  const timeoutMs = waitTimeoutAt(args, 3, nowMs);
+  if (typeof timeoutMs === 'string') return timeoutMs;
+  return { needsOwnDisk: local === 1n, replicas: Number(replicas), timeoutMs };
 }
 
 function replySynced(reply: Reply, isLocal: boolean, replicas: number): void {
@@ -181,6 +187,14 @@ export function waitAofInScript({ args, nowMs, reply }: CommandContext): void {
   const wanted = parseWaitAof(args, nowMs);
   if (typeof wanted === 'string') reply.error(wanted);
   else replySynced(reply, false, 0);
+}
+
+/** Counts no member, since every node must get the same reply. */
+export function waitInScript({ args, nowMs, reply }: CommandContext): void {
+  if (args.integer64(1) === undefined) return reply.error(Errors.notInteger);
+  const timeoutMs = waitTimeoutAt(args, 2, nowMs);
+  if (typeof timeoutMs === 'string') reply.error(timeoutMs);
+  else reply.integer(0);
 }
 
 function replicaOf({ args, reply }: CommandContext): void {
