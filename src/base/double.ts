@@ -1,8 +1,18 @@
-// Doubles as Redis writes them: C's "%.17g" in the C locale, with glibc's rounding, digit for digit.
+// Doubles as Redis writes them. In 7.0 that is C's "%.17g" in the C locale, with glibc's rounding, digit for digit.
+import { shortestText } from './shortest-double.ts';
 import { withoutEnd } from './trim-end.ts';
 
 const DIGITS = 17;
 const DIGIT_0 = 0x30;
+
+/** Choice of `reply-forms`. A command's context is one. */
+export interface ReplyForms {
+  readonly hasRedis8Forms: boolean;
+}
+
+/** Returns the text of a double in a reply. */
+export const formatDouble = (value: number, forms: ReplyForms): string =>
+  forms.hasRedis8Forms ? shortestText(value) : formatDouble17(value);
 
 /** Returns `value` as printf("%.17g") prints it; "inf", "-inf", "nan". Always reads back as the same double. */
 export function formatDouble17(value: number): string {

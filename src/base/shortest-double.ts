@@ -87,13 +87,18 @@ const digits = Buffer.alloc(20);
 /** Returns `value` as Redis 8.8 writes a score; "inf", "-inf", "nan", "-0". Whole numbers up to 2^62 are exact. */
 export function shortestText(value: number): string {
   if (Number.isSafeInteger(value)) return Object.is(value, -0) ? '-0' : String(value);
-  if (Number.isNaN(value)) return 'nan';
-  if (value < 0) return `-${shortestText(-value)}`;
-  if (value === Infinity) return 'inf';
-  if (Number.isInteger(value) && value <= TWO_62) return String(BigInt(value));
+  if (Number.isInteger(value) && Math.abs(value) <= TWO_62) return String(BigInt(value));
   // With so few binary places the decimal expansion is exact, and no other as short reads back.
-  if (Number.isInteger(value * 16) && value < 1e11) return String(value);
-  return grisu2(value);
+  if (Number.isInteger(value * 16) && Math.abs(value) < 1e11) return String(value);
+  return shortestFloatText(value);
+}
+
+/** Treats whole numbers like all others, as DEBUG DIGEST does: 100000000 is "1e+8". */
+export function shortestFloatText(value: number): string {
+  if (Number.isNaN(value)) return 'nan';
+  if (value < 0 || Object.is(value, -0)) return `-${shortestFloatText(-value)}`;
+  if (value === Infinity) return 'inf';
+  return value === 0 ? '0' : grisu2(value);
 }
 
 function grisu2(value: number): string {

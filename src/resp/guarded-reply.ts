@@ -3,6 +3,7 @@
 //
 // What must hold: no method throws. After the first error nothing more is written, and the error is reported once.
 import type { ByteRanges } from '../base/byte-ranges.ts';
+import type { ReplyForms } from '../base/double.ts';
 import { NullReply } from './null-reply.ts';
 import type { Reply } from './reply.ts';
 
@@ -173,9 +174,9 @@ export class GuardedReply implements Reply {
     }
   }
 
-  double(value: number): void {
+  double(value: number, forms: ReplyForms): void {
     try {
-      this.#reply.double(value);
+      this.#reply.double(value, forms);
     } catch (thrown) {
       this.#end(thrown);
     }

@@ -11,7 +11,7 @@
 // - The recording depends only on the reply's values: not on the client's writer, nor on which method wrote a value.
 // - A reply above the limit is still passed on whole, and takes no memory here.
 import type { ByteRanges } from '../base/byte-ranges.ts';
-import { formatDouble17 } from '../base/double.ts';
+import { formatDouble, type ReplyForms } from '../base/double.ts';
 import { ONCE_REPLY_BYTES_MAX } from '../base/limits.ts';
 import { readUint32, writeUint32 } from '../base/uint.ts';
 import { NullReply } from './null-reply.ts';
@@ -218,9 +218,9 @@ export class RecordedReply implements Reply {
     this.#client.attribute(pairs);
   }
 
-  double(value: number): void {
-    this.#line(Item.double, formatDouble17(value));
-    this.#client.double(value);
+  double(value: number, forms: ReplyForms): void {
+    this.#line(Item.double, formatDouble(value, forms));
+    this.#client.double(value, forms);
   }
 
   doubleText(text: string): void {

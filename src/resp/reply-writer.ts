@@ -10,7 +10,7 @@
 // - A reply beyond the pool's limit throws ReplyTooLong before it takes more memory.
 import { assert } from '../base/assert.ts';
 import type { ByteRanges } from '../base/byte-ranges.ts';
-import { formatDouble17 } from '../base/double.ts';
+import { formatDouble, type ReplyForms } from '../base/double.ts';
 import { MiB } from '../base/limits.ts';
 import { withoutEnd } from '../base/trim-end.ts';
 import { REPLY_CHUNK_BYTES_MAX, ReplyPool } from './reply-pool.ts';
@@ -291,14 +291,14 @@ export class ReplyWriter implements Reply {
     this.#header(Type.attribute, pairs);
   }
 
-  double(value: number): void {
+  double(value: number, forms: ReplyForms): void {
     const whole = value | 0;
     if (whole === value && (whole !== 0 || !Object.is(value, -0))) {
       if (this.protocol === 3) this.#header(Type.double, whole);
       else this.bulkInteger(whole);
       return;
     }
-    this.doubleText(formatDouble17(value));
+    this.doubleText(formatDouble(value, forms));
   }
 
   doubleText(text: string): void {

@@ -3,6 +3,7 @@
 // apart, and the reply never affects the state.
 
 import type { ByteRanges } from '../base/byte-ranges.ts';
+import type { ReplyForms } from '../base/double.ts';
 
 export interface Reply {
   /** Protocol of the connection. Only writers look at it; handlers use the typed functions below (HGETALL's map…). */
@@ -40,8 +41,8 @@ export interface Reply {
    * caller must check.
    */
   attribute(pairs: number): void;
-  /** RESP2 a bulk in Redis's %.17g format, RESP3 ,value. */
-  double(value: number): void;
+  /** RESP2 a bulk, RESP3 ,value. The digits depend on `forms`: handlers pass their context. */
+  double(value: number, forms: ReplyForms): void;
   /** Writes a double that is text already. */
   doubleText(text: string): void;
   /** RESP2 :0/:1, RESP3 #f/#t. */

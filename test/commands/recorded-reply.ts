@@ -1,7 +1,7 @@
 // A Reply that records its output as wire text, and a parser for that text. Both are independent of src/resp, so that
 // tests of commands do not rely on it. Text is latin1: one character per byte.
 import type { ByteRanges } from '../../src/base/byte-ranges.ts';
-import { formatDouble17 } from '../../src/base/double.ts';
+import { formatDouble, type ReplyForms } from '../../src/base/double.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 
 export interface ErrorReply {
@@ -113,8 +113,8 @@ export class RecordedReply implements Reply {
     this.#line(`|${pairs}`);
   }
 
-  double(value: number): void {
-    this.doubleText(formatDouble17(value));
+  double(value: number, forms: ReplyForms): void {
+    this.doubleText(formatDouble(value, forms));
   }
 
   doubleText(text: string): void {

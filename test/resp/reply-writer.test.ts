@@ -10,6 +10,8 @@ import { ReplyWriter } from '../../src/resp/reply-writer.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { freshSeed } from '../lib/seeds.ts';
 
+const OLD_FORMS = { hasRedis8Forms: false };
+
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'latin1'));
 
 function written(writer: ReplyWriter): string {
@@ -55,11 +57,12 @@ describe('every reply, in both protocols', () => {
     ['map', (r) => r.map(6), '*12\r\n', '%6\r\n'],
     ['set', (r) => r.set(3), '*3\r\n', '~3\r\n'],
     ['push', (r) => r.push(3), '*3\r\n', '>3\r\n'],
-    ['double', (r) => r.double(0.1), '$19\r\n0.10000000000000001\r\n', ',0.10000000000000001\r\n'],
-    ['double 0', (r) => r.double(0), '$1\r\n0\r\n', ',0\r\n'],
-    ['double -0', (r) => r.double(-0), '$2\r\n-0\r\n', ',-0\r\n'],
-    ['double NaN', (r) => r.double(NaN), '$3\r\nnan\r\n', ',nan\r\n'],
-    ['double inf', (r) => r.double(-Infinity), '$4\r\n-inf\r\n', ',-inf\r\n'],
+    ['double', (r) => r.double(0.1, OLD_FORMS), '$19\r\n0.10000000000000001\r\n', ',0.10000000000000001\r\n'],
+    ['shortest double', (r) => r.double(0.1, { hasRedis8Forms: true }), '$3\r\n0.1\r\n', ',0.1\r\n'],
+    ['double 0', (r) => r.double(0, OLD_FORMS), '$1\r\n0\r\n', ',0\r\n'],
+    ['double -0', (r) => r.double(-0, OLD_FORMS), '$2\r\n-0\r\n', ',-0\r\n'],
+    ['double NaN', (r) => r.double(NaN, OLD_FORMS), '$3\r\nnan\r\n', ',nan\r\n'],
+    ['double inf', (r) => r.double(-Infinity, OLD_FORMS), '$4\r\n-inf\r\n', ',-inf\r\n'],
     ['boolean', (r) => r.boolean(true), ':1\r\n', '#t\r\n'],
     ['boolean false', (r) => r.boolean(false), ':0\r\n', '#f\r\n'],
     ['verbatim', (r) => r.verbatim('a\nb', 'txt'), '$3\r\na\nb\r\n', '=7\r\ntxt:a\nb\r\n'],
@@ -83,8 +86,10 @@ describe('every reply, in both protocols', () => {
     for (let value = 1; value < Number.MAX_SAFE_INTEGER; value = value * 10 - (value % 7)) {
       for (const v of [value, value - 1, value + 1, -value]) {
         expect(write(2, (r) => r.integer(v))).toBe(`:${v}\r\n`);
-        expect(write(3, (r) => r.double(v))).toBe(`,${formatDouble17(v)}\r\n`);
-        expect(write(2, (r) => r.double(v))).toBe(`$${formatDouble17(v).length}\r\n${formatDouble17(v)}\r\n`);
+        expect(write(3, (r) => r.double(v, OLD_FORMS))).toBe(`,${formatDouble17(v)}\r\n`);
+        expect(write(2, (r) => r.double(v, OLD_FORMS))).toBe(
+          `$${formatDouble17(v).length}\r\n${formatDouble17(v)}\r\n`,
+        );
         expect(write(2, (r) => r.bulkInteger(v))).toBe(`$${String(v).length}\r\n${v}\r\n`);
       }
     }
@@ -370,7 +375,7 @@ function randomReply(reply: Reply, prng: Prng, depth: number): RespValue {
       reply.nullArray();
       return { kind: 'null', form: three ? '_' : '*' };
     case 9:
-      reply.double(value);
+      reply.double(value, OLD_FORMS);
       return three ? { kind: 'double', value, text: formatDouble17(value) } : blob(formatDouble17(value));
     case 10:
       reply.boolean(count === 0);

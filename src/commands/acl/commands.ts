@@ -264,7 +264,8 @@ function generate({ args, reply, server }: CommandContext): void {
   reply.bulkText(server.accounts.secret(Math.ceil(bits / 4)));
 }
 
-function log({ args, reply, server }: CommandContext): void {
+function log(context: CommandContext): void {
+  const { args, reply, server } = context;
   const { accounts } = server;
   if (args.count > 3) return reply.error(unknownSubcommand(args.latin1(1), 'acl'));
   if (args.count === 3 && args.is(2, 'RESET')) {
@@ -275,16 +276,17 @@ function log({ args, reply, server }: CommandContext): void {
     return reply.error('ERR value is not an integer or out of range');
   const entries = accounts.newestRefusals(args.count === 3 ? Math.max(0, args.integer(2)) : SHOWN_REFUSED);
   reply.array(entries.length);
-  for (const { count, reason, context, object, username, ageSeconds, client, id, createdMs, updatedMs } of entries) {
+  for (const entry of entries) {
+    const { count, reason, object, username, ageSeconds, client, id, createdMs, updatedMs } = entry;
     reply.map(10);
     reply.bulkText('count');
     reply.integer(count);
-    for (const [name, text] of Object.entries({ reason, context, object, username })) {
+    for (const [name, text] of Object.entries({ reason, context: entry.context, object, username })) {
       reply.bulkText(name);
       bulk(reply, text);
     }
     reply.bulkText('age-seconds');
-    reply.double(ageSeconds);
+    reply.double(ageSeconds, context);
     reply.bulkText('client-info');
     bulk(reply, client);
     const numbers = { 'entry-id': id, 'timestamp-created': createdMs, 'timestamp-last-updated': updatedMs };

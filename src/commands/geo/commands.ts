@@ -94,7 +94,7 @@ function handleGeopos(context: CommandContext): void {
   const { reply } = context;
   replyEach(
     context,
-    () => replyPlace(reply, place),
+    () => replyPlace(context, place),
     () => reply.nullArray(),
   );
 }

@@ -240,7 +240,7 @@ function replyFound(context: CommandContext, view: ZsetView, query: Query, found
     if (withHash) reply.bigInteger(BigInt(Math.trunc(score)));
     if (!withPlace) continue;
     locate(score, place);
-    replyPlace(reply, place);
+    replyPlace(context, place);
   }
 }
 

@@ -2,6 +2,7 @@
 import { withoutEnd } from '../../base/trim-end.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
+import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { parseScore } from '../zset/arguments.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX, type Place } from './cells.ts';
@@ -9,7 +10,7 @@ import { LATITUDE_MAX, LONGITUDE_MAX, type Place } from './cells.ts';
 /** Metres per unit. */
 const UNITS = { M: 1, KM: 1000, FT: 0.3048, MI: 1609.34 } as const;
 const UNIT_NAMES = Object.keys(UNITS) as (keyof typeof UNITS)[];
-/** Decimals that Redis prints. */
+/** Decimals that Redis 7.0 prints. */
 const PLACE_DIGITS = 17;
 
 /** Formats like printf's %f. */
@@ -49,13 +50,15 @@ export function replyDistance(reply: Reply, distance: number): void {
   reply.bulkText(`${digits.slice(0, -4)}.${digits.slice(-4)}`);
 }
 
-function replyDegrees(reply: Reply, degrees: number): void {
+function replyDegrees(context: CommandContext, degrees: number): void {
+  const { reply } = context;
+  if (context.hasRedis8Forms) return reply.double(degrees, context);
   const text = withoutEnd(withoutEnd(degrees.toFixed(PLACE_DIGITS), '0'), '.');
   reply.doubleText(text === '-0' ? '0' : text);
 }
 
-export function replyPlace(reply: Reply, { longitude, latitude }: Place): void {
-  reply.array(2);
-  replyDegrees(reply, longitude);
-  replyDegrees(reply, latitude);
+export function replyPlace(context: CommandContext, { longitude, latitude }: Place): void {
+  context.reply.array(2);
+  replyDegrees(context, longitude);
+  replyDegrees(context, latitude);
 }

@@ -1,5 +1,6 @@
 // Replies what a script returns. Visits nested tables without recursion, since one may contain itself. Nothing feeds
 // back into the state.
+import type { ReplyForms } from '../../base/double.ts';
 import { MiB, SCRIPT_ERROR_BYTES_MAX, SCRIPT_REPLY_BYTES_MAX } from '../../base/limits.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { LuaTable, type LuaValue } from '../lua/values.ts';
@@ -69,7 +70,7 @@ export class ValueReplier {
   readonly #open: Open[] = [];
 
   /** `protocol`: of redis.setresp. */
-  reply(reply: Reply, value: LuaValue, protocol: 2 | 3): void {
+  reply(reply: Reply, value: LuaValue, protocol: 2 | 3, forms: ReplyForms): void {
     if (reply.isDropped) return;
     if (value instanceof LuaTable && !isBounded(value)) {
       reply.error(`ERR a script's reply has at most ${SCRIPT_REPLY_BYTES_MAX / MiB} MiB`);
@@ -78,7 +79,7 @@ export class ValueReplier {
     const open = this.#open;
     // An aborted reply may have left open tables.
     open.length = 0;
-    this.#value(reply, value, protocol);
+    this.#value(reply, value, protocol, forms);
     while (open.length > 0 && !reply.isDropped) {
       const top = open[open.length - 1]!;
       if (top.done === top.count) {
@@ -87,17 +88,17 @@ export class ValueReplier {
       }
       top.done++;
       if (top.kind === 'array') {
-        this.#value(reply, top.table.get(top.done), protocol);
+        this.#value(reply, top.table.get(top.done), protocol, forms);
         continue;
       }
       // A map's key and value take two turns.
       const isValue = top.kind === 'map' && top.done % 2 === 0;
       if (!isValue) top.at = top.table.after(top.at);
-      this.#value(reply, isValue ? top.table.valueAt(top.at) : top.table.keyAt(top.at), protocol);
+      this.#value(reply, isValue ? top.table.valueAt(top.at) : top.table.keyAt(top.at), protocol, forms);
     }
   }
 
-  #value(reply: Reply, value: LuaValue, protocol: 2 | 3): void {
+  #value(reply: Reply, value: LuaValue, protocol: 2 | 3, forms: ReplyForms): void {
     switch (typeof value) {
       case 'string':
         this.#bulk(reply, value);
@@ -113,7 +114,7 @@ export class ValueReplier {
       default:
         if (!(value instanceof LuaTable)) reply.null();
         else if (this.#open.length >= NESTING_MAX) reply.error('ERR reached lua stack limit');
-        else if (!this.#special(reply, value)) this.#begin(reply, value, 'array', arrayLength(value));
+        else if (!this.#special(reply, value, forms)) this.#begin(reply, value, 'array', arrayLength(value));
     }
   }
 
@@ -125,7 +126,7 @@ export class ValueReplier {
   }
 
   /** Replies a table with a special field (err, ok, double…). Returns false for a plain array. */
-  #special(reply: Reply, table: LuaTable): boolean {
+  #special(reply: Reply, table: LuaTable, forms: ReplyForms): boolean {
     // Usual case: only items.
     if (table.after(table.length()) === 0) return false;
     const error = table.field('err');
@@ -140,7 +141,7 @@ export class ValueReplier {
     }
     const double = table.field('double');
     if (typeof double === 'number') {
-      reply.double(double);
+      reply.double(double, forms);
       return true;
     }
     const big = table.field('big_number');

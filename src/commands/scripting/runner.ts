@@ -86,7 +86,7 @@ export class ScriptRunner {
       context.hasScriptWritten ||= run.hasWritten;
     }
     if (error !== undefined) reply.error(run.hasWritten ? error : context.slots.scriptError(context, error));
-    else this.#replier.reply(reply, value, run.protocol);
+    else this.#replier.reply(reply, value, run.protocol, context);
   }
 
   prepare({ random }: CommandContext, library: Library, budget: Budget): ScriptRun {

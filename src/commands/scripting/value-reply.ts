@@ -4,7 +4,7 @@
 // still runs to its end, since half a command would break the state.
 import { assert } from '../../base/assert.ts';
 import type { ByteRanges } from '../../base/byte-ranges.ts';
-import { formatDouble17 } from '../../base/double.ts';
+import { formatDouble, type ReplyForms } from '../../base/double.ts';
 import { errorLine } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Budget } from '../lua/budget.ts';
@@ -222,9 +222,9 @@ export class ValueReply implements Reply {
     this.#begin(Shape.nothing, pairs * 2);
   }
 
-  double(value: number): void {
+  double(value: number, forms: ReplyForms): void {
     if (this.protocol === 3) this.#putField('double', value);
-    else this.#putString(formatDouble17(value));
+    else this.#putString(formatDouble(value, forms));
   }
 
   doubleText(text: string): void {

@@ -1,7 +1,9 @@
-// DEBUG DIGEST and DIGEST-VALUE, equal to those of redis-server 7.0: SHA-1 of keys and values, mixed if their order
+// DEBUG DIGEST and DIGEST-VALUE, equal to those of redis-server: SHA-1 of keys and values, mixed if their order
 // counts, otherwise xored. Includes expired keys that are not deleted yet. Reads everything in one go, so only for
 // tests and comparisons with Redis.
+import { formatDouble17, type ReplyForms } from '../../base/double.ts';
 import { SHA1_BYTES, sha1Latin1 } from '../../base/sha.ts';
+import { shortestFloatText } from '../../base/shortest-double.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
@@ -19,8 +21,11 @@ export class DatasetDigest {
   readonly #value = new Uint8Array(SHA1_BYTES);
   readonly #element = new Uint8Array(SHA1_BYTES);
   readonly #word = new Uint8Array(4);
+  readonly #scoreText: (score: number) => string;
 
-  constructor(keyspace: Keyspace) {
+  /** Scores count by their text, which is that of Redis 7.0 unless `forms` says otherwise. */
+  constructor(keyspace: Keyspace, forms?: ReplyForms) {
+    this.#scoreText = forms?.hasRedis8Forms === true ? shortestFloatText : formatDouble17;
     this.#keyspace = keyspace;
   }
 
@@ -72,6 +77,7 @@ export class DatasetDigest {
   #into(digest: Uint8Array): ValueDigest {
     const element = this.#element;
     return {
+      scoreText: this.#scoreText,
       mix: (bytes, start, end) => this.#mix(digest, bytes, start, end),
       add: (bytes, start, end) => this.#xor(digest, bytes, start, end),
       addPair: (a, aStart, aEnd, b, bStart, bEnd, hasDeadline) => {

@@ -104,14 +104,15 @@ function pauseCron({ args, reply, server }: CommandContext): void {
 }
 
 /** Replies the same values as Redis. */
-export function debugProtocol({ args, reply }: CommandContext): void {
+export function debugProtocol(context: CommandContext): void {
+  const { args, reply } = context;
   switch (args.latin1(2).toLowerCase()) {
     case 'string':
       return reply.bulkText('Hello World');
     case 'integer':
       return reply.integer(12345);
     case 'double':
-      return reply.double(3.141);
+      return reply.double(3.141, context);
     case 'null':
       return reply.null();
     case 'array':
@@ -199,8 +200,9 @@ function reload(context: CommandContext): void {
   checkValues(context);
 }
 
-function digestValues({ args, db, keyspace, reply }: CommandContext): void {
-  const digest = new DatasetDigest(keyspace);
+function digestValues(context: CommandContext): void {
+  const { args, db, keyspace, reply } = context;
+  const digest = new DatasetDigest(keyspace, context);
   reply.array(args.count - 2);
   for (let i = 2; i < args.count; i++) reply.simple(digest.value(db.find(args.bytes, args.start(i), args.end(i))));
 }
@@ -209,7 +211,7 @@ function debug(context: CommandContext): void {
   const { args, reply } = context;
   if (!isAllowed(context.server, context.session)) return reply.error(NOT_ALLOWED);
   if (args.count === 2 && args.is(1, 'HELP')) return replyHelp(reply, 'debug', HELP);
-  if (args.count === 2 && args.is(1, 'DIGEST')) return reply.simple(new DatasetDigest(context.keyspace).all());
+  if (args.count === 2 && args.is(1, 'DIGEST')) return reply.simple(new DatasetDigest(context.keyspace, context).all());
   if (args.count === 2 && args.is(1, 'LOADAOF')) return checkValues(context);
   if (args.count >= 2 && args.is(1, 'RELOAD')) return reload(context);
   if (args.count >= 2 && args.is(1, 'DIGEST-VALUE')) return digestValues(context);

@@ -43,7 +43,8 @@ function usage(context: CommandContext): void {
 
 const over = (a: number, b: number): number => (b > 0 ? a / b : 0);
 
-function stats({ reply, server, keyspace }: CommandContext): void {
+function stats(context: CommandContext): void {
+  const { reply, server, keyspace } = context;
   const { usedBytes, peakBytes, residentBytes, reservedBytes, startupBytes, overheadBytes, ...others } =
     server.memoryFigures();
   const dataset = Math.max(0, usedBytes - overheadBytes);
@@ -59,7 +60,7 @@ function stats({ reply, server, keyspace }: CommandContext): void {
   };
   const ratio = (name: string, value: number): void => {
     reply.bulkText(name);
-    reply.double(value);
+    reply.double(value, context);
   };
   reply.map(27 + used.length);
   integers([

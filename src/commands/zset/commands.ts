@@ -117,7 +117,7 @@ function addOneIncrement(context: CommandContext, key: Handle): void {
     editor.close();
     context.dirty++;
   }
-  reply.double(score);
+  reply.double(score, context);
 }
 
 function handleZrem(context: CommandContext): void {
@@ -148,7 +148,7 @@ function handleZscore(context: CommandContext): void {
   if (view === undefined) return;
   const score = view.scoreOf(args.bytes, args.start(2), args.end(2));
   if (Number.isNaN(score)) reply.null();
-  else reply.double(score);
+  else reply.double(score, context);
 }
 
 function handleZmscore(context: CommandContext): void {
@@ -159,7 +159,7 @@ function handleZmscore(context: CommandContext): void {
   for (let i = 2; i < args.count; i++) {
     const score = view.scoreOf(args.bytes, args.start(i), args.end(i));
     if (Number.isNaN(score)) reply.null();
-    else reply.double(score);
+    else reply.double(score, context);
   }
 }
 
@@ -175,7 +175,7 @@ function rank(context: CommandContext, reverse: boolean): void {
   if (at < 0) return withScore ? reply.nullArray() : reply.null();
   if (withScore) reply.array(2);
   reply.integer(reverse ? view.size - 1 - at : at);
-  if (withScore) reply.double(view.scoreOf(args.bytes, args.start(2), args.end(2)));
+  if (withScore) reply.double(view.scoreOf(args.bytes, args.start(2), args.end(2)), context);
 }
 
 const WITHSCORE = {
@@ -201,10 +201,10 @@ export function popMembers(
     if (nested) {
       reply.array(2);
       replyMember(context, view);
-      reply.double(view.score);
+      reply.double(view.score, context);
     } else {
       replyMember(context, view);
-      reply.double(view.score);
+      reply.double(view.score, context);
     }
     if (fromMax) view.previous();
     else view.next();

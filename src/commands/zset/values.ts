@@ -1,7 +1,6 @@
 // Helpers of the sorted-set commands.
 import { ByteRanges, SLICES_MAX } from '../../base/byte-ranges.ts';
 import { MiB } from '../../base/limits.ts';
-import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
@@ -64,7 +63,7 @@ export function replyPairsHead(context: CommandContext, count: number): void {
 export function replyPair(context: CommandContext, view: ZsetView): void {
   if (context.reply.protocol === 3) context.reply.array(2);
   replyMember(context, view);
-  context.reply.double(view.score);
+  context.reply.double(view.score, context);
 }
 
 const members = new ByteRanges();
@@ -81,7 +80,7 @@ export function replyMembers(
   const { reply } = context;
   if (withScores) replyPairsHead(context, count);
   else reply.array(count);
-  if (view.isTree) return replyGathered(reply, view, count, withScores, backwards);
+  if (view.isTree) return replyGathered(context, view, count, withScores, backwards);
   for (let n = 0; n < count; n++) {
     if (withScores) replyPair(context, view);
     else replyMember(context, view);
@@ -91,7 +90,14 @@ export function replyMembers(
 }
 
 /** Replies members of a tree, without the array's head. */
-function replyGathered(reply: Reply, view: ZsetView, count: number, withScores: boolean, backwards: boolean): void {
+function replyGathered(
+  context: CommandContext,
+  view: ZsetView,
+  count: number,
+  withScores: boolean,
+  backwards: boolean,
+): void {
+  const { reply } = context;
   for (let left = count; left > 0; left -= members.count) {
     view.gather(members, scores, left, backwards);
     if (!withScores) {
@@ -101,7 +107,7 @@ function replyGathered(reply: Reply, view: ZsetView, count: number, withScores: 
     for (let i = 0; i < members.count; i++) {
       if (reply.protocol === 3) reply.array(2);
       reply.bulk(members.bytes[members.where[i]!]!, members.starts[i]!, members.ends[i]!);
-      reply.double(scores[i]!);
+      reply.double(scores[i]!, context);
     }
   }
 }

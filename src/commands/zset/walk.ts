@@ -1,6 +1,7 @@
 // Commands ZSCAN and ZRANDMEMBER. A tree is scanned in the order of its hash table (store/memory/linear-hash-table.ts);
 // a packed set comes whole.
 import { formatDouble17 } from '../../base/double.ts';
+import { shortestText } from '../../base/shortest-double.ts';
 import { integerClamped, newerOptions } from '../arguments.ts';
 import { globMatch } from '../common/glob.ts';
 import { drawDistinct, selectInOrder, SAMPLE_SIZE_MAX } from '../common/random-sample.ts';
@@ -19,13 +20,14 @@ const PAIRS_MAX = 4611686018427387903n;
 
 const packedScore = new ScoreText();
 
-/** Replies a score as its text in a listpack or, for a tree, as %.17g. They differ for integers beyond 2^53. */
+/** Replies a score as its text in Redis's listpack or, for a tree, as %.17g, which Redis 8.8 still uses here. */
 function replyScoreText(context: CommandContext, view: ZsetView, score: number): void {
   if (view.isTree) {
     const whole = score | 0;
     if (whole === score && (whole !== 0 || !Object.is(score, -0))) return context.reply.bulkInteger(whole);
     return context.reply.bulkText(formatDouble17(score));
   }
+  if (context.hasRedis8Forms) return context.reply.bulkText(shortestText(score));
   packedScore.write(score);
   context.reply.bulk(packedScore.bytes, 0, packedScore.end);
 }

@@ -1,7 +1,6 @@
 // Sorted sets of a keyspace, with the objects that read and change them.
 import { unreachable } from '../../base/assert.ts';
 import { ByteRanges, SLICES_MAX } from '../../base/byte-ranges.ts';
-import { formatDouble17 } from '../../base/double.ts';
 import { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
@@ -72,7 +71,7 @@ export class Zsets implements TypeValues {
     const { view } = this;
     view.open(h);
     for (view.seek(0); view.valid; view.next()) {
-      const score = Buffer.from(formatDouble17(view.score), 'latin1');
+      const score = Buffer.from(digest.scoreText(view.score), 'latin1');
       view.load();
       digest.addPair(view.memberBytes, view.memberStart, view.memberEnd, score, 0, score.length);
     }

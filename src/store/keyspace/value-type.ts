@@ -109,6 +109,8 @@ export interface ExpiryListener {
 }
 
 export interface ValueDigest {
+  /** Returns the text by which a score counts. */
+  scoreText(score: number): string;
   /** Adds bytes; the order of calls matters. */
   mix(bytes: Uint8Array, start: number, end: number): void;
   /** Adds an element; the order of calls does not matter. */
