@@ -54,6 +54,8 @@ export class ReplicatedSettings {
   'once-reply-bytes-max' = 4096;
   /** Index in REPLY_FORMS. */
   'reply-forms' = 0;
+  'set-max-listpack-entries' = 128;
+  'set-max-listpack-value' = 64;
 }
 
 /** Eviction policies. Records and snapshots store an index: only add names, at the end. */
@@ -105,6 +107,8 @@ export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'once-bytes-max',
   'once-reply-bytes-max',
   'reply-forms',
+  'set-max-listpack-entries',
+  'set-max-listpack-value',
 ];
 
 export interface ReplicatedSettingRange {
@@ -140,6 +144,8 @@ export const REPLICATED_SETTING_RANGES: Readonly<Record<ReplicatedSettingName, R
   'once-bytes-max': { min: 0, max: ONCE_BYTES_MAX },
   'once-reply-bytes-max': { min: 0, max: ONCE_REPLY_BYTES_MAX },
   'reply-forms': { min: 0, max: REPLY_FORMS.length - 1 },
+  'set-max-listpack-entries': ANY_COUNT,
+  'set-max-listpack-value': ANY_COUNT,
 };
 
 /** Older names that Redis accepts. */
@@ -165,6 +171,8 @@ const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, n
   'once-bytes-max': 5,
   'once-reply-bytes-max': 5,
   'reply-forms': REDIS_8_MACHINE_VERSION,
+  'set-max-listpack-entries': REDIS_8_MACHINE_VERSION,
+  'set-max-listpack-value': REDIS_8_MACHINE_VERSION,
 };
 
 export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;

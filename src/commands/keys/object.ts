@@ -3,13 +3,14 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { family, NO_KEYS, type CommandSpec } from '../spec.ts';
+import { redis8EncodingName } from './encoding-names.ts';
 
 const policyNote =
   'Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.';
 const idleUnderLfu = `ERR An LFU maxmemory policy is selected, idle time not tracked. ${policyNote}`;
 const freqUnderLru = `ERR An LFU maxmemory policy is not selected, access frequency not tracked. ${policyNote}`;
 
-/** Reference count that Redis shows for shared objects. */
+/** Reference count that Redis 7.0 shows for shared objects. In 8.8 a value holds its key, and is never shared. */
 const SHARED_REFCOUNT = 2_147_483_647;
 
 const OBJECT_HELP = [
@@ -32,7 +33,10 @@ function lookup(context: CommandContext): Handle {
 
 function handleEncoding(context: CommandContext): void {
   const key = lookup(context);
-  if (key !== 0) context.reply.bulkText(context.keyspace.encodingName(key));
+  if (key === 0) return;
+  context.reply.bulkText(
+    context.hasRedis8Forms ? redis8EncodingName(context, key) : context.keyspace.encodingName(key),
+  );
 }
 
 function handleRefcount(context: CommandContext): void {
@@ -40,7 +44,7 @@ function handleRefcount(context: CommandContext): void {
   const key = lookup(context);
   if (key === 0) return;
   const isShared = keyspace.values(keyspace.type(key)).isShared?.(key) ?? false;
-  context.reply.integer(isShared ? SHARED_REFCOUNT : 1);
+  context.reply.integer(isShared && !context.hasRedis8Forms ? SHARED_REFCOUNT : 1);
 }
 
 function handleIdletime(context: CommandContext): void {

@@ -10,7 +10,7 @@ import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { ROOT_COUNT } from '../../store/keyspace/value-kinds.ts';
 import type { TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
-import { Listpack, LISTPACK_ENTRY_EXTRA_BYTES_MAX } from '../../store/memory/listpack.ts';
+import { Listpack, LISTPACK_EMPTY_BYTES, LISTPACK_ENTRY_EXTRA_BYTES_MAX } from '../../store/memory/listpack.ts';
 import { FIRST, HEAD_BYTES, LAST, ListBlocks } from './blocks.ts';
 
 /** RDB types. */
@@ -31,6 +31,12 @@ const PACKED = 2;
 const CUT_AT_ONCE_MAX = 64;
 
 const NO_KEY = new Uint8Array(0);
+
+/** Returns whether list-max-listpack-size allows a listpack of this size. */
+function isWithinFill(fill: number, bytes: number, count: number): boolean {
+  if (fill < 0) return bytes <= BLOCK_BYTES[Math.min(-fill, BLOCK_BYTES.length) - 1]!;
+  return bytes <= COUNTED_BLOCK_BYTES && count <= Math.max(1, fill);
+}
 
 /** Chain of blocks cut out of a list. */
 interface Cut {
@@ -67,6 +73,16 @@ export class Lists implements TypeValues {
 
   count(h: Handle): number {
     return this.#internals.records.rootCount(h);
+  }
+
+  /** Returns whether one listpack could hold all elements, however they are divided into blocks. Moves the cursor. */
+  fitsListpack(h: Handle, fill: number): boolean {
+    let bytes = LISTPACK_EMPTY_BYTES;
+    for (this.seek(h, 0); this.valid; this.#open(this.#form.behind(this.#block))) {
+      bytes += this.#list.totalBytes - LISTPACK_EMPTY_BYTES;
+      if (!isWithinFill(fill, bytes, this.count(h))) return false;
+    }
+    return true;
   }
 
   // Cursor.
@@ -318,8 +334,7 @@ export class Lists implements TypeValues {
     const fill = this.#fill;
     if (fill === Infinity) return true;
     if (list.count >= BLOCK_ELEMENTS_MAX) return false;
-    if (fill < 0) return bytes <= BLOCK_BYTES[Math.min(-fill, BLOCK_BYTES.length) - 1]!;
-    return bytes <= COUNTED_BLOCK_BYTES && list.count < Math.max(1, fill);
+    return isWithinFill(fill, bytes, list.count + 1);
   }
 
   /** Inserts before `at` (0: at the end) of the cursor's block and moves there. */

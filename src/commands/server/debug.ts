@@ -7,6 +7,7 @@ import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
 import { changesNoKey } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import { redis8EncodingName } from '../keys/encoding-names.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { DatasetDigest } from './debug-digest.ts';
 
@@ -167,9 +168,10 @@ function object(context: CommandContext): void {
   const { keyspace, reply } = context;
   const key = context.lookupPeek(2);
   if (key === 0) return reply.error(Errors.noSuchKey);
+  const encoding = context.hasRedis8Forms ? redis8EncodingName(context, key) : encodingName(keyspace.encoding(key));
   const idleSeconds = keyspace.policy === 'lfu' ? 0 : Math.floor(keyspace.idleMs(key) / 1000);
   reply.simple(
-    `Value at:0x${key.toString(16)} refcount:1 encoding:${encodingName(keyspace.encoding(key))} ` +
+    `Value at:0x${key.toString(16)} refcount:1 encoding:${encoding} ` +
       `memory:${keyspace.memoryUsage(key)} lru_seconds_idle:${idleSeconds}`,
   );
 }

@@ -9,7 +9,7 @@ import { Errors } from '../errors.ts';
 import { ALL_KEYS, family, NO_KEYS, type CommandSpec } from '../spec.ts';
 import type { SetDraft } from './set-draft.ts';
 import type { Sets } from './sets.ts';
-import { intsMax, isSet, replyMember, setsOf } from './values.ts';
+import { isSet, replyMember, setsOf } from './values.ts';
 
 const noKeys = 'ERR numkeys should be greater than 0';
 const tooManyKeys = "ERR Number of keys can't be greater than number of args";
@@ -110,7 +110,7 @@ function handleStore(context: CommandContext, operation: Operation): void {
   const old = context.lookupWrite(1);
   if (old !== 0) db.remove(old);
   if (old !== 0 || count > 0) context.dirty++;
-  if (count > 0) sets.keep(draft, db, args.bytes, args.start(1), args.end(1), intsMax(context));
+  if (count > 0) sets.keep(draft, db, args.bytes, args.start(1), args.end(1), context.settings);
   else draft.drop();
   reply.integer(count);
 }

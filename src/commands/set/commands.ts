@@ -1,11 +1,13 @@
 // Commands on named members. Random members and SSCAN are in random.ts, unions and the like in algebra.ts.
 import type { Args } from '../../resp/args.ts';
+import type { Handle } from '../../store/keyspace/database.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../store/keyspace/field-table.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, setMoveEvents } from '../effects/events.ts';
 import { asSent, jointly } from '../effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { intsMax, isSet, lookupSet, replyEmptySet, replyMember, replyZero, setsOf } from './values.ts';
+import type { Sets } from './sets.ts';
+import { isSet, lookupSet, replyEmptySet, replyMember, replyZero, setsOf } from './values.ts';
 
 const memberTooLong = `ERR a member of a set exceeds ${FIELD_AND_VALUE_BYTES_MAX} bytes`;
 
@@ -13,6 +15,13 @@ const memberTooLong = `ERR a member of a set exceeds ${FIELD_AND_VALUE_BYTES_MAX
 function membersError(args: Args): string | undefined {
   for (let i = 2; i < args.count; i++) if (args.length(i) > FIELD_AND_VALUE_BYTES_MAX) return memberTooLong;
   return undefined;
+}
+
+function createForSadd({ args, db, hasRedis8Forms, settings }: CommandContext, sets: Sets): Handle {
+  const { bytes, starts, ends, count } = args;
+  return hasRedis8Forms && count - 2 > settings['set-max-intset-entries']
+    ? sets.createListpack(db, bytes, starts[1]!, ends[1]!, 0)
+    : sets.create(db, bytes, starts[1]!, ends[1]!, bytes, starts[2]!, ends[2]!);
 }
 
 function handleSadd(context: CommandContext): void {
@@ -27,10 +36,11 @@ function handleSadd(context: CommandContext): void {
   // Begin a change only if there is a new member.
   if (key !== 0) while (from < count && sets.has(key, bytes, starts[from]!, ends[from]!)) from++;
   if (from === count) return reply.integer(0);
-  let h = key !== 0 ? sets.begin(db, key) : sets.create(db, bytes, starts[1]!, ends[1]!, bytes, starts[2]!, ends[2]!);
+  let h = key !== 0 ? sets.begin(db, key) : createForSadd(context, sets);
+  if (context.hasRedis8Forms) h = sets.expect(db, h, count - 2, context.settings);
   let added = 0;
   for (let i = from; i < count; i++) {
-    h = sets.add(db, h, bytes, starts[i]!, ends[i]!, intsMax(context));
+    h = sets.add(db, h, bytes, starts[i]!, ends[i]!, context.settings);
     if (sets.changed) added++;
   }
   sets.end(db, h);
@@ -76,7 +86,7 @@ function handleSmove(context: CommandContext): void {
   context.dirty++;
   if (to === 0 || !sets.has(to, bytes, starts[3]!, ends[3]!)) {
     const h = to !== 0 ? sets.begin(db, to) : sets.create(db, bytes, starts[2]!, ends[2]!, bytes, starts[3]!, ends[3]!);
-    sets.end(db, sets.add(db, h, bytes, starts[3]!, ends[3]!, intsMax(context)));
+    sets.end(db, sets.add(db, h, bytes, starts[3]!, ends[3]!, context.settings));
     context.dirty++;
   }
   reply.integer(1);

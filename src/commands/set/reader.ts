@@ -9,13 +9,13 @@ import { type ReadOptions, ValueError, type ValueInput, type ValueReader } from 
 import { Int64, INTEGER_TEXT_BYTES_MAX } from '../../store/memory/integer.ts';
 import { Intset, isIntset } from '../../store/memory/intset.ts';
 import { isListpack, Listpack } from '../../store/memory/listpack.ts';
-import { type Sets, RdbSet } from './sets.ts';
+import { RdbSet, type Sets, type SetSettings, SNAPSHOT_SETTINGS } from './sets.ts';
 
 const NOT_BEGUN = -1;
 
 export class SetReader implements ValueReader {
   readonly #sets: Sets;
-  readonly #intsMax: number;
+  readonly #settings: SetSettings;
   readonly #isExact: boolean;
   readonly #span = new StringSpan();
   readonly #ints = new Intset();
@@ -32,7 +32,7 @@ export class SetReader implements ValueReader {
   constructor(sets: Sets, { isExact, settings }: ReadOptions) {
     this.#sets = sets;
     this.#isExact = isExact;
-    this.#intsMax = settings['set-max-intset-entries'];
+    this.#settings = isExact ? SNAPSHOT_SETTINGS : settings;
   }
 
   begin(db: Database, key: ByteSpan, rdbType: number): void {
@@ -113,7 +113,7 @@ export class SetReader implements ValueReader {
         ? sets.createListpack(db, key, 0, key.length, end - start)
         : sets.create(db, key, 0, key.length, member, start, end);
     }
-    this.#handle = sets.add(db, this.#handle, member, start, end, this.#intsMax);
+    this.#handle = sets.add(db, this.#handle, member, start, end, this.#settings);
     if (!sets.changed) throw new ValueError('a set that has a member twice');
   }
 }

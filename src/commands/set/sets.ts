@@ -3,12 +3,11 @@
 //
 // A set changes its form only downwards in this list:
 // - intset: ascending integers, up to set-max-intset-entries;
-// - listpack: up to MEMBERS_PACKED_MAX members of MEMBER_BYTES_PACKED_MAX in order of insertion (defaults of Redis
-//   7.2);
+// - listpack: up to set-max-listpack-entries members of set-max-listpack-value bytes, in order of insertion;
 // - hashtable: the table form of a hash (store/keyspace/field-table.ts) without values.
 //
-// The order of members is replicated. OBJECT ENCODING calls a listpack `hashtable`, since Redis 7.0 has none for sets.
-import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+// The order of members is replicated. Redis 7.0 has no listpack for sets, so `encodingName` and RDB call it a table.
+import { REDIS_8_FORMS, type ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { FieldTable } from '../../store/keyspace/field-table.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
@@ -28,8 +27,26 @@ import { SetDraft } from './set-draft.ts';
 /** RDB types. */
 export const RdbSet = { elements: 2, intset: 11, listpack: 20 } as const;
 
-export const MEMBERS_PACKED_MAX = 128;
-export const MEMBER_BYTES_PACKED_MAX = 64;
+export type SetSettings = Readonly<
+  Pick<
+    ReplicatedSettings,
+    'set-max-intset-entries' | 'set-max-listpack-entries' | 'set-max-listpack-value' | 'reply-forms'
+  >
+>;
+
+/** Settings by which a snapshot's sets are read. It lists those with another form, so these must never change. */
+export const SNAPSHOT_SETTINGS: SetSettings = {
+  'set-max-intset-entries': 0,
+  'set-max-listpack-entries': 128,
+  'set-max-listpack-value': 64,
+  'reply-forms': 0,
+};
+
+const fitsListpack = (settings: SetSettings, count: number, longestBytes: number): boolean =>
+  count <= settings['set-max-listpack-entries'] && longestBytes <= settings['set-max-listpack-value'];
+
+/** Most room that a new listpack gets for its first member. */
+const FIRST_MEMBER_BYTES_MAX = 64;
 const NOTHING = new Uint8Array(0);
 
 export class Sets implements TypeValues {
@@ -114,23 +131,33 @@ export class Sets implements TypeValues {
   }
 
   isEnlarged(h: Handle): boolean {
-    if (this.encoding(h) !== Encoding.hashtable || this.count(h) > MEMBERS_PACKED_MAX) return false;
+    const encoding = this.encoding(h);
+    return encoding !== Encoding.intset && this.#isReadAsListpack(h) !== (encoding === Encoding.listpack);
+  }
+
+  #isReadAsListpack(h: Handle): boolean {
+    const count = this.count(h);
     for (this.walk(h); this.next();) {
       const { start, end } = this.member();
-      if (end - start > MEMBER_BYTES_PACKED_MAX) return false;
+      if (!fitsListpack(SNAPSHOT_SETTINGS, count, end - start)) return false;
     }
     return true;
   }
 
+  /** Makes a table of a listpack, or a listpack of a table: the set may have grown under higher thresholds. */
   enlarge(db: Database, h: Handle): void {
-    db.endChange(this.unpack(db, this.begin(db, h)));
+    this.begin(db, h);
+    if (this.encoding(h) !== Encoding.hashtable) return db.endChange(this.unpack(db, h));
+    let room = LISTPACK_EMPTY_BYTES;
+    for (const { bytes, start, end } of this.elements(h)) room += this.#packed.list.entryBytes(bytes, start, end);
+    db.endChange(room > PACKED_BYTES_MAX ? h : db.repack(h, Encoding.listpack, room, this.#fillListpack));
   }
 
   adopt(db: Database, key: ByteSpan, from: TypeValues, h: Handle, settings: ReplicatedSettings): void {
     let to = 0;
     for (const { bytes, start, end } of from.elements(h)) {
       if (to === 0) to = this.create(db, key.bytes, key.start, key.end, bytes, start, end);
-      to = this.add(db, to, bytes, start, end, settings['set-max-intset-entries']);
+      to = this.add(db, to, bytes, start, end, settings);
     }
     this.end(db, to);
   }
@@ -220,7 +247,7 @@ export class Sets implements TypeValues {
     end: number,
   ): Handle {
     if (!this.#int.parse(member, start, end))
-      return this.createListpack(db, key, kStart, kEnd, Math.min(end - start, MEMBER_BYTES_PACKED_MAX));
+      return this.createListpack(db, key, kStart, kEnd, Math.min(end - start, FIRST_MEMBER_BYTES_MAX));
     const { records } = this.#internals;
     const h = db.create(key, kStart, kEnd, ValueType.set, Encoding.intset, INTSET_EMPTY_BYTES, INTSET_EMPTY_BYTES + 8);
     records.locate(h);
@@ -255,8 +282,15 @@ export class Sets implements TypeValues {
     if (this.count(next) === 0) db.remove(next);
   }
 
-  /** Ignores a member that the set has. `intsMax`: set-max-intset-entries. */
-  add(db: Database, h: Handle, member: Uint8Array, start: number, end: number, intsMax: number): Handle {
+  /** Converts to a table at once if so many members alone would not fit the form, as Redis 8 does. */
+  expect(db: Database, h: Handle, count: number, settings: SetSettings): Handle {
+    const countMax =
+      this.encoding(h) === Encoding.intset ? settings['set-max-intset-entries'] : settings['set-max-listpack-entries'];
+    return count > countMax ? this.unpack(db, h) : h;
+  }
+
+  /** Ignores a member that the set has. */
+  add(db: Database, h: Handle, member: Uint8Array, start: number, end: number, settings: SetSettings): Handle {
     const { records } = this.#internals;
     let next = h;
     if (records.encoding(h) === Encoding.intset) {
@@ -266,15 +300,19 @@ export class Sets implements TypeValues {
         this.changed = found < 0;
         if (found >= 0) return h;
         const bytes = ints.bytesWith(this.#int);
-        if (ints.count < intsMax && bytes <= PACKED_BYTES_MAX) return this.#insertInt(db, h, -1 - found, bytes);
+        if (ints.count < settings['set-max-intset-entries'] && bytes <= PACKED_BYTES_MAX)
+          return this.#insertInt(db, h, -1 - found, bytes);
+        // Redis 8 makes a table of a full intset, however small.
+        if (settings['reply-forms'] === REDIS_8_FORMS) next = this.unpack(db, h);
       }
-      next = this.#leaveIntset(db, h, end - start);
+      if (next === h) next = this.#leaveIntset(db, h, end - start, settings);
     }
     if (records.encoding(next) === Encoding.listpack) {
       const list = this.#packed.open(next);
       this.changed = list.find(list.first(), member, start, end, 0) === 0;
       if (!this.changed) return next;
-      if (list.count < MEMBERS_PACKED_MAX && end - start <= MEMBER_BYTES_PACKED_MAX)
+      const bytes = list.totalBytes + end - start + LISTPACK_ENTRY_EXTRA_BYTES_MAX;
+      if (fitsListpack(settings, list.count + 1, end - start) && bytes <= PACKED_BYTES_MAX)
         return this.#packed.append(db, next, member, start, end);
       next = this.unpack(db, next);
     }
@@ -323,17 +361,17 @@ export class Sets implements TypeValues {
   }
 
   /** Makes the draft the value of its key, which must be missing, in the form for its members. */
-  keep(draft: SetDraft, db: Database, key: Uint8Array, kStart: number, kEnd: number, intsMax: number): void {
+  keep(draft: SetDraft, db: Database, key: Uint8Array, kStart: number, kEnd: number, settings: SetSettings): void {
     const drafted = draft.handle;
     const count = this.count(drafted);
     const isPacked = draft.isOfIntegers
-      ? count <= intsMax
-      : count <= MEMBERS_PACKED_MAX && draft.longestBytes <= MEMBER_BYTES_PACKED_MAX;
+      ? count <= settings['set-max-intset-entries']
+      : fitsListpack(settings, count, draft.longestBytes);
     if (!isPacked) return draft.keep();
     let h = 0;
     for (const { bytes, start, end } of this.elements(drafted)) {
       if (h === 0) h = this.create(db, key, kStart, kEnd, bytes, start, end);
-      h = this.add(db, h, bytes, start, end, intsMax);
+      h = this.add(db, h, bytes, start, end, settings);
     }
     this.end(db, h);
     draft.drop();
@@ -372,15 +410,19 @@ export class Sets implements TypeValues {
   }
 
   /** Converts to the first form with room for a member of `bytes`. */
-  #leaveIntset(db: Database, h: Handle, bytes: number): Handle {
+  #leaveIntset(db: Database, h: Handle, bytes: number, settings: SetSettings): Handle {
     const { count } = this.#openInts(h);
-    if (count >= MEMBERS_PACKED_MAX || bytes > MEMBER_BYTES_PACKED_MAX) return this.unpack(db, h);
-    return db.repack(
-      h,
-      Encoding.listpack,
-      LISTPACK_EMPTY_BYTES + count * (INTEGER_TEXT_BYTES_MAX + 2),
-      this.#fillListpack,
-    );
+    const room = LISTPACK_EMPTY_BYTES + count * (INTEGER_TEXT_BYTES_MAX + 2);
+    const longestBytes = count === 0 ? bytes : Math.max(bytes, this.#bytesAt(h, 0), this.#bytesAt(h, count - 1));
+    if (!fitsListpack(settings, count + 1, longestBytes) || room > PACKED_BYTES_MAX) return this.unpack(db, h);
+    return db.repack(h, Encoding.listpack, room, this.#fillListpack);
+  }
+
+  #bytesAt(h: Handle, position: number): number {
+    this.walk(h, position);
+    this.next();
+    const { start, end } = this.member();
+    return end - start;
   }
 
   readonly #fillListpack = (h: Handle, next: Handle): void => {

@@ -27,8 +27,6 @@ export function lookupSet(context: CommandContext, absent: (context: CommandCont
   return isSet(context, key) ? key : 0;
 }
 
-export const intsMax = ({ settings }: CommandContext): number => settings['set-max-intset-entries'];
-
 export const replyZero = ({ reply }: CommandContext): void => reply.integer(0);
 export const replyNull = ({ reply }: CommandContext): void => reply.null();
 export const replyEmptySet = ({ reply }: CommandContext): void => reply.set(0);

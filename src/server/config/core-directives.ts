@@ -379,6 +379,16 @@ const encodings = {
     'count',
     'Maximum members of a set in the intset encoding.',
   ),
+  'set-max-listpack-entries': setting(
+    'set-max-listpack-entries',
+    'count',
+    'Maximum members of a set in the listpack encoding.',
+  ),
+  'set-max-listpack-value': setting(
+    'set-max-listpack-value',
+    'count',
+    'Maximum bytes of a member of a set in the listpack encoding.',
+  ),
   'zset-max-listpack-entries': setting(
     'zset-max-listpack-entries',
     'count',

@@ -28,7 +28,7 @@ const MEANINGLESS = new Set(
   repl-disable-tcp-nodelay repl-diskless-load repl-diskless-sync repl-diskless-sync-delay repl-diskless-sync-max-replicas repl-mptcp
   replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors
   replica-ignore-maxmemory replica-lazy-flush replica-priority replica-serve-stale-data sanitize-dump-payload server-cpulist server_cpulist
-  set-max-listpack-entries set-max-listpack-value set-proc-title shutdown-on-sigint shutdown-on-sigterm
+  set-proc-title shutdown-on-sigint shutdown-on-sigterm
   slave-ignore-maxmemory slave-lazy-flush slave-priority slave-serve-stale-data slot-migration-max-failover-repl-bytes slowlog-entry-max-argc
   slowlog-entry-max-string-len socket-mark-id stop-writes-on-bgsave-error stream-idmp-duration stream-idmp-maxsize syslog-enabled syslog-facility
   syslog-ident tcp-keepalive-probes tls-auto-reload-interval tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-dh-params-file
@@ -91,6 +91,8 @@ const ONCE_IGNORED: ReadonlySet<string> = new Set([
   'commandlog-slow-execution-max-len',
   'replica-announce-ip',
   'replica-announce-port',
+  'set-max-listpack-entries',
+  'set-max-listpack-value',
   'slave-announce-ip',
   'slave-announce-port',
 ]);

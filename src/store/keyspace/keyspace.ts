@@ -249,8 +249,8 @@ export class Keyspace {
   }
 
   /**
-   * True if the value has a larger form than a snapshot's reader gives it: a short raw string, or a small set in a
-   * table.
+   * True if the value has another form than a snapshot's reader gives it: a short raw string, a small set in a table,
+   * or a large one in a listpack.
    */
   isEnlarged(h: Handle): boolean {
     return this.values(this.type(h)).isEnlarged(h);
