@@ -85,7 +85,7 @@ function handleRestore(context: CommandContext): void {
       const type = from.type(h);
       keyspace
         .values(type)
-        .adopt(db, { bytes, start: args.start(1), end: args.end(1) }, from.values(type), h, settings);
+        .adopt(db, { bytes, start: args.start(1), end: args.end(1) }, from.values(type), h, settings, machineVersion);
     });
   if (error !== undefined) return reply.error(error);
   const restored = db.find(bytes, args.start(1), args.end(1));

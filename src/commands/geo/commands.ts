@@ -48,6 +48,7 @@ function handleGeoadd(context: CommandContext): void {
   if (key !== 0 && !isZset(context, key)) return;
   const { nx, xx, ch, first } = options;
   const editor = editZset(context, 1, key);
+  if (context.hasRedis8Forms) editor.expect((args.count - first) / 3);
   let added = 0;
   let updated = 0;
   for (let i = first; i < args.count; i += 3) {

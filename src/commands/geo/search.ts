@@ -251,6 +251,7 @@ function store(context: CommandContext, view: ZsetView, query: Query, found: Fou
   const old = context.lookupWrite(storeAt);
   if (old !== 0) db.detach(old);
   const editor = editZset(context, storeAt, 0);
+  if (context.hasRedis8Results) editor.keepMinusZeros();
   for (let i = 0; i < found.size; i++) {
     const entry = found.entry(i);
     const score = storesDistances ? found.distance(i) / area.unitM : view.scoreOfEntry(entry);

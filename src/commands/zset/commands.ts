@@ -78,6 +78,7 @@ function add(context: CommandContext, isIncrement: boolean): void {
   const { bytes, starts, ends, count } = args;
   const { nx, xx, gt, lt } = options;
   const editor = editZset(context, 1, key);
+  if (context.hasRedis8Forms) editor.expect((count - options.first) / 2);
   let added = 0;
   let updated = 0;
   for (let i = options.first; i < count; i += 2) {

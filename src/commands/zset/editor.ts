@@ -34,6 +34,9 @@ export const limitsOf = (settings: ReplicatedSettings): ZsetLimits => ({
 
 const NO_KEY = new Uint8Array(0);
 
+const textOf = (bytes: Uint8Array, start: number, end: number): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1');
+
 export class ZsetEditor {
   readonly #internals: KeyspaceContext;
   readonly #form: ZsetTree;
@@ -47,6 +50,10 @@ export class ZsetEditor {
   #keyEnd = 0;
   #begun = false;
   #isTree = false;
+  #expectsTree = false;
+  #keepsMinusZeros = false;
+  /** Members whose score of −0 the listpack holds as 0. */
+  #minusZeros: Set<string> | undefined;
   #size = 0;
   /** Result of `find`: a tree record or listpack position; 0: a new member. */
   #found = 0;
@@ -69,7 +76,8 @@ export class ZsetEditor {
     this.#key = key;
     this.#keyStart = keyStart;
     this.#keyEnd = keyEnd;
-    this.#begun = false;
+    this.#begun = this.#expectsTree = this.#keepsMinusZeros = false;
+    this.#minusZeros = undefined;
     this.#found = 0;
     this.#size = 0;
     this.#isTree = h !== 0 && records.kind(h) !== undefined;
@@ -82,6 +90,16 @@ export class ZsetEditor {
   beginAsTree(): void {
     assert(this.#handle === 0, 'only a new key has a choice');
     this.#isTree = true;
+  }
+
+  /** Makes the first `set` convert to a tree if so many members alone would not fit a listpack, as in Redis 8. */
+  expect(count: number): void {
+    this.#expectsTree = count > this.#limits.entriesMax;
+  }
+
+  /** Keeps scores of −0 if the set becomes a tree before `close`. For new values, whose members are each set once. */
+  keepMinusZeros(): void {
+    this.#keepsMinusZeros = true;
   }
 
   get size(): number {
@@ -109,7 +127,7 @@ export class ZsetEditor {
   set(score: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.#found !== 0 && this.#foundScore[0] === score) return;
     const isNew = this.#found === 0;
-    if (!this.#isTree && !(isNew ? this.#fits(end - start) : this.#hasRoom(0))) {
+    if (!this.#isTree && (this.#expectsTree || !(isNew ? this.#fits(end - start) : this.#hasRoom(0)))) {
       this.#toTree();
       // Find it again: the position was one in the listpack.
       if (!isNew) this.find(bytes, start, end);
@@ -124,6 +142,8 @@ export class ZsetEditor {
     } else {
       if (!isNew) this.#packed.remove(this.#found, 2);
       this.#insertPacked(score, bytes, start, end);
+      if (this.#keepsMinusZeros && Object.is(score, -0))
+        (this.#minusZeros ??= new Set()).add(textOf(bytes, start, end));
     }
     if (isNew) this.#size++;
     this.#found = 0;
@@ -224,7 +244,9 @@ export class ZsetEditor {
         const scoreAt = list.next(p);
         const score = readScore(list, scoreAt);
         list.read(p);
-        this.#form.add(words, root, score, list.valueBytes, list.valueStart, list.valueEnd);
+        const { valueBytes, valueStart, valueEnd } = list;
+        const isMinusZero = this.#minusZeros?.has(textOf(valueBytes, valueStart, valueEnd)) === true;
+        this.#form.add(words, root, isMinusZero ? -0 : score, valueBytes, valueStart, valueEnd);
         p = list.next(scoreAt);
       }
       this.#form.save(words, root);

@@ -1,6 +1,7 @@
 // Reads sorted sets from RDB. A listpack exactly as Holdfast would write it is taken over; others (numbers as text,
 // members out of order, older forms) are rebuilt.
 import { copyBytes } from '../../base/bytes.ts';
+import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { StringSpan } from '../../base/string-span.ts';
 import { isHexadecimal, strtod } from '../../base/strtod.ts';
 import type { Database } from '../../store/keyspace/database.ts';
@@ -34,6 +35,7 @@ export class ZsetReader implements ValueReader {
   readonly #zsets: Zsets;
   readonly #limits: ZsetLimits;
   readonly #isExact: boolean;
+  readonly #keepsMinusZeros: boolean;
   readonly #pairs = new PackedPairs();
   readonly #scoreText = new ScoreText();
   readonly #span = new StringSpan();
@@ -46,10 +48,11 @@ export class ZsetReader implements ValueReader {
   #whole: Handle = 0;
   #isEdited = false;
 
-  constructor(zsets: Zsets, { settings, isExact }: ReadOptions) {
+  constructor(zsets: Zsets, { settings, isExact, machineVersion = Infinity }: ReadOptions) {
     this.#zsets = zsets;
     this.#limits = limitsOf(settings);
     this.#isExact = isExact;
+    this.#keepsMinusZeros = machineVersion >= REDIS_8_MACHINE_VERSION;
   }
 
   begin(db: Database, key: ByteSpan, rdbType: number): void {
@@ -91,6 +94,7 @@ export class ZsetReader implements ValueReader {
     const key = copyBytes(this.#key.bytes, this.#key.start, this.#key.end);
     editor.open(this.#db!, 0, key, 0, key.length, this.#limits);
     if (this.#isExact || count > this.#limits.entriesMax) editor.beginAsTree();
+    if (this.#keepsMinusZeros) editor.keepMinusZeros();
     this.#isEdited = true;
   }
 

@@ -1,6 +1,7 @@
 // Sorted sets of a keyspace, with the objects that read and change them.
 import { unreachable } from '../../base/assert.ts';
 import { ByteRanges, SLICES_MAX } from '../../base/byte-ranges.ts';
+import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
@@ -105,7 +106,7 @@ export class Zsets implements TypeValues {
     return 0;
   }
 
-  /** Yields the members with the score −0. A listpack makes it 0, and `adopt` and ZADD begin a value as one. */
+  /** Yields the members with the score −0. A listpack makes it 0, and ZADD begins a value as one. */
   *minusZeros(h: Handle): Generator<ByteSpan, void, void> {
     if (this.#internals.records.encoding(h) === Encoding.listpack) return;
     const view = this.newView();
@@ -125,11 +126,19 @@ export class Zsets implements TypeValues {
     unreachable(undefined, 'a reader keeps both forms of a sorted set');
   }
 
-  adopt(db: Database, key: ByteSpan, from: Zsets, h: Handle, settings: ReplicatedSettings): void {
+  adopt(
+    db: Database,
+    key: ByteSpan,
+    from: Zsets,
+    h: Handle,
+    settings: ReplicatedSettings,
+    machineVersion: number,
+  ): void {
     const { editor } = this;
     const view = from.newView();
     view.open(h);
     editor.open(db, 0, key.bytes, key.start, key.end, limitsOf(settings));
+    if (machineVersion >= REDIS_8_MACHINE_VERSION) editor.keepMinusZeros();
     for (view.seek(0); view.valid; view.next()) {
       const { score } = view;
       view.load();

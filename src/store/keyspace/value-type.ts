@@ -97,7 +97,14 @@ export interface TypeValues {
    * Creates a key, which must be absent, as a copy of another keyspace's value, in the form that the settings ask for.
    * For RESTORE.
    */
-  adopt(db: Database, key: ByteSpan, from: TypeValues, h: Handle, settings: ReplicatedSettings): void;
+  adopt(
+    db: Database,
+    key: ByteSpan,
+    from: TypeValues,
+    h: Handle,
+    settings: ReplicatedSettings,
+    machineVersion: number,
+  ): void;
 }
 
 /** Listener for the elements that `dropRunOut` deletes, so that their deletion can be propagated. */

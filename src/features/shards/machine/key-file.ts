@@ -103,7 +103,7 @@ export function loadKeyFile(context: CommandContext, first: number, slots: SlotS
     const old = db.find(bytes, start, end);
     if (old !== 0) db.remove(old);
     const type = from.type(key);
-    keyspace.values(type).adopt(db, { bytes, start, end }, from.values(type), key, settings);
+    keyspace.values(type).adopt(db, { bytes, start, end }, from.values(type), key, settings, machineVersion);
     const deadlineMs = from.expiryMs(key);
     if (deadlineMs !== NO_EXPIRY) db.setExpiry(db.find(bytes, start, end), deadlineMs);
     context.dirty++;
