@@ -14,6 +14,11 @@ const rankZero =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list";
 const negativeCount = "ERR COUNT can't be negative";
 const negativeMaxlen = "ERR MAXLEN can't be negative";
+const notNegatable = 'ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807';
+
+/** Returns whether argument `i` is −2^63, which Redis 8 refuses where the sign gives a direction. */
+const isRefusedMinimum = ({ args, hasRedis8Results }: CommandContext, i: number): boolean =>
+  hasRedis8Results && Number.isNaN(args.integer(i)) && args.integer64(i) === -(2n ** 63n);
 
 function elementError(args: Args, i: number): string | undefined {
   return args.count > i && args.length(i) > ELEMENT_BYTES_MAX ? elementTooLong : undefined;
@@ -144,6 +149,7 @@ function handleLrem(context: CommandContext): void {
   const { bytes } = args;
   const wanted = integerClamped(args, 2);
   if (Number.isNaN(wanted)) return reply.error(Errors.notInteger);
+  if (isRefusedMinimum(context, 2)) return reply.error(notNegatable);
   const key = context.lookupWrite(1);
   if (key === 0) return reply.integer(0);
   if (!isList(context, key)) return;
@@ -177,7 +183,8 @@ interface Search {
   compared: number;
 }
 
-function parseSearch(args: Args): Search | string {
+function parseSearch(context: CommandContext): Search | string {
+  const { args } = context;
   const search: Search = { rank: 1, count: -1, compared: 0 };
   for (let i = 3; i < args.count; i += 2) {
     const isLast = i + 1 === args.count;
@@ -185,6 +192,7 @@ function parseSearch(args: Args): Search | string {
     const value = integerClamped(args, i + 1);
     if (args.is(i, 'RANK')) {
       if (Number.isNaN(value)) return Errors.notInteger;
+      if (isRefusedMinimum(context, i + 1)) return notNegatable;
       if (value === 0) return rankZero;
       search.rank = value;
     } else if (args.is(i, 'COUNT')) {
@@ -200,7 +208,7 @@ function parseSearch(args: Args): Search | string {
 
 function handleLpos(context: CommandContext): void {
   const { args, reply, keyspace } = context;
-  const search = parseSearch(args);
+  const search = parseSearch(context);
   if (typeof search === 'string') return reply.error(search);
   const isMany = search.count >= 0;
   const key = lookupList(context, () => (isMany ? reply.array(0) : reply.null()));

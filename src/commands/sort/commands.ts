@@ -117,8 +117,12 @@ function sizeOf({ keyspace }: CommandContext, key: Handle): number {
   return keyspace.values(keyspace.type(key)).count(key);
 }
 
-/** Parses a number like C's strtod, with leading blanks and an empty text as 0, but counts 0xA0 as a blank too. */
-function numberFrom({ bytes, start, end }: ByteSpan): number {
+/**
+ * Parses a number like C's strtod, with leading blanks and an empty text as 0, but counts 0xA0 as a blank too. Redis 8.8
+ * takes only what is a score. Programs may rely on the lax reading, so the forms choose.
+ */
+function numberFrom(context: CommandContext, { bytes, start, end }: ByteSpan): number {
+  if (context.hasRedis8Forms) return exactStrtod(bytes, start, end);
   const stop = textEnd(bytes, start, end);
   if (start === stop) return 0;
   let at = start;
@@ -137,7 +141,7 @@ function byNumber(
   for (let i = 0; i < elements.count; i++) {
     const element = elements.at(i);
     const value = by === undefined ? element : by.valueFor(context, element);
-    numbers[i] = value === undefined ? 0 : numberFrom(value);
+    numbers[i] = value === undefined ? 0 : numberFrom(context, value);
     if (Number.isNaN(numbers[i])) return undefined;
   }
   return sortedOrder(elements.count, (a, b) => {
