@@ -4,7 +4,8 @@ import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { READS, WRITES, type Make, type Situation, type Word } from '../snapshots/any-command.ts';
-import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
+import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { isNotInRedis, usesLaterOption } from './newer-than-redis.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
@@ -71,16 +72,17 @@ function normalise([name, sub]: readonly (string | number)[], wire: string): str
   return TIMES.has(String(name)) && /^:\d{4}/.test(wire) ? 'a time' : wire;
 }
 
-besideRedis('commands of all types', [], (oracle) => {
+besideBoth('commands of all types', [], (oracle, dialect) => {
+  const isRedis8 = dialect === AS_REDIS_8;
   eachSeed(
     REGRESSIONS,
     1,
     async (seed) => {
       await oracle().one('FLUSHALL');
       const random = new Prng(seed);
-      const ours = new Harness();
+      const ours = new Harness({ dialect });
       ours.nowMs = Date.now();
-      for (let done = 0; done < COMMANDS; done += AT_ONCE) {
+      for (let done = 0; done < (isRedis8 ? COMMANDS : COMMANDS / 4); done += AT_ONCE) {
         const commands = Array.from({ length: AT_ONCE }, () =>
           anyCommand({ random, timeMs: ours.nowMs, appliedIndex: 1 }),
         );
@@ -89,7 +91,7 @@ besideRedis('commands of all types', [], (oracle) => {
           expectSame(normalise(command, ours.wire(...command)), normalise(command, theirs[i]!), seed, commands, i),
         );
       }
-      expect(new DatasetDigest(ours.keyspace).all(), `seed ${seed}: the same data`).toBe(
+      expect(new DatasetDigest(ours.keyspace, ours.context).all(), `seed ${seed}: the same data`).toBe(
         parseReply(await oracle().one('DEBUG', 'DIGEST')),
       );
     },

@@ -5,7 +5,8 @@
 // compared as numbers.
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { besideRedis, eachSeed } from './beside-redis.ts';
+import { besideBoth, eachSeed } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 
 /** Seeds that failed once. */
@@ -191,11 +192,12 @@ function split(reply: string): { text: string; numbers: number[] } {
 
 const isNear = (a: number, b: number): boolean => Math.abs(a - b) <= Math.abs(b) * 1e-15 * 4;
 
-besideRedis('geo', [], (redis) => {
-  eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+besideBoth('geo', [], (redis, dialect) => {
+  const isRedis8 = dialect === AS_REDIS_8;
+  eachSeed(REGRESSIONS, isRedis8 ? FRESH_SEEDS : 1, async (seed) => {
     const oracle = redis();
     const stream = new Stream(seed);
-    const ours = new Harness();
+    const ours = new Harness({ dialect });
     await oracle.wire([['FLUSHALL']]);
     const commands = Array.from({ length: COMMANDS_PER_SEED }, () => stream.next()).flat();
     const theirs = await oracle.wire(commands);
@@ -216,7 +218,7 @@ besideRedis('geo', [], (redis) => {
 
   test('errors, in their order', async () => {
     const oracle = redis();
-    const ours = new Harness();
+    const ours = new Harness({ dialect });
     const setup: Command[] = [
       ['FLUSHALL'],
       ['GEOADD', 'g', 13.361389, 38.115556, 'a', 15.087269, 37.502669, 'b'],
@@ -284,7 +286,7 @@ besideRedis('geo', [], (redis) => {
     ];
     for (const protocol of [2, 3] as const) {
       const [node, theirs] = [
-        protocol === 2 ? ours : new Harness({ protocol }),
+        protocol === 2 ? ours : new Harness({ dialect, protocol }),
         await oracle.wire([['HELLO', protocol], ...setup, ...commands, ['HELLO', 2]]),
       ];
       for (const command of setup) node.wire(...command);

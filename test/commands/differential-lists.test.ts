@@ -1,9 +1,10 @@
 // A seeded random stream of list commands against this node and a live redis-server: the same replies, byte for byte,
 // and in the end the same DEBUG DIGEST. Blocks are small, so that they fill, split and go all the time.
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
-import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
+import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
 
@@ -11,6 +12,7 @@ import { parseReply } from './recorded-reply.ts';
 const REGRESSIONS: readonly number[] = [];
 const COMMANDS_PER_SEED = 15_000;
 const FRESH_SEEDS = 3;
+const INT64_MIN = '-9223372036854775808';
 
 type Command = (string | number)[];
 
@@ -55,6 +57,12 @@ class Stream {
     return random.below(random.pick([4, 40, 200])) * random.pick([1, -1]);
   }
 
+  /** Redis 8.8.0 cuts the index of LSET in a listpack to 32 bits, and so overwrites another element. */
+  #smallIndex(): string | number {
+    const index = this.index();
+    return Math.abs(Number(index)) >= 2 ** 31 ? 2 ** 31 - 1 : index;
+  }
+
   next(): Command {
     const random = this.#random;
     const command = random.pick(this.#makers)();
@@ -74,7 +82,7 @@ class Stream {
     () => [this.#random.pick(['LPOP', 'RPOP']), this.key(), this.index()],
     () => ['LLEN', this.key()],
     () => ['LINDEX', this.key(), this.index()],
-    () => ['LSET', this.key(), this.index(), this.element()],
+    () => ['LSET', this.key(), this.#smallIndex(), this.element()],
     () => ['LSET', this.key(), this.#random.below(10), this.element()],
     () => ['LRANGE', this.key(), this.index(), this.index()],
     () => ['LRANGE', this.key(), 0, -1],
@@ -124,11 +132,15 @@ class Stream {
   }
 }
 
-besideRedis('lists', [], (redis) => {
-  eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+besideBoth('lists', [], (redis, dialect) => {
+  const isRedis8 = dialect === AS_REDIS_8;
+  // In Redis 8 the name depends on what the list once held; encodings.test.ts compares it.
+  const normalise = (wire: string): string =>
+    isRedis8 && wire === '$8\r\nlistpack\r\n' ? '$9\r\nquicklist\r\n' : wire;
+  eachSeed(REGRESSIONS, isRedis8 ? FRESH_SEEDS : 1, async (seed) => {
     const oracle = redis();
     const stream = new Stream(seed);
-    const ours = new Harness({ protocol: seed % 2 === 0 ? 2 : 3 });
+    const ours = new Harness({ dialect, protocol: seed % 2 === 0 ? 2 : 3 });
     ours.settings['list-max-listpack-size'] = [5, -1, 1][seed % 3]!;
     await oracle.wire([['HELLO', seed % 2 === 0 ? 2 : 3], ['FLUSHALL']]);
     ours.nowMs = Date.now();
@@ -136,7 +148,7 @@ besideRedis('lists', [], (redis) => {
     const commands = Array.from({ length: COMMANDS_PER_SEED }, () => stream.next());
     const theirs = await oracle.wire(commands);
     commands.forEach((command, i) => {
-      expectSame(ours.wire(...command), theirs[i]!, seed, commands, i);
+      expectSame(normalise(ours.wire(...command)), normalise(theirs[i]!), seed, commands, i);
       if (i % 500 === 0)
         expect(ours.keyspace.digest(), `seed ${seed}, command ${i}: digest`).toEqual(ours.keyspace.digestSlow());
       if (i % 100 === 0) ours.keyspace.defragStep(10_000);
@@ -150,4 +162,27 @@ besideRedis('lists', [], (redis) => {
     // Tables of keys keep their smallest size.
     expect(ours.keyspace.usedBytes).toBeLessThan(1000);
   });
+
+  test('−2^63 and odd numbers to sort are refused or taken alike', async () => {
+    const commands = [
+      ['FLUSHALL'],
+      ['LPOS', 'missing', 'a', 'RANK', INT64_MIN],
+      ['LREM', 'missing', INT64_MIN, 'a'],
+      // Overflows come last: Redis 7.0 keeps their errno, and fails the next SORT too.
+      ...['', ' 1', '1 ', '1\0a', '+1', '0x10', 'inf', 'nan', '1e400', '1e-400'].flatMap((number) => [
+        ['RPUSH', number, 3, number],
+        ['SORT', number],
+      ]),
+    ];
+    const ours = new Harness({ dialect });
+    await redis().one('HELLO', 2);
+    expect(commands.map((command) => ours.wire(...command))).toEqual(await redis().wire(commands));
+  });
+});
+
+test('the default forms refuse a rank of −2^63, and still sort an empty text as 0', () => {
+  const node = new Harness();
+  expect(node.wire('LPOS', 'missing', 'a', 'RANK', INT64_MIN)).toMatch(/^-ERR value is out of range/);
+  node.run('RPUSH', 'l', 1, '', -1);
+  expect(node.run('SORT', 'l')).toEqual(['-1', '', '1']);
 });

@@ -4,7 +4,8 @@
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
-import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
+import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 
@@ -147,12 +148,18 @@ function normalise(command: Command, wire: string): string {
   return Array.isArray(reply) ? `${wire[0]}${JSON.stringify(sorted(reply))}` : wire;
 }
 
-besideRedis('sets', ['--set-max-intset-entries', String(INTS_MAX)], (redis) => {
-  eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+besideBoth('sets', ['--set-max-intset-entries', String(INTS_MAX)], (redis, dialect) => {
+  const isRedis8 = dialect === AS_REDIS_8;
+  eachSeed(REGRESSIONS, isRedis8 ? FRESH_SEEDS : 1, async (seed) => {
     const oracle = redis();
     const stream = new Stream(seed);
-    const ours = new Harness({ protocol: seed % 2 === 0 ? 2 : 3 });
+    const ours = new Harness({ dialect, protocol: seed % 2 === 0 ? 2 : 3 });
     ours.settings['set-max-intset-entries'] = INTS_MAX;
+    if (isRedis8) {
+      // With a higher threshold, the form of a stored result would depend on the order of a hash table.
+      ours.settings['set-max-listpack-entries'] = INTS_MAX;
+      await oracle.one('CONFIG', 'SET', 'set-max-listpack-entries', INTS_MAX);
+    }
     await oracle.wire([['HELLO', seed % 2 === 0 ? 2 : 3], ['FLUSHALL']]);
     ours.nowMs = Date.now();
     const changesBefore = await oracle.changes();

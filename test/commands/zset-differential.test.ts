@@ -3,7 +3,8 @@
 // batch the values are the same, the digest is the slow one, and at the end no memory is left.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { besideRedis, eachSeed } from './beside-redis.ts';
+import { besideBoth, eachSeed } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import type { Oracle } from './oracle.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
@@ -260,12 +261,13 @@ function isUnordered(command: Command, scoresDiffer: boolean): boolean {
 
 const flat = (value: ReplyValue): ReplyValue[] => (Array.isArray(value) ? value.flatMap(flat) : [value]);
 
-besideRedis('sorted sets', [], (server) => {
-  eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+besideBoth('sorted sets', [], (server, dialect) => {
+  const isRedis8 = dialect === AS_REDIS_8;
+  eachSeed(REGRESSIONS, isRedis8 ? FRESH_SEEDS : 1, async (seed) => {
     const redis = server();
     const random = new Prng(seed, 1);
     const protocol = random.pick([2, 3] as const);
-    const node = new Harness({ protocol });
+    const node = new Harness({ dialect, protocol });
     const entries = random.pick([0, 5, 128]);
     node.settings['zset-max-listpack-entries'] = entries;
     await redis.wire([['hello', protocol], ['flushall'], ['config', 'set', 'zset-max-listpack-entries', entries]]);

@@ -72,6 +72,17 @@ describe('a repeated id', () => {
     expect(b.ask('GET n')).toBe(':3\r\n:3\r\n$1\r\n3\r\n');
   });
 
+  test('keeps the digits of a blocked pop when the forms change', () => {
+    const { a, b, id } = start('--reply-forms', 'redis-8');
+    const popped = '*3\r\n$1\r\nz\r\n$1\r\nm\r\n$3\r\n0.1\r\n';
+    expect(a.once(id('x'), 'BZPOPMIN z 0')).toBe('');
+    b.ask('ZADD z 0.1 m');
+    expect(a.socket.take()).toBe(popped);
+    b.ask('CONFIG SET reply-forms redis-7');
+    expect(b.once(id('x'), 'BZPOPMIN z 0')).toBe(popped);
+    expect(b.once(id('y'), 'ZINCRBY z 0.1 m')).toBe('$19\r\n0.10000000000000001\r\n');
+  });
+
   test('is an error with another command or database', () => {
     const { a, id } = start();
     a.once(id('x'), 'INCR n');
