@@ -99,6 +99,11 @@ export interface ConsensusFacts {
   readonly observerPort: number | undefined;
   /** False if the node has no peer port from which another process could read its log. */
   readonly servesLog: boolean;
+  /**
+   * This node has founded its cluster with redis-8 as the default of `reply-forms`. The directory remembers that, since
+   * the log gets the setting only once all founders are connected, which may be restarts later.
+   */
+  readonly hasRedis8Forms: boolean;
 }
 
 function openLog(
@@ -331,6 +336,7 @@ export async function setUpConsensus(
     members: consensus.raft.configuration.members.map(localAddress(data, dataDir.identity.members)),
     observerPort: alone ? listening?.port : undefined,
     servesLog: listening !== undefined,
+    hasRedis8Forms: dataDir.identity.bootstrap['hasRedis8Forms'] === true,
     clusterId,
     lastIndex: store.lastIndex,
     commit: store.hardState.commit,

@@ -74,6 +74,12 @@ const SOURCE_WAIT_MS = 5000;
 /** I/O threads that suffice to keep the engine thread busy. */
 const IO_THREADS_USEFUL = 4;
 
+/** Returns the configuration with the defaults that the cluster was founded with. */
+function asFounded(loaded: LoadedConfig, { hasRedis8Forms }: ConsensusReady): LoadedConfig {
+  if (!hasRedis8Forms || loaded.sources.has('reply-forms')) return loaded;
+  return { ...loaded, values: { ...loaded.values, 'reply-forms': 'redis-8' } };
+}
+
 export class Node {
   readonly #consensus: ConsensusThread;
   readonly #loaded: LoadedConfig;
@@ -125,7 +131,7 @@ export class Node {
       if (!this.#stopping) die(this.#logger, reason);
     });
     const machine = this.#makeMachine();
-    const config = new Config(this.#loaded, nodeConfigFiles, machine);
+    const config = new Config(asFounded(this.#loaded, ready), nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
     const snapshotter = snapshotterBeside(this.#hasSnapshotter, config.values['snapshot-source']);

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { localTlsIn, makeLocalTls } from '../../src/cli/embedded/local-tls.ts';
 import { runHoldfast } from './lib/node-process.ts';
+import { olderBuild, VERSION_8_COMMIT } from './lib/older-build.ts';
 import { StatefulSet } from './lib/stateful-set.ts';
 import { until } from './lib/until.ts';
 
@@ -20,6 +21,7 @@ test('a cluster is founded only by all, heals a lost volume, and is never founde
   set.start(2);
   await set.voting(0, 1, 2);
   await set.answers(2, 'SET k 1', 'OK');
+  expect(await set.replyForms(2)).toBe('redis-8');
   const cluster = set.clusterId(0);
 
   await set.lose(0);
@@ -46,6 +48,7 @@ test('a cluster is founded only by all, heals a lost volume, and is never founde
   set.start(0, 1, 2);
   await set.answers(1, 'GET k', '1');
   expect(set.clusterId(0)).not.toBe(cluster);
+  expect(await set.replyForms(1)).toBe('redis-8');
 
   // The same restore on two lost volumes is no second beginning.
   await set.voting(0, 1, 2);
@@ -95,6 +98,8 @@ test('with all volumes lost the members wait beside their backup, or restore it 
   set.start(0, 1, 2);
   await set.voting(0, 1, 2);
   await set.answers(2, 'GET k', '1');
+  expect(await set.replyForms(2)).toBe('redis-8');
+  expect(set.log(2)).not.toContain('reply-forms');
   const second = set.clusterId(1);
   expect(recordOf(second)).toMatchObject({ name: 'shop', predecessor: first });
 
@@ -128,7 +133,7 @@ test('a single container without a volume comes back from its bucket, but not as
     });
     await set.lose(0);
   };
-  set.directives = () => common;
+  set.directives = () => [...common, '--reply-forms', 'redis-7'];
   set.start(0);
   await set.shows('ready', /^503 no cluster is founded until the object store .* does not exist/, 0);
   fs.mkdirSync(store);
@@ -147,6 +152,7 @@ test('a single container without a volume comes back from its bucket, but not as
   ];
   set.start(0);
   await set.answers(0, 'GET k', '1');
+  expect(await set.replyForms(0)).toBe('redis-7');
   await until('the shard', async () =>
     JSON.stringify(await set.send(0, 'CLUSTER', 'INFO')).includes('cluster_state:ok'),
   );
@@ -168,4 +174,31 @@ test('a cluster that init has made heals a lost volume under start, with TLS bet
   await set.voting(1);
   await set.answers(1, 'GET k', '1');
   expect(set.clusterId(1)).toBe(set.clusterId(0));
+  expect(await set.replyForms(1)).toBe('redis-7');
+});
+
+test('a cluster that an older release has founded keeps the old reply forms, upgraded or restored', async (context) => {
+  const set = await StatefulSet.make(1);
+  set.main = olderBuild(VERSION_8_COMMIT);
+  if (set.main === undefined) context.skip(`the git history has no ${VERSION_8_COMMIT}`);
+  const store = path.join(set.dir, 'bucket');
+  fs.mkdirSync(store);
+  const common = ['--object-store', store, '--restore-if-empty', 'yes', '--archive-interval-seconds', '1'];
+  set.directives = () => common;
+  set.start(0);
+  await set.answers(0, 'SET k 1', 'OK');
+  await set.answers(0, 'SAVE', 'OK');
+  expect(await set.info(0, 'machine_version')).toBe('8');
+  await set.kill(0);
+
+  set.main = undefined;
+  // Without a snapshotter, the backup stays that of the older release.
+  set.directives = () => [...common, '--snapshotter', 'no'];
+  for (const way of ['upgraded', 'restored']) {
+    set.start(0);
+    await set.answers(0, 'GET k', '1');
+    expect(await set.replyForms(0), way).toBe('redis-7');
+    await set.lose(0);
+  }
+  expect(set.log(0)).not.toContain('reply-forms');
 });

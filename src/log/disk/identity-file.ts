@@ -45,7 +45,10 @@ export interface DataDirIdentity {
    * it.
    */
   readonly rejoining: { readonly since: string; readonly reason: string } | null;
-  /** Opaque here. `founding`: the decision by which holdfast start made this directory (src/base/inquiry.ts). */
+  /**
+   * Opaque here. `founding`: the decision by which holdfast start made this directory (src/base/inquiry.ts).
+   * `hasRedis8Forms`: that founding began an empty cluster, whose `reply-forms` is redis-8 unless configured.
+   */
   readonly bootstrap: Readonly<Record<string, unknown>>;
   /** Directory that the log is being moved to; null when that is done. */
   readonly settingAside: string | null;

@@ -213,7 +213,7 @@ function directoryOf(
     nodeId: members.find(({ name }) => name === nodeName)!.id,
     members: storedMembers(members),
     joined: isLate,
-    bootstrap: founding === undefined ? {} : { founding },
+    bootstrap: founding === undefined ? {} : { founding, hasRedis8Forms: backup === undefined },
     ...(way === 'rejoins' ? { rejoinReason: 'holdfast start found its directory empty' } : {}),
     ...(backup === undefined ? {} : { logBase: { index: backup.index, term: backup.term, timeMs: backup.timeMs } }),
   };

@@ -16,6 +16,9 @@ export const FIRST_VERSION_COMMIT = 'f45cf4e8';
 /** The last commit of machine version 6, the first with shards and standbys. */
 export const PREVIOUS_VERSION_COMMIT = '44ac36f4';
 
+/** The last commit of machine version 8, which has holdfast start but no reply-forms. */
+export const VERSION_8_COMMIT = '4f90635';
+
 /**
  * Returns the main module of that commit's build, or undefined if the history lacks the commit (a shallow clone, a
  * source archive).

@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { HTTP_PORT_OFFSET, PEER_PORT_OFFSET } from '../../../src/cli/embedded/free-ports.ts';
 import { readIdentity } from '../../../src/log/disk/identity-file.ts';
 import { removeWhole } from '../../../src/platform/remove-whole.ts';
@@ -23,6 +24,8 @@ export class StatefulSet {
   /** Number of pods in `peers`, and further directives, for the pods that start from now on. */
   replicas: number;
   directives: (pod: number) => readonly string[] = () => ['--object-store', ''];
+  /** Main module of another build, for the pods that start from now on. */
+  main: string | undefined;
 
   private constructor(replicas: number, firstPort: number) {
     this.replicas = replicas;
@@ -82,7 +85,7 @@ export class StatefulSet {
   }
 
   #run(pod: number, args: readonly string[]): void {
-    const process = new HoldfastProcess(args);
+    const process = new HoldfastProcess(args, this.main === undefined ? {} : { main: this.main });
     this.#running.set(pod, process);
     this.#processes.push([pod, process]);
     void process.exited.then(({ code }) => {
@@ -142,6 +145,12 @@ export class StatefulSet {
       () => `${command} on hf-${pod} to give ${expected}, not ${JSON.stringify(last)}`,
       async () => (last = await this.send(pod, ...command.split(' '))) === expected,
     );
+  }
+
+  /** Returns the cluster's reply-forms, once the log has the machine version of this build. */
+  async replyForms(pod: number): Promise<unknown> {
+    await until('the machine version', async () => (await this.info(pod, 'machine_version')) === `${MACHINE_VERSION}`);
+    return ((await this.send(pod, 'CONFIG', 'GET', 'reply-forms')) as readonly Reply[])[1];
   }
 
   async info(pod: number, field: string): Promise<string | undefined> {
