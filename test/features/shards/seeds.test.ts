@@ -1,7 +1,7 @@
 // Users and settings from the files of shards: those of a shard that joins never replace what the running ones have.
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, test } from 'vitest';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { MACHINE_VERSION, REDIS_8_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { SlotSet } from '../../../src/base/slot-set.ts';
 import { ORIGINS_SINCE, STAMPS_SINCE } from '../../../src/commands/stamps.ts';
 import { itemText } from '../../../src/features/shards/machine/common-items.ts';
@@ -229,4 +229,55 @@ test('a newcomer below version 8 takes the seeds of the running shard, and gives
   b.othersRun(MACHINE_VERSION);
   await sharing.settle();
   expect(itemsOf(a)).toEqual(AS_RUNNING);
+});
+
+describe('reply-forms', () => {
+  const NEW_FORMS = [...RUNNING, '--reply-forms', 'redis-8'];
+  const OLDER = [ORIGINS_SINCE - 1, REDIS_8_MACHINE_VERSION - 1];
+  const formsOf = ({ server }: ManualNode): unknown => server.options.config.get(['reply-forms'])[0]?.[1];
+
+  /** Returns the warnings from now on. All manual nodes have one logger. */
+  function warningsOf({ server }: ManualNode): unknown[] {
+    const warnings: unknown[] = [];
+    const warn = vi.spyOn(server.log, 'warn').mockImplementation((fields) => void warnings.push(fields));
+    onTestFinished(() => warn.mockRestore());
+    return warnings;
+  }
+
+  test.each([...OLDER, MACHINE_VERSION])(
+    'a newcomer takes the old forms of version %i, until a command',
+    async (version) => {
+      const [sharing, a] = await Sharing.running({ version });
+      const b = sharing.start('b', NEW_FORMS);
+      const warnings = warningsOf(b);
+      await sharing.settle();
+      expect(formsOf(b)).toBe('redis-7');
+      expect(warnings).toContainEqual({ shard: 'a', kind: 'setting', name: 'reply-forms' });
+      a.othersRun(MACHINE_VERSION);
+      await sharing.settle();
+      expect([a, b].map(formsOf)).toEqual(['redis-7', 'redis-7']);
+      for (const forms of ['redis-8', 'redis-7']) {
+        run(b, `CONFIG SET reply-forms ${forms}`);
+        await sharing.settle();
+        expect([a, b].map(formsOf)).toEqual([forms, forms]);
+      }
+    },
+  );
+
+  test('a newcomer whose files name no forms takes the new ones without a warning', async () => {
+    const sharing = new Sharing();
+    sharing.start('a', NEW_FORMS, { slots: '0-8191', hasSeeds: false });
+    await sharing.settle();
+    const b = sharing.start('b', RUNNING);
+    const warnings = warningsOf(b);
+    await sharing.settle();
+    expect([formsOf(b), warnings]).toEqual(['redis-8', []]);
+  });
+
+  test.each(OLDER)('a shard of version %i is not offered the old forms, which it cannot take', async (version) => {
+    const [sharing] = await Sharing.running();
+    const warnings = warningsOf(sharing.start('b', RUNNING, { version }));
+    await sharing.settle();
+    expect(warnings).toEqual([]);
+  });
 });

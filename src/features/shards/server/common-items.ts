@@ -10,7 +10,9 @@
 // - A shard becomes an origin only if it serves slots and has found no other. So a newcomer's seeds reach no running
 //   shard, whatever its clock says. Times decide only between origins that did not know of each other.
 // - Shards below machine version 8 take any item that they lack, so lists hide a newcomer's own seeds from them.
+// - Shards below version 9 cannot take `reply-forms`. So a list without it means the seed redis-7, in every version.
 import { errorText, OperationalError } from '../../../base/errors.ts';
+import { REPLY_FORMS } from '../../../base/replicated-settings.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { DEFAULT_USER, type UserState } from '../../../commands/acl/user.ts';
 import {
@@ -58,11 +60,14 @@ const OLDER_SHARDS: Origin = { name: '', timeMs: 1 };
 /** Marks the list of such a shard until it has an origin: a newer shard must not get ahead of it. */
 const WAS_OLDER = 'older';
 const RETRY_MS = 1000;
+const OLD_FORMS = String(REPLY_FORMS.indexOf('redis-7'));
 
 const keyOf = ([kind, name]: Line): string => `${kind} ${name}`;
 const digestOf = (lines: readonly Line[]): string => sha1Hex(JSON.stringify(lines));
-const isSeed = ([, , timeMs]: Version): boolean => timeMs <= SEED_MS;
+const isSeed = ([, , timeMs]: Line): boolean => timeMs <= SEED_MS;
 const isVersion = (line: Line): line is Version => ITEM_KINDS.some((kind) => kind === line[0]);
+const isForms = ([kind, name]: Line): boolean => kind.replace(HIDDEN, '') === 'setting' && name === 'reply-forms';
+const isImplied = (line: Line): boolean => isForms(line) && isSeed(line) && line[3] === sha1Hex(OLD_FORMS);
 
 const withHidden = (lines: readonly Line[]): Version[] =>
   lines.map(([kind, ...rest]): Line => [kind.replace(HIDDEN, ''), ...rest]).filter(isVersion);
@@ -142,7 +147,8 @@ export class CommonItems {
       const [, , timeMs, hash] = this.#versionOf(kind, name);
       return [hidesSeeds && stamps.find(kind, name) === undefined ? HIDDEN + kind : kind, name, timeMs, hash];
     };
-    const lines = ITEM_KINDS.flatMap((kind) => itemNames(machine, kind).map((name) => lineOf(kind, name)));
+    const all = ITEM_KINDS.flatMap((kind) => itemNames(machine, kind).map((name) => lineOf(kind, name)));
+    const lines = all.filter((line) => !isImplied(line));
     for (const { kind, name, timeMs, isDeleted } of stamps)
       if (isDeleted && kind !== 'origin' && timeMs > SEED_MS) lines.push(lineOf(kind, name));
     const isOlder = origin === undefined && ownershipOf(machine).isSharded && ownershipOf(machine).sinceMs === 0;
@@ -254,9 +260,9 @@ export class CommonItems {
     const own = new Map(withHidden(this.#current.lines).map((version) => [keyOf(version), version]));
     const theirs = adopts ? withHidden(lines) : lines.filter(isVersion);
     const listed = new Set(theirs.map(keyOf));
-    // An older shard may lack a setting, which then stays.
+    // An older shard may lack a setting, which then stays, except for the forms.
     const unset = [...own.values()].filter(
-      (one) => adopts && isSeed(one) && one[0] !== 'setting' && !listed.has(keyOf(one)),
+      (one) => adopts && isSeed(one) && (one[0] !== 'setting' || isForms(one)) && !listed.has(keyOf(one)),
     );
     return [...unset, ...theirs.filter((one) => this.#replaces(one, own.get(keyOf(one)), adopts))];
   }
@@ -271,7 +277,8 @@ export class CommonItems {
 
   /** Returns an error text if the item was not taken although it should be. */
   async #takeItem(shard: string, kind: ItemKind, name: string, adopts: boolean): Promise<string | undefined> {
-    const [version, text] = (await this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
+    const [version, sent] = (await this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
+    const text = sent ?? (isForms(version) ? OLD_FORMS : null);
     const { accounts, engine, log } = this.#server;
     const stamp = engine.machine.stamps.find(kind, name);
     const own = this.#versionOf(kind, name);
@@ -284,9 +291,15 @@ export class CommonItems {
     if (lacksPassword && !accounts.isOpen) return undefined;
     const timeMs = isAdopted ? SEED_MS : version[2];
     const error = await this.#log(kind, name, stamp?.timeMs ?? 0, timeMs, ...(text === null ? [] : [text]));
-    if (error === undefined && isAdopted && !lacksPassword && own[3] !== '' && own[3] !== version[3])
+    if (error === undefined && isAdopted && !lacksPassword && this.#isFromFiles(own) && own[3] !== version[3])
       log.warn({ shard, kind, name }, "the running shards differ from this shard's files; theirs counts");
     return error;
+  }
+
+  /** Returns whether a seed that was just replaced came from the files. The forms may come from the founding instead. */
+  #isFromFiles(seed: Version): boolean {
+    if (!isForms(seed)) return seed[3] !== '';
+    return this.#server.options.config.overruled().some(({ directive }) => directive === 'reply-forms');
   }
 
   /** Returns whether the item is the default user, and this node would need no password without it. */
