@@ -1,6 +1,7 @@
 // Runs the node of `holdfast serve` in this process (serve.ts): connects the engine with the consensus thread, and ends
 // the process.
 import { randomBytes } from 'node:crypto';
+import { lookup } from 'node:dns/promises';
 import os from 'node:os';
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -329,6 +330,7 @@ export class Node {
       hasSnapshotter: this.#hasSnapshotter,
       migrate: (migration, done) => void migrate(migration, ownClientAddress(config.values)).then(done),
       dial: dialWith(this.#tls),
+      lookUp: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
       spareBytes,
       openReplayer: ready.servesLog ? replayerWith(this.#childArgs(ready)) : undefined,
       onShutdown: () => this.#stop('SHUTDOWN'),

@@ -71,6 +71,8 @@ export interface ServerOptions {
   readonly tls?: (() => TlsFacts) | undefined;
   /** Returns whether this node's certificate is valid for the name or address. */
   readonly certifies?: (host: string) => boolean;
+  /** Resolves a host name to its IP addresses. */
+  readonly lookUp?: (host: string) => Promise<readonly string[]>;
   readonly audit?: Audit;
   readonly tokens?: TokenVerifier;
   /** Runs MIGRATE and passes on its reply. A simulated node reaches no other servers. */

@@ -1,11 +1,10 @@
 // The node's memcached port: tells its connections from others, and owns what they share: statistics, the list of
 // nodes for auto discovery, and the timer of delayed flushes.
-import { addressOf, hostSeenAt } from '../../../base/endpoint.ts';
 import type { ClientSocket } from '../../../base/interfaces/client-listener.ts';
 import { flushTimeMs, isItem, trailerOf } from '../../../commands/string/items.ts';
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
-import { clientPortOf, type ConfigValues } from '../../../server/config/directives.ts';
+import type { ConfigValues } from '../../../server/config/directives.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { OtherProtocol } from '../../../server/service.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
@@ -13,6 +12,7 @@ import type { Database } from '../../../store/keyspace/database.ts';
 import { ITEM_BYTES_MAX } from '../../../store/keyspace/item.ts';
 import { MemcachedConnection, type Port } from './connection.ts';
 import { Counters } from './counters.ts';
+import { Discovery } from './discovery.ts';
 import { type Fields, MEMCACHED_VERSION } from './request.ts';
 
 type Host = Pick<
@@ -26,6 +26,7 @@ const FLUSHDB = commandFrame(['FLUSHDB']);
 
 export class MemcachedPort implements OtherProtocol, Port {
   readonly #server: Host;
+  readonly #discovery: Discovery;
   readonly errorPrefix = 'SERVER_ERROR ';
   #userName: string | undefined;
   counters = new Counters();
@@ -34,6 +35,7 @@ export class MemcachedPort implements OtherProtocol, Port {
 
   constructor(server: Host) {
     this.#server = server;
+    this.#discovery = new Discovery(server);
   }
 
   get #values(): Readonly<ConfigValues> {
@@ -80,22 +82,8 @@ export class MemcachedPort implements OtherProtocol, Port {
     return isItem(keyspace, h) ? trailerOf(keyspace, h, false).marks : undefined;
   }
 
-  /**
-   * Lists the voters with data in the newest configuration, whether they are up or not: clients look at the list only when its
-   * version rises. A member's memcached port is as far from its client port as this node's.
-   */
   nodes(localAddr: string): string {
-    const { engine, group } = this.#server;
-    const distance = this.#values['memcached-port'] - clientPortOf(this.#values);
-    const reached = addressOf(localAddr);
-    const nodes = group
-      .status()
-      .members.filter(({ role, hasData }) => hasData && role !== 'learner')
-      .map(({ host, clientPort }) => {
-        const shown = hostSeenAt(host, reached.host);
-        return `${shown}|${shown}|${clientPort + distance}`;
-      });
-    return `${Math.max(1, engine.machine.configuration?.index ?? 0)}\n${nodes.join(' ')}\n`;
+    return this.#discovery.text(localAddr);
   }
 
   /** Gathers what is slow at once: the time for a client's input is limited, and that for its replies is not. */
@@ -172,8 +160,13 @@ export class MemcachedPort implements OtherProtocol, Port {
     ];
   }
 
-  /** Has the leader log delayed flushes that are due. It looks in all databases, since it may have no port itself. */
   cron(): void {
+    if (this.port !== 0) this.#discovery.cron();
+    this.#flushIfDue();
+  }
+
+  /** Has the leader log delayed flushes that are due. It looks in all databases, since it may have no port itself. */
+  #flushIfDue(): void {
     const { engine, log } = this.#server;
     if (this.#isFlushing || !engine.isLeader || engine.isSettling || engine.loading || !engine.machine.bootstrapped)
       return;
