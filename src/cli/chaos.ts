@@ -9,7 +9,7 @@ import { ChaosPair } from '../features/standby/cli/chaos.ts';
 import { VERSION } from '../node/version.ts';
 import { optionName, takeFlag, takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
-import { findSqlite, NO_SQLITE } from '../platform/sqlite.ts';
+import { whyNoSqlite } from '../platform/sqlite.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
 import { FAULT_NAMES, type FaultName } from './chaos/faults.ts';
 import { type BeginLine, type EndLine, HistoryFile, readHistory } from './chaos/history-file.ts';
@@ -239,7 +239,8 @@ async function writeReport(history: string): Promise<string[]> {
   const page = path.join(path.dirname(history), 'report.html');
   const file = path.join(path.dirname(history), 'run.sqlite');
   const summarizer = new RunSummarizer();
-  const database = findSqlite() === undefined ? undefined : new RunDatabase(file);
+  const missing = whyNoSqlite();
+  const database = missing === undefined ? new RunDatabase(file) : undefined;
   try {
     for await (const line of readHistory(history)) {
       summarizer.add(line);
@@ -251,5 +252,5 @@ async function writeReport(history: string): Promise<string[]> {
     throw thrown;
   }
   fs.writeFileSync(page, reportPage(summarizer.finish()), { mode: 0o600 });
-  return [page, database === undefined ? `no run.sqlite: ${NO_SQLITE}` : file];
+  return [page, missing === undefined ? file : `no run.sqlite: ${missing}`];
 }

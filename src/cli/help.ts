@@ -205,7 +205,7 @@ ${STORE}`,
 It needs as much memory as the data.
 
   --key K               print the changes of this key
-  --out FILE            write the changes of all keys, or of K, to an SQLite file; needs Node.js 22.13 or later
+  --out FILE            write the changes of all keys, or of K, to an SQLite file; Node.js 20 needs better-sqlite3
   --in FILE             query such a file instead of replaying the log
   --from T, --to T      times with their zone, such as 2026-01-31T12:00:00Z, or log indexes; both ends are included (all)
   --audit FILE          an audit log, for the names and addresses of clients. Repeat it for other nodes and for rotated
@@ -295,7 +295,7 @@ ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
     ],
     summary: 'inject faults into a test cluster, and check that nothing is lost or wrong',
     text: `Starts N nodes, runs clients against them while it injects faults, and checks every answer. Exits with 0 only if no
-guarantee was violated. Writes report.html and, with Node.js 22.13 or later, run.sqlite.
+guarantee was violated. Writes report.html and run.sqlite; for the second, Node.js 20 needs better-sqlite3.
 
   --duration T          how long to inject faults: 90, 90s, 30m, 2h (60s)
   --nodes N             1 to 7 nodes (3)

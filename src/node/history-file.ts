@@ -1,6 +1,6 @@
 // Keeps the console's history in an SQLite file in the data directory, a row a minute. Anyone may query it.
 import path from 'node:path';
-import { findSqlite, NO_SQLITE, openSqlite } from '../platform/sqlite.ts';
+import { openSqlite, whyNoSqlite } from '../platform/sqlite.ts';
 import type { HistoryFile } from '../server/console/history.ts';
 import { SAMPLE_FIELDS, type Sample } from '../server/console/samples.ts';
 
@@ -11,7 +11,8 @@ const NAME = 'history.sqlite';
  * the disk.
  */
 export function historyFile(dir: string): HistoryFile | string {
-  if (findSqlite() === undefined) return NO_SQLITE;
+  const missing = whyNoSqlite();
+  if (missing !== undefined) return missing;
   const open = (): ReturnType<typeof openSqlite> => {
     const database = openSqlite(path.join(path.resolve(dir), NAME));
     const columns = SAMPLE_FIELDS.map((field) =>

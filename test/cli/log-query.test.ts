@@ -11,7 +11,7 @@ import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { writeIdentity } from '../../src/log/disk/identity-file.ts';
 import { derivedClusterId, numbered } from '../../src/node/cluster-layout.ts';
-import { findSqlite, NO_SQLITE } from '../../src/platform/sqlite.ts';
+import { whyNoSqlite } from '../../src/platform/sqlite.ts';
 import { KeyChangeListener } from '../../src/server/replicas/key-changes.ts';
 import { encodeSegment } from '../../src/snapshots/archive-segments.ts';
 import { segmentKey } from '../../src/snapshots/catalog.ts';
@@ -287,7 +287,7 @@ describe.skipIf(sqliteMissing !== undefined)(
   },
 );
 
-test.skipIf(findSqlite() !== undefined)('without SQLite it says what there is to do', async () => {
+test.skipIf(whyNoSqlite() === undefined)('without SQLite it says what there is to do', async () => {
   const { store } = await written(['SET', 'k', 1]);
-  expect(await refusal(...store, '--out', path.join(tempDir(), 'x'))).toBe(NO_SQLITE);
+  expect(await refusal(...store, '--out', path.join(tempDir(), 'x'))).toBe(whyNoSqlite());
 });

@@ -1,11 +1,12 @@
 // Finds a Node.js with SQLite for tests of SQLite files: this one, the one named by OTHER_NODE, or /opt/node24.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { findSqlite } from '../../src/platform/sqlite.ts';
 
 const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
 export const program =
-  findSqlite() === undefined ? (process.env['OTHER_NODE'] ?? '/opt/node24/bin/node') : process.execPath;
+  process.getBuiltinModule('node:sqlite') === undefined
+    ? (process.env['OTHER_NODE'] ?? '/opt/node24/bin/node')
+    : process.execPath;
 
 function run(...args: readonly string[]): string {
   const { status, stderr, stdout } = spawnSync(program, args, { encoding: 'utf8' });
