@@ -1,6 +1,6 @@
-// `npm run redis-suite [-- options] [units…]`: runs Redis's own test suite against a fresh Holdfast, and compares the
-// result with test/redis-suite/expected.json. Needs the runner next to this checkout (../shared/tools/redis-suite.sh),
-// tcl and redis-tools.
+// `npm run redis-suite [-- options] [units…]`: runs Redis's own test suite against redis-server and against Holdfast
+// with `reply-forms redis-8`. A miss is a test that only redis-server passes. The run fails if a miss has no reason in
+// test/redis-suite/expected.json, or if the counted units have too many. Needs tcl, Debian's apt and micromamba.
 //
 //   --nodes N            number of nodes (1)
 //   --through follower   run the suite through a follower (with --nodes 3)
@@ -8,42 +8,53 @@
 //   --io-threads N       number of I/O threads
 //   --write              write the result to expected.json, keeping the reasons of known failures
 //   --dist DIR           use the build in DIR
+//   --logs DIR           keep the runner's output in DIR
 //
-// Each unit runs twice. The first pass runs every test. The second skips the tests that fail for a reason of their own.
-// It shows that the others pass when no earlier failure leaves the connection in MULTI or in another protocol.
+// Each unit gets fresh servers. If a miss is said to follow from another, the unit runs again without the tests that
+// fail for a reason of their own. That shows that the rest pass when no earlier failure leaves its state behind.
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import tls from 'node:tls';
 import { showCertificate } from './certificate.mjs';
+import { ensureNewerServers, REDIS_8, whyMissing } from './newer-servers.mjs';
 import { build, install, root } from './prepare.mjs';
+import { SUITE_VERSION, unpackSuite } from './redis-source.mjs';
+import { differences, parseResult, PERCENT_MIN, score } from './redis-suite-results.mjs';
 
-const UNITS = [
+/** Units in which Holdfast must pass PERCENT_MIN of the tests that redis-server passes. */
+const COUNTED_UNITS = [
   'unit/type/string',
   'unit/type/incr',
-  'unit/keyspace',
+  'unit/type/hash',
+  'unit/type/hash-field-expire',
+  'unit/type/list',
+  'unit/type/set',
+  'unit/type/zset',
+  'unit/type/stream',
+  'unit/type/stream-cgroups',
   'unit/expire',
+  'unit/keyspace',
   'unit/multi',
-  'unit/protocol',
+  'unit/scripting',
+  'unit/bitops',
+  'unit/geo',
   'unit/scan',
+];
+const UNITS = [
+  ...COUNTED_UNITS,
+  'unit/protocol',
   'unit/quit',
   'unit/info-command',
   'unit/auth',
-  'unit/type/hash',
-  'unit/type/zset',
-  'unit/type/list',
   'unit/type/list-2',
   'unit/type/list-3',
-  'unit/type/set',
-  'unit/type/stream',
-  'unit/type/stream-cgroups',
   'unit/sort',
-  'unit/bitops',
   'unit/bitfield',
   'unit/hyperloglog',
-  'unit/geo',
   'unit/dump',
   'unit/introspection',
   'unit/introspection-2',
@@ -54,13 +65,15 @@ const UNITS = [
   'unit/pubsub',
   'unit/pubsubshard',
   'unit/tracking',
-  'unit/scripting',
   'unit/functions',
   'unit/slowlog',
   'unit/latency-monitor',
   'unit/pause',
 ];
-const RUNNER = path.join(root, '../shared/tools/redis-suite.sh');
+/** Tests tagged needs:repl would also make redis-server connect to addresses that are not ours. */
+const RUNNER_OPTIONS = ['--durable', '--ignore-encoding', '--tags', '-slow -needs:repl'];
+/** Names of the fuzz, crash and security tests; a line that begins with a slash is a pattern. */
+const LEFT_OUT = path.join(root, 'test/redis-suite/left-out.txt');
 const EXPECTED = path.join(root, 'test/redis-suite/expected.json');
 const PEER_PORT_OFFSET = 10_000;
 const PORT_FIRST = 7910;
@@ -81,13 +94,13 @@ function options(words) {
     else if (word === '--io-threads') found.ioThreads = words.shift() ?? '';
     else if (word === '--write') found.write = true;
     else if (word === '--dist') found.dist = path.resolve(words.shift() ?? '');
+    else if (word === '--logs') found.logs = path.resolve(words.shift() ?? '');
     else if (word.startsWith('unit/')) found.units.push(word);
     else fail(`unknown option '${word}'`);
   }
   if (!(found.nodes >= 1 && found.nodes <= 7)) fail('--nodes is 1 to 7');
   if (found.follower && found.nodes < 2) fail('--through follower needs --nodes 2 or more');
-  if (found.follower && found.write)
-    fail('--write is for the leader; throughFollower in expected.json is written by hand');
+  if (found.nodes > 1 && found.write) fail('--write is for one node; edit severalNodes and throughFollower yourself');
   if (found.units.length === 0) found.units = UNITS;
   return found;
 }
@@ -99,17 +112,39 @@ function fail(text) {
 
 /** Returns a message if a required tool is missing, otherwise undefined. */
 function missing() {
-  if (!fs.existsSync(RUNNER)) {
-    return `${path.relative(root, RUNNER)} is not there: the runner of Redis's suite stands beside the checkout on our machines and in CI, and is not part of the public repository`;
-  }
-  for (const [command, pack] of [
-    ['tclsh', 'tcl'],
-    ['redis-cli', 'redis-tools'],
-  ]) {
-    if (spawnSync('sh', ['-c', `command -v ${command}`]).status !== 0)
-      return `${command} is not installed (Debian: ${pack})`;
-  }
-  return undefined;
+  if (spawnSync('sh', ['-c', 'command -v tclsh']).status !== 0) return 'tclsh is not installed (Debian: tcl)';
+  ensureNewerServers([REDIS_8]);
+  return whyMissing(REDIS_8);
+}
+
+/** Child processes that still run. Each leads a process group, which includes its own children. */
+const running = new Set();
+const killGroup = (child) => running.has(child) && process.kill(-child.pid, 'SIGKILL');
+
+/** Starts a program in the folder `cwd`, with its output in the file `log`. */
+function launch(program, words, cwd, log) {
+  const output = fs.openSync(log, 'w');
+  const env = { ...process.env, TERM: 'dumb' };
+  const child = spawn(program, words, { cwd, env, stdio: ['ignore', output, output], detached: true });
+  fs.closeSync(output);
+  child.once('spawn', () => running.add(child)).once('exit', () => running.delete(child));
+  return { child, ended: once(child, 'exit') };
+}
+
+/** Starts a server in `dir`, and waits until `servingPort` resolves to a port. */
+async function startServer(name, program, words, dir, servingPort) {
+  const log = path.join(dir, 'server.log');
+  const { child, ended } = launch(program, words, dir, log);
+  const port = await until(`the start of ${name}`, () => {
+    if (child.exitCode !== null) fail(`${name} ended (code ${child.exitCode}): ${fs.readFileSync(log, 'utf8')}`);
+    return servingPort();
+  });
+  const stop = async () => {
+    child.kill('SIGTERM');
+    await ended;
+    fs.rmSync(dir, { recursive: true });
+  };
+  return { name, port, suitePort: SUITE_PORT_FIRST + SUITE_PORTS * (port - PORT_FIRST), stop };
 }
 
 const isFree = (port) =>
@@ -173,169 +208,131 @@ function addTls(port) {
   return new Promise((resolve) => server.listen(0, '127.0.0.1', () => resolve(server.address().port)));
 }
 
-async function startHoldfast({ nodes, follower, tls: overTls, ioThreads, dist }) {
-  const first = await freePorts(overTls ? 2 * nodes : nodes);
-  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-redis-suite-'));
-  const log = fs.openSync(path.join(dir, 'holdfast.log'), 'w');
+async function startRedis({ workDir }) {
+  const port = await freePorts(1);
   const words = [
-    'local',
-    '--nodes',
-    String(nodes),
-    '--port',
-    String(first),
-    '--dir',
-    path.join(dir, 'data'),
-    '--enable-debug-command',
-    'yes',
-    '--io-threads',
-    ioThreads,
-    '--loglevel',
-    'notice',
+    ...['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--enable-debug-command', 'yes'],
+    ...['--shutdown-on-sigterm', 'nosave now force'],
+  ];
+  return startServer('redis-server', REDIS_8.program, words, fs.mkdtempSync(path.join(workDir, 'redis-')), async () =>
+    (await ask(port, 'DBSIZE')).startsWith(':') ? port : undefined,
+  );
+}
+
+async function startHoldfast({ nodes, follower, tls: overTls, ioThreads, dist, workDir }) {
+  const first = await freePorts(overTls ? 2 * nodes : nodes);
+  const dir = fs.mkdtempSync(path.join(workDir, 'holdfast-'));
+  const words = [
+    ...[path.join(dist, 'cli/main.js'), 'local', '--nodes', String(nodes), '--port', String(first)],
+    ...['--dir', path.join(dir, 'data'), '--reply-forms', 'redis-8', '--enable-debug-command', 'yes'],
+    ...['--io-threads', ioThreads, '--loglevel', 'notice'],
     ...(overTls ? showCertificate(dir, first + nodes) : []),
   ];
-  const child = spawn(process.execPath, [path.join(dist, 'cli/main.js'), ...words], { stdio: ['ignore', log, log] });
-  const ended = new Promise((resolve) => child.once('exit', resolve));
-  const stop = async () => {
-    child.kill('SIGTERM');
-    await ended;
-    fs.rmSync(dir, { recursive: true, force: true });
-  };
-  process.once('SIGINT', () => void stop().then(() => process.exit(130)));
   const ports = Array.from({ length: nodes }, (_, i) => first + i);
-  const port = await until('a leader', async () => {
-    if (child.exitCode !== null)
-      fail(`Holdfast ended (code ${child.exitCode}): ${fs.readFileSync(path.join(dir, 'holdfast.log'), 'utf8')}`);
+  const server = await startServer('Holdfast', process.execPath, words, dir, async () => {
     const roles = await Promise.all(ports.map(async (p) => /raft_state:(\w+)/.exec(await ask(p, 'INFO raft'))?.[1]));
     const answers = await Promise.all(ports.map((p) => ask(p, 'DBSIZE')));
     if (!answers.every((text) => text.startsWith(':')) || !roles.includes('leader')) return undefined;
     return ports[roles.indexOf(follower ? 'follower' : 'leader')];
   });
-  return {
-    port: overTls ? await addTls(port + nodes) : port,
-    suitePort: SUITE_PORT_FIRST + SUITE_PORTS * (first - PORT_FIRST),
-    dir,
-    stop,
-  };
+  return overTls ? { ...server, port: await addTls(server.port + nodes) } : server;
 }
 
-/** Runs one unit, and returns the result of each test from its log. */
-function runUnit(unit, { port, suitePort, dir }, skip) {
-  const out = path.join(dir, skip === undefined ? 'first' : 'second');
-  const skipFile = path.join(dir, 'skip');
-  const env = { ...process.env, TCL_ARGS: `--durable --baseport ${suitePort}`, UNIT_TIMEOUT: String(UNIT_SECONDS_MAX) };
-  delete env.SKIPFILE;
-  if (skip !== undefined) {
-    fs.writeFileSync(skipFile, `${skip.join('\n')}\n`);
-    env.SKIPFILE = skipFile;
-  }
+/** Runs one unit without the tests in `skip`, stops the server, and returns the result of each test. */
+async function runUnit(unit, { name, port, suitePort, stop }, { workDir, logs = workDir }, skip = []) {
+  const log = path.join(logs, `${unit.replaceAll('/', '_')}.${name}${skip.length > 0 ? '.again' : ''}.log`);
+  const words = [
+    ...['tests/test_helper.tcl', '--host', '127.0.0.1', '--port', String(port), '--baseport', String(suitePort)],
+    ...['--single', unit, '--skipfile', LEFT_OUT, ...RUNNER_OPTIONS],
+    ...skip.flatMap((test) => ['--skiptest', test]),
+  ];
+  fs.mkdirSync(logs, { recursive: true });
+  const { child, ended } = launch('tclsh', words, workDir, log);
+  const timer = setTimeout(() => killGroup(child), UNIT_SECONDS_MAX * 1000);
+  await ended;
+  clearTimeout(timer);
+  await stop();
+  return parseResult(fs.readFileSync(log, 'utf8'));
+}
+
+/** Returns a unit's expected misses. There are more with several nodes, and through a follower. */
+const expectedMisses = (expectation, unit, { nodes, follower }) => ({
+  ...expectation.units[unit]?.misses,
+  ...(nodes > 1 ? expectation.severalNodes[unit] : {}),
+  ...(follower ? expectation.throughFollower[unit] : {}),
+});
+
+/** Returns a message for each miss that is said to follow from another, and fails without that one too. */
+async function checkFollowers(unit, expected, chosen) {
+  const names = Object.keys(expected);
+  const followers = names.filter((name) => expected[name].reason === 'follows');
+  if (followers.length === 0) return [];
+  const own = names.filter((name) => !followers.includes(name));
+  const { passed, failed } = await runUnit(unit, await startHoldfast(chosen), chosen, own);
+  return followers
+    .filter((name) => failed.has(name) || !passed.includes(name))
+    .map((name) => `fails even without the tests that cannot pass: ${name}\n      ${failed.get(name) ?? ''}`);
+}
+
+/** Runs one unit on both servers, prints how they compare, and returns its entry for expected.json. */
+async function compareUnit(unit, expected, chosen) {
   const started = Date.now();
-  const child = spawn('bash', [RUNNER, String(port), out, unit], { env, stdio: ['ignore', 'pipe', 'inherit'] });
-  let text = '';
-  child.stdout.on('data', (data) => (text += data));
-  return new Promise((resolve) =>
-    child.once('exit', (code) => {
-      if (code !== 0) fail(`the suite's runner ended with code ${code}: ${text}`);
-      const lines = fs.readFileSync(path.join(out, `${unit.replaceAll('/', '_')}.log`), 'latin1').split('\n');
-      const failed = new Map();
-      lines.forEach((line, i) => {
-        if (!line.startsWith('[err]: ')) return;
-        const name = / in tests\/[^ ]*\.tcl$/.test(line)
-          ? line.slice(7).replace(/ in tests\/[^ ]*\.tcl$/, '')
-          : `(outside a test) ${line.slice(7)}`;
-        failed.set(name, lines[i + 1] ?? '');
-      });
-      const count = (start) => lines.filter((line) => line.startsWith(start)).length;
-      resolve({
-        ok: count('[ok]'),
-        ignored: count('[ignore]'),
-        failed,
-        broken: / exception=(?!0 )/.test(text),
-        seconds: Math.round((Date.now() - started) / 1000),
-      });
-    }),
+  const servers = [await startRedis(chosen), await startHoldfast(chosen)];
+  const [theirs, ours] = await Promise.all(servers.map((server) => runUnit(unit, server, chosen)));
+  const { passed, misses: details } = score(theirs, ours);
+  const misses = Object.fromEntries([...details.keys()].map((name) => [name, expected[name] ?? { reason: '' }]));
+  const found = [
+    ...differences(chosen.write ? misses : expected, theirs, ours),
+    ...(await checkFollowers(unit, misses, chosen)),
+  ];
+  console.log(
+    `${unit.padEnd(28)} ${String(passed).padStart(4)} of ${String(theirs.passed.length).padEnd(4)} ` +
+      `${String(Math.round((Date.now() - started) / 1000)).padStart(3)} s  ${found.length === 0 ? 'as expected' : 'DIFFERS'}`,
   );
+  for (const line of found) console.log(`    ${line}`);
+  for (const name of theirs.failed.keys()) console.log(`    not counted, since redis-server fails it: ${name}`);
+  if (found.length > 0) process.exitCode = 1;
+  return { redis: theirs.passed.length, holdfast: passed, misses };
 }
 
-/** Returns a message for each difference from the expected results. */
-function compare(expected, first, second) {
-  const found = [];
-  if (first.ok === 0 && first.failed.size === 0 && expected.ok > 0) {
-    return ['no test ran'];
-  }
-  if (first.broken) found.push('the unit did not run to its end');
-  for (const [name, detail] of first.failed) {
-    if (expected.failures[name] === undefined)
-      found.push(`fails, and should not: ${name}\n      ${detail.slice(0, 200)}`);
-  }
-  for (const name of Object.keys(expected.failures)) {
-    if (!first.failed.has(name)) found.push(`passes now, take it out of expected.json: ${name}`);
-  }
-  if (first.ok !== expected.ok) found.push(`${first.ok} tests passed, not ${expected.ok}`);
-  for (const [name, detail] of second?.failed ?? []) {
-    found.push(`fails even without the tests that cannot pass: ${name}\n      ${detail.slice(0, 200)}`);
-  }
-  return found;
+function reportShare(results) {
+  const sum = (server) => COUNTED_UNITS.reduce((total, unit) => total + results[unit][server], 0);
+  const percent = (100 * sum('holdfast')) / sum('redis');
+  console.log(
+    `In the ${COUNTED_UNITS.length} counted units, Holdfast passes ${sum('holdfast')} of the ${sum('redis')} tests ` +
+      `that redis-server passes: ${percent.toFixed(2)} %. It must pass ${PERCENT_MIN} %.`,
+  );
+  if (!(percent >= PERCENT_MIN)) process.exitCode = 1;
 }
-
-/** Returns a unit's expected results. More tests fail with several nodes, and through a follower. */
-function expectedOf(expectation, unit, { nodes, follower }) {
-  const known = expectation.units[unit] ?? { ok: 0, err: 0, ignored: 0, failures: {} };
-  const more = {
-    ...(nodes > 1 ? expectation.severalNodes[unit] : {}),
-    ...(follower ? expectation.throughFollower[unit] : {}),
-  };
-  return { ok: known.ok - Object.keys(more).length, failures: { ...known.failures, ...more } };
-}
-
-/** Tests that fail for a reason of their own, not because of an earlier one. */
-const ownFailures = (failures) =>
-  Object.entries(failures)
-    .filter(([, { reason }]) => reason !== 'follows')
-    .map(([name]) => name);
 
 async function main() {
   const chosen = options(process.argv.slice(2));
   const lacking = missing();
   if (lacking !== undefined) fail(`cannot run: ${lacking}`);
+  chosen.workDir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-redis-suite-'));
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+    process.once(signal, () => process.exit(128 + os.constants.signals[signal]));
+  process.once('exit', () => {
+    running.forEach(killGroup);
+    fs.rmSync(chosen.workDir, { recursive: true, maxRetries: 5 });
+  });
+  unpackSuite(chosen.workDir);
   if (chosen.dist === undefined) {
     install();
     build();
     chosen.dist = path.join(root, 'dist');
   }
+  console.log(
+    `redis-suite: the tests of Redis ${SUITE_VERSION} that redis-server ${REDIS_8.version} passes, on ${chosen.nodes} ` +
+      `node${chosen.nodes === 1 ? '' : 's'}, through the ${chosen.follower ? 'follower' : 'leader'}${chosen.tls ? ', over TLS' : ''}`,
+  );
   const expectation = JSON.parse(fs.readFileSync(EXPECTED, 'utf8'));
-  const holdfast = await startHoldfast(chosen);
-  let differences = 0;
-  try {
-    console.log(
-      `redis-suite: ${chosen.nodes} node${chosen.nodes === 1 ? '' : 's'}, through the ${chosen.follower ? 'follower' : 'leader'} on port ${holdfast.port}${chosen.tls ? ', over TLS' : ''}`,
-    );
-    for (const unit of chosen.units) {
-      const known = expectedOf(expectation, unit, chosen);
-      const first = await runUnit(unit, holdfast);
-      const failures = Object.fromEntries(
-        [...first.failed.keys()].map((name) => [name, known.failures[name] ?? { reason: '' }]),
-      );
-      const own = ownFailures(chosen.write ? failures : known.failures);
-      const second = own.length < first.failed.size ? await runUnit(unit, holdfast, own) : undefined;
-      const found = chosen.write ? [] : compare(known, first, second);
-      differences += found.length;
-      const follows = first.failed.size - own.length;
-      console.log(
-        `${unit.padEnd(20)} ok=${String(first.ok).padEnd(4)} err=${String(first.failed.size).padEnd(4)} ` +
-          `of these for an earlier one=${String(Math.max(0, follows)).padEnd(3)} ignored=${String(first.ignored).padEnd(3)} ${first.seconds}s  ` +
-          (chosen.write ? 'written' : found.length === 0 ? 'as expected' : 'DIFFERS'),
-      );
-      for (const line of found) console.log(`    ${line}`);
-      if (!chosen.write) continue;
-      for (const [name, detail] of second?.failed ?? [])
-        console.log(`    fails even without the others: ${name}\n      ${detail.slice(0, 200)}`);
-      expectation.units[unit] = { ok: first.ok, err: first.failed.size, ignored: first.ignored, failures };
-    }
-  } finally {
-    await holdfast.stop();
-  }
+  const results = {};
+  for (const unit of chosen.units)
+    results[unit] = await compareUnit(unit, expectedMisses(expectation, unit, chosen), chosen);
+  if (COUNTED_UNITS.every((unit) => unit in results)) reportShare(results);
+  Object.assign(expectation.units, results);
   if (chosen.write) fs.writeFileSync(EXPECTED, `${JSON.stringify(expectation, undefined, 2)}\n`);
-  if (differences > 0) process.exitCode = 1;
 }
 
-await main();
+await main().catch((error) => fail(error.message));
