@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { MemoryFigures } from '../../src/commands/server/memory-figures.ts';
 import { diagnosis } from '../../src/commands/server/memory.ts';
-import { besideRedis } from './beside-redis.ts';
+import { besideBoth } from './beside-redis.ts';
 import { OneNode } from './one-node.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 
@@ -31,9 +31,9 @@ describe('DOCTOR', () => {
   });
 });
 
-besideRedis('MEMORY STATS', [], (oracle) => {
+besideBoth('MEMORY STATS', [], (oracle, dialect) => {
   let node: OneNode;
-  beforeAll(async () => void (node = await OneNode.start()));
+  beforeAll(async () => void (node = await OneNode.startAs(dialect)));
   afterAll(() => node.stop());
 
   test.each([2, 3])('names and kinds of values, RESP%i', async (protocol) => {

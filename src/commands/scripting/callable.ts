@@ -6,6 +6,7 @@ import type { CommandContext } from '../context.ts';
 import { waitAofInScript, waitInScript } from '../server/admin.ts';
 import { withoutEntries } from '../server/command-log.ts';
 import { debugProtocol } from '../server/debug.ts';
+import { memoryUsage } from '../server/memory.ts';
 import { redisVersionInScripts } from '../server/redis-version.ts';
 import type { CommandSpec, Handler } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
@@ -127,6 +128,7 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   lastsave: ({ reply, publishing }) => reply.integer(Math.floor((publishing.newest?.timeMs ?? 0) / 1000)),
   info: ({ reply, machineVersion }) =>
     reply.verbatim(`# Server\r\nredis_version:${redisVersionInScripts(machineVersion)}\r\n`, 'txt'),
+  'memory|usage': memoryUsage,
   'object|idletime': (context) => {
     if (context.lookupPeek(2) === 0) context.reply.null();
     else context.reply.integer(0);
@@ -142,6 +144,7 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
 const SINCE_REDIS_8: ReadonlySet<string> = new Set([
   ...['blpop', 'brpop', 'brpoplpush', 'blmove', 'bzpopmin', 'bzpopmax'],
   'wait',
+  'memory|usage',
 ]);
 
 /** Refuses BLOCK in older logs, as Redis 7.0 does. */

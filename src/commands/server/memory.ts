@@ -6,6 +6,7 @@ import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
+import { estimateBytes } from './memory-estimate.ts';
 import type { MemoryFigures } from './memory-figures.ts';
 
 /** Size below which DOCTOR has nothing to say. */
@@ -14,6 +15,7 @@ const PEAK_RATIO = 1.5;
 const SPARSE_RATIO = 1.4;
 const SPARSE_BYTES = 64 * MiB;
 const CLIENT_BYTES = 64 * MiB;
+const SAMPLES_DEFAULT = 5;
 
 const HELP = [
   'DOCTOR',
@@ -25,26 +27,39 @@ const HELP = [
   'STATS',
   '    What the memory of this node is used for.',
   'USAGE <key> [SAMPLES <count>]',
-  '    Bytes that <key> and its value take. Nothing is sampled: the allocator knows.',
+  '    Bytes that <key> and its value take. Exact, but in a script estimated from <count> elements (default 5, 0: all).',
 ];
 
-function usage(context: CommandContext): void {
+export function memoryUsage(context: CommandContext): void {
   const { args, reply } = context;
+  let samples = SAMPLES_DEFAULT;
   for (let i = 3; i < args.count; i += 2) {
     if (!args.is(i, 'SAMPLES') || i + 1 === args.count) return reply.error(Errors.syntax);
-    const samples = integerClamped(args, i + 1);
+    samples = integerClamped(args, i + 1);
     if (Number.isNaN(samples)) return reply.error(Errors.notInteger);
     if (samples < 0) return reply.error(Errors.syntax);
   }
   const key = context.lookupPeek(2);
   if (key === 0) reply.null();
-  else reply.integer(context.keyspace.memoryUsage(key));
+  else reply.integer(context.isInScript ? estimateBytes(context, key, samples) : context.keyspace.memoryUsage(key));
 }
 
 const over = (a: number, b: number): number => (b > 0 ? a / b : 0);
 
+/** Fields that Redis 7.0 lacks. They count structures of Redis that a node does not have, and so are 0. */
+const REDIS_8_FIELDS: ReadonlySet<string> = new Set([
+  'replica.fullsync.buffer',
+  'clients.normal.shared',
+  'clients.normal.unshared',
+  'script.VMs',
+  'overhead.db.hashtable.lut',
+  'overhead.db.hashtable.rehashing',
+  'db.dict.rehashing.count',
+  'allocator.muzzy',
+]);
+
 function stats(context: CommandContext): void {
-  const { reply, server, keyspace } = context;
+  const { reply, server, keyspace, hasRedis8Forms } = context;
   const { usedBytes, peakBytes, residentBytes, reservedBytes, startupBytes, overheadBytes, ...others } =
     server.memoryFigures();
   const dataset = Math.max(0, usedBytes - overheadBytes);
@@ -54,6 +69,7 @@ function stats(context: CommandContext): void {
   const keys = sizes.reduce((sum, size) => sum + size, 0);
   const integers = (fields: ReadonlyArray<readonly [string, number]>): void => {
     for (const [name, value] of fields) {
+      if (!hasRedis8Forms && REDIS_8_FIELDS.has(name)) continue;
       reply.bulkText(name);
       reply.integer(value);
     }
@@ -62,31 +78,38 @@ function stats(context: CommandContext): void {
     reply.bulkText(name);
     reply.double(value, context);
   };
-  reply.map(27 + used.length);
+  reply.map(27 + (hasRedis8Forms ? REDIS_8_FIELDS.size : 0) + used.length);
   integers([
     ['peak.allocated', peakBytes],
     ['total.allocated', usedBytes],
     ['startup.allocated', startupBytes],
     ['replication.backlog', 0],
+    ['replica.fullsync.buffer', 0],
     ['clients.slaves', 0],
     ['clients.normal', others.clientBytes],
+    ['clients.normal.shared', 0],
+    ['clients.normal.unshared', 0],
     ['cluster.links', 0],
     ['aof.buffer', others.logBufferBytes],
     ['lua.caches', others.scriptBytes],
     ['functions.caches', others.libraryBytes],
+    ['script.VMs', 0],
   ]);
   for (const number of used) {
     reply.bulkText(`db.${number}`);
-    reply.map(3);
+    reply.map(hasRedis8Forms ? 2 : 3);
     // All databases share one table of keys and deadlines.
     integers([
       ['overhead.hashtable.main', 0],
       ['overhead.hashtable.expires', 0],
-      ['overhead.hashtable.slot-to-keys', 0],
     ]);
+    if (!hasRedis8Forms) integers([['overhead.hashtable.slot-to-keys', 0]]);
   }
   integers([
+    ['overhead.db.hashtable.lut', 0],
+    ['overhead.db.hashtable.rehashing', 0],
     ['overhead.total', overheadBytes],
+    ['db.dict.rehashing.count', 0],
     ['keys.count', keys],
     ['keys.bytes-per-key', Math.floor(over(net, keys))],
     ['dataset.bytes', dataset],
@@ -97,6 +120,7 @@ function stats(context: CommandContext): void {
     ['allocator.allocated', usedBytes],
     ['allocator.active', reservedBytes],
     ['allocator.resident', reservedBytes],
+    ['allocator.muzzy', 0],
   ]);
   ratio('allocator-fragmentation.ratio', over(reservedBytes, usedBytes));
   integers([['allocator-fragmentation.bytes', reservedBytes - usedBytes]]);
@@ -171,7 +195,7 @@ export const memoryCommands: readonly CommandSpec[] = [
         keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RO'],
         summary: 'Returns the bytes that a key and its value take',
-        handler: usage,
+        handler: memoryUsage,
       }),
     ],
   }),

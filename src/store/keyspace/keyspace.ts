@@ -330,6 +330,12 @@ export class Keyspace {
     this.#internals.records.setClock(h, this.#internals.access.fromFrequency(frequency));
   }
 
+  /** Returns the length of a string or a packed value, which is part of the digest; undefined for a rooted value. */
+  packedLength(h: Handle): number | undefined {
+    const { records } = this.#internals;
+    return records.kind(h) === undefined ? records.length(h) : undefined;
+  }
+
   /** Returns the bytes of the key's blocks. usedBytes is their sum, plus tables and keys that wait to be freed. */
   memoryUsage(h: Handle): number {
     return this.#internals.records.memoryUsage(h);
