@@ -24,14 +24,19 @@ export class Budget {
   steps: number;
   bytes: number;
   readonly isExact: boolean;
+  readonly #stepsMax: number;
   #uncounted = UNCOUNTED_STEPS_MAX;
   /** Number of strings by length that `..` has joined without copying. V8 copies when one is first read. */
   readonly #unread = new Map<number, number>();
 
   constructor(steps = STEPS_DEFAULT, bytes = ALLOCATED_BYTES_DEFAULT, isExact = true) {
-    this.steps = steps;
+    this.steps = this.#stepsMax = steps;
     this.bytes = bytes;
     this.isExact = isExact;
+  }
+
+  get stepsSpent(): number {
+    return this.#stepsMax - this.steps;
   }
 
   spend(steps: number): void {

@@ -3,7 +3,8 @@
 //
 // What must hold: changes of the context, such as SELECT, end with the script; counters are added to the script's own
 // command. A handler runs to its end whatever the budget says; the script stops afterwards.
-import { formatDouble17 } from '../../base/double.ts';
+import { formatDouble, formatDouble17 } from '../../base/double.ts';
+import { shortestText } from '../../base/shortest-double.ts';
 import { Args } from '../../resp/args.ts';
 import { denialIn, scopeOf } from '../acl/denials.ts';
 import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
@@ -30,6 +31,8 @@ const ERRORS_MAX = 1000;
 /** Steps for a call besides its reply, and more if it may write. */
 const CALL_STEPS = 70;
 const WRITE_STEPS = 130;
+/** Largest whole number that Redis 8.8 passes to a command as an integer. */
+const INTEGER_MAX = 2 ** 62;
 
 const Refusal = {
   none: 'ERR Please specify at least one argument for this redis lib call',
@@ -39,6 +42,15 @@ const Refusal = {
   forbidden: 'ERR This Redis command is not allowed from script',
   readOnly: 'ERR Write commands are not allowed from read-only scripts.',
 } as const;
+
+/** Writes whole numbers so that INCRBY takes them, in either form of replies. Redis 7.0 writes 1e+17 and -0. */
+function argumentText(context: CommandContext, value: number): string {
+  if (Number.isNaN(value)) return NAN_TEXT;
+  if (!context.hasRedis8Results) return formatDouble17(value);
+  if (Number.isSafeInteger(value)) return String(value);
+  const isInteger = Number.isInteger(value) && Math.abs(value) <= INTEGER_MAX;
+  return isInteger ? shortestText(value) : formatDouble(value, context);
+}
 
 export class ScriptCalls {
   readonly #table: CommandTable;
@@ -148,6 +160,16 @@ export class ScriptCalls {
     return (spec?.machineVersion ?? 0) > known ? undefined : spec;
   }
 
+  /** Checks the number of arguments of the command that was looked up last. */
+  fitsArity(spec: CommandSpec): boolean {
+    const later = spec.laterOptions;
+    const arity =
+      (later !== undefined && this.#context!.machineVersion < later.machineVersion ? later.arityBefore : undefined) ??
+      spec.arity;
+    const { count } = this.#args;
+    return arity >= 0 ? count === arity : count >= -arity;
+  }
+
   /** Checks the rights for the command that `find` returned. */
   mayRun(spec: CommandSpec): boolean {
     return this.#context?.user?.denial(this.#table, spec, this.#args, scopeOf(this.#context)) === undefined;
@@ -163,7 +185,7 @@ export class ScriptCalls {
     for (const word of words) {
       let text: string;
       if (typeof word === 'string') text = word;
-      else if (typeof word === 'number') text = Number.isNaN(word) ? NAN_TEXT : formatDouble17(word);
+      else if (typeof word === 'number') text = argumentText(this.#context!, word);
       else return Refusal.type;
       const end = at + text.length;
       if (end > bytes.length) {
@@ -185,12 +207,7 @@ export class ScriptCalls {
   #refusal(run: ScriptRun, spec: CommandSpec | undefined, callable: Callable | undefined): string | undefined {
     const context = this.#context!;
     if (spec === undefined || (spec.machineVersion ?? 0) > context.machineVersion) return Refusal.unknown;
-    const later = spec.laterOptions;
-    const arity =
-      (later !== undefined && context.machineVersion < later.machineVersion ? later.arityBefore : undefined) ??
-      spec.arity;
-    const { count } = this.#args;
-    if (arity >= 0 ? count !== arity : count < -arity) return Refusal.arity;
+    if (!this.fitsArity(spec)) return Refusal.arity;
     if (callable === undefined || (callable.needsRedis8Results && !context.hasRedis8Results)) return Refusal.forbidden;
     if (context.user !== undefined) {
       context.args = this.#args;

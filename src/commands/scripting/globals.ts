@@ -1,6 +1,7 @@
 // Globals of scripts and functions: Lua's own without access to the outside, and Redis's. All are frozen and shared by
 // all runs.
 import { must } from '../../base/assert.ts';
+import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { typeName } from '../lua/arguments.ts';
 import { makeLibrary } from '../lua/libraries/all.ts';
 import { baseFunctions } from '../lua/libraries/base.ts';
@@ -8,10 +9,10 @@ import { numberToString } from '../lua/numbers.ts';
 import type { Library } from '../lua/state.ts';
 import { type LuaFunction, LuaTable } from '../lua/values.ts';
 import { redisVersionInScripts } from '../server/redis-version.ts';
-import { scriptLibraries } from './libraries/all.ts';
+import { redis8Libraries, scriptLibraries } from './libraries/all.ts';
 import { functionTable, loadingTable, scriptTable } from './redis-table.ts';
 
-/** Missing in Redis's sandbox. */
+/** Missing in the sandbox of Redis 7.0. */
 const LEFT_OUT = ['print', 'dofile', 'loadfile', 'newproxy', 'require', 'module', 'package', 'os', 'io', 'debug'];
 
 /** Raises the error for a missing global. `server` is Valkey's name for `redis`; it works, but isn't listed. */
@@ -33,7 +34,7 @@ function unwrapping(pcall: LuaFunction): LuaFunction {
   };
 }
 
-const own = {
+const ofRedis7 = {
   ...Object.fromEntries(LEFT_OUT.map((name) => [name, undefined])),
   pcall: unwrapping(must(baseFunctions['pcall']) as LuaFunction),
   ...scriptLibraries,
@@ -65,7 +66,9 @@ export interface Environment {
   readonly runningMetatable: LuaTable;
 }
 
-function makeEnvironment(redisVersion: string): Environment {
+function makeEnvironment(machineVersion: number): Environment {
+  const redisVersion = redisVersionInScripts(machineVersion);
+  const own = machineVersion < REDIS_8_MACHINE_VERSION ? ofRedis7 : { ...ofRedis7, ...redis8Libraries };
   const scriptLibrary = strictly(
     makeLibrary({
       ...own,
@@ -91,4 +94,4 @@ const environments: Environment[] = [];
 
 /** Returns the globals that scripts and functions see in a log of this machine version. */
 export const environmentOf = (machineVersion: number): Environment =>
-  (environments[machineVersion] ??= makeEnvironment(redisVersionInScripts(machineVersion)));
+  (environments[machineVersion] ??= makeEnvironment(machineVersion));

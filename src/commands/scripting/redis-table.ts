@@ -76,11 +76,12 @@ function wholeOr(otherwise: number, value: LuaValue): number {
 }
 
 /** Writes nothing: scripts run on every node, and again when a log is replayed. */
-const log: LuaFunction = (_, ...args) => {
+const log: LuaFunction = (state, ...args) => {
   if (args.length < 2) throw raised('redis.log() requires two arguments or more.');
   const level = wholeOr(NaN, args[0]);
   if (Number.isNaN(level)) throw raised('First argument must be a number (log level).');
-  if (level < LOG_LEVELS.LOG_DEBUG || level > LOG_LEVELS.LOG_WARNING) throw raised('Invalid debug level.');
+  if (level < LOG_LEVELS.LOG_DEBUG || level > LOG_LEVELS.LOG_WARNING)
+    throw raised(state instanceof ScriptRun && state.hasRedis8Forms ? 'Invalid log level.' : 'Invalid debug level.');
   return NOTHING;
 };
 
@@ -95,8 +96,9 @@ const setresp: LuaFunction = (state, ...args) => {
 
 /** Changes nothing: the log has the script itself. */
 const setRepl: LuaFunction = (state, ...args) => {
-  runOf(state, 'redis.set_repl');
-  if (args.length !== 1) throw raised('redis.set_repl() requires two arguments.');
+  const { hasRedis8Forms } = runOf(state, 'redis.set_repl');
+  if (args.length !== 1)
+    throw raised(`redis.set_repl() requires ${hasRedis8Forms ? 'one argument' : 'two arguments'}.`);
   const flags = wholeOr(0, args[0]);
   if ((flags & ~REPLICATION.REPL_ALL) !== 0)
     throw raised('Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.');
@@ -108,6 +110,8 @@ const aclCheck: LuaFunction = (state, ...words) => {
   const found = run.calls.find(run, words);
   if (typeof found === 'string') throw new LuaError(errorTable(found));
   if (found === undefined) throw raised('Invalid command passed to redis.acl_check_cmd()');
+  // Redis 7.0 answers for a command without its values, and scripts may rely on that.
+  if (run.hasRedis8Forms && !run.calls.fitsArity(found)) throw raised('Wrong number of args for redis.acl_check_cmd()');
   return run.calls.mayRun(found);
 };
 

@@ -8,6 +8,7 @@ import type { Registrations } from './registrations.ts';
 export class ScriptRun extends LuaState {
   readonly calls: ScriptCalls;
   isReadOnly = false;
+  hasRedis8Forms = false;
   /** Refuse commands that need memory until the first write. */
   isShortOfMemory = false;
   /** Refuse writes until the first one. */

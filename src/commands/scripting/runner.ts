@@ -1,4 +1,4 @@
-// Runs compiled scripts and functions, and replies their result or error in the words of Redis 7.0.
+// Runs compiled scripts and functions, and replies their result or error in the words of Redis.
 //
 // What must hold: only errors of Lua and spent budgets become replies. All others are bugs of this build and go to the
 // caller.
@@ -89,8 +89,16 @@ export class ScriptRunner {
     else this.#replier.reply(reply, value, run.protocol, context);
   }
 
-  prepare({ random }: CommandContext, library: Library, budget: Budget): ScriptRun {
-    return new ScriptRun(library, budget, () => random.below(RANDOM_STEPS) / RANDOM_STEPS, this.#calls, this.#frames);
+  prepare({ random, hasRedis8Forms }: CommandContext, library: Library, budget: Budget): ScriptRun {
+    const run = new ScriptRun(
+      library,
+      budget,
+      () => random.below(RANDOM_STEPS) / RANDOM_STEPS,
+      this.#calls,
+      this.#frames,
+    );
+    run.hasRedis8Forms = hasRedis8Forms;
+    return run;
   }
 
   /** Returns the budget left to this command's record. */
@@ -125,15 +133,14 @@ function tableOf({ args }: CommandContext, from: number, end: number): LuaTable 
 }
 
 /** Returns an error's text for the reply. Rethrows what is not the script's. */
-export function messageOf(state: LuaState, thrown: unknown): string {
+export function messageOf(run: ScriptRun, thrown: unknown): string {
   if (thrown instanceof BudgetError) return `ERR ${thrown.message}`;
   if (!(thrown instanceof LuaError)) throw thrown;
   const { value } = thrown;
-  if (!(value instanceof LuaTable)) return `ERR ${textOf(state, value)}`;
+  if (!(value instanceof LuaTable)) return `ERR ${textOf(run, value)}`;
   const text = value.get('err');
-  return typeof text === 'string' || typeof text === 'number'
-    ? textOf(state, text)
-    : 'ERR the script raised a table without an err field';
+  if (typeof text === 'string' || typeof text === 'number') return textOf(run, text);
+  return run.hasRedis8Forms ? 'ERR unknown error' : 'ERR the script raised a table without an err field';
 }
 
 /** Converts a value to text like tostring(), without metatables. */

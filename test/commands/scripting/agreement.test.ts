@@ -52,6 +52,12 @@ const CALLS: readonly Make[] = Object.entries(WRITES)
   .filter(([name]) => !/^(eval|evalsha|fcall|function|script|holdfast|memcached|flush|swapdb)/.test(name))
   .map(([, make]) => make);
 
+/** Adds to a script's reply the figures that a redis-server takes from its own process: memory and processor time. */
+const measured = (script: string): string => `
+  local result, sizes = (function() ${script} end)(), {}
+  for i, key in ipairs(redis.call("KEYS", "*")) do sizes[i] = redis.call("MEMORY", "USAGE", key) end
+  return {result, sizes, tostring(os.clock())}`;
+
 /** Makes the log's entries. */
 class Writer {
   readonly #random = new Prng(SEED);
@@ -101,7 +107,7 @@ class Writer {
     const extreme =
       this.#made < EXTREMES.length ? EXTREMES[this.#made] : random.chance(0.04) ? random.pick(EXTREMES) : undefined;
     this.#made++;
-    return extreme ?? anyScript({ random, timeMs: this.#timeMs, appliedIndex }, CALLS);
+    return extreme ?? measured(anyScript({ random, timeMs: this.#timeMs, appliedIndex }, CALLS));
   }
 }
 

@@ -1,7 +1,7 @@
 // Libraries of functions beside a live redis-server: what a library may register, what its functions see, and every
 // subcommand of FUNCTION.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { besideRedis } from '../beside-redis.ts';
+import { besideBoth } from '../beside-redis.ts';
 import { OneNode } from '../one-node.ts';
 import { parseReply } from '../recorded-reply.ts';
 
@@ -109,14 +109,14 @@ const COMMANDS: ReadonlyArray<readonly Word[]> = [
   ['FUNCTION', 'NOSUCH'],
 ];
 
-besideRedis('functions', [], (oracle) => {
+besideBoth('functions', [], (oracle, dialect) => {
   let node: OneNode;
   let holdfast: { wire(commands: ReadonlyArray<readonly Word[]>): Promise<string[]> };
   const both = async (commands: ReadonlyArray<readonly Word[]>): Promise<[string[], string[]]> =>
     Promise.all([holdfast.wire(commands), oracle().wire(commands)]);
 
   beforeAll(async () => {
-    node = await OneNode.start();
+    node = await OneNode.startAs(dialect);
     holdfast = node.connect();
   });
   afterAll(() => node.stop());

@@ -2,7 +2,8 @@
 // random.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
-import { besideRedis, eachSeed } from '../beside-redis.ts';
+import { besideBoth, eachSeed } from '../beside-redis.ts';
+import { AS_REDIS_8 } from '../dialects.ts';
 import { OneNode } from '../one-node.ts';
 
 type Word = string | number | Uint8Array;
@@ -27,6 +28,19 @@ end
 `;
 
 const CASES: Readonly<Record<string, readonly string[]>> = {
+  'arrays that a metatable marks': [
+    ...['', 'true', 'false', '"on"', '"x"', '1, 2'].map((given) => `cjson.decode_array_with_array_mt(${given})`),
+    ...[
+      'cjson.encode(cjson.decode("[[],{},[1,[]]]"))',
+      'getmetatable(cjson.decode("[]")), getmetatable(cjson.decode("{}"))',
+      'rawset(getmetatable(cjson.decode("[]")), "x", 1)',
+      'cjson.encode(setmetatable(cjson.decode("[]"), nil))',
+      'cjson.encode(cjson.new().decode("[]"))',
+    ].map((use) => `cjson.decode_array_with_array_mt(true), ${use}`),
+    ...['true', 'false', '0'].map((mark) => `cjson.encode(setmetatable({}, {__is_cjson_array=${mark}}))`),
+    'cjson.encode(setmetatable({1, a=2}, {__is_cjson_array=true}))',
+    'cjson.encode(setmetatable({1, nil, 3}, {__is_cjson_array=true}))',
+  ],
   'cjson.encode': [
     'cjson.encode({a="x/y\\127\\1\\8\\9\\10\\12\\13\\"\\\\\\200"})',
     'cjson.encode({})',
@@ -312,12 +326,13 @@ function literal(random: Prng, depth: number): string {
   }
 }
 
-besideRedis('libraries of scripts', [], (oracle) => {
+besideBoth('libraries of scripts', [], (oracle, dialect) => {
+  const seeds = dialect === AS_REDIS_8 ? 3 : 1;
   let node: OneNode;
   let same: (script: string, ...args: readonly Word[]) => Promise<void>;
 
   beforeAll(async () => {
-    node = await OneNode.start();
+    node = await OneNode.startAs(dialect);
     const holdfast = node.connect();
     same = async (script, ...args) => {
       const command: Word[] = ['EVAL', script, 0, ...args];
@@ -338,7 +353,7 @@ besideRedis('libraries of scripts', [], (oracle) => {
   });
 
   describe('values at random', () => {
-    eachSeed([], 3, async (seed) => {
+    eachSeed([], seeds, async (seed) => {
       const random = new Prng(seed);
       for (let i = 0; i < 150; i++) {
         const value = literal(random, 3);
@@ -354,7 +369,7 @@ besideRedis('libraries of scripts', [], (oracle) => {
   });
 
   describe('bytes at random', () => {
-    eachSeed([3213027187, 2561308786], 3, async (seed) => {
+    eachSeed([3213027187, 2561308786], seeds, async (seed) => {
       const random = new Prng(seed);
       const signs = [
         '{',

@@ -1,7 +1,7 @@
 // Scripts of the kinds that job queues, locks, limiters and caches send, in the order in which they send them, beside a
 // live redis-server. They are our own: what matters is what such scripts lean on.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { besideRedis } from '../beside-redis.ts';
+import { besideBoth } from '../beside-redis.ts';
 import { OneNode } from '../one-node.ts';
 
 type Word = string | number | Uint8Array;
@@ -204,12 +204,12 @@ const FLOWS: Readonly<Record<string, ReadonlyArray<readonly Word[]>>> = {
   ],
 };
 
-besideRedis('scripts of the kinds that libraries send', [], (oracle) => {
+besideBoth('scripts of the kinds that libraries send', [], (oracle, dialect) => {
   let node: OneNode;
   let holdfast: { wire(commands: ReadonlyArray<readonly Word[]>): Promise<string[]> };
 
   beforeAll(async () => {
-    node = await OneNode.start();
+    node = await OneNode.startAs(dialect);
     holdfast = node.connect();
   });
   afterAll(() => node.stop());

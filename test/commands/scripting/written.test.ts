@@ -1,7 +1,7 @@
 // Scripts that were written to see one thing each, beside a live redis-server: replies, errors and what they leave
 // behind are the same bytes.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { besideRedis } from '../beside-redis.ts';
+import { besideBoth } from '../beside-redis.ts';
 import { OneNode } from '../one-node.ts';
 
 type Word = string | number;
@@ -105,6 +105,9 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
     'getmetatable(_G).__index = nil',
     'return print',
     'return os',
+    'return {next(os), type(os.clock()), type(next(os, "clock"))}',
+    'os.clock = nil',
+    'return os.time()',
     'return io',
     'return require',
     'return dofile',
@@ -204,6 +207,29 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
     'return redis.call("xread", "streams", "x", "0")',
     'redis.call("xadd", "x", "1-1", "f", "v") return redis.call("xread", "streams", "x", "0")',
   ],
+  'commands that would wait': [
+    ...['"l"', '"z"', '"nosuch"'].flatMap((key) => [
+      ...['blpop', 'brpop', 'bzpopmin', 'bzpopmax'].map((name) => `return redis.call("${name}", ${key}, 0)`),
+      `return redis.call("brpoplpush", ${key}, "l", 0)`,
+      `return redis.call("blmove", ${key}, "l", "left", "right", 0)`,
+      `return redis.call("blmpop", 0, 1, ${key}, "left")`,
+      `return redis.call("bzmpop", 0, 1, ${key}, "min")`,
+    ]),
+    'return redis.call("blpop", "l", -1)',
+    '#!lua flags=no-writes\nreturn redis.call("blpop", "l", 0)',
+    ...['"0"', '"$"'].flatMap((id) =>
+      [
+        `"xread", "block", 0, "streams", "x", ${id}`,
+        '"xreadgroup", "group", "g", "c", "block", 0, "streams", "x", ">"',
+      ].map(
+        (read) =>
+          `redis.call("xadd", "x", "1-1", "f", "v") redis.call("xgroup", "create", "x", "g", ${id}) return redis.call(${read})`,
+      ),
+    ),
+    ...['1, 0', '-1, 5', '"a", 0', '1, "a"', '1, -1', '1, "9223372036854775807"'].map(
+      (given) => `return redis.call("wait", ${given})`,
+    ),
+  ],
   RESP3: [
     'redis.setresp(3) return redis.call("hgetall", "h")',
     'redis.setresp(3) return redis.call("hgetall", "h").map.f',
@@ -223,6 +249,12 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
     'return redis.setresp("3")',
   ],
   'numbers as arguments': [
+    ...['19.99', '1/3', '1e-5', '1.5e-7', '5e-324', '2^62', '-2^62', '2^62 + 1024', '5e18', '2^63', '1e23', '-1/0'].map(
+      (number) => `return redis.call("echo", ${number})`,
+    ),
+    'return redis.call("incrby", "x", 1e17)',
+    'return redis.call("incrby", "x", -tonumber("0"))',
+    'redis.call("zadd", "z", 0.1, "m") return {redis.call("zscore", "z", "m"), {double=0.1}}',
     'return redis.call("set", "x", 1.5)',
     'redis.call("set", "x", 0.1) return redis.call("get", "x")',
     'redis.call("set", "x", 1e15) return redis.call("get", "x")',
@@ -248,6 +280,7 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
     'return redis.set_repl()',
     'return redis.acl_check_cmd("set", "a")',
     'return redis.acl_check_cmd("nosuch", "a")',
+    'return redis.acl_check_cmd("set", "a", "b")',
     'return redis.acl_check_cmd()',
     'return redis.breakpoint()',
     'return redis.debug("x")',
@@ -335,12 +368,12 @@ const COMMANDS: ReadonlyArray<readonly Word[]> = [
   ['COMMAND', 'GETKEYS', 'EVAL', 'return 1', 0],
 ];
 
-besideRedis('scripts', [], (oracle) => {
+besideBoth('scripts', [], (oracle, dialect) => {
   let node: OneNode;
   let holdfast: Server;
 
   beforeAll(async () => {
-    node = await OneNode.start();
+    node = await OneNode.startAs(dialect);
     holdfast = node.connect();
   });
   afterAll(() => node.stop());

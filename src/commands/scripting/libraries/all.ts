@@ -1,4 +1,4 @@
-// Libraries besides Lua's own: bit, cjson, cmsgpack and struct.
+// Libraries besides Lua's own: bit, cjson, cmsgpack, struct and os.
 import { argumentError, stringArgument } from '../../lua/arguments.ts';
 import { withPrices } from '../../lua/libraries/priced.ts';
 import type { LuaState } from '../../lua/state.ts';
@@ -8,16 +8,17 @@ import { decodeJson } from './json-decode.ts';
 import { encodeJson, NULL } from './json-encode.ts';
 import { JsonSettings, jsonSetters } from './json-settings.ts';
 import { MSGPACK_FACTS, msgpackFunctions } from './msgpack.ts';
+import { osFunctions } from './os.ts';
 import { structFunctions } from './struct.ts';
 
 /** Makes `cjson`, or for cjson.new() another one with its own settings. */
-function jsonLibrary(): LuaTable {
+function jsonLibrary(hasArrayMarks: boolean): LuaTable {
   /** Settings by run. Runs that never used them have the defaults. */
   const changed = new WeakMap<LuaState, JsonSettings>();
-  const defaults = Object.freeze(new JsonSettings());
+  const defaults = Object.freeze(new JsonSettings(hasArrayMarks));
   const settingsOf = (state: LuaState): JsonSettings => {
     let settings = changed.get(state);
-    if (settings === undefined) changed.set(state, (settings = new JsonSettings()));
+    if (settings === undefined) changed.set(state, (settings = new JsonSettings(hasArrayMarks)));
     return settings;
   };
   const encode: LuaFunction = (state, ...args) => {
@@ -30,18 +31,27 @@ function jsonLibrary(): LuaTable {
   };
   return LuaTable.of({
     ...withPrices({ encode, decode }),
-    ...jsonSetters(settingsOf),
-    new: jsonLibrary,
+    ...jsonSetters(settingsOf, hasArrayMarks),
+    new: hasArrayMarks ? jsonOfRedis8 : jsonOfRedis7,
     null: NULL,
     _NAME: 'cjson',
     _VERSION: '2.1.0',
   });
 }
 
+const jsonOfRedis7 = (): LuaTable => jsonLibrary(false);
+const jsonOfRedis8 = (): LuaTable => jsonLibrary(true);
+
 /** Frozen, since all runs share them. */
 export const scriptLibraries: Readonly<Record<string, LuaTable>> = {
   bit: LuaTable.of(bitFunctions).freeze(),
-  cjson: jsonLibrary().freeze(),
+  cjson: jsonOfRedis7().freeze(),
   cmsgpack: LuaTable.of({ ...msgpackFunctions, ...MSGPACK_FACTS }).freeze(),
   struct: LuaTable.of(structFunctions).freeze(),
+};
+
+/** Libraries that Redis 8.8 adds or extends. */
+export const redis8Libraries: Readonly<Record<string, LuaTable>> = {
+  cjson: jsonOfRedis8().freeze(),
+  os: LuaTable.of(osFunctions).freeze(),
 };

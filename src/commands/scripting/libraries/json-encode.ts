@@ -6,7 +6,7 @@ import { formatGeneral, numberToString } from '../../lua/numbers.ts';
 import { Pieces } from '../../lua/pieces.ts';
 import type { LuaState } from '../../lua/state.ts';
 import { type LuaError, LuaTable, LuaUserdata, type LuaValue } from '../../lua/values.ts';
-import { type JsonSettings, PRECISION_DEFAULT } from './json-settings.ts';
+import { ARRAY_MARK, type JsonSettings, PRECISION_DEFAULT } from './json-settings.ts';
 
 /** Value of cjson.null, which decode() returns since tables can't hold nil. */
 export const NULL = Object.freeze(new LuaUserdata('(nil)'));
@@ -131,10 +131,11 @@ class JsonWriter {
       throw this.#state.error(`Cannot serialise, excessive nesting (${this.#open.length + 1})`);
     this.#state.budget.hold(OPEN_BYTES);
     this.#state.budget.work(OPEN_STEPS);
-    const length = this.#arrayLength(table);
-    // An empty table is an object.
-    this.#text.add(length > 0 ? '[' : '{');
-    this.#open.push({ table, length: length > 0 ? length : -1, at: 0 });
+    const isMarked = this.#settings.hasArrayMarks && (table.metatable?.field(ARRAY_MARK) ?? false) !== false;
+    const length = isMarked ? table.length() : this.#arrayLength(table);
+    const isArray = isMarked || length > 0;
+    this.#text.add(isArray ? '[' : '{');
+    this.#open.push({ table, length: isArray ? length : -1, at: 0 });
   }
 
   /** Returns the length of an array; −1: an object. */

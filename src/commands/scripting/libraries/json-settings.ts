@@ -6,6 +6,8 @@ import type { LuaFunction, LuaValue } from '../../lua/values.ts';
 const INT_MAX = 2 ** 31 - 1;
 
 export const PRECISION_DEFAULT = 14;
+/** Field of a metatable that makes its tables arrays, even empty ones. */
+export const ARRAY_MARK = '__is_cjson_array';
 
 export class JsonSettings {
   /**
@@ -24,6 +26,14 @@ export class JsonSettings {
   /** Read numbers that JSON doesn't have. */
   decodeInvalid = true;
   keepBuffer = true;
+  /** Give decoded arrays a metatable with ARRAY_MARK. */
+  marksArrays = false;
+  /** False in older logs, where ARRAY_MARK means nothing. */
+  readonly hasArrayMarks: boolean;
+
+  constructor(hasArrayMarks: boolean) {
+    this.hasArrayMarks = hasArrayMarks;
+  }
 }
 
 type WholeSetting = 'sparseRatio' | 'sparseSafe' | 'encodeDepthMax' | 'decodeDepthMax' | 'precision';
@@ -84,6 +94,8 @@ const SETTERS: Readonly<Record<string, Setter>> = {
     (settings.decodeInvalid = isOn(state, settings.decodeInvalid, args, 0)),
 };
 
+const setMarks: Setter = (settings, state, args) => (settings.marksArrays = isOn(state, settings.marksArrays, args, 0));
+
 function setSparse(settings: JsonSettings, state: LuaState, args: readonly LuaValue[]): readonly LuaValue[] {
   settings.sparseConvert = isOn(state, settings.sparseConvert, args, 0);
   whole(state, settings, 'sparseRatio', args, 1, 0);
@@ -92,7 +104,10 @@ function setSparse(settings: JsonSettings, state: LuaState, args: readonly LuaVa
 }
 
 /** Returns the functions that read and change settings. */
-export function jsonSetters(settingsOf: (state: LuaState) => JsonSettings): Readonly<Record<string, LuaFunction>> {
+export function jsonSetters(
+  settingsOf: (state: LuaState) => JsonSettings,
+  hasArrayMarks: boolean,
+): Readonly<Record<string, LuaFunction>> {
   const setter =
     (argumentsMax: number, set: Setter): LuaFunction =>
     (state, ...args) => {
@@ -100,5 +115,9 @@ export function jsonSetters(settingsOf: (state: LuaState) => JsonSettings): Read
       return set(settingsOf(state), state, args);
     };
   const ofOne = Object.entries(SETTERS).map(([name, set]) => [name, setter(1, set)] as const);
-  return { ...Object.fromEntries(ofOne), encode_sparse_array: setter(3, setSparse) };
+  return {
+    ...Object.fromEntries(ofOne),
+    encode_sparse_array: setter(3, setSparse),
+    ...(hasArrayMarks ? { decode_array_with_array_mt: setter(1, setMarks) } : {}),
+  };
 }
