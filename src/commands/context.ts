@@ -220,6 +220,11 @@ export class CommandContext {
     return this.settings['reply-forms'] === REDIS_8_FORMS;
   }
 
+  /** apply: a node wrote the record, with the data of a primary or of another shard. */
+  get isFromCluster(): boolean {
+    return this.isOwnRecord || this.isFromLink;
+  }
+
   /** Time before which deadlines have passed. */
   get overMs(): number {
     return this.isImported ? 0 : this.nowMs;

@@ -16,8 +16,6 @@ type Adder = (context: CommandContext) => string | undefined;
 const VERB_BYTES_MAX = 64;
 const BAD_PART = 'ERR this part does not fit its value';
 
-export const isFromCluster = ({ isFromLink, isOwnRecord }: CommandContext): boolean => isOwnRecord || isFromLink;
-
 /** Runs the write in `context.args` without its reply. Returns its first error. */
 export function runWrite(context: CommandContext): string | undefined {
   const { args, command, reply } = context;
@@ -43,7 +41,7 @@ function append(context: CommandContext): string | undefined {
   const { args, db, keyspace, settings } = context;
   const h = context.lookupWrite(1);
   if (args.count !== 3 || (h !== 0 && keyspace.type(h) !== ValueType.string)) return BAD_PART;
-  const bytesMax = isFromCluster(context)
+  const bytesMax = context.isFromCluster
     ? REPLICATED_SETTING_RANGES['proto-max-bulk-len'].max
     : settings['proto-max-bulk-len'];
   if ((h === 0 ? 0 : stringsOf(keyspace).length(h)) + args.length(2) > bytesMax) return Errors.stringTooLong;

@@ -15,7 +15,7 @@ import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { STREAM_VERBS } from '../stream/parts.ts';
 import { stringsOf } from '../string/values.ts';
-import { addPart, isFromCluster } from './add.ts';
+import { addPart } from './add.ts';
 import { aside, dropValue } from './hidden.ts';
 import { PARTS_SINCE } from './part.ts';
 
@@ -49,7 +49,7 @@ function partsSoFar({ args, keyspace }: CommandContext): number {
 function ownerError(context: CommandContext): string | undefined {
   const { args, keyspace } = context;
   const h = keyspace.hidden.partCounts.find(args.bytes, args.start(ID), args.end(ID));
-  const isForeign = h !== 0 && keyspace.expiryMs(h) === NO_EXPIRY && !isFromCluster(context);
+  const isForeign = h !== 0 && keyspace.expiryMs(h) === NO_EXPIRY && !context.isFromCluster;
   return isForeign ? 'ERR another cluster is sending a value with this id' : undefined;
 }
 
@@ -70,7 +70,7 @@ function part(context: CommandContext): string | undefined {
   if (number === 0) dropValue(keyspace, idOf(args));
   if (number !== partsSoFar(context)) return PARTS_MISSING;
   // Another cluster's transfer ends by a record (Machine.endTransfer). A client may just go away.
-  const deadlineMs = isFromCluster(context) ? NO_EXPIRY : context.nowMs + PARTS_IDLE_MS;
+  const deadlineMs = context.isFromCluster ? NO_EXPIRY : context.nowMs + PARTS_IDLE_MS;
   return hidden.silently(() => {
     hidden.partCounts.setInteger(args.bytes, args.start(ID), args.end(ID), number + 1, deadlineMs);
     const error = aside(context, asCommand(args), () => {

@@ -1,8 +1,9 @@
 // Commands that add, read and delete entries.
 import type { Args } from '../../resp/args.ts';
+import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import type { Word } from '../effects/effects.ts';
+import { Audience, type Word } from '../effects/effects.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { asSent, byHandler, wordsOf } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
@@ -205,6 +206,20 @@ function parseSetId(args: Args): SetId | string {
   return parsed;
 }
 
+/**
+ * Lowers a replica's max-deleted-entry-id before the last id moves back to `id`, which Redis 7.2 and later would
+ * otherwise refuse. It can be above ours, since a trim by ACKED propagates as XDEL.
+ */
+function prepareReplicas(context: CommandContext, key: Handle, id: Id): void {
+  const { args, effects, keyspace } = context;
+  // MAXDELETEDID ignores 0-0. A stream whose last id is 0-0 has no entries to send.
+  if (isZeroId(id, 0)) return effects?.addWhole(context, key, Audience.redis);
+  const streams = streamsOf(keyspace);
+  const [words, at] = [streams.words(key), streams.root(key) + DELETED_ID];
+  const lowered = isZeroId(words, at) ? '0-1' : compareIds(words, at, id, 0) < 0 ? idText(words, at) : idText(id, 0);
+  effects?.add(context, ['XSETID', args.view(1), idText(ID_MAX, 0), 'MAXDELETEDID', lowered], Audience.redis);
+}
+
 function handleSetId(context: CommandContext): void {
   const { args, db, keyspace, reply } = context;
   const parsed = parseSetId(args);
@@ -214,6 +229,12 @@ function handleSetId(context: CommandContext): void {
   if (!isStream(context, key)) return;
   const streams = streamsOf(keyspace);
   const { added, deletedId, id } = parsed;
+  const words = streams.words(key);
+  const root = streams.root(key);
+  // An older source may have taken the id, and its next entries depend on it.
+  const isCopy = context.isImported || context.isFromCluster;
+  if (context.hasRedis8Results && !isCopy && compareIds(id, 0, words, root + DELETED_ID) < 0)
+    return reply.error('ERR The ID specified in XSETID is smaller than current max_deleted_entry_id');
   const length = streams.count(key);
   if (length > 0) {
     if (compareIds(id, 0, streams.seek(key, ID_MAX, true).id, 0) < 0)
@@ -222,8 +243,9 @@ function handleSetId(context: CommandContext): void {
       return reply.error('ERR The entries_added specified in XSETID is smaller than the target stream length');
   }
   streams.begin(db, key);
-  const words = streams.words(key);
-  const root = streams.root(key);
+  if (compareIds(id, 0, words, root + LAST_ID) < 0) prepareReplicas(context, key, id);
+  context.effects?.add(context, ['XSETID', args.view(1), ...wordsOf(args, 2)]);
+  if (context.hasRedis8Results) streams.purgeAbove(id);
   copyId(id, 0, words, root + LAST_ID);
   if (added !== undefined) setBigint(words, root + ADDED, added);
   if (!isZeroId(deletedId, 0)) copyId(deletedId, 0, words, root + DELETED_ID);
@@ -287,7 +309,7 @@ export const streamCommands: readonly CommandSpec[] = [
     machineVersion: 3,
     summary: 'Sets the last id of a stream',
     validate: (args) => errorOf(parseSetId(args)),
-    propagates: asSent,
+    propagates: byHandler,
     events: eventThenDel('t', 'xsetid'),
     handler: handleSetId,
   }),

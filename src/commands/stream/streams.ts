@@ -1,5 +1,5 @@
 // Changes the entries of streams. Blocks, and deleted entries in them, match Redis to the byte: XINFO STREAM shows
-// them, and trimming by `~` depends on them.
+// them, and trimming by `~` depends on them. Only `purgeAbove` deviates.
 import { unreachable } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
@@ -216,7 +216,7 @@ export class Streams implements TypeValues {
     if (words[root + LENGTH] === 1) copyId(id, 0, words, root + FIRST_ID);
   }
 
-  /** Removes the block with this id. XSETID may have moved the last id back, behind blocks of deleted entries. */
+  /** Removes the block with this id. XSETID of Redis, or of an older log, leaves deleted entries above the last id. */
   #removeBlock(id: Id): void {
     const { blocks } = this.form;
     const [words, root] = [this.#words, this.#root];
@@ -228,6 +228,29 @@ export class Streams implements TypeValues {
     this.form.open(block, this.#list);
     this.#countOut(this.#list.integer(this.#list.first()).low);
     this.form.remove(words, root, block);
+  }
+
+  /**
+   * Removes the deleted entries at the end whose ids are above this one. New entries would otherwise follow higher ids,
+   * and a trim by id would stop before them.
+   */
+  purgeAbove(id: Id): void {
+    const { cursor, form } = this;
+    const { list } = cursor;
+    const [words, root] = [this.#words, this.#root];
+    for (let block = words[root + LAST_BLOCK]!; block !== 0; block = words[root + LAST_BLOCK]!) {
+      cursor.enterLast(block);
+      if (!cursor.isDeleted || compareIds(cursor.id, 0, id, 0) <= 0) return;
+      const { at } = cursor;
+      if (!cursor.stepBack()) {
+        form.remove(words, root, block);
+        continue;
+      }
+      form.digestBytes(words, root, block, at, list.end, -1);
+      list.remove(at, list.integer(list.last()).low + 1);
+      const deletedAt = list.after(list.first());
+      list.replaceInteger(deletedAt, list.integer(deletedAt).low - 1);
+    }
   }
 
   /** Makes room for `more` bytes in the open block, which may move. */

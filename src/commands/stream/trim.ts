@@ -5,9 +5,8 @@
 //   propagated as it was sent.
 // - Another cluster with the same blocks keeps and drops the same ones, even those without a live entry, which XINFO
 //   STREAM counts.
-// - After XSETID a live entry may follow a deleted one with a higher id. Where no threshold then tells what was trimmed,
-//   another cluster gets the whole key. One with other blocks may have such an entry where this one has none, and a trim
-//   by DELREF or ACKED then deletes less there.
+// - In a stream from Redis or from an older log, a live entry may follow a deleted one with a higher id
+//   (Streams.purgeAbove). Where no threshold then tells what was trimmed, another cluster gets the whole key.
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience, type Word } from '../effects/effects.ts';

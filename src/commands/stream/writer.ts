@@ -7,7 +7,7 @@
 // active time plus 1.
 //
 // The plain form is that of 7.0 for any stream. It has no receipts and no notes, and released entries are pending for
-// the consumer with the empty name.
+// the consumer with the empty name. Blocks without a live entry are left out, since Redis 8.8 refuses them.
 import type { Handle } from '../../store/keyspace/types.ts';
 import type { ValueOutput } from '../../store/keyspace/value-type.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
@@ -74,15 +74,16 @@ export function writeStream(
   const blocks = form.blocks.size(words, root + BLOCKS);
   let part = at;
   if (part === 0) {
-    output.length(blocks);
+    output.length(isPlain ? liveBlocks(form, words, root) : blocks);
     part++;
   }
   for (form.blocks.seekRank(words, root + BLOCKS, part - 1, cursor); cursor.valid; cursor.next()) {
     const block = cursor.handle;
-    writeId(form.groups.words(block), form.groups.at(block), output, true);
-    form.open(block, list);
-    output.string(list.bytes, list.start, list.start + list.totalBytes);
     part++;
+    form.open(block, list);
+    if (isPlain && !hasLiveEntry(list)) continue;
+    writeId(form.groups.words(block), form.groups.at(block), output, true);
+    output.string(list.bytes, list.start, list.start + list.totalBytes);
     if (output.isFull) return part;
   }
   if (part === blocks + 1) {
@@ -106,6 +107,19 @@ export function writeStream(
       ? writeNotes(form.groups, words, root, part - first, output)
       : writeProducers(form.producers, words, root, part - first, output);
   return next === 0 ? 0 : first + next;
+}
+
+const hasLiveEntry = (block: Listpack): boolean => block.integer(block.first()).low > 0;
+
+function liveBlocks(form: StreamForm, words: Uint32Array, root: number): number {
+  const cursor = new BTreeCursor();
+  const list = new Listpack();
+  let count = 0;
+  for (form.blocks.seekRank(words, root + BLOCKS, 0, cursor); cursor.valid; cursor.next()) {
+    form.open(cursor.handle, list);
+    if (hasLiveEntry(list)) count++;
+  }
+  return count;
 }
 
 /** Writes one part for each group from `from` on. Returns the next part; 0: finished. */

@@ -3,6 +3,10 @@
 // anyway, it must still keep the same entries. XSETID can move the last id back below deleted entries.
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
+import { payloadOf } from '../../../src/commands/dump/payload.ts';
+import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
+import { besideBoth } from '../../commands/beside-redis.ts';
+import { parseReply } from '../../commands/recorded-reply.ts';
 import { Regions } from '../../features/standby/regions.ts';
 
 const STREAMS = 600;
@@ -20,6 +24,7 @@ function* roundOf(random: Prng, stream: { key: string; last: number }, movesBack
     yield* [
       ['XADD', key, ahead, 'f', 'v'],
       ['XDEL', key, ahead],
+      ['XSETID', key, ahead, 'MAXDELETEDID', '0-1'],
       ['XSETID', key, `${stream.last}-0`],
     ];
   }
@@ -45,6 +50,8 @@ test.each([
   { same: 'entries', sizes: [3, 100], movesBack: false, read: ENTRIES },
   { same: 'entries', sizes: [100, 2], movesBack: false, read: ENTRIES },
   { same: 'entries', sizes: [100, 1], movesBack: true, read: ENTRIES },
+  { same: 'entries', sizes: [1, 100], movesBack: true, read: ENTRIES },
+  { same: 'entries', sizes: [3, 4], movesBack: true, read: ENTRIES },
 ])(
   'a standby has the $same of its primary after every trim: blocks of $sizes, XSETID $movesBack',
   async ({ sizes, movesBack, read }) => {
@@ -68,7 +75,42 @@ test.each([
         expect(standby!.ask(words), sent.join('\n')).toEqual(primary!.ask(words));
       }
     }
+    const { keyspace } = primary!.node.machine;
+    expect(keyspace.digest()).toEqual(keyspace.digestSlow());
     expect(primary!.node.server.effects.effects!.unstated).toBe(0);
     expect(standby!.state.role).toMatchObject({ copies: 1 });
   },
 );
+
+besideBoth('a replica that joins late', ['--stream-node-max-entries', '2'], (redis) => {
+  test('takes every trim and XSETID, and has the entries of its primary', async () => {
+    const primary = new Regions().add('a', '--stream-node-max-entries', '3');
+    const { keyspace } = primary.node.machine;
+    const random = new Prng(2);
+    const streams = Array.from({ length: STREAMS / 2 }, (_, i) => ({ key: `x${i}`, last: 0 }));
+    const round = (): void => {
+      for (const stream of streams) {
+        for (const command of roundOf(random, stream, true)) primary.ask(command);
+        // Moves back below the entries that a trim by ACKED has taken from the end.
+        const [top] = primary.ask(['XREVRANGE', stream.key, '+', '-', 'COUNT', 1]) as [string][];
+        const last = parseInt(top?.[0] ?? '0');
+        if (primary.ask(['XSETID', stream.key, last]) === 'OK') stream.last = last;
+      }
+    };
+    for (const { key } of streams) primary.ask(['XGROUP', 'CREATE', key, 'g', '0', 'MKSTREAM']);
+    round();
+    const db = keyspace.database(0);
+    const sent: (string | Uint8Array)[][] = streams.map(({ key }) => {
+      const h = db.find(Buffer.from(key), 0, key.length);
+      return ['RESTORE', key, '0', payloadOf(keyspace, h, true)];
+    });
+    const frames: Buffer[] = [];
+    const onFrame = (frame: Uint8Array) => frames.push(Buffer.from(frame));
+    primary.node.server.replicas.stream.add({ dump: undefined, takes: () => true, onFrame }, keyspace);
+    for (let left = ROUNDS; left > 0; left--) round();
+    for (const command of parseReplies(Buffer.concat(frames))) sent.push(plain(command) as string[]);
+    expect((await redis().wire(sent)).filter((reply) => /^-[A-Z]/m.test(reply))).toEqual([]);
+    const reads = streams.map(({ key }) => ['XRANGE', key, '-', '+']);
+    expect((await redis().wire(reads)).map(parseReply)).toEqual(reads.map((read) => primary.ask(read)));
+  });
+});
