@@ -1,13 +1,13 @@
 // A seeded random stream of commands on streams and their groups, against this node and a live redis-server: the same
 // replies, byte for byte, and in the end the same DEBUG DIGEST and DUMP. Blocks are small, so that they fill and go all
-// the time. What tells the time is left out: redis-server has its own, and every entry's id is given. The first
-// half runs at the machine version before the streams of newer servers, the second half at the newest.
+// the time. What tells the time is left out: redis-server has its own, and every entry's id is given. Beside 7.0,
+// the first half runs at the machine version before the streams of newer servers.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { NEWER_COMMANDS_SINCE } from '../../src/commands/arguments.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
-import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
-import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
+import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
 
@@ -275,11 +275,19 @@ function alikeInAllVersions(command: Command): Command[] {
   return [...keys.map((key) => ['XGROUP', 'CREATECONSUMER', key, words[2]!, words[3]!]), words];
 }
 
-besideRedis('streams', [], (redis) => {
-  eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+/** Returns whether the command may move the last id below deleted entries, which only Holdfast then removes. */
+function movesBack(ours: Harness, [name, key, id]: Command): boolean {
+  if (String(name).toUpperCase() !== 'XSETID') return false;
+  const last = /last-generated-id\r\n\$\d+\r\n(\d+)/.exec(ours.wire('XINFO', 'STREAM', key!));
+  return last !== null && parseInt(String(id)) <= Number(last[1]);
+}
+
+besideBoth('streams', [], (redis, dialect) => {
+  const isNew = dialect === AS_REDIS_8;
+  eachSeed(REGRESSIONS, isNew ? FRESH_SEEDS : 1, async (seed) => {
     const oracle = redis();
     const stream = new Stream(seed);
-    const ours = new Harness({ protocol: seed % 2 === 0 ? 2 : 3 });
+    const ours = new Harness({ protocol: seed % 2 === 0 ? 2 : 3, dialect });
     const [bytes, entries] = (
       [
         [4096, 5],
@@ -297,15 +305,24 @@ besideRedis('streams', [], (redis) => {
     ours.nowMs = Date.now();
     const changesBefore = await oracle.changes();
     const half = (): Command[] => Array.from({ length: COMMANDS_PER_SEED / 2 }, () => stream.next());
-    const commands = [...half(), ...half().flatMap(alikeInAllVersions)];
-    const theirs = await oracle.wire(commands);
-    commands.forEach((command, i) => {
-      ours.context.machineVersion = i < COMMANDS_PER_SEED / 2 ? NEWER_COMMANDS_SINCE - 1 : MACHINE_VERSION;
-      expectSame(ours.wire(...command), theirs[i]!, seed, commands, i);
+    const commands: Command[] = [];
+    const replies: string[] = [];
+    const run = (command: Command): void => {
+      commands.push(command);
+      replies.push(ours.wire(...command));
+    };
+    [...half(), ...(isNew ? half() : half().flatMap(alikeInAllVersions))].forEach((command, i) => {
+      const isEarly = !isNew && i < COMMANDS_PER_SEED / 2;
+      ours.context.machineVersion = isEarly ? NEWER_COMMANDS_SINCE - 1 : dialect.machineVersion;
+      const mayDiffer = isNew && movesBack(ours, command);
+      run(command);
+      if (mayDiffer && replies.at(-1) === '+OK\r\n') run(['DEL', command[1]!]);
       if (i % 500 === 0)
         expect(ours.keyspace.digest(), `seed ${seed}, command ${i}: digest`).toEqual(ours.keyspace.digestSlow());
       if (i % 100 === 0) ours.keyspace.defragStep(10_000);
     });
+    const theirs = await oracle.wire(commands);
+    replies.forEach((reply, i) => expectSame(reply, theirs[i]!, seed, commands, i));
     expect(ours.dirtyTotal, `seed ${seed}: changes counted`).toBe((await oracle.changes()) - changesBefore);
     expect(new DatasetDigest(ours.keyspace).all(), `seed ${seed}: the same data`).toBe(
       parseReply(await oracle.one('DEBUG', 'DIGEST')),
@@ -320,11 +337,17 @@ besideRedis('streams', [], (redis) => {
       ).toBe(all(await oracle.one('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0)));
       expect(ours.keyspace.digest(), `seed ${seed}: digest with ${key} restored`).toEqual(ours.keyspace.digestSlow());
       const ourKey = ours.wire('DUMP', key);
+      // Redis 8.8.0 refuses a stream with an empty block, also from its own payload.
+      const isRefused =
+        isNew &&
+        /^\$\d/.test(theirKey) &&
+        (await oracle.one('RESTORE', 'restored', 0, payload(theirKey))) !== '+OK\r\n';
+      await oracle.one('DEL', 'restored');
       if (ourKey.startsWith('$')) await oracle.one('RESTORE', 'restored', 0, payload(ourKey), 'REPLACE');
       expect(
         all(await oracle.one('XINFO', 'STREAM', 'restored', 'FULL', 'COUNT', 0)),
         `seed ${seed}: ${key} restored there`,
-      ).toBe(all(ours.wire('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0)));
+      ).toBe(all(ours.wire('XINFO', 'STREAM', isRefused ? 'missing' : key, 'FULL', 'COUNT', 0)));
       ours.run('DEL', 'restored');
       await oracle.one('DEL', 'restored');
     }

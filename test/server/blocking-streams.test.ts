@@ -1,6 +1,8 @@
 // XREADGROUP and XREAD with BLOCK: the first waits in the log, on every node alike, the second on its own node.
 import { describe, expect, test } from 'vitest';
 import { Errors } from '../../src/commands/errors.ts';
+import { AS_REDIS_7 } from '../commands/dialects.ts';
+import { leaderAtVersion } from '../commands/newer/both-roles.ts';
 import { restored, snapshotOf } from '../snapshots/twins.ts';
 import { ManualNode, type ManualSocket } from './manual-node.ts';
 
@@ -35,8 +37,9 @@ const group = (consumer: string, rest = ''): string =>
   `XREADGROUP GROUP g ${consumer} ${rest} BLOCK 0 STREAMS x >`.replace('  ', ' ');
 
 describe('XREADGROUP', () => {
-  function withGroup(): ManualNode {
-    const node = ManualNode.leader();
+  const withNewForms = () => ManualNode.leader('--reply-forms', 'redis-8');
+
+  function withGroup(node = ManualNode.leader()): ManualNode {
     send(node, node.connect(), 'XGROUP CREATE x g $ MKSTREAM');
     return node;
   }
@@ -84,21 +87,34 @@ describe('XREADGROUP', () => {
     expect(node.machine.commandsApplied - before).toBe(5);
   });
 
+  const NO_GROUP = "NOGROUP No such key 'x' or consumer group 'g' in XREADGROUP with GROUP option";
+  const GROUP_GONE = 'NOGROUP the consumer group this client was blocked on no longer exists';
+  const KEY_GONE = 'UNBLOCKED the stream key no longer exists';
+
   test.each([
-    ['XGROUP DESTROY x g', 'NOGROUP the consumer group this client was blocked on no longer exists'],
-    ['DEL x', 'UNBLOCKED the stream key no longer exists'],
-    ['SET x string', 'UNBLOCKED the stream key no longer exists'],
-    ['RENAME x y', 'UNBLOCKED the stream key no longer exists'],
-    ['FLUSHALL', 'UNBLOCKED the stream key no longer exists'],
-    ['FLUSHDB', 'UNBLOCKED the stream key no longer exists'],
-    ['SWAPDB 0 1', 'UNBLOCKED the stream key no longer exists'],
-    ['PEXPIREAT x 1', 'UNBLOCKED the stream key no longer exists'],
-  ])('%s ends the wait', (command, error) => {
-    const node = withGroup();
-    const [client] = waiting(node, group('a'));
-    send(node, node.connect(), command);
-    expect(client!.take()).toBe(`-${error}\r\n`);
-    expect(node.machine.waiters.size).toBe(0);
+    ['XGROUP DESTROY x g', [GROUP_GONE, GROUP_GONE, NO_GROUP]],
+    ['SET x string', [KEY_GONE, Errors.wrongType, Errors.wrongType]],
+    ...['DEL x', 'RENAME x y', 'FLUSHALL', 'FLUSHDB', 'SWAPDB 0 1', 'PEXPIREAT x 1'].map(
+      (command): [string, string[]] => [command, [KEY_GONE, NO_GROUP, NO_GROUP]],
+    ),
+  ])('%s ends the wait: in an older log, by default, and in the new forms', (command, errors) => {
+    const nodes = [leaderAtVersion(AS_REDIS_7.machineVersion), ManualNode.leader(), withNewForms()];
+    const replies = nodes.map((node) => {
+      const [client] = waiting(withGroup(node), group('a'));
+      send(node, node.connect(), command);
+      expect(node.machine.waiters.size).toBe(0);
+      return client!.take();
+    });
+    expect(replies).toEqual(errors.map((error) => `-${error}\r\n`));
+  });
+
+  test.each([group('a'), 'XREAD BLOCK 0 STREAMS x $'])('%s gets 1000 entries, and in the new forms all', (read) => {
+    const counts = [ManualNode.leader(), withNewForms()].map((node) => {
+      const [client] = waiting(withGroup(node), read);
+      send(node, node.connect(), 'MULTI', ...Array.from({ length: 1001 }, () => 'XADD x * f v'), 'EXEC');
+      return client!.take().split(bulk('f')).length - 1;
+    });
+    expect(counts).toEqual([1000, 1001]);
   });
 
   test('a timeout, CLIENT UNBLOCK and what a transaction says', () => {
@@ -245,6 +261,7 @@ describe('XREAD', () => {
       'LPUSH x a',
       'DEL x',
       'XGROUP CREATE x g $ MKSTREAM',
+      'XADD x MAXLEN 0 0-1 f v',
     );
     expect(client!.take()).toBe('');
     send(node, writer, 'XADD x 1-1 f v');

@@ -6,13 +6,15 @@ import { integerClamped, printed } from '../arguments.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, noEvents } from '../effects/events.ts';
-import { asSent, byHandler } from '../effects/propagation.ts';
+import { asSent, byHandler, wordsOf } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { claimCommands } from './claim.ts';
 import { findGroup, noKeyOrGroup, noSuchGroup, type OpenGroup, propagateConsumer } from './groups.ts';
 import { compareIds, copyId, type Id, newId, parseId } from './ids.ts';
 import {
+  ADDED,
+  bigintAt,
   CONSUMER_PENDING,
   GROUP_CONSUMERS,
   GROUP_LAST_ID,
@@ -71,11 +73,18 @@ function groupOf(context: CommandContext): OpenGroup | undefined {
   return group;
 }
 
-function setGroup(group: OpenGroup, id: Id, read: bigint): void {
+/** Moves the group. It can't have read more than was added, but another cluster's count is taken as it is. */
+function setGroup(context: CommandContext, group: OpenGroup, id: Id, read: bigint): void {
+  const added = bigintAt(group.words, group.root + ADDED);
+  const isCapped = read > added && context.hasRedis8Results && !context.isFromCluster;
   group.change(() => {
     copyId(id, 0, group.own, group.at + GROUP_LAST_ID);
-    setBigint(group.own, group.at + GROUP_READ, read);
+    setBigint(group.own, group.at + GROUP_READ, isCapped ? added : read);
   });
+  if (!isCapped) return;
+  const words = wordsOf(context.args, 0);
+  const capped = words.map((word, i) => (i > 5 && context.args.is(i - 1, 'ENTRIESREAD') ? String(added) : word));
+  context.effects?.addFor(context, group.key, capped);
 }
 
 function lastIdOf({ keyspace }: CommandContext, key: Handle): Id {
@@ -101,7 +110,7 @@ function handleCreate(context: CommandContext): void {
   if (key === 0) h = streams.createAs(db, args, 2, context.settings);
   else streams.begin(db, key);
   streams.form.groups.addGroup(streams.words(h), streams.root(h), args.bytes, args.start(3), args.end(3));
-  setGroup(findGroup(context, h, 3)!, id, options.read);
+  setGroup(context, findGroup(context, h, 3)!, id, options.read);
   streams.end(db, h);
   context.dirty++;
   reply.ok();
@@ -118,7 +127,7 @@ function handleSetId(context: CommandContext): void {
   if (isSign(args, 4, '$')) id = lastIdOf(context, group.key);
   else if (!parseId(args.bytes, args.start(4), args.end(4), id, false, false)) return reply.error(badId);
   group.begin(db);
-  setGroup(group, id, options.read);
+  setGroup(context, group, id, options.read);
   group.end(context);
   context.dirty++;
   reply.ok();

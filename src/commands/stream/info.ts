@@ -10,7 +10,7 @@ import { family, NO_KEYS, type CommandSpec } from '../spec.ts';
 import { subcommandSyntax } from './group-commands.ts';
 import { findGroup, noSuchGroup } from './groups.ts';
 import { ID_MAX, ID_MIN } from './ids.ts';
-import { hasGapBehind, setDistance } from './lag.ts';
+import { type GroupNumbers, lagOf } from './lag.ts';
 import {
   ADDED,
   bigintAt,
@@ -70,22 +70,11 @@ function handleConsumers(context: CommandContext): void {
   }
 }
 
-const distance = new Uint32Array(2);
-
 /** Replies the number of unread entries; null: unknown. */
-function replyLag({ keyspace, reply }: CommandContext, key: Handle, own: Uint32Array, at: number): void {
-  const streams = streamsOf(keyspace);
-  const words = streams.words(key);
-  const root = streams.root(key);
-  const added = bigintAt(words, root + ADDED);
-  if (added === 0n) return reply.integer(0);
-  let read = bigintAt(own, at + GROUP_READ);
-  if (read === -1n || hasGapBehind(words, root, own, at + GROUP_LAST_ID)) {
-    setDistance(words, root, own, at + GROUP_LAST_ID, distance, 0);
-    read = bigintAt(distance, 0);
-  }
-  if (read === -1n) reply.null();
-  else reply.bigInteger(BigInt.asIntN(64, added - read));
+function replyLag({ hasRedis8Results, reply }: CommandContext, group: GroupNumbers): void {
+  const lag = lagOf(group, hasRedis8Results);
+  if (lag === undefined) reply.null();
+  else reply.bigInteger(lag);
 }
 
 function replyRead({ reply }: CommandContext, own: Uint32Array, at: number): void {
@@ -118,7 +107,7 @@ function handleGroups(context: CommandContext): void {
     reply.bulkText('entries-read');
     replyRead(context, own, at);
     reply.bulkText('lag');
-    replyLag(context, key, own, at);
+    replyLag(context, { words, root, own, at });
   }
 }
 
@@ -142,10 +131,12 @@ function handleStream(context: CommandContext): void {
   const streams = streamsOf(keyspace);
   const words = streams.words(key);
   const root = streams.root(key);
-  // Only a stream that uses what Redis 8.6 or 8.8 added has their fields: some clients refuse fields that they don't
-  // know.
+  // In the old forms, only a stream that uses what Redis 8.6 or 8.8 added has their fields: some clients refuse fields
+  // that they don't know.
   const isOfRedis8 =
-    streams.form.producers.isUsed(words, root) || (count > 0 && streams.form.groups.hasReleased(words, root));
+    context.hasRedis8Forms ||
+    streams.form.producers.isUsed(words, root) ||
+    (count > 0 && streams.form.groups.hasReleased(words, root));
   reply.map((count === 0 ? 10 : 9) + (isOfRedis8 ? 6 : 0));
   reply.bulkText('length');
   reply.integer(streams.count(key));
@@ -217,7 +208,7 @@ function replyGroupsFully(context: CommandContext, key: Handle, count: number, i
     reply.bulkText('entries-read');
     replyRead(context, own, at);
     reply.bulkText('lag');
-    replyLag(context, key, own, at);
+    replyLag(context, { words, root, own, at });
     reply.bulkText('pel-count');
     reply.integer(form.pending.size(own, at + GROUP_PENDING));
     if (isOfRedis8) {

@@ -22,24 +22,18 @@ import {
 } from './groups.ts';
 import { claimableFromMs, idleEntries } from './idle.ts';
 import { compareIds, copyId, ID_MAX, type Id, increment, newId } from './ids.ts';
-import { hasGapBehind, setDistance } from './lag.ts';
-import {
-  ADDED,
-  addOne,
-  CONSUMER_PENDING,
-  GROUP_LAST_ID,
-  GROUP_PENDING,
-  GROUP_READ,
-  LAST_ID,
-  limitDeliveries,
-} from './layout.ts';
-import { isSign, parseRead, readWaits, pushStreams, type ReadOptions } from './read-options.ts';
-import { badId, beginStreams, idAt, isStream, nameStream, replyEntry, replyId, WAITED_COUNT } from './values.ts';
+import { countRead } from './lag.ts';
+import { CONSUMER_PENDING, GROUP_LAST_ID, GROUP_PENDING, LAST_ID, limitDeliveries } from './layout.ts';
+import { isSign, parseRead, readWaits, pushStreams, type ReadOptions, unbalanced } from './read-options.ts';
+import { badId, beginStreams, countAfterWait, idAt, isStream, nameStream, replyEntry, replyId } from './values.ts';
 
 const meaningless = (sign: string): string =>
   `ERR The ${sign} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The ${sign} ID would just return an empty result set.`;
 const keyGone = 'UNBLOCKED the stream key no longer exists';
 const groupGone = 'NOGROUP the consumer group this client was blocked on no longer exists';
+
+const noSource = (context: CommandContext, key: number, group: number): string =>
+  `${noKeyOrGroup(context, key, group)} in XREADGROUP with GROUP option`;
 
 interface Source {
   readonly at: number;
@@ -63,7 +57,7 @@ function sourceAt(
   // The highest possible id means `>`.
   const isNew = isSign(args, i, '>') || (id !== undefined && compareIds(id, 0, ID_MAX, 0) === 0);
   const after = isNew ? undefined : id;
-  if (group === undefined) return `${noKeyOrGroup(context, at, groupAt)} in XREADGROUP with GROUP option`;
+  if (group === undefined) return noSource(context, at, groupAt);
   if (isSign(args, i, '$')) return meaningless('$');
   if (isSign(args, i, '+') && context.machineVersion >= NEWER_COMMANDS_SINCE) return meaningless('+');
   return !isNew && after === undefined ? badId : { at, group, after };
@@ -80,7 +74,7 @@ const Yield = { nothing: 0, entries: 1, claims: 2 } as const;
 
 function handleReadGroup(context: CommandContext): void {
   const { args, nowMs, reply } = context;
-  const options = parseRead(args, true, context.machineVersion);
+  const options = parseRead(args, true, context);
   if (typeof options === 'string') return reply.error(options);
   if (context.comeKey !== 0) return serveWaiting(context, options);
   const { count, idsAt } = options;
@@ -135,9 +129,11 @@ function serveWaiting(context: CommandContext, options: ReadOptions): void {
   const { keyspace, reply } = context;
   const at = context.comeKey;
   const key = context.lookupWrite(at);
-  if (key === 0 || keyspace.type(key) !== ValueType.stream) return reply.error(keyGone);
-  const group = findGroup(context, key, options.groupAt);
-  if (group === undefined) return reply.error(groupGone);
+  if (!context.hasRedis8Results && (key === 0 || keyspace.type(key) !== ValueType.stream)) return reply.error(keyGone);
+  if (key !== 0 && !isStream(context, key)) return;
+  const group = key === 0 ? undefined : findGroup(context, key, options.groupAt);
+  if (group === undefined)
+    return reply.error(key === 0 || context.hasRedis8Forms ? noSource(context, at, options.groupAt) : groupGone);
   const claims = options.claimMs >= 0;
   // Below version 5 entries deleted meanwhile count too, as in Redis 7.0.
   const isBehind =
@@ -149,7 +145,7 @@ function serveWaiting(context: CommandContext, options: ReadOptions): void {
     return;
   }
   beginStreams(context, 1);
-  give(context, options, { at, group, after: undefined }, options.count === 0 ? WAITED_COUNT : options.count, claims);
+  give(context, options, { at, group, after: undefined }, countAfterWait(context, options.count), claims);
 }
 
 /** Consumer that gets entries of one stream. */
@@ -183,7 +179,7 @@ function give(context: CommandContext, options: ReadOptions, source: Source, cou
   if (given === 0 || !isPending) propagateConsumer(context, places);
   if (after === undefined) propagatePosition(context, group, places);
   group.end(context);
-  context.dirty++;
+  if (after === undefined || !context.hasRedis8Results) context.dirty++;
 }
 
 const start = newId();
@@ -222,9 +218,7 @@ function deliverNew(
       const cursor = streams.seek(key, start, false);
       for (; cursor.valid && given < count; cursor.next(), given++) {
         const { id } = cursor;
-        if (own[at + GROUP_READ]! !== 0xffff_ffff && !hasGapBehind(words, root, id, 0)) addOne(own, at + GROUP_READ);
-        else if (words[root + ADDED] !== 0 || words[root + ADDED + 1] !== 0)
-          setDistance(words, root, id, 0, own, at + GROUP_READ);
+        countRead(group, id, context.hasRedis8Results);
         copyId(id, 0, own, at + GROUP_LAST_ID);
         replyEntry(reply, cursor, claims ? 2 : 0);
         if (claims) {
@@ -275,7 +269,8 @@ function deliverAgain(context: CommandContext, receiver: Receiver, after: Id, co
 
 function error(args: Args): string | undefined {
   const options = parseRead(args, true);
-  return typeof options === 'string' ? options : undefined;
+  // The handler words that error, since the gate does not know the forms.
+  return typeof options === 'string' && options !== unbalanced ? options : undefined;
 }
 
 function findClaim(args: Args): string | undefined {

@@ -1,9 +1,14 @@
 // Arguments of XREAD and XREADGROUP.
 import type { Args } from '../../resp/args.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE } from '../arguments.ts';
+import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 
-const unbalanced = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
+export const unbalanced = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
+const unbalancedRead =
+  "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified.";
+const unbalancedGroup =
+  "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified.";
 const noGroup = 'ERR Missing GROUP option for XREADGROUP';
 const groupOfRead = 'ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.';
 const noackOfRead = 'ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.';
@@ -26,8 +31,15 @@ export interface ReadOptions {
   idsAt: number;
 }
 
+type Dialect = Pick<CommandContext, 'machineVersion' | 'hasRedis8Forms'>;
+const AT_GATE: Dialect = { machineVersion: NEWER_COMMANDS_SINCE, hasRedis8Forms: false };
+
 /** Returns errors as text. */
-export function parseRead(args: Args, hasGroup: boolean, machineVersion = NEWER_COMMANDS_SINCE): ReadOptions | string {
+export function parseRead(
+  args: Args,
+  hasGroup: boolean,
+  { hasRedis8Forms, machineVersion }: Dialect = AT_GATE,
+): ReadOptions | string {
   const options: ReadOptions = {
     blockMs: -1,
     count: 0,
@@ -52,7 +64,7 @@ export function parseRead(args: Args, hasGroup: boolean, machineVersion = NEWER_
       if (Number.isNaN(options.claimMs)) return 'ERR min-idle-time is not an integer or out of range';
       if (options.claimMs < 0) return 'ERR min-idle-time must be a positive integer';
     } else if (more > 0 && args.is(i, 'STREAMS')) {
-      if (more % 2 !== 0) return unbalanced;
+      if (more % 2 !== 0) return !hasRedis8Forms ? unbalanced : hasGroup ? unbalancedGroup : unbalancedRead;
       options.keysAt = i + 1;
       options.idsAt = i + 1 + more / 2;
     } else if (more > 1 && args.is(i, 'GROUP')) {

@@ -9,7 +9,7 @@ import { compareIds, copyId, decrement, ID_MAX, type Id, increment, newId } from
 import { LAST_ID } from './layout.ts';
 import { streamReadGroupCommands } from './read-group.ts';
 import { isSign, parseRead, readWaits, pushStreams, type ReadOptions } from './read-options.ts';
-import { badId, beginStreams, idAt, isStream, nameStream, replyRange, streamsOf, WAITED_COUNT } from './values.ts';
+import { badId, beginStreams, countAfterWait, idAt, isStream, nameStream, replyRange, streamsOf } from './values.ts';
 
 const noGroupId =
   'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.';
@@ -62,7 +62,7 @@ function hasMore({ keyspace }: CommandContext, key: Handle, id: Id): boolean {
 
 function handleRead(context: CommandContext): void {
   const { args, reply } = context;
-  const options = parseRead(args, false, context.machineVersion);
+  const options = parseRead(args, false, context);
   if (typeof options === 'string') return reply.error(options);
   const ids = idsKnown(context, options);
   if (ids === undefined) return;
@@ -100,16 +100,13 @@ function waitForMore(
       const name = names[i]!;
       const key = later.lookupReadOf(name, 0, name.length);
       if (key === 0 || later.keyspace.type(key) !== ValueType.stream) return false;
-      const streams = streamsOf(later.keyspace);
-      if (wantsLast[i]! && streams.count(key) === 0) return false;
-      // Entries deleted meanwhile count too, as in Redis.
-      if (compareIds(streams.words(key), streams.root(key) + LAST_ID, ids[i]!, 0) <= 0) return false;
+      if (!hasMore(later, key, ids[i]!)) return false;
       beginStreams(later, 1);
       nameStream(later.reply, name, 0, name.length);
       const start = newId();
       start.set(wantsLast[i]! ? beforeLast(later, key) : ids[i]!);
       increment(start);
-      replyRange(later, key, start, ID_MAX, count === 0 ? WAITED_COUNT : count, false);
+      replyRange(later, key, start, ID_MAX, countAfterWait(later, count), false);
       return true;
     },
   };

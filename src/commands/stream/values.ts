@@ -16,8 +16,8 @@ export const tooLarge = 'ERR Elements are too large to be stored';
 const badStart = 'ERR invalid start ID for the interval';
 const badEnd = 'ERR invalid end ID for the interval';
 const OPEN = 0x28;
-/** Most entries for a client that has waited, without COUNT. */
-export const WAITED_COUNT = 1000;
+/** Most entries that Redis 7.0 gives a client that has waited, without COUNT. */
+const WAITED_COUNT = 1000;
 
 const text = new IdText();
 
@@ -114,6 +114,11 @@ export function replyRange(
     else cursor.next();
   }
   reply.endArray(mark, replied);
+}
+
+/** Returns the most entries for a client that has waited. `count`: its COUNT, or 0. */
+export function countAfterWait({ hasRedis8Forms }: CommandContext, count: number): number {
+  return count > 0 ? count : hasRedis8Forms ? Infinity : WAITED_COUNT;
 }
 
 /** Begins the reply for `count` streams. */

@@ -186,14 +186,15 @@ class StreamCommands {
 /** Blanks the nodes of the tree, which is another one here. */
 export const withoutNodes = (reply: string): string => reply.replace(/(radix-tree-nodes\r\n):\d+/, '$1');
 
-/** Blanks times, and a group's lag, which Holdfast counts as Redis 7.0 does. */
 function withoutTimes(reply: string, [name]: Command): string {
   const blanked = withoutNodes(reply)
     .replace(/:\d{13}\r\n/g, ':long\r\n')
-    .replace(/\n(idle|inactive)\r\n:\d+/g, '$1')
-    .replace(/\n(entries-read|lag)\r\n[^\r]+/g, '$1');
+    .replace(/\n(idle|inactive)\r\n:\d+/g, '$1');
   return name === 'XPENDING' ? blanked.replace(/\n:\d+\r\n:/g, '\n:short\r\n:') : blanked;
 }
+
+/** Blanks a group's lag, which Valkey estimates otherwise than Redis. */
+const withoutLag = (reply: string): string => reply.replace(/\n(entries-read|lag)\r\n[^\r]+/g, '$1');
 
 const UNUSED = {
   'idmp-duration': 100,
@@ -239,7 +240,7 @@ export const VALKEY_STREAMS = {
     const { common } = new StreamCommands(random);
     return () => random.pick(common)();
   },
-  comparable: withoutTimes,
+  comparable: (reply, command) => withoutLag(withoutTimes(reply, command)),
 } satisfies Family;
 
 export const STREAM_FAMILIES: readonly Family[] = [REDIS_STREAMS, VALKEY_STREAMS];

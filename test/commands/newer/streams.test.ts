@@ -26,7 +26,7 @@ for (const family of STREAM_FAMILIES) compareFamily(family);
 const ROUNDS = Number(process.env['NEWER_COMMANDS'] ?? 1500) / 150;
 const bytesOf = (reply: string): Buffer => Buffer.from(reply.slice(reply.indexOf('\n') + 1, -2), 'latin1');
 const full = (key: string): Command => ['XINFO', 'STREAM', key, 'FULL', 'COUNT', 0];
-/** Keeps all times. The lag is no state, and Redis 8 estimates it otherwise. */
+/** Keeps all times. The lag is no state, and Valkey estimates it otherwise. */
 const state = (reply: string): string => withoutUnused(withoutNodes(reply)).replace(/\nlag\r\n[^\r]+/g, '');
 const ourState = (ours: Harness): string[] => STREAM_KEYS.map((key) => state(ours.wire(...full(key))));
 const theirState = async (theirs: Oracle): Promise<string[]> => (await theirs.wire(STREAM_KEYS.map(full))).map(state);

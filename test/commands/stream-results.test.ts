@@ -1,0 +1,50 @@
+// Results of streams that Redis 7.0 has wrong. They are corrected whatever the forms, and older logs keep them.
+import { expect, test } from 'vitest';
+import { pair } from '../features/standby/regions.ts';
+import { AS_REDIS_7, BY_DEFAULT } from './dialects.ts';
+import { Harness } from './harness.ts';
+
+const FIVE = [1, 2, 3, 4, 5].map((id) => `XADD s ${id} f v`);
+const READ_ONE = ['XGROUP CREATE s g 0', 'XREADGROUP GROUP g c COUNT 1 STREAMS s >'];
+const READ_ALL = 'XREADGROUP GROUP g c STREAMS s >';
+
+/** Returns the last reply in an older log, and in a new one. */
+const lastReplies = (lines: string[], isImported = false) =>
+  [AS_REDIS_7, BY_DEFAULT].map((dialect) => {
+    const harness = new Harness({ dialect });
+    harness.context.isImported = isImported;
+    return [...FIVE, ...lines].map((line) => harness.runList(line.split(' '))).at(-1);
+  });
+
+test.each([
+  { lines: [...READ_ONE, 'XTRIM s MAXLEN 1'], lags: [4, 1] },
+  { lines: [...READ_ONE, 'XTRIM s MAXLEN 1', READ_ALL], lags: [3, 0] },
+  { lines: [...READ_ONE, 'XTRIM s MAXLEN 0'], lags: [4, 0] },
+  { lines: [...READ_ONE, 'XDEL s 2', READ_ALL], lags: [1, 0] },
+  { lines: ['XGROUP CREATE s g $ ENTRIESREAD 1000'], lags: [-995, 0] },
+  { lines: [...READ_ONE, 'XGROUP SETID s g $ ENTRIESREAD 1000'], lags: [-995, 0] },
+])('the lag after $lines', ({ lines, lags }) => {
+  const replies = lastReplies([...lines, 'XINFO GROUPS s']) as unknown[][][];
+  expect(replies.map(([group]) => group!.at(-1))).toEqual(lags);
+});
+
+test('XSETID takes an id below a deleted one only from an import', () => {
+  const lines = ['XDEL s 5', 'XSETID s 4'];
+  const error = 'ERR The ID specified in XSETID is smaller than current max_deleted_entry_id';
+  expect(lastReplies(lines)).toEqual(['OK', { error }]);
+  expect(lastReplies(lines, true)).toEqual(['OK', 'OK']);
+});
+
+test('a trim by id reaches the entries that were added after XSETID moved back', () => {
+  const lines = ['XDEL s 3 4 5', 'XSETID s 2', 'XADD s 3 f v', 'XADD s 4 f v', 'XTRIM s MINID 4'];
+  expect(lastReplies(lines, true)).toEqual([2, 3]);
+});
+
+test('a standby has the count of read entries that its primary has', async () => {
+  const { regions, a, b } = await pair();
+  for (const line of [...FIVE, 'XGROUP CREATE s h 2 ENTRIESREAD 1000', 'XGROUP CREATE s g 2 ENTRIESREAD 5', READ_ALL])
+    a.ask(line);
+  await regions.caughtUp(b, a);
+  expect((a.ask('XINFO GROUPS s') as unknown[][]).map((group) => group.at(-3))).toEqual([8, 5]);
+  expect(b.ask('XINFO GROUPS s')).toEqual(a.ask('XINFO GROUPS s'));
+});
