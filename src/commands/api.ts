@@ -66,8 +66,23 @@ export interface ClientInfo {
   readonly channels: number;
   readonly patterns: number;
   readonly shardChannels: number;
+  /** 0: the engine thread owns the socket. */
+  readonly ioThread: number;
+  readonly traffic: Readonly<ClientTraffic>;
+  /** Commands that have ended, without the calls of scripts. */
+  readonly commandsDone: number;
   /** Connection that gets its invalidation messages. 0: this one; -1: tracking is off. */
   readonly redirect: number;
+}
+
+/** Counters of a connection since it began. */
+export interface ClientTraffic {
+  inputBytes: number;
+  outputBytes: number;
+  reads: number;
+  /** Accepted commands, and the pipelines in which they were dispatched. */
+  commands: number;
+  pipelines: number;
 }
 
 export const ENDPOINT_TYPES = ['internal-ip', 'internal-fqdn', 'external-ip', 'external-fqdn', 'none'] as const;

@@ -138,11 +138,12 @@ export class CommandTable implements Declarations {
     return must(this.#fullNames.get(spec), () => `'${spec.name}' is not in this table`);
   }
 
-  unknownError(args: Args): string {
+  unknownError(args: Args, hasRedis8Forms = false): string {
     const name = printed(args, 0);
     if (args.count > 1 && this.#commands.find(args.bytes, args.start(0), args.end(0)) !== undefined) {
       return unknownSubcommand(printed(args, 1), name);
     }
+    if (args.count === 1 && hasRedis8Forms) return `ERR unknown command '${name.slice(0, 128)}'`;
     let shown = '';
     for (let i = 1; i < args.count && shown.length < 128; i++)
       shown += `'${printed(args, i).slice(0, 128 - shown.length)}' `;

@@ -10,7 +10,13 @@ import { OperationalError, errorText } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 
 /** Redis's names for `loglevel`. We have fewer levels, so verbose equals notice. */
-export const LOG_LEVELS = { debug: 'debug', verbose: 'info', notice: 'info', warning: 'warn' } as const;
+export const LOG_LEVELS = {
+  debug: 'debug',
+  verbose: 'info',
+  notice: 'info',
+  warning: 'warn',
+  nothing: 'silent',
+} as const;
 export type LogLevel = keyof typeof LOG_LEVELS;
 
 export interface LoggerOptions {

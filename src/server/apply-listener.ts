@@ -29,7 +29,7 @@ type Host = Pick<
 
 /**
  * Notes which keys clients may cache. A client knows only a script's declared keys and may cache the reply under them,
- * so they count once the script has read anything.
+ * so they count once the script has read anything, as in Redis 7.0. With the forms of Redis 8 only its reads count.
  */
 class ReadNotes {
   readonly #server: Host;
@@ -40,12 +40,12 @@ class ReadNotes {
   }
 
   /** Notes the keys of a finished command, and ends the choice of CLIENT CACHING, which holds for one command. */
-  ran({ args, sessionId, command, isInScript, mayWait }: CommandContext): void {
+  ran({ args, sessionId, command, hasRedis8Forms, isInScript, mayWait }: CommandContext): void {
     const { sessions, tracking } = this.#server;
     const session = sessions.get(sessionId);
     if (session === undefined || command === undefined || tracking.of(session) === undefined) return;
     const isScript = command.group === 'scripting';
-    if (isScript ? this.#scriptHasRead : command.class === 'read') {
+    if (isScript ? this.#scriptHasRead && !hasRedis8Forms : command.class === 'read') {
       const keys: string[] = [];
       pushKeyPositions(command, args, (position) => keys.push(args.latin1(position)));
       tracking.read(session, keys, mayWait && !isScript);

@@ -52,6 +52,8 @@ export class Expiry {
   readonly #effort: () => number;
   /** Set by DEBUG SET-ACTIVE-EXPIRE. */
   active = true;
+  /** Expired keys that this node's search has found and had deleted, for INFO. */
+  foundKeys = 0;
   /** The next slice is scheduled. */
   #rests = false;
   /** Database to begin with. */
@@ -82,8 +84,10 @@ export class Expiry {
     const { keyspace } = engine.machine;
     if (this.#isLeftToSource(keyspace, nowMs)) return;
     const hasMany = this.#slice(keyspace, nowMs, startedMs + SLICE_MS, handles, keys);
+    const found = keys.length;
     const isRich = this.#findExpiredParts(keyspace, nowMs, startedMs + 2 * SLICE_MS, handles, keys) || hasMany;
-    this.expire(keys, nowMs, () => {
+    this.expire(keys, nowMs, (error) => {
+      if (error === undefined) this.foundKeys += found;
       for (const handle of handles) this.#leaving.delete(handle);
     });
     if (!isRich) return;

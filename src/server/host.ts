@@ -199,6 +199,8 @@ export interface ServerHost extends ServerApi {
     has(session: number): boolean;
     closed(session: number): void;
     readonly reads: {
+      /** Waiting reads by "database:key". */
+      readonly byKey: ReadonlyMap<string, unknown>;
       begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void;
       wake(session: number): void;
       slotsChanged(): void;
@@ -207,6 +209,8 @@ export interface ServerHost extends ServerApi {
   readonly effects: EffectStream;
   /** Highest memory use of the keyspace seen so far. */
   readonly memoryPeak: number;
+  /** Wall clock at `memoryPeak`. */
+  readonly memoryPeakAtMs: number;
   /** Longest pauses of the two threads; undefined in a simulated node. */
   readonly stalls: NodeStalls | undefined;
   readonly clientMemory: {

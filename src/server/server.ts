@@ -94,6 +94,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly runId: string;
   readonly startedAtMs: number;
   memoryPeak = 0;
+  memoryPeakAtMs: number;
   stalls: NodeStalls | undefined;
   readonly gate: CommandGate = new CommandGate(this, this.#admission);
   readonly clients: ClientList = new ClientList(this);
@@ -144,7 +145,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.replicas = new Replicas(this);
     this.version = options.version;
     this.runId = options.runId;
-    this.startedAtMs = this.wallMs();
+    this.startedAtMs = this.memoryPeakAtMs = this.wallMs();
     this.shutdown = new Shutdown(options);
     this.group = new ClusterStatus(this, options.members);
     this.profiles = new MemberProfiles(this);
@@ -548,7 +549,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#maintenance!.cron(now);
     this.config.cron();
     this.pause.cron(now);
-    if (this.engine.machine.bootstrapped) this.memoryPeak = Math.max(this.memoryPeak, this.keyspace.usedBytes);
+    if (this.engine.machine.bootstrapped && this.keyspace.usedBytes > this.memoryPeak) {
+      this.memoryPeak = this.keyspace.usedBytes;
+      this.memoryPeakAtMs = this.wallMs();
+    }
     if (this.snapshots.cron(now, (session) => this.sessions.has(session))) this.flush();
     this.group.cron(now);
     this.ceiling.cron(now);

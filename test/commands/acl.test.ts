@@ -1,9 +1,11 @@
 // Users and rules: the same words go to this node and to a live redis-server.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { Users } from '../../src/commands/acl/users.ts';
 import { loadParts } from '../../src/engine/machine/parts.ts';
-import { ManualNode } from '../server/manual-node.ts';
-import { besideRedis } from './beside-redis.ts';
+import { besideBoth } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
+import { OneNode } from './one-node.ts';
+import { parseReply } from './recorded-reply.ts';
 
 const COMMANDS = [
   'acl',
@@ -15,7 +17,6 @@ const COMMANDS = [
   'acl getuser',
   'acl getuser nobody',
   'acl getuser default',
-  'acl cat',
   'acl cat nosuch',
   'acl cat a b',
   'acl setuser',
@@ -87,34 +88,82 @@ const COMMANDS = [
   'acl dryrun nobody get a',
   'acl dryrun a nosuch',
   'acl dryrun a set',
+  'acl dryrun a publish b 1',
+  'eval return(redis.pcall("publish","b","1")) 0',
   'acl setuser a -get',
   'get a1',
+  'eval return(redis.pcall("get","a1")) 0',
+  'hello 2 setname first auth a wrong',
+  'client getname',
+  'hello 2 auth default x nonsense',
+  'acl whoami',
   'auth default x',
   'acl deluser a',
   'auth x',
   'auth a b c',
+  'nonsense',
+  'acl setuser default >x',
+  'reset',
+  'hello 2',
+  'hello 2 auth default x',
 ];
+
+const NEWER_COMMANDS = [
+  'acl setuser b +get +@string -set -lpush -failover +arcount -@array +cluster|migration +failover|abort +vadd',
+  'acl getuser b',
+  'acl setuser c skip-sanitize-payload +@all +get (+@read +get -arget)',
+  'acl list',
+  'acl setuser b +arcoun',
+  'acl setuser b -@arrays',
+  'acl setuser b -failover|abort',
+  'acl setuser b +cluster|migration|x',
+  'acl setuser b reset +@blocking',
+  'acl dryrun b wait 0 0',
+];
+const MODULE_CATEGORIES = ['bloom', 'cuckoo', 'cms', 'topk', 'tdigest', 'search', 'timeseries', 'json'];
 
 const split = (line: string): string[] => line.split(' ');
 
-besideRedis('ACL', [], (oracle) => {
-  test('replies and errors', async () => {
-    const node = ManualNode.leader('--port', '6379');
+besideBoth('ACL', [], (oracle, dialect) => {
+  const isRedis8 = dialect === AS_REDIS_8;
+  const connect = async (): Promise<(...words: string[]) => Promise<string>> => {
+    const node = await OneNode.startAs(dialect);
+    onTestFinished(() => node.stop());
     const client = node.connect();
+    return async (...words) => (await client.wire([words]))[0]!;
+  };
+
+  test('replies and errors', async () => {
+    const ask = await connect();
     const ours: string[] = [];
     const theirs: string[] = [];
-    for (const line of COMMANDS) {
-      client.send(line);
-      node.commitAll();
+    for (const line of isRedis8 ? [...COMMANDS, ...NEWER_COMMANDS] : COMMANDS) {
       // A connection's number is each server's own.
-      const shown = (reply: string): string => `${line}: ${line.startsWith('hello') ? reply.slice(0, 2) : reply}`;
-      ours.push(shown(client.take()));
-      const reply = await oracle().one(...split(line));
-      // Redis 8 has one more category, at the end.
-      theirs.push(shown(line === 'acl cat' ? `${reply.replace('*21', '*22')}$5\r\nbloom\r\n` : reply));
+      const shown = (reply: string): string =>
+        `${line}: ${line.startsWith('hello') && !reply.startsWith('-') ? reply.slice(0, 2) : reply}`;
+      ours.push(shown(await ask(...split(line))));
+      theirs.push(shown(await oracle().one(...split(line))));
     }
     expect(ours).toEqual(theirs);
-    expect(node.threw).toEqual([]);
+    if (!isRedis8) return;
+    const withoutFigures = (log: string): unknown =>
+      (parseReply(log) as string[][]).map((entry) => [
+        entry.slice(0, 10),
+        entry.filter((_, i) => i % 2 === 0),
+        entry[13]!.replace(/=\S*/g, ''),
+      ]);
+    expect(withoutFigures(await ask('acl', 'log', '99'))).toEqual(
+      withoutFigures(await oracle().one('acl', 'log', '99')),
+    );
+  });
+
+  test('rules may name every command and category', async () => {
+    const ask = await connect();
+    const categories = parseReply(await oracle().one('acl', 'cat')) as string[];
+    expect(parseReply(await ask('acl', 'cat'))).toEqual([...categories, ...(isRedis8 ? MODULE_CATEGORIES : ['bloom'])]);
+    const commands = parseReply(await oracle().one('command', 'list')) as string[];
+    const rules = [...commands, ...categories.map((name) => `@${name}`)].map((name) => `-${name}`);
+    expect(await ask('acl', 'setuser', 'all', ...rules)).toBe('+OK\r\n');
   });
 });
 

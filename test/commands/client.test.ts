@@ -1,5 +1,6 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Oracle, oracleMissing } from './oracle.ts';
+import { describe, expect, test } from 'vitest';
+import { besideBoth } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { FakeSession, SessionHarness } from './session-harness.ts';
 
 function withOthers(count: number): SessionHarness {
@@ -131,13 +132,7 @@ describe('CLIENT about all connections', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)('answers match those of redis-server', () => {
-  let redis: Oracle;
-  beforeAll(async () => {
-    redis = await Oracle.start();
-  });
-  afterAll(() => redis.stop());
-
+besideBoth('CLIENT', [], (redis, dialect) => {
   const same: ReadonlyArray<readonly string[]> = [
     ['client', 'list', 'type'],
     ['client', 'list', 'type', 'x'],
@@ -175,24 +170,36 @@ describe.skipIf(oracleMissing !== undefined)('answers match those of redis-serve
     ['client', 'caching', 'yes'],
     ['client', 'getredir'],
     ['client', 'trackinginfo'],
+    ...(dialect === AS_REDIS_8
+      ? [
+          ['client', 'pause', '9223372036854775807'],
+          ['client', 'setinfo', 'lib-ver', 'a b'],
+          ['client', 'setinfo', 'x', 'y'],
+          ['client', 'no-touch', 'x'],
+        ]
+      : []),
   ];
   test.each(same)('%j %j %j %j %j', async (...words) => {
     const given = words.filter((word) => word !== undefined);
-    const node = new SessionHarness();
-    expect(node.wire(...given) + node.session.deferredReply.take()).toBe(await redis.one(...given));
+    const node = new SessionHarness({ dialect });
+    expect(node.wire(...given) + node.session.deferredReply.take()).toBe(await redis().one(...given));
   });
 
   test('a line of CLIENT LIST has the same fields in the same order', async () => {
     const fields = (text: string): string[] => [...text.matchAll(/(?:^| |\n)([a-z-]+)=/g)].map((match) => match[1]!);
-    const wire = await redis.one('client', 'list');
-    expect(fields(new SessionHarness().wire('client', 'list'))).toEqual(fields(wire));
-    expect(fields(new SessionHarness().wire('client', 'info'))).toEqual(fields(await redis.one('client', 'info')));
+    const wire = await redis().one('client', 'list');
+    expect(fields(new SessionHarness({ dialect }).wire('client', 'list'))).toEqual(fields(wire));
+    expect(fields(new SessionHarness({ dialect }).wire('client', 'info'))).toEqual(
+      fields(await redis().one('client', 'info')),
+    );
   });
 
   test('HELP has the same first line', async () => {
     for (const command of ['client', 'command', 'config']) {
       const first = (wire: string): string => wire.split('\r\n')[1]!;
-      expect(first(new SessionHarness().wire(command, 'help'))).toBe(first(await redis.one(command, 'help')));
+      expect(first(new SessionHarness({ dialect }).wire(command, 'help'))).toBe(
+        first(await redis().one(command, 'help')),
+      );
     }
   });
 });

@@ -1,8 +1,9 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { DEFINITION } from '../../src/features/all.ts';
-import { isNotInRedis } from './newer-than-redis.ts';
-import { Oracle, oracleMissing } from './oracle.ts';
+import { besideBoth } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
+import { isNotInRedis, isNotInRedis8 } from './newer-than-redis.ts';
 import { parseReply, type ReplyValue } from './recorded-reply.ts';
 import { sessionCommands, SessionHarness } from './session-harness.ts';
 
@@ -11,7 +12,7 @@ const everything: readonly CommandSpec[] = [
   ...sessionCommands.filter(({ name }) => !DEFINITION.table.specs.some((one) => one.name === name)),
 ];
 
-const node = (protocol: 2 | 3 = 2): SessionHarness => new SessionHarness({ specs: everything, protocol });
+const node = (): SessionHarness => new SessionHarness({ specs: everything });
 const list = (value: ReplyValue | undefined): ReplyValue[] => {
   if (!Array.isArray(value)) throw new Error(`not an array: ${JSON.stringify(value)}`);
   return value;
@@ -80,12 +81,17 @@ describe('COMMAND', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)('answers match those of redis-server', () => {
-  let redis: Oracle;
-  beforeAll(async () => {
-    redis = await Oracle.start();
-  });
-  afterAll(() => redis.stop());
+/** Flags of Redis 8.8 that would be untrue here. docs/compatibility.md has the reasons. */
+const LACKED_FLAGS: ReadonlyArray<readonly [commands: RegExp, flag: string]> = [
+  [/^cluster\|(?:info|links|nodes|replicas|shards|slaves|slots)$/, 'loading'],
+  [/^[ps]?subscribe$/, 'denyoom'],
+];
+
+besideBoth('COMMAND', [], (redis, dialect) => {
+  const isRedis8 = dialect === AS_REDIS_8;
+  const isMissing = isRedis8 ? isNotInRedis8 : isNotInRedis;
+  const resp2 = new SessionHarness({ specs: everything, dialect });
+  const resp3 = new SessionHarness({ specs: everything, dialect, protocol: 3 });
 
   /** What must be the same: name, arity, flags, key positions, categories, key specs. command-docs.test.ts has the tips. */
   function comparable(info: ReplyValue): unknown {
@@ -109,22 +115,28 @@ describe.skipIf(oracleMissing !== undefined)('answers match those of redis-serve
 
   const names = everything
     .flatMap((spec) => [spec.name, ...(spec.subcommands ?? []).map((sub) => `${spec.name}|${sub.name}`)])
-    .filter((name) => !isNotInRedis(name));
+    .filter((name) => !isMissing(name));
   test.each(names)('COMMAND INFO %s', async (name) => {
-    const [ours] = list(node().run('command', 'info', name));
-    const [theirs] = list(parseReply(await redis.one('command', 'info', name)));
-    // WITHSCORE came after Redis 7.0.
-    if (name === 'zrank' || name === 'zrevrank') list(theirs)[1] = -3;
+    const [ours] = list(resp2.run('command', 'info', name));
+    const [theirs] = list(parseReply(await redis().one('command', 'info', name)));
+    const flags = list(list(theirs)[2]);
+    if (isRedis8) {
+      // A field's TTL takes memory here: it turns a packed hash into a table.
+      if (/^hp?expire(?:at)?$/.test(name)) flags.push('denyoom');
+      const lacked = LACKED_FLAGS.find(([commands]) => commands.test(name))?.[1];
+      list(theirs)[2] = flags.filter((flag) => flag !== lacked);
+    } else if (/^(?:z(?:rev)?rank$|command\|getkeys)/.test(name)) list(theirs)[1] = -3;
+    else if (/^cluster\|(?:count-failure-reports|keyslot|myid)$/.test(name)) flags.push('loading');
     expect(comparable(ours!)).toEqual(comparable(theirs!));
   });
 
-  test.each(names)('COMMAND DOCS %s: since, group', async (name) => {
+  test.each(isRedis8 ? names : [])('COMMAND DOCS %s: since, group', async (name) => {
     const fields = (docs: ReplyValue): Map<ReplyValue, ReplyValue> => {
       const flat = list(list(docs)[1]);
       return new Map(flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!] as const] : [])));
     };
-    const ours = fields(node().run('command', 'docs', name)!);
-    const theirs = fields(parseReply(await redis.one('command', 'docs', name)));
+    const ours = fields(resp2.run('command', 'docs', name)!);
+    const theirs = fields(parseReply(await redis().one('command', 'docs', name)));
     for (const field of ['since', 'group']) expect(ours.get(field), field).toEqual(theirs.get(field));
   });
 
@@ -132,10 +144,10 @@ describe.skipIf(oracleMissing !== undefined)('answers match those of redis-serve
     'every command of the category %s is there',
     async (category) => {
       const of = (reply: ReplyValue): string[] => list(reply).map(String).sort();
-      const theirs = of(parseReply(await redis.one('command', 'list', 'filterby', 'aclcat', category)));
+      const theirs = of(parseReply(await redis().one('command', 'list', 'filterby', 'aclcat', category)));
       expect(theirs.length).toBeGreaterThan(3);
       expect(
-        of(node().run('command', 'list', 'filterby', 'aclcat', category)!).filter((name) => !isNotInRedis(name)),
+        of(resp2.run('command', 'list', 'filterby', 'aclcat', category)!).filter((name) => !isMissing(name)),
       ).toEqual(theirs);
     },
   );
@@ -149,6 +161,9 @@ describe.skipIf(oracleMissing !== undefined)('answers match those of redis-serve
     ['command', 'getkeys', 'config', 'get', 'x'],
     ['command', 'getkeys', 'config', 'nonsense'],
     ['command', 'getkeysandflags', 'mset', 'k', 'v', 'l', 'w'],
+    ['command', 'getkeys', 'ping'],
+    ['command', 'getkeysandflags', 'get'],
+    ['command', 'getkeysandflags', 'sinterstore', 'a', 'b'],
     ['command', 'getkeysandflags', 'copy', 'a', 'b'],
     ['command', 'list', 'filterby'],
     ['command', 'list', 'filterby', 'x', 'y'],
@@ -161,16 +176,16 @@ describe.skipIf(oracleMissing !== undefined)('answers match those of redis-serve
     ['script', 'debug', 'no'],
   ];
   test.each(same.map((words) => [words.join(' '), words] as const))('%s', async (_name, words) => {
-    expect(node().wire(...words)).toBe(await redis.one(...words));
+    expect(resp2.wire(...words)).toBe(await redis().one(...words));
   });
 
   test('in RESP3, too, the shapes are the same', async () => {
-    await redis.one('hello', '3');
+    await redis().one('hello', '3');
     for (const name of ['get', 'mget', 'copy', 'watch', 'ping']) {
-      const [theirs, ours] = [await redis.one('command', 'info', name), node(3).wire('command', 'info', name)];
+      const [theirs, ours] = [await redis().one('command', 'info', name), resp3.wire('command', 'info', name)];
       const kinds = (wire: string): string => wire.replace(/^\+.*\r\n/gm, '+\r\n');
       expect(kinds(ours), name).toBe(kinds(theirs));
     }
-    await redis.one('hello', '2');
+    await redis().one('hello', '2');
   });
 });

@@ -1,5 +1,5 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Oracle, oracleMissing } from './oracle.ts';
+import { describe, expect, test } from 'vitest';
+import { besideBoth } from './beside-redis.ts';
 import { SessionHarness } from './session-harness.ts';
 
 describe('connection commands', () => {
@@ -130,13 +130,7 @@ describe('transactions', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)('answers match those of redis-server', () => {
-  let redis: Oracle;
-  beforeAll(async () => {
-    redis = await Oracle.start();
-  });
-  afterAll(() => redis.stop());
-
+besideBoth('commands of the connection', [], (redis, dialect) => {
   const same: ReadonlyArray<readonly string[]> = [
     ['ping'],
     ['ping', 'x'],
@@ -194,20 +188,26 @@ describe.skipIf(oracleMissing !== undefined)('answers match those of redis-serve
     ['client', 'nonsense'],
     ['client', 'getname', 'x'],
     ['command', 'nonsense'],
+    ['nonsense'],
+    ['nonsense', 'a', 'b'],
   ];
   test.each(same)('%j', async (...words) => {
-    const node = new SessionHarness();
+    const node = new SessionHarness({ dialect });
     node.server.status = { ...node.server.status, members: [] };
-    expect(node.wire(...words)).toBe(await redis.one(...words));
+    expect(node.wire(...words)).toBe(await redis().one(...words));
   });
 
   test('HELLO has the same fields and kinds of values, in RESP2 and RESP3', async () => {
     for (const version of ['2', '3'] as const) {
-      const node = new SessionHarness({ protocol: version === '2' ? 2 : 3 });
+      const node = new SessionHarness({ dialect, protocol: version === '2' ? 2 : 3 });
+      // Redis 8 lists its vector sets as a module.
       const shape = (wire: string): string =>
-        wire.replace(/\$\d\r\n\d+\.\d+\.\d+/, 'VERSION').replace(/(id\r\n):\d+/, '$1:N');
-      expect(shape(node.wire('hello', version))).toBe(shape(await redis.one('hello', version)));
+        wire
+          .replace(/\$\d\r\n\d+\.\d+\.\d+/, 'VERSION')
+          .replace(/(id\r\n):\d+/, '$1:N')
+          .replace(/(modules\r\n\*)[^]*/, '$1');
+      expect(shape(node.wire('hello', version))).toBe(shape(await redis().one('hello', version)));
     }
-    await redis.one('hello', '2');
+    await redis().one('hello', '2');
   });
 });

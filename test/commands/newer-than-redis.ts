@@ -29,6 +29,10 @@ export const NOT_IN_REDIS: ReadonlyMap<string, string> = new Map([
 /** Returns true for such a command, and for its subcommands. */
 export const isNotInRedis = (name: string): boolean => NOT_IN_REDIS.has(name) || NOT_IN_REDIS.has(name.split('|')[0]!);
 
+/** Returns true for those that redis-server 8.8 without modules lacks too. */
+export const isNotInRedis8 = (name: string): boolean =>
+  isNotInRedis(name) && !/^of Redis \d/.test(NOT_IN_REDIS.get(name) ?? NOT_IN_REDIS.get(name.split('|')[0]!)!);
+
 const table = DEFINITION.table;
 
 /** Returns whether a call uses an option that came after Redis 7.0. */

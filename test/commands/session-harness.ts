@@ -3,7 +3,7 @@
 import type { MemberChange } from '../../src/base/interfaces/link.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { Registry } from '../../src/base/registry.ts';
-import { ReplicatedSettings } from '../../src/base/replicated-settings.ts';
+import { ReplicatedSettings, REPLY_FORMS } from '../../src/base/replicated-settings.ts';
 import type { AccountApi } from '../../src/commands/acl/api.ts';
 import { User, UserState } from '../../src/commands/acl/user.ts';
 import { Users } from '../../src/commands/acl/users.ts';
@@ -47,6 +47,7 @@ import { LatencyEvents } from '../../src/server/info/latency-events.ts';
 import { PubSub } from '../../src/server/pubsub/pubsub.ts';
 import { Tracking } from '../../src/server/pubsub/tracking.ts';
 import type { Keyspace } from '../../src/store/keyspace/keyspace.ts';
+import { BY_DEFAULT, type Dialect } from './dialects.ts';
 import { parseReply, RecordedReply, type ReplyValue } from './recorded-reply.ts';
 
 export const sessionCommands: readonly CommandSpec[] = [
@@ -123,6 +124,9 @@ export class FakeSession implements SessionApi {
       channels: 0,
       patterns: 0,
       shardChannels: 0,
+      ioThread: 0,
+      traffic: { inputBytes: 26, outputBytes: 0, reads: 1, commands: 1, pipelines: 1 },
+      commandsDone: 0,
       redirect: -1,
     };
   }
@@ -514,13 +518,18 @@ export class SessionHarness {
   readonly context: CommandContext;
   readonly #args = new Args();
 
-  constructor(options: { readonly protocol?: 2 | 3; readonly specs?: readonly CommandSpec[] } = {}) {
+  constructor(
+    options: { readonly protocol?: 2 | 3; readonly specs?: readonly CommandSpec[]; readonly dialect?: Dialect } = {},
+  ) {
     this.reply = new RecordedReply(options.protocol ?? 2);
     this.server = new FakeServer(new CommandTable(options.specs ?? sessionCommands));
     this.server.sessions = [this.session];
     // Session commands use only the database numbers of the keyspace.
     const keyspace = { databases: 16, database: (number: number) => ({ number }) } as unknown as Keyspace;
     this.context = new CommandContext(keyspace, new ReplicatedSettings(), this.#args, this.reply, new Prng(1));
+    const { machineVersion, forms } = options.dialect ?? BY_DEFAULT;
+    this.context.machineVersion = machineVersion;
+    this.context.settings['reply-forms'] = REPLY_FORMS.indexOf(forms);
     this.context.users = new Users();
     this.context.attach(this.session, this.server);
   }
@@ -549,7 +558,10 @@ export class SessionHarness {
     }
     const { table } = this.server;
     const spec = table.lookup(this.#args);
-    const fault = spec === undefined ? table.unknownError(this.#args) : table.argumentsError(spec, this.#args);
+    const fault =
+      spec === undefined
+        ? table.unknownError(this.#args, this.context.hasRedis8Forms)
+        : table.argumentsError(spec, this.#args);
     this.context.command = spec;
     if (fault !== undefined) this.reply.error(fault);
     else spec!.handler(this.context);

@@ -1,14 +1,14 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { aclCategoriesOf } from '../../src/commands/acl/categories.ts';
+import { describe, expect, test } from 'vitest';
 import { keyFlagsOf, keySpecCount, pushKeyPositions } from '../../src/commands/key-positions.ts';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { Args } from '../../src/resp/args.ts';
 import { KEY_BYTES_MAX } from '../../src/store/keyspace/record.ts';
-import { isNotInRedis, NOT_IN_REDIS } from './newer-than-redis.ts';
-import { Oracle, oracleMissing } from './oracle.ts';
-import { parseReply, type ReplyValue } from './recorded-reply.ts';
+import { besideBoth } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
+import { isNotInRedis, isNotInRedis8, NOT_IN_REDIS } from './newer-than-redis.ts';
+import { parseReply } from './recorded-reply.ts';
 
 const table = DEFINITION.table;
 
@@ -158,55 +158,13 @@ describe('declarations', () => {
   });
 });
 
-interface Info {
-  readonly arity: ReplyValue;
-  readonly flags: string[];
-  readonly keys: ReplyValue[];
-  readonly categories: string[];
-  readonly keyFlags: string[][];
-}
-
-/** Redis's COMMAND INFO entries, subcommands too, by full name. */
-function collect(entry: ReplyValue, into: Map<string, Info>): void {
-  const [name, arity, flags, first, last, step, categories, , keySpecs, subcommands] = entry as ReplyValue[];
-  into.set(name as string, {
-    arity: arity!,
-    flags: (flags as string[]).filter((flag) => flag !== 'movablekeys').sort(),
-    keys: [first!, last!, step!],
-    categories: categories as string[],
-    keyFlags: (keySpecs as ReplyValue[][]).map((spec) => spec[spec.indexOf('flags') + 1] as string[]),
+// command-info.test.ts compares the declarations of the commands that both have.
+besideBoth('COMMAND LIST', [], (oracle, dialect) => {
+  test('lacks exactly the commands that are listed as not in Redis', async () => {
+    for (const name of NOT_IN_REDIS.keys()) expect(table.lookupName(name), name).toBeDefined();
+    const theirs = parseReply(await oracle().one('COMMAND', 'LIST')) as string[];
+    const ours = Array.from(everySpec(), ([name]) => name);
+    const isListed = dialect === AS_REDIS_8 ? isNotInRedis8 : isNotInRedis;
+    expect(ours.filter((name) => !theirs.includes(name))).toEqual(ours.filter(isListed));
   });
-  for (const sub of subcommands as ReplyValue[]) collect(sub, into);
-}
-
-describe.skipIf(oracleMissing !== undefined)(
-  `COMMAND INFO of redis-server${oracleMissing === undefined ? '' : ` (skipped: ${oracleMissing})`}`,
-  () => {
-    let oracle: Oracle;
-    const theirs = new Map<string, Info>();
-    beforeAll(async () => {
-      oracle = await Oracle.start();
-      for (const entry of parseReply(await oracle.one('COMMAND')) as ReplyValue[]) collect(entry, theirs);
-    });
-    afterAll(() => oracle.stop());
-
-    test.each([...everySpec()].filter(([name]) => !isNotInRedis(name)))('%s', (name, spec) => {
-      const { keys } = spec;
-      const ours: Info = {
-        arity: spec.laterOptions?.arityBefore ?? spec.arity,
-        flags: spec.flags.filter((flag) => flag !== 'movablekeys' && flag !== 'may_replicate').sort(),
-        keys: [keys.first, keys.last, keys.step],
-        categories: aclCategoriesOf(spec).map((category) => `@${category}`),
-        keyFlags: Array.from({ length: keySpecCount(spec) }, (_, i) => [...keyFlagsOf(spec, i)]),
-      };
-      expect(ours).toEqual(theirs.get(name));
-    });
-
-    test('lacks the commands that are listed as not in Redis', () => {
-      for (const name of NOT_IN_REDIS.keys()) {
-        expect(table.lookupName(name), name).toBeDefined();
-        expect(theirs.has(name), name).toBe(false);
-      }
-    });
-  },
-);
+});

@@ -259,7 +259,7 @@ export class ManualNode {
   readonly #statusIds: number[] = [];
 
   constructor(...directives: string[]) {
-    const loaded = loadConfig(new MemoryFiles(), undefined, directives);
+    const loaded = loadConfig(ManualNode.files ?? new MemoryFiles(), undefined, directives);
     const random = new Prng(1, 2);
     const { hashKey } = ManualNode;
     this.machine = new Machine(

@@ -45,6 +45,16 @@ describe('on one node', () => {
     expect(quiet.take()).toBe('$1\r\n1\r\n+OK\r\n+PONG\r\n');
   });
 
+  test('with the forms of Redis 8, a key that a script only declares does not count', () => {
+    const node = ManualNode.leader('--reply-forms', 'redis-8');
+    const client = caching(node, 'NOLOOP');
+    client.sendBytes(resp(['EVAL', 'return redis.call("GET", "a")', '1', 'declared']));
+    node.commitAll();
+    client.take();
+    write(node, 'SET a 1', 'SET declared 1');
+    expect(client.take()).toBe(invalidate('a'));
+  });
+
   test('reads in transactions and scripts count; a flush, SWAPDB and what has expired concern everybody', () => {
     const node = ManualNode.leader();
     const client = caching(node, 'NOLOOP');

@@ -21,6 +21,8 @@ export interface ClientSocket {
   /** True if the client is on this machine (127.0.0.0/8, ::1 or a unix socket), so that protected mode admits it. */
   readonly isLoopback: boolean;
   readonly isTls: boolean;
+  /** Number of the I/O thread that owns the socket, from 1; absent on the engine thread. */
+  readonly ioThread?: number;
   /** Bytes given to `write` that the kernel has not taken yet. */
   readonly bufferedBytes: number;
   /** Bytes of the current write that the kernel has not taken yet; falls while the client reads. */

@@ -1,6 +1,7 @@
 // Commands of this build and their categories, for ACL rules.
+import { MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Declarations } from '../declaration.ts';
-import { aclCategoriesOf, ADMIN_WRITES_APART_SINCE } from './categories.ts';
+import { aclCategoriesOf, categoriesVersionOf } from './categories.ts';
 
 export class CommandNames {
   readonly #table: Declarations;
@@ -28,15 +29,14 @@ export class CommandNames {
     this.all = all;
   }
 
-  static readonly #known = new WeakMap<Declarations, CommandNames>();
-  static readonly #knownBefore = new WeakMap<Declarations, CommandNames>();
+  /** Instances of each table, indexed by `categoriesVersionOf`. */
+  static readonly #known = new WeakMap<Declarations, CommandNames[]>();
 
   /** `machineVersion` is that of the checked records. */
-  static of(table: Declarations, machineVersion = ADMIN_WRITES_APART_SINCE): CommandNames {
-    const known = machineVersion < ADMIN_WRITES_APART_SINCE ? this.#knownBefore : this.#known;
-    let names = known.get(table);
-    if (names === undefined) known.set(table, (names = new CommandNames(table, machineVersion)));
-    return names;
+  static of(table: Declarations, machineVersion = MACHINE_VERSION): CommandNames {
+    let known = this.#known.get(table);
+    if (known === undefined) this.#known.set(table, (known = []));
+    return (known[categoriesVersionOf(machineVersion)] ??= new CommandNames(table, machineVersion));
   }
 
   has(name: string): boolean {

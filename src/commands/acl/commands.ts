@@ -13,6 +13,7 @@ import { changesNoKey } from '../effects/propagation.ts';
 import { unknownSubcommand, wrongArity } from '../errors.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
+import { ABSENT_CATEGORIES } from './absent-names.ts';
 import type { UserFileApi } from './api.ts';
 import { ACL_CATEGORIES } from './categories.ts';
 import { CommandNames } from './command-names.ts';
@@ -20,7 +21,7 @@ import { DATABASE_RULES_SINCE, hasDatabaseRule } from './databases.ts';
 import { scopeOf } from './denials.ts';
 import { effectiveRules } from './rights.ts';
 import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleError, type Selector } from './selector.ts';
-import { applyRules, DEFAULT_USER, hashOf, UserState } from './user.ts';
+import { applyRules, DEFAULT_USER, hashOf, type User, UserState } from './user.ts';
 import { splitRules, tooManyRules, type UserLine, type Users } from './users.ts';
 
 const SECRET_BITS = 256;
@@ -172,9 +173,18 @@ function save({ reply, server }: CommandContext): void {
 
 // --- Commands that show users
 
+/** Adds the flag that Redis 8.8 gives every new user. */
+function shownState({ state }: User, { hasRedis8Forms }: CommandContext): UserState {
+  if (!hasRedis8Forms || state.sanitizing !== '') return state;
+  return Object.assign(state.copy(), { sanitizing: 'sanitize-payload' });
+}
+
+const shownRules = (selector: Selector, context: CommandContext): readonly string[] =>
+  context.hasRedis8Forms ? selector.commands : effectiveRules(selector, tableOf(context));
+
 function replySelector(reply: Reply, selector: Selector, context: CommandContext, withDatabases: boolean): void {
   const texts = {
-    commands: commandsText(effectiveRules(selector, tableOf(context))),
+    commands: commandsText(shownRules(selector, context)),
     keys: keyRules(selector).join(' '),
     channels: channelRules(selector).join(' '),
     ...(withDatabases ? { databases: databaseRule(selector) } : {}),
@@ -189,7 +199,7 @@ function getUser(context: CommandContext): void {
   const { args, reply } = context;
   const user = usersOf(context).find(args.latin1(2));
   if (user === undefined) return reply.null();
-  const { flags, hasDatabaseRules, passwords, selectors } = user.state;
+  const { flags, hasDatabaseRules, passwords, selectors } = shownState(user, context);
   const [own, ...others] = selectors;
   // Clients of Redis read these fields by position, so only users with rules about databases get Valkey's field.
   reply.map(hasDatabaseRules ? 7 : 6);
@@ -208,19 +218,23 @@ function getUser(context: CommandContext): void {
 }
 
 function list(context: CommandContext): void {
-  const table = tableOf(context);
+  const rulesOf = (user: User): string => shownState(user, context).text((selector) => shownRules(selector, context));
   replyTexts(
     context.reply,
-    usersOf(context).all.map((user) => user.line(table)),
+    usersOf(context).all.map((user) => `user ${user.name} ${rulesOf(user)}`),
   );
 }
 
-function cat({ args, reply, server }: CommandContext): void {
-  if (args.count === 2) return replyTexts(reply, ACL_CATEGORIES);
+function cat({ args, hasRedis8Forms, machineVersion, reply, server }: CommandContext): void {
+  const isListed = (name: string): boolean => hasRedis8Forms || !ABSENT_CATEGORIES.includes(name);
+  if (args.count === 2) return replyTexts(reply, ACL_CATEGORIES.filter(isListed));
   if (args.count > 3)
     return reply.error(`ERR unknown subcommand or wrong number of arguments for '${args.latin1(1)}'. Try ACL HELP.`);
   const category = args.latin1(2);
-  const names = CommandNames.of(server.table).inCategory(category.toLowerCase());
+  const lower = category.toLowerCase();
+  const names = ABSENT_CATEGORIES.includes(lower)
+    ? []
+    : CommandNames.of(server.table, machineVersion).inCategory(lower);
   if (names === undefined) reply.error(`ERR Unknown category '${category.slice(0, 128)}'`);
   else replyTexts(reply, names);
 }
@@ -245,9 +259,10 @@ function dryRun(context: CommandContext): void {
   const { reason, position } = denial;
   if (reason === 'database')
     return bulk(reply, `User ${user.name} has no permissions to access database ${inner.latin1(position)}`);
+  const who = context.hasRedis8Forms ? `User ${user.name}` : 'This user';
   bulk(
     reply,
-    `This user has no permissions to ${reason === 'command' ? `run the '${denial.command ?? name}' command` : `access the '${inner.latin1(position)}' ${reason}`}`,
+    `${who} has no permissions to ${reason === 'command' ? `run the '${denial.command ?? name}' command` : `access the '${inner.latin1(position)}' ${reason}`}`,
   );
 }
 

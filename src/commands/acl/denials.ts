@@ -1,4 +1,5 @@
 // Redis's error texts for commands that a user may not run, and their entries for ACL LOG.
+import { REDIS_8_FORMS, type ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
@@ -30,10 +31,38 @@ const TEXTS: Readonly<Record<Where, Readonly<Record<DenialReason, string>>>> = {
   },
 };
 
-export const scopeOf = ({ db, keyspace, machineVersion }: CommandContext): Scope => ({
+/** Returns the error for the user with this name. `command` is a full name. */
+export function denialText(user: string, command: string, reason: DenialReason, where: Where, scope: Scope): string {
+  if (!scope.hasRedis8Forms || where === 'multi' || reason === 'database') {
+    const text = TEXTS[where][reason];
+    return where === 'toplevel' && reason === 'command' ? `${text}'${command}' command` : text;
+  }
+  const head = where === 'lua' ? 'ERR ACL failure in script:' : 'NOPERM';
+  return reason === 'command'
+    ? `${head} User ${user} has no permissions to run the '${command}' command`
+    : `${head} No permissions to access a ${reason}`;
+}
+
+export const scopeOf = ({ db, keyspace, machineVersion, hasRedis8Forms }: CommandContext): Scope => ({
   machineVersion,
+  hasRedis8Forms,
   db: db.number,
   databases: keyspace.databases,
+});
+
+interface MachineView {
+  readonly version: number;
+  readonly settings: ReplicatedSettings;
+  readonly bootstrapped: boolean;
+  readonly keyspace: { readonly databases: number };
+}
+
+/** Returns the scope for a check outside a running command. */
+export const scopeIn = (machine: MachineView, db: number): Scope => ({
+  machineVersion: machine.version,
+  hasRedis8Forms: machine.settings['reply-forms'] === REDIS_8_FORMS,
+  db,
+  databases: machine.bootstrapped ? machine.keyspace.databases : 0,
 });
 
 export function denialOf(
@@ -48,10 +77,9 @@ export function denialOf(
   if (denial === undefined) return undefined;
   const { reason, position } = denial;
   const name = denial.command ?? table.fullName(spec);
-  const text = TEXTS[where][reason];
   return {
     reason,
-    text: where === 'toplevel' && reason === 'command' ? `${text}'${name}' command` : text,
+    text: denialText(user.name, name, reason, where, scope),
     object: reason === 'command' ? name : args.latin1(position),
   };
 }

@@ -10,6 +10,8 @@ import { globMatchText } from '../common/glob.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
 import { keyFlagsOf, pushKeyPositions } from '../key-positions.ts';
 import { IMPORT_KEY } from '../keys/import-key.ts';
+import { namesAbsent } from './absent-names.ts';
+import { hasJoinedLater } from './categories.ts';
 import { CommandNames } from './command-names.ts';
 import { type DatabaseScope, forbiddenDatabaseAt } from './databases.ts';
 import type { Selector } from './selector.ts';
@@ -21,6 +23,8 @@ const ACTS_AS_SINCE = 7;
 export interface Scope extends DatabaseScope {
   /** Version of the checked record. */
   readonly machineVersion: number;
+  /** Refusals are worded as in Redis 8.8. */
+  readonly hasRedis8Forms: boolean;
 }
 
 /** Reasons that Redis prefers to report come last. */
@@ -55,7 +59,9 @@ class CommandRights {
     if (name === '@all') return this.#change(names.all, isAllowed);
     if (name.startsWith('@'))
       return this.#change(
-        (names.inCategory(name.slice(1)) ?? []).flatMap((each) => names.under(each)),
+        (names.inCategory(name.slice(1)) ?? [])
+          .filter((each) => isAllowed || !hasJoinedLater(each, name.slice(1)))
+          .flatMap((each) => names.under(each)),
         isAllowed,
       );
     if (names.has(name)) {
@@ -91,8 +97,10 @@ class CommandRights {
   }
 }
 
-/** Returns the rules that have an effect in this build, for ACL LIST and ACL GETUSER. */
-export function effectiveRules({ commands }: Selector, table: Declarations): string[] {
+/** Returns the rules that have an effect, for ACL SAVE and the old forms of ACL LIST and ACL GETUSER. */
+export function effectiveRules({ commands }: Selector, table: Declarations): readonly string[] {
+  // In `+@json -@write` the second rule changes nothing yet, but must be there once the first does.
+  if (commands.some(namesAbsent)) return commands;
   const names = CommandNames.of(table);
   const rights = new CommandRights(names);
   const changes = commands.map((rule) => rights.take(rule));

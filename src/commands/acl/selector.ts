@@ -1,5 +1,6 @@
 // Allowed commands, keys, channels and databases. A user has one selector, and more in parentheses. As machine state it
 // must follow from the rules' texts alone, since two nodes may run builds with different commands. All text is latin1.
+import { ABSENT_CATEGORIES, ABSENT_COMMANDS, ABSENT_CONTAINERS } from './absent-names.ts';
 import type { CommandNames } from './command-names.ts';
 import { DATABASE_RULES_SINCE, parseDatabases } from './databases.ts';
 
@@ -142,14 +143,22 @@ export class Selector {
 
 function nameError(rule: string, names: CommandNames): RuleError | undefined {
   const name = rule.slice(1);
-  if (name.startsWith('@')) return names.inCategory(name.slice(1)) === undefined ? RuleError.unknown : undefined;
+  if (name.startsWith('@')) {
+    const category = name.slice(1);
+    return names.inCategory(category) !== undefined || ABSENT_CATEGORIES.includes(category)
+      ? undefined
+      : RuleError.unknown;
+  }
+  const isKnown = (command: string): boolean => names.has(command) || ABSENT_COMMANDS.has(command);
   const bar = name.lastIndexOf('|');
-  if (rule.startsWith('-') || bar === -1) return names.has(name) ? undefined : RuleError.unknown;
+  if (rule.startsWith('-') || bar === -1) return isKnown(name) ? undefined : RuleError.unknown;
   const command = name.slice(0, bar);
-  if (!names.has(command)) return RuleError.unknown;
+  if (!isKnown(command)) return RuleError.unknown;
   if (command.includes('|')) return RuleError.argumentOfSubcommand;
   if (bar === name.length - 1) return RuleError.syntax;
-  return names.isContainer(command) && !names.has(name) ? RuleError.unknown : undefined;
+  return (names.isContainer(command) || ABSENT_CONTAINERS.has(command)) && !isKnown(name)
+    ? RuleError.unknown
+    : undefined;
 }
 
 /** Returns rules that make an equal selector. */

@@ -183,7 +183,7 @@ export class User {
     return isRight;
   }
 
-  /** Returns the line of ACL LIST and of an aclfile. */
+  /** Returns the line of an aclfile. */
   line(table: Declarations): string {
     return `user ${this.name} ${this.#state.text((selector) => effectiveRules(selector, table))}`;
   }

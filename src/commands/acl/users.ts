@@ -7,6 +7,7 @@
 // - Records name their user by a number. A number is reused only after all others, so that a record on its way never
 //   counts for a later user.
 import { MiB, USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
+import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 import type { Denied, Where } from './api.ts';
 import type { RuleCheck } from './selector.ts';
@@ -34,7 +35,7 @@ export interface UsersRecord {
 export interface UsersWatcher {
   changed(user: User, before: UserState): void;
   removed(user: User): void;
-  /** Called when all users but the default one are replaced. */
+  /** Called after ACL LOAD, which removes users without calling `removed`. */
   replaced(): void;
   /** Called when a client of this node sent a command that its user may not run. */
   refused(client: number, user: User, refused: Denied, where: Where): void;
@@ -187,7 +188,10 @@ export class Users implements MachinePart {
       states.set(name, state);
     }
     if (states.size > USERS_MAX) return tooManyUsers;
-    for (const user of this.all) if (user !== this.default) this.#remove(user);
+    // A user who stays keeps its number, and so its connections.
+    const keepsUsers = (check?.machineVersion ?? REDIS_8_MACHINE_VERSION) >= REDIS_8_MACHINE_VERSION;
+    for (const user of this.all)
+      if (user !== this.default && !(keepsUsers && states.has(user.name))) this.#remove(user);
     this.isSet = true;
     for (const [name, state] of states) this.#put(name, state);
     if (!states.has(DEFAULT_USER)) this.#unsetDefault();

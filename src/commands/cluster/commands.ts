@@ -292,7 +292,7 @@ export const clusterCommands: readonly CommandSpec[] = [
       command('count-failure-reports', {
         usage: 'node-id',
         arity: 3,
-        flags: ['admin', 'stale'],
+        flags: ['admin', 'loading', 'stale'],
         summary: 'Always 0: the leader is found by votes',
         complexity: 'O(N) where N is the number of failure reports',
         handler: inCluster(({ reply }) => reply.integer(0)),
@@ -334,7 +334,7 @@ export const clusterCommands: readonly CommandSpec[] = [
         usage: 'key:string',
         arity: 3,
         insideExec: 'queue',
-        flags: ['stale'],
+        flags: ['loading', 'stale'],
         summary: 'The slot of a key',
         complexity: 'O(N) where N is the number of bytes in the key',
         handler: inCluster(({ args, reply }) => reply.integer(keySlot(args.bytes, args.start(2), args.end(2)))),
@@ -350,7 +350,7 @@ export const clusterCommands: readonly CommandSpec[] = [
       command('myid', {
         arity: 2,
         insideExec: 'queue',
-        flags: ['stale'],
+        flags: ['loading', 'stale'],
         summary: "This node's id",
         handler: inCluster(({ reply, server }) => reply.bulkText(server.topology.ownId)),
       }),

@@ -1,8 +1,10 @@
 // Slots as in Redis Cluster: CRC-16 (XMODEM) of the key or of its hash tag, the non-empty part between the first { and
 // the next }. Hot in passes over all keys: indexes typed arrays directly.
+import { REDIS_8_FORMS, type ReplicatedSettings } from '../../base/replicated-settings.ts';
 import { SLOTS } from '../../base/slot-ranges.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
+import { Errors } from '../errors.ts';
 import { pushKeyPositions } from '../key-positions.ts';
 
 export { SLOTS };
@@ -76,7 +78,11 @@ export function slotOfKeys(spec: CommandDeclaration, args: Args, earlier = NO_SL
 }
 
 /** Returns Redis's error text for commands that use another database than 0. */
-export function otherDatabaseError({ name }: CommandDeclaration, args: Args): string | undefined {
+export function otherDatabaseError(
+  { name }: CommandDeclaration,
+  args: Args,
+  settings: ReplicatedSettings,
+): string | undefined {
   switch (name) {
     case 'select': {
       const db = args.integer64(1);
@@ -88,7 +94,9 @@ export function otherDatabaseError({ name }: CommandDeclaration, args: Args): st
     case 'copy':
       for (let i = 3; i + 1 < args.count; i++)
         if (args.is(i, 'DB') && args.integer(i + 1) > 0)
-          return 'ERR Copying to another database is not allowed in cluster mode';
+          return settings['reply-forms'] === REDIS_8_FORMS
+            ? Errors.invalidDbIndex
+            : 'ERR Copying to another database is not allowed in cluster mode';
       return undefined;
     default:
       return undefined;

@@ -8,11 +8,11 @@ import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { CAPA_REDIRECT, isFilterName, parseClientFilters } from './client-filters.ts';
 import {
   CLIENT_NAME_BYTES_MAX,
+  clientNameOrReply,
   integerOrReply,
   replyHelp,
   replyUnknownSubcommand,
   replyWrongForm,
-  setClientName,
 } from './commands.ts';
 import { trackingCommands } from './tracking.ts';
 
@@ -70,16 +70,29 @@ function libraryFields({ library: { name, version } }: ClientInfo): string {
   return name === '' && version === '' ? '' : ` lib-name=${name} lib-ver=${version}`;
 }
 
-/** Returns a line of CLIENT LIST as in Redis 7.0, without its line feed. */
-export function clientLine(client: ClientInfo): string {
+function redis8Fields({ library, ioThread, traffic, commandsDone }: ClientInfo): string {
+  return (
+    ` lib-name=${library.name} lib-ver=${library.version} io-thread=${ioThread}` +
+    ` tot-net-in=${traffic.inputBytes} tot-net-out=${traffic.outputBytes} tot-cmds=${commandsDone}` +
+    ` read-events=${traffic.reads} avg-pipeline-len-sum=${traffic.commands} avg-pipeline-len-cnt=${traffic.pipelines}`
+  );
+}
+
+/** Returns a line of CLIENT LIST, without its line feed. Some clients refuse fields that they do not know. */
+export function clientLine(client: ClientInfo, hasRedis8Forms: boolean): string {
   return (
     `id=${client.id} addr=${client.addr} laddr=${client.laddr} fd=${client.fd} name=${client.name}` +
     ` age=${client.ageSeconds} idle=${client.idleSeconds} flags=${client.flags === '' ? 'N' : client.flags} db=${client.db}` +
-    ` sub=${client.channels} psub=${client.patterns} ssub=${client.shardChannels} multi=${client.multi} qbuf=${client.queryBufferBytes} qbuf-free=${client.queryBufferFreeBytes}` +
+    ` sub=${client.channels} psub=${client.patterns} ssub=${client.shardChannels} multi=${client.multi}` +
+    (hasRedis8Forms ? ` watch=${client.watch}` : '') +
+    ` qbuf=${client.queryBufferBytes} qbuf-free=${client.queryBufferFreeBytes}` +
     ` argv-mem=${client.argvBytes} multi-mem=${client.multiBytes} rbs=0 rbp=0 obl=${client.outputBufferBytes}` +
-    ` oll=${client.outputListLength} omem=${client.outputListBytes} tot-mem=${client.totalBytes} events=r` +
+    ` oll=${client.outputListLength} omem=${client.outputListBytes}` +
+    // Replies never refer to stored values.
+    (hasRedis8Forms ? ' omem-shared=0 omem-unshared=0' : '') +
+    ` tot-mem=${client.totalBytes} events=r` +
     ` cmd=${client.lastCommand === '' ? 'NULL' : client.lastCommand} user=${client.user} redir=${client.redirect} resp=${client.protocol}` +
-    libraryFields(client) +
+    (hasRedis8Forms ? redis8Fields(client) : libraryFields(client)) +
     (client.capabilities === '' ? '' : ` capa=${client.capabilities}`)
   );
 }
@@ -107,12 +120,13 @@ function list(context: CommandContext): void {
       const id = integerOrReply(context, i, 'ERR Invalid client ID');
       if (id === undefined) return;
       const client = server.clients.byId(Number(id));
-      if (client !== undefined) lines.push(clientLine(client.info));
+      if (client !== undefined) lines.push(clientLine(client.info, context.hasRedis8Forms));
     }
   } else {
     const matches = parseClientFilters(context, 'list');
     if (typeof matches === 'string') return reply.error(matches);
-    for (const client of server.clients.all()) if (matches(client)) lines.push(clientLine(client));
+    for (const client of server.clients.all())
+      if (matches(client)) lines.push(clientLine(client, context.hasRedis8Forms));
   }
   reply.verbatim(lines.map((line) => `${line}\n`).join(''), 'txt');
 }
@@ -163,6 +177,8 @@ function pause(context: CommandContext): void {
   const timeoutMs = integerOrReply(context, 2, 'ERR timeout is not an integer or out of range');
   if (timeoutMs === undefined) return;
   if (timeoutMs < 0n) return reply.error('ERR timeout is negative');
+  if (context.hasRedis8Results && timeoutMs + BigInt(Math.floor(server.wallMs())) >= 2n ** 63n)
+    return reply.error('ERR timeout is out of range');
   const untilMs = server.monotonicMs() + Number(timeoutMs);
   if (session.inExec) {
     server.pause.begin(untilMs, writesOnly, () => undefined);
@@ -212,6 +228,13 @@ function unblock(context: CommandContext): void {
 function getName({ reply, session }: CommandContext): void {
   if (session.name === '') reply.null();
   else reply.bulkText(session.name);
+}
+
+function setName(context: CommandContext): void {
+  const name = clientNameOrReply(context, 2);
+  if (name === undefined) return;
+  context.session.name = name;
+  context.reply.ok();
 }
 
 function setInfo({ args, reply, session }: CommandContext): void {
@@ -301,7 +324,8 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '6.2.0',
         summary: "The connection's line of CLIENT LIST",
         ahead: true,
-        handler: ({ reply, session }) => reply.verbatim(`${clientLine(session.info)}\n`, 'txt'),
+        handler: ({ hasRedis8Forms, reply, session }) =>
+          reply.verbatim(`${clientLine(session.info, hasRedis8Forms)}\n`, 'txt'),
       }),
       command('kill', {
         usage: `(address|(${KILL_FILTERS.join('|')})...)`,
@@ -355,7 +379,7 @@ export const clientCommands: readonly CommandSpec[] = [
         usage: 'timeout:int [WRITE|ALL]',
         arity: -3,
         flags: adminFlags,
-        since: '2.9.50',
+        since: '3.0.0',
         summary: 'Lets clients wait for some time',
         ahead: false,
         handler: pause,
@@ -385,9 +409,7 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '2.6.9',
         summary: 'Names the connection',
         ahead: true,
-        handler: (context) => {
-          if (setClientName(context, 2)) context.reply.ok();
-        },
+        handler: setName,
       }),
       command('unblock', {
         usage: 'client-id:int [TIMEOUT|ERROR]',

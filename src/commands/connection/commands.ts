@@ -56,19 +56,13 @@ export function integerOrReply(
 /** Limit for names of clients and libraries, which every CLIENT LIST shows. */
 export const CLIENT_NAME_BYTES_MAX = 64 * KiB;
 
-/** Replies an error if it returns false. Names have no spaces, which end a field in CLIENT LIST. */
-export function setClientName(context: CommandContext, i: number): boolean {
-  if (context.args.length(i) > CLIENT_NAME_BYTES_MAX) {
-    context.reply.error(`ERR Client names have at most ${CLIENT_NAME_BYTES_MAX} bytes`);
-    return false;
-  }
-  const name = context.args.latin1(i);
-  if (!/^[!-~]*$/.test(name)) {
-    context.reply.error('ERR Client names cannot contain spaces, newlines or special characters.');
-    return false;
-  }
-  context.session.name = name;
-  return true;
+/** Replies an error if it returns undefined. Names have no spaces, which end a field in CLIENT LIST. */
+export function clientNameOrReply({ args, reply }: CommandContext, i: number): string | undefined {
+  if (args.length(i) > CLIENT_NAME_BYTES_MAX)
+    return void reply.error(`ERR Client names have at most ${CLIENT_NAME_BYTES_MAX} bytes`);
+  const name = args.latin1(i);
+  if (/^[!-~]*$/.test(name)) return name;
+  return void reply.error('ERR Client names cannot contain spaces, newlines or special characters.');
 }
 
 function logIn({ args, reply, server, session }: CommandContext, user: string, password: string): boolean {
@@ -93,8 +87,9 @@ export function pong({ args, reply }: CommandContext): void {
   else reply.bulk(args.bytes, args.start(1), args.end(1));
 }
 
+/** A HELLO that fails changes nothing. In Redis 7.0, each option takes effect as it is read. */
 function hello(context: CommandContext): void {
-  const { args, reply } = context;
+  const { args, hasRedis8Results, reply, server, session } = context;
   let version: 2 | 3 | undefined;
   if (args.count >= 2) {
     const given = integerOrReply(context, 1, 'ERR Protocol version is not an integer or out of range');
@@ -102,25 +97,29 @@ function hello(context: CommandContext): void {
     if (given !== 2n && given !== 3n) return reply.error('NOPROTO unsupported protocol version');
     version = given === 2n ? 2 : 3;
   }
+  let login: readonly [user: string, password: string] | undefined;
+  let name: string | undefined;
   for (let i = 2; i < args.count; i++) {
     const following = args.count - 1 - i;
     if (args.is(i, 'AUTH') && following >= 2) {
-      if (!logIn(context, args.latin1(i + 1), args.latin1(i + 2))) return;
-      i += 2;
+      login = [args.latin1(++i), args.latin1(++i)];
+      if (!hasRedis8Results && !logIn(context, login[0], login[1])) return;
     } else if (args.is(i, 'SETNAME') && following >= 1) {
-      if (!setClientName(context, i + 1)) return;
-      i++;
+      name = clientNameOrReply(context, ++i);
+      if (name === undefined) return;
+      if (!hasRedis8Results) session.name = name;
     } else {
       return reply.error(`ERR Syntax error in HELLO option '${args.latin1(i)}'`);
     }
   }
-  const { session, server } = context;
+  if (hasRedis8Results && login !== undefined && !logIn(context, login[0], login[1])) return;
   if (!session.authenticated && !server.accounts.isOpen) {
     if (!server.accounts.knowsUsers) return reply.error(server.accounts.noUsersError);
     return reply.error(
-      'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time',
+      `NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO ${context.hasRedis8Forms ? '<proto> ' : ''}AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time`,
     );
   }
+  if (name !== undefined) session.name = name;
   // Setting the session's protocol also sets the protocol of `reply`.
   if (version !== undefined) session.protocol = version;
   reply.map(7);

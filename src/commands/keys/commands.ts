@@ -51,7 +51,11 @@ function handleExists(context: CommandContext): void {
 function handleTouch(context: CommandContext): void {
   let found = 0;
   for (let i = 1; i < context.args.count; i++) {
-    if (context.lookupRead(i) !== 0) found++;
+    const key = context.lookupRead(i);
+    if (key === 0) continue;
+    found++;
+    // CLIENT NO-TOUCH does not hold for this command.
+    if (!context.touch && context.hasRedis8Results) context.keyspace.touch(key);
   }
   context.reply.integer(found);
 }

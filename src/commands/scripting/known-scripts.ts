@@ -34,6 +34,8 @@ export class KnownScripts {
   #passing = 0;
   #passingBytes = 0;
   #loadedBytes = 0;
+  /** Counter for INFO, and no part of the state. */
+  evicted = 0;
 
   get size(): number {
     return this.#bySha.size;
@@ -69,6 +71,7 @@ export class KnownScripts {
     }
     assert(oldest !== undefined, 'what is counted is there');
     this.#bySha.delete(oldest.sha);
+    this.evicted++;
     this.#countPassing(oldest, -1);
   }
 

@@ -1,4 +1,5 @@
 // COMMAND and its subcommands, all derived from the declarations. COMMAND DOCS has no "history".
+import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { aclCategoriesOf } from '../acl/categories.ts';
@@ -6,12 +7,13 @@ import type { ServerApi } from '../api.ts';
 import { globMatchText } from '../common/glob.ts';
 import { replyHelp, replyUnknownSubcommand } from '../connection/commands.ts';
 import type { CommandContext } from '../context.ts';
-import type { CommandDeclaration } from '../declaration.ts';
-import { Errors } from '../errors.ts';
+import type { CommandDeclaration, LaterOptions } from '../declaration.ts';
+import { Errors, wrongArity } from '../errors.ts';
 import { keyFlagsOf, keySpecCount, pushKeyPositions } from '../key-positions.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { parseUsage, type Argument } from '../usage.ts';
 import { tipsOf } from './command-tips.ts';
+import { asInRedis8 } from './shown-declaration.ts';
 
 const HELP = [
   '(no subcommand)',
@@ -146,9 +148,14 @@ function replyKeyNumbers(reply: Reply, step: number): void {
   reply.integer(step);
 }
 
-function replyInfo(reply: Reply, command: Named | undefined): void {
+const shown = (spec: CommandDeclaration, context: CommandContext): CommandDeclaration =>
+  context.hasRedis8Results ? asInRedis8(spec) : spec;
+
+function replyInfo(context: CommandContext, command: Named | undefined): void {
+  const { machineVersion, reply } = context;
   if (command === undefined) return reply.null();
-  const { name, spec } = command;
+  const { name } = command;
+  const spec = shown(command.spec, context);
   reply.array(10);
   reply.bulkText(name);
   reply.integer(spec.arity);
@@ -161,7 +168,7 @@ function replyInfo(reply: Reply, command: Named | undefined): void {
   reply.integer(spec.keys.step);
   replySimpleSet(
     reply,
-    aclCategoriesOf(spec).map((category) => `@${category}`),
+    aclCategoriesOf(spec, machineVersion).map((category) => `@${category}`),
   );
   const tips = tipsOf(name);
   reply.set(tips.length);
@@ -173,7 +180,7 @@ function replyInfo(reply: Reply, command: Named | undefined): void {
   // Redis replies a set if there are none, otherwise an array.
   if (subcommands.length === 0) return reply.set(0);
   reply.array(subcommands.length);
-  for (const sub of subcommands) replyInfo(reply, sub);
+  for (const sub of subcommands) replyInfo(context, sub);
 }
 
 /** Parsed usages. Parsing waits for the first COMMAND DOCS, so that it does not slow the start. */
@@ -245,10 +252,11 @@ function replyDocs(reply: Reply, command: Named): void {
   }
 }
 
-function replyInfoOfAll({ reply, server }: CommandContext): void {
+function replyInfoOfAll(context: CommandContext): void {
+  const { reply, server } = context;
   const commands = namedCommands(server);
   reply.array(commands.length);
-  for (const command of commands) replyInfo(reply, command);
+  for (const command of commands) replyInfo(context, command);
 }
 
 function handleCommand(context: CommandContext): void {
@@ -260,7 +268,7 @@ function info(context: CommandContext): void {
   const { args, reply, server } = context;
   if (args.count === 2) return replyInfoOfAll(context);
   reply.array(args.count - 2);
-  for (let i = 2; i < args.count; i++) replyInfo(reply, findByName(server, args.latin1(i)));
+  for (let i = 2; i < args.count; i++) replyInfo(context, findByName(server, args.latin1(i)));
 }
 
 function docs({ args, reply, server }: CommandContext): void {
@@ -283,7 +291,17 @@ function resolve(server: ServerApi, args: Args, first: number): CommandSpec | un
   return spec.subcommands.find((candidate) => candidate.name === sub);
 }
 
-function getKeys({ args, reply, server }: CommandContext, withFlags: boolean): void {
+/** Redis 7.0 refuses GETKEYS of a command without arguments by its arity. The reply is an error either way. */
+const WITHOUT_ARGUMENTS: LaterOptions = {
+  machineVersion: REDIS_8_MACHINE_VERSION,
+  arityBefore: -4,
+  find: () => undefined,
+};
+
+function getKeys(context: CommandContext, withFlags: boolean): void {
+  const { args, reply, server } = context;
+  if (args.count === 3 && !context.hasRedis8Forms)
+    return reply.error(wrongArity(`command|${args.latin1(1).toLowerCase()}`));
   const innerAt = 2 + (resolve(server, args, 2)?.wraps?.words ?? 0);
   const first = args.count > innerAt ? innerAt : 2;
   const spec = resolve(server, args, first);
@@ -301,6 +319,7 @@ function getKeys({ args, reply, server }: CommandContext, withFlags: boolean): v
     if (spec.flags.includes('no_mandatory_keys')) return reply.array(0);
     return reply.error('ERR Invalid arguments specified for command');
   }
+  const declared = shown(spec, context);
   reply.array(positions.length);
   positions.forEach((position, ordinal) => {
     if (withFlags) reply.array(2);
@@ -309,18 +328,19 @@ function getKeys({ args, reply, server }: CommandContext, withFlags: boolean): v
     if (withFlags)
       replySimpleSet(
         reply,
-        spec.keyFlagsFrom?.(inner, ordinal) ?? keyFlagsOf(spec, ordinal).filter((flag) => flag !== 'incomplete'),
+        spec.keyFlagsFrom?.(inner, ordinal) ?? keyFlagsOf(declared, ordinal).filter((flag) => flag !== 'incomplete'),
       );
   });
 }
 
-function list({ args, reply, server }: CommandContext): void {
+function list({ args, machineVersion, reply, server }: CommandContext): void {
   let keep: ((command: Named) => boolean) | undefined;
   if (args.count > 2) {
     if (args.count !== 5 || !args.is(2, 'FILTERBY')) return reply.error(Errors.syntax);
     const wanted = args.latin1(4);
     if (args.is(3, 'MODULE')) keep = () => false;
-    else if (args.is(3, 'ACLCAT')) keep = ({ spec }) => aclCategoriesOf(spec).includes(wanted.toLowerCase());
+    else if (args.is(3, 'ACLCAT'))
+      keep = ({ spec }) => aclCategoriesOf(spec, machineVersion).includes(wanted.toLowerCase());
     else if (args.is(3, 'PATTERN')) keep = ({ name }) => globMatchText(wanted, name, true);
     else return reply.error(Errors.syntax);
   }
@@ -361,7 +381,8 @@ export const commandInfoCommands: readonly CommandSpec[] = [
       }),
       command('getkeys', {
         usage: 'command [arg...]',
-        arity: -4,
+        arity: -3,
+        laterOptions: WITHOUT_ARGUMENTS,
         since: '2.8.13',
         summary: 'The keys of a whole command',
         complexity: perArgument,
@@ -369,7 +390,8 @@ export const commandInfoCommands: readonly CommandSpec[] = [
       }),
       command('getkeysandflags', {
         usage: 'command [arg...]',
-        arity: -4,
+        arity: -3,
+        laterOptions: WITHOUT_ARGUMENTS,
         since: '7.0.0',
         summary: 'The keys of a whole command, and what it does with each',
         complexity: perArgument,

@@ -172,7 +172,7 @@ function object(context: CommandContext): void {
   const idleSeconds = keyspace.policy === 'lfu' ? 0 : Math.floor(keyspace.idleMs(key) / 1000);
   reply.simple(
     `Value at:0x${key.toString(16)} refcount:1 encoding:${encoding} ` +
-      `memory:${keyspace.memoryUsage(key)} lru_seconds_idle:${idleSeconds}`,
+      `memory:${keyspace.memoryUsage(key)} lru:${keyspace.accessClock(key)} lru_seconds_idle:${idleSeconds}`,
   );
 }
 

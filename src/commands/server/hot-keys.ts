@@ -188,6 +188,7 @@ export const hotKeysCommand = command('hotkeys', {
     command('help', {
       arity: 2,
       flags: ['loading', 'stale'],
+      since: '8.6.1',
       summary: 'Returns help about the subcommands',
       handler: ({ reply }) => replyHelp(reply, 'hotkeys', HELP),
     }),

@@ -423,7 +423,7 @@ const encodings = {
 };
 
 const operation = {
-  loglevel: oneOf('notice', ['debug', 'verbose', 'notice', 'warning'], {
+  loglevel: oneOf('notice', ['debug', 'verbose', 'notice', 'warning', 'nothing'], {
     group: 'operation',
     runtime: true,
     docs: 'How much is logged.',

@@ -6,7 +6,7 @@ import type { ServerHost } from '../host.ts';
 
 type Host = Pick<
   ServerHost,
-  'accounts' | 'engine' | 'local' | 'options' | 'stalls' | 'stats' | 'tracking' | 'watching'
+  'accounts' | 'engine' | 'expiry' | 'local' | 'options' | 'stalls' | 'stats' | 'tracking' | 'watching'
 >;
 
 export class RunningConfig implements ConfigApi {
@@ -75,6 +75,8 @@ export class RunningConfig implements ConfigApi {
     stalls?.engine.reset();
     stalls?.consensus.reset();
     engine.timings.reset();
+    engine.machine.scripting.scripts.evicted = 0;
+    this.#server.expiry.foundKeys = 0;
     if (!engine.machine.bootstrapped) return;
     engine.machine.keyspace.expiredKeys = 0;
     engine.machine.keyspace.evictedKeys = 0;

@@ -53,7 +53,7 @@ function errorsOf(state: UserState, rules: readonly string[], names: CommandName
   });
 }
 
-/** Allows no comments in an aclfile, since ACL SAVE would lose them. */
+/** Skips lines that begin with `#`. Later in a line, that sign begins the hash of a password. */
 export function readUserFile(
   file: string,
   bytes: Uint8Array,
@@ -69,7 +69,7 @@ export function readUserFile(
     .split(LINE_END)
     .forEach((line, i) => {
       const words = line.split(/[ \t]+/).filter((word) => word !== '');
-      if (words.length === 0) return;
+      if (words.length === 0 || words[0]!.startsWith('#')) return;
       const where = `${file}:${i + 1}`;
       if (words[0] !== 'user' || words.length < 2)
         mistakes.push(`${where}: should start with user keyword followed by the username.`);

@@ -1,6 +1,6 @@
 // Finds the most used keys for the console: counts the next commands of this node's clients, those of scripts too.
 // Stops after a while, to spare a busy node. A search by HOTKEYS may run at the same time.
-import { denialOf } from '../../commands/acl/denials.ts';
+import { denialOf, scopeIn } from '../../commands/acl/denials.ts';
 import type { User } from '../../commands/acl/user.ts';
 import { pushKeyPositions } from '../../commands/key-positions.ts';
 import type { ServerHost } from '../host.ts';
@@ -53,8 +53,7 @@ class Counts {
 /** The names of other clients' keys need the right to MONITOR, which shows them too. */
 function refusal(user: User, { engine, table }: HotKeysHost): string | undefined {
   const args = argsOf(['MONITOR']);
-  const scope = { machineVersion: engine.machine.version, db: 0, databases: 0 };
-  return denialOf(user, table, table.lookup(args)!, args, 'toplevel', scope)?.text;
+  return denialOf(user, table, table.lookup(args)!, args, 'toplevel', scopeIn(engine.machine, 0))?.text;
 }
 
 const mayUse = ({ state }: User, db: number): boolean =>

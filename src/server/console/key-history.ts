@@ -4,7 +4,7 @@
 // What must hold: at most one replay runs on a node. A user sees the past only of keys that it may DUMP now.
 import { isCount } from '../../base/checks.ts';
 import { errorText } from '../../base/errors.ts';
-import { denialOf } from '../../commands/acl/denials.ts';
+import { denialOf, scopeIn } from '../../commands/acl/denials.ts';
 import type { ServerHost } from '../host.ts';
 import { argsOf, wordsOf } from './json-replies.ts';
 import type { Words } from './local-client.ts';
@@ -173,10 +173,7 @@ export class KeyHistory {
 
   #refusal({ account }: Login, words: Words, db: number): string | undefined {
     const { engine, table } = this.#server;
-    const { machine } = engine;
     const args = argsOf(words);
-    const databases = machine.bootstrapped ? machine.keyspace.databases : 0;
-    const scope = { machineVersion: machine.version, db, databases };
-    return denialOf(account, table, table.lookup(args)!, args, 'toplevel', scope)?.text;
+    return denialOf(account, table, table.lookup(args)!, args, 'toplevel', scopeIn(engine.machine, db))?.text;
   }
 }

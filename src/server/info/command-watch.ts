@@ -177,11 +177,12 @@ export class CommandWatch implements CommandWatcher {
   #log(
     type: CommandLogType,
     session: SessionApi,
-    { flags }: CommandDeclaration,
+    command: CommandDeclaration,
     words: () => readonly string[],
     amount: number,
   ): void {
-    if (flags.includes('skip_slowlog')) return;
+    if (command.flags.includes('skip_slowlog')) return;
+    if (type === 'slow') this.#server.stats.countSlow(command, amount);
     const atSeconds = Math.floor(this.#server.options.clock.wallMs() / 1000);
     this.logs[type].add({ atSeconds, amount, words: words(), addr: session.info.addr, name: session.name });
   }

@@ -1,5 +1,6 @@
 // Gathers the values of INFO. info.ts puts them into Redis's words.
 import type { PoisonState } from '../../base/interfaces/link.ts';
+import { REDIS_8_FORMS } from '../../base/replicated-settings.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
 import type { ServerMode } from '../../commands/cluster/topology.ts';
@@ -10,7 +11,9 @@ import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import type { InfoPart } from '../service.ts';
 import type { SnapshotInfo } from '../snapshots.ts';
+import { clientsOf, type InfoClients } from './client-figures.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
+import type { EventCounts, SlowCalls, ThreadTraffic } from './stats.ts';
 
 export interface InfoServer {
   readonly mode: ServerMode;
@@ -33,18 +36,22 @@ export interface InfoServer {
   readonly configFile: string;
   readonly nodeVersion: string;
   readonly ioThreads: number;
+  /** Addresses for clients. A port of 0 and an empty path mean none. */
+  readonly listeners: {
+    readonly bind: readonly string[];
+    readonly port: number;
+    readonly tlsPort: number;
+    readonly unixPath: string;
+  };
+  readonly hasRedis8Forms: boolean;
 }
 
-export interface InfoClients {
-  readonly connected: number;
-  readonly maxClients: number;
-  /** Largest buffers of the open connections. */
-  readonly maxInputBuffer: number;
-  readonly maxOutputBuffer: number;
-  readonly blocked: number;
+export interface InfoThread extends Readonly<ThreadTraffic> {
+  readonly clients: number;
 }
 
 export interface InfoMemory extends MemoryFigures {
+  readonly peakAtMs: number;
   /** Removed keys whose memory waits to be freed, and those already freed. */
   readonly lazyFreeing: { readonly pending: number; readonly done: number };
   readonly systemBytes: number;
@@ -89,7 +96,12 @@ export interface InfoStats {
   readonly outputKbps: number;
   readonly rejectedConnections: number;
   readonly expiredKeys: number;
+  /** Expired keys that this node's search has found. */
+  readonly expiredKeysFound: number;
   readonly evictedKeys: number;
+  readonly evictedScripts: number;
+  readonly events: Readonly<EventCounts>;
+  readonly tracksHotKeys: boolean;
   readonly evictedClients: number;
   /** Channels and patterns that this node's clients are subscribed to. */
   readonly channels: number;
@@ -175,6 +187,9 @@ export interface InfoCommandStat {
   readonly usec: number;
   readonly rejected: number;
   readonly failed: number;
+  readonly slow: Readonly<SlowCalls> | undefined;
+  /** Limits in µs, each with the number of calls that took no longer. */
+  readonly steps: ReadonlyArray<readonly [us: number, calls: number]>;
 }
 
 export interface InfoDatabase {
@@ -189,6 +204,8 @@ export interface InfoSource {
   readonly clients: InfoClients;
   readonly memory: InfoMemory;
   readonly persistence: InfoPersistence;
+  /** The engine thread comes first. */
+  readonly threads: readonly InfoThread[];
   readonly stats: InfoStats;
   readonly cpu: InfoCpu;
   readonly raft: InfoRaft;
@@ -214,19 +231,17 @@ export interface InfoWriteStep {
 
 /** Gathers the figures. `session`: the client that asks; undefined for metrics. */
 export function infoSource(server: ServerHost, session?: SessionApi): InfoSource {
-  const { options, engine, stats, sessions } = server;
+  const { options, engine, stats } = server;
   const { values } = options.config;
   const facts = options.process();
-  const buffers = Array.from(sessions.values(), ({ info }) => ({
-    input: info.queryBufferBytes,
-    output: info.outputBufferBytes + info.outputListBytes,
-  }));
   return {
     server: {
       mode: server.roles.modeOf(session),
       isMaster: server.roles.isMaster,
       clusterEnabled: server.topology.clusterEnabled,
       ioThreads: values['io-threads'],
+      listeners: { bind: values.bind, port: values.port, tlsPort: values['tls-port'], unixPath: values.unixsocket },
+      hasRedis8Forms: engine.machine.settings['reply-forms'] === REDIS_8_FORMS,
       holdfastVersion: options.version,
       os: facts.os,
       archBits: 64,
@@ -241,13 +256,8 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
       configFile: options.config.file,
       nodeVersion: facts.nodeVersion,
     },
-    clients: {
-      connected: sessions.size,
-      maxClients: values.maxclients,
-      maxInputBuffer: buffers.reduce((most, { input }) => Math.max(most, input), 0),
-      maxOutputBuffer: buffers.reduce((most, { output }) => Math.max(most, output), 0),
-      blocked: server.blocked.size + server.pause.size,
-    },
+    clients: clientsOf(server),
+    threads: threadsOf(server),
     memory: memoryOf(server, facts),
     persistence: {
       // A node without a majority waits, though it may have nothing to load.
@@ -266,6 +276,15 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
     databases: databasesOf(server),
     features: server.services.flatMap(({ info = [] }) => info),
   };
+}
+
+function threadsOf({ options, sessions, stats }: ServerHost): InfoThread[] {
+  const owners = Array.from(sessions.values(), ({ socket }) => socket.ioThread ?? 0);
+  const count = options.config.values['io-threads'];
+  return Array.from({ length: count === 1 ? 1 : 1 + count }, (_, number) => ({
+    ...stats.ofThread(number),
+    clients: owners.filter((owner) => owner === number).length,
+  }));
 }
 
 function logOf({ group, snapshots }: ServerHost): InfoPersistence['log'] {
@@ -287,6 +306,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
   return {
     usedBytes,
     peakBytes: Math.max(server.memoryPeak, usedBytes),
+    peakAtMs: usedBytes > server.memoryPeak ? options.clock.wallMs() : server.memoryPeakAtMs,
     residentBytes: facts.rssBytes,
     reservedBytes: keyspace?.reservedBytes ?? 0,
     startupBytes: 0,
@@ -325,6 +345,10 @@ function statsOf(server: ServerHost): InfoStats {
     rejectedConnections: stats.rejectedConnections,
     expiredKeys: keyspace?.expiredKeys ?? 0,
     evictedKeys: keyspace?.evictedKeys ?? 0,
+    expiredKeysFound: server.expiry.foundKeys,
+    evictedScripts: engine.machine.scripting.scripts.evicted,
+    events: stats.events,
+    tracksHotKeys: server.watching.hotKeys.isActive,
     evictedClients: stats.evictedClients,
     channels: server.pubsub.local.size('channel'),
     patterns: server.pubsub.local.size('pattern'),
@@ -383,12 +407,14 @@ function poisonCommand({ command }: PoisonState, users: Users): string {
 }
 
 function commandsOf({ stats, table }: ServerHost): InfoCommandStat[] {
-  return Array.from(stats.byCommand, ([spec, { calls, usec, rejected, failed }]) => ({
+  return Array.from(stats.byCommand, ([spec, { calls, usec, rejected, failed, slow, histogram }]) => ({
     name: table.fullName(spec),
     calls,
     usec,
     rejected,
     failed,
+    slow,
+    steps: histogram?.steps(calls) ?? [],
   }));
 }
 

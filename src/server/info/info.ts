@@ -1,4 +1,4 @@
-// Writes INFO with the names and order of Redis 7.0. Programs read these fields by name, so they exist even for things
+// Writes INFO with the names and order of Redis 8.8. Programs read these fields by name, so they exist even for things
 // that Holdfast lacks (fork, AOF rewrite, replication backlog), with the value that Redis gives if there was none.
 // Fields not measured here are left out: docs/compatibility.md, info-fields.
 import { assert } from '../../base/assert.ts';
@@ -22,6 +22,7 @@ export function humanBytes(bytes: number): string {
 }
 
 const ratio = (a: number, b: number): string => (b > 0 ? a / b : 0).toFixed(2);
+const millis = (us: number): string => (us / 1000).toFixed(2);
 const flag = (value: boolean): number => (value ? 1 : 0);
 
 function serverSection({ server }: InfoSource): InfoField[] {
@@ -49,11 +50,22 @@ function serverSection({ server }: InfoSource): InfoField[] {
     ['executable', server.executable],
     ['config_file', server.configFile],
     ['io_threads_active', server.ioThreads > 1 ? 1 : 0],
+    ...listenerFields(server.listeners),
     ['holdfast_version', server.holdfastVersion],
     ['node_version', server.nodeVersion],
     ['member_data', 'yes'],
     ...tlsFields(server),
   ];
+}
+
+/** Numbers the listeners by their kind, as Redis does. */
+function listenerFields({ bind, port, tlsPort, unixPath }: InfoSource['server']['listeners']): InfoField[] {
+  const binds = bind.map((address) => `,bind=${address}`).join('');
+  const fields: InfoField[] = [];
+  if (port > 0) fields.push(['listener0', `name=tcp${binds},port=${port}`]);
+  if (unixPath !== '') fields.push(['listener1', `name=unix,bind=${unixPath}`]);
+  if (tlsPort > 0) fields.push(['listener2', `name=tls${binds},port=${tlsPort}`]);
+  return fields;
 }
 
 /** Uses Valkey's names. */
@@ -75,7 +87,13 @@ function clientsSection({ clients, stats }: InfoSource): InfoField[] {
     ['client_recent_max_output_buffer', clients.maxOutputBuffer],
     ['blocked_clients', clients.blocked],
     ['tracking_clients', stats.tracking.clients],
+    ['pubsub_clients', clients.subscribed],
+    ['watching_clients', clients.watching],
     ['clients_in_timeout_table', 0],
+    ['active_clients', clients.active],
+    ['total_watched_keys', clients.watchedKeys],
+    ['total_blocking_keys', clients.blockingKeys],
+    ['total_blocking_keys_on_nokey', clients.groupBlockingKeys],
   ];
 }
 
@@ -91,6 +109,7 @@ function memorySection({ memory }: InfoSource): InfoField[] {
     ['used_memory_rss_human', humanBytes(memory.residentBytes)],
     ['used_memory_peak', peak],
     ['used_memory_peak_human', humanBytes(peak)],
+    ['used_memory_peak_time', Math.floor(memory.peakAtMs / 1000)],
     ['used_memory_peak_perc', `${ratio(memory.usedBytes * 100, peak)}%`],
     ['used_memory_overhead', memory.overheadBytes],
     ['used_memory_startup', memory.startupBytes],
@@ -99,6 +118,7 @@ function memorySection({ memory }: InfoSource): InfoField[] {
     ['allocator_allocated', memory.usedBytes],
     ['allocator_active', memory.reservedBytes],
     ['allocator_resident', memory.reservedBytes],
+    ['allocator_muzzy', 0],
     ['total_system_memory', memory.systemBytes],
     ['total_system_memory_human', humanBytes(memory.systemBytes)],
     ['used_memory_lua', 0],
@@ -131,11 +151,15 @@ function memorySection({ memory }: InfoSource): InfoField[] {
     ['mem_not_counted_for_evict', 0],
     ['mem_replication_backlog', 0],
     ['mem_total_replication_buffers', 0],
+    ['mem_replica_full_sync_buffer', 0],
     ['mem_clients_slaves', 0],
     ['mem_clients_normal', memory.clientBytes],
+    ['mem_clients_normal_shared', 0],
+    ['mem_clients_normal_unshared', 0],
     ['mem_cluster_links', 0],
     ['mem_aof_buffer', memory.logBufferBytes],
     ['mem_allocator', 'holdfast'],
+    ['mem_overhead_db_hashtable_rehashing', 0],
     ['lazyfree_pending_objects', memory.lazyFreeing.pending],
     ['lazyfreed_objects', memory.lazyFreeing.done],
   ];
@@ -192,7 +216,16 @@ function persistenceSection({ persistence, memory }: InfoSource): InfoField[] {
   ];
 }
 
-function statsSection({ stats }: InfoSource): InfoField[] {
+function threadsSection({ threads }: InfoSource): InfoField[] {
+  return threads.map(({ clients, reads, writes }, i) => [
+    `io_thread_${i}`,
+    `clients=${clients},reads=${reads},writes=${writes}`,
+  ]);
+}
+
+function statsSection({ stats, threads }: InfoSource): InfoField[] {
+  const { events } = stats;
+  const ioThreads = threads.slice(1);
   return [
     ['total_connections_received', stats.connectionsReceived],
     ['total_commands_processed', stats.commandsProcessed],
@@ -206,8 +239,10 @@ function statsSection({ stats }: InfoSource): InfoField[] {
     ['sync_partial_ok', 0],
     ['sync_partial_err', 0],
     ['expired_keys', stats.expiredKeys],
+    ['expired_keys_active', stats.expiredKeysFound],
     ['evicted_keys', stats.evictedKeys],
     ['evicted_clients', stats.evictedClients],
+    ['evicted_scripts', stats.evictedScripts],
     ['keyspace_hits', stats.keyspaceHits],
     ['keyspace_misses', stats.keyspaceMisses],
     ['pubsub_channels', stats.channels],
@@ -225,10 +260,26 @@ function statsSection({ stats }: InfoSource): InfoField[] {
     ['dump_payload_sanitizations', 0],
     ['total_reads_processed', stats.readsProcessed],
     ['total_writes_processed', stats.writesProcessed],
-    ['io_threaded_reads_processed', 0],
-    ['io_threaded_writes_processed', 0],
+    ['io_threaded_reads_processed', ioThreads.reduce((sum, { reads }) => sum + reads, 0)],
+    ['io_threaded_writes_processed', ioThreads.reduce((sum, { writes }) => sum + writes, 0)],
+    ['io_threaded_total_prefetch_batches', 0],
+    ['io_threaded_total_prefetch_entries', 0],
+    ['client_query_buffer_limit_disconnections', events.inputLimitCloses],
+    ['client_output_buffer_limit_disconnections', events.outputLimitCloses],
     ['reply_buffer_shrinks', 0],
     ['reply_buffer_expands', 0],
+    ['avg_pipeline_length_sum', stats.commandsProcessed],
+    ['avg_pipeline_length_cnt', events.pipelines],
+    ['avg_pipeline_length', ratio(stats.commandsProcessed, events.pipelines)],
+    ['slowlog_commands_count', events.slow.count],
+    ['slowlog_commands_time_ms_max', millis(events.slow.longestUs)],
+    ['slowlog_commands_time_ms_sum', millis(events.slow.sumUs)],
+    ['acl_access_denied_auth', events.denied.auth],
+    ['acl_access_denied_cmd', events.denied.command],
+    ['acl_access_denied_key', events.denied.key],
+    ['acl_access_denied_channel', events.denied.channel],
+    ['acl_access_denied_tls_cert', 0],
+    ['acl_access_denied_db', events.denied.database],
     ['engine_stall_max_ms', stats.engineStallMsMax.toFixed(2)],
     ['consensus_stall_max_ms', stats.consensusStallMsMax.toFixed(2)],
   ];
@@ -324,12 +375,15 @@ function cpuSection({ cpu }: InfoSource): InfoField[] {
 /** Replaces characters that would break the lines and fields of INFO. */
 const safeName = (name: string): string => name.replace(/[#:\n\r]/g, '_');
 
-function commandStatsSection({ commands }: InfoSource): InfoField[] {
+function commandStatsSection({ commands, server }: InfoSource): InfoField[] {
   return commands
     .filter(({ calls, rejected, failed }) => calls + rejected + failed > 0)
-    .map(({ name, calls, usec, rejected, failed }) => [
+    .map(({ name, calls, usec, rejected, failed, slow }) => [
       `cmdstat_${safeName(name)}`,
-      `calls=${calls},usec=${Math.round(usec)},usec_per_call=${ratio(usec, calls)},rejected_calls=${rejected},failed_calls=${failed}`,
+      `calls=${calls},usec=${Math.round(usec)},usec_per_call=${ratio(usec, calls)},rejected_calls=${rejected},failed_calls=${failed}` +
+        (slow !== undefined && server.hasRedis8Forms
+          ? `,slowlog_count=${slow.count},slowlog_time_ms_sum=${millis(slow.sumUs)},slowlog_time_ms_max=${millis(slow.longestUs)}`
+          : ''),
     ]);
 }
 
@@ -337,6 +391,19 @@ function errorStatsSection({ errors }: InfoSource): InfoField[] {
   return [...errors]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, count]) => [`errorstat_${safeName(name)}`, `count=${count}`]);
+}
+
+const PERCENTILES = [50, 99, 99.9];
+
+/** Shows each percentile as the upper limit of its step in LATENCY HISTOGRAM. */
+function latencyStatsSection({ commands }: InfoSource): InfoField[] {
+  return commands
+    .filter(({ steps }) => steps.length > 0)
+    .map(({ name, calls, steps }) => {
+      const usAt = (percent: number): number => steps.find(([, within]) => within * 100 >= calls * percent)![0];
+      const values = PERCENTILES.map((percent) => `p${percent}=${usAt(percent).toFixed(3)}`);
+      return [`latency_percentiles_usec_${safeName(name)}`, values.join(',')];
+    });
 }
 
 function keyspaceSection({ databases }: InfoSource): InfoField[] {
@@ -372,13 +439,21 @@ const SECTIONS: readonly Section[] = [
   { name: 'clients', title: 'Clients', byDefault: true, fields: clientsSection },
   { name: 'memory', title: 'Memory', byDefault: true, fields: memorySection },
   { name: 'persistence', title: 'Persistence', byDefault: true, fields: persistenceSection },
+  { name: 'threads', title: 'Threads', byDefault: true, fields: threadsSection },
   { name: 'stats', title: 'Stats', byDefault: true, fields: statsSection },
   { name: 'replication', title: 'Replication', byDefault: true, fields: replicationSection },
   { name: 'raft', title: 'Raft', byDefault: true, fields: raftSection },
   { name: 'cpu', title: 'CPU', byDefault: true, fields: cpuSection },
+  {
+    name: 'hotkeys',
+    title: 'Hotkeys',
+    byDefault: true,
+    fields: ({ stats }) => [['hotkeys-tracking-active', flag(stats.tracksHotKeys)]],
+  },
   { name: 'modules', title: 'Modules', byDefault: true, fields: () => [] },
   { name: 'commandstats', title: 'Commandstats', byDefault: false, fields: commandStatsSection },
   { name: 'errorstats', title: 'Errorstats', byDefault: true, fields: errorStatsSection },
+  { name: 'latencystats', title: 'Latencystats', byDefault: false, fields: latencyStatsSection },
   {
     name: 'cluster',
     title: 'Cluster',

@@ -42,6 +42,36 @@ class Histogram {
   }
 }
 
+/** Calls that went into the slow log. */
+export class SlowCalls {
+  count = 0;
+  sumUs = 0;
+  longestUs = 0;
+
+  add(us: number): void {
+    this.count++;
+    this.sumUs += us;
+    this.longestUs = Math.max(this.longestUs, us);
+  }
+}
+
+export class EventCounts {
+  /** Runs of one client's commands that were dispatched together. */
+  pipelines = 0;
+  /** Clients that were closed for client-query-buffer-limit, and for client-output-buffer-limit. */
+  inputLimitCloses = 0;
+  outputLimitCloses = 0;
+  readonly slow = new SlowCalls();
+  /** Refusals by their reason in ACL LOG. */
+  readonly denied = { auth: 0, command: 0, key: 0, channel: 0, database: 0 };
+}
+
+/** Reads from one thread's sockets, and writes to them. */
+export interface ThreadTraffic {
+  reads: number;
+  writes: number;
+}
+
 export class CommandStat {
   calls = 0;
   usec = 0;
@@ -50,6 +80,7 @@ export class CommandStat {
   /** True if every call must be timed (command-watch.ts). */
   isTimed = false;
   histogram: Histogram | undefined;
+  slow: SlowCalls | undefined;
 
   /** Returns whether to time the next call. Reading the clock costs time. */
   get timesNext(): boolean {
@@ -70,7 +101,7 @@ export class CommandStat {
   /** Keeps the object, since calls under way refer to it. */
   reset(): void {
     this.calls = this.usec = this.rejected = this.failed = 0;
-    this.histogram = undefined;
+    this.histogram = this.slow = undefined;
   }
 }
 
@@ -120,6 +151,8 @@ export class Stats {
   /** Error replies by their first word. Scripts choose their errors freely, so length and number are limited. */
   readonly errorCodes = new Map<string, number>();
   readonly #byCommand = new Map<CommandDeclaration, CommandStat>();
+  events = new EventCounts();
+  readonly #byThread = new Map<number, ThreadTraffic>();
   readonly crossSlot = new CrossSlotCounts();
   readonly commandRate = new Rate();
   readonly inputRate = new Rate();
@@ -152,6 +185,17 @@ export class Stats {
     const stat = this.ofCommand(command);
     if (outcome === 'rejected') stat.rejected++;
     else stat.count(-1, outcome === 'failed');
+  }
+
+  countSlow(command: CommandDeclaration, us: number): void {
+    this.events.slow.add(us);
+    (this.ofCommand(command).slow ??= new SlowCalls()).add(us);
+  }
+
+  ofThread(number: number): ThreadTraffic {
+    let traffic = this.#byThread.get(number);
+    if (traffic === undefined) this.#byThread.set(number, (traffic = { reads: 0, writes: 0 }));
+    return traffic;
   }
 
   ofCommand(spec: CommandDeclaration): CommandStat {
@@ -189,6 +233,8 @@ export class Stats {
     this.evictedClients = 0;
     this.evictions = 0;
     this.expiredReads = 0;
+    this.events = new EventCounts();
+    for (const traffic of this.#byThread.values()) traffic.reads = traffic.writes = 0;
     this.errorCodes.clear();
     this.crossSlot.counts.clear();
     for (const stat of this.#byCommand.values()) stat.reset();

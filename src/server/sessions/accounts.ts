@@ -11,6 +11,7 @@ import { randomHex } from '../../base/interfaces/entropy.ts';
 import type { AccountApi, Denied, RefusedEntry, UserFileApi, Where } from '../../commands/acl/api.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databases.ts';
+import { scopeIn } from '../../commands/acl/denials.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
 import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
 import { LINK_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
@@ -39,6 +40,7 @@ type Host = Pick<
   | 'pubsub'
   | 'resumeSoon'
   | 'sessions'
+  | 'stats'
   | 'table'
 >;
 
@@ -245,9 +247,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   /** Returns the circumstances of the connection's next command, which a queued SELECT changes. */
   scopeOf({ db, transaction }: SessionView): Scope {
-    const { machine } = this.#server.engine;
-    const databases = machine.bootstrapped ? machine.keyspace.databases : 0;
-    return { machineVersion: machine.version, db: transaction.selectedDb ?? db, databases };
+    return scopeIn(this.#server.engine.machine, transaction.selectedDb ?? db);
   }
 
   /**
@@ -277,8 +277,10 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   }
 
   #note(session: SessionApi, denial: Omit<Denial, 'client'>): void {
+    this.#server.stats.events.denied[denial.reason]++;
+    const { hasRedis8Forms } = scopeIn(this.#server.engine.machine, session.db);
     this.#refused.add(
-      { ...denial, client: clientLine(session.info) },
+      { ...denial, client: clientLine(session.info, hasRedis8Forms) },
       this.#server.monotonicMs(),
       this.#server.options.clock.wallMs(),
     );
@@ -328,7 +330,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   replaced(): void {
     for (const session of this.#server.sessions.values())
-      if (session.account !== this.#users.default && !session.isLink) this.#end(session);
+      if (session.account !== this.#users.find(session.account.name) && !session.isLink) this.#end(session);
   }
 
   /** Ends a connection after the reply to the command that caused this. */

@@ -58,6 +58,10 @@ export class BlockedReads implements KeyChanges {
     return this.#all.size;
   }
 
+  get byKey(): ReadonlyMap<string, unknown> {
+    return this.#byKey;
+  }
+
   has(session: number): boolean {
     return this.#all.has(session);
   }

@@ -29,8 +29,10 @@ export function memoryOf(
 export function clientInfo(session: SessionView, server: Host): ClientInfo {
   const { transaction, decoder, socket, unsentBytes } = session;
   const nowMs = server.monotonicMs();
+  const isRunning = server.local.runningSession === session;
+  const unanswered = Math.max(session.order.pendingWrites, Number(server.blocked.has(session.id)));
   // The running command still counts as buffered, as in Redis.
-  const runningBytes = server.local.runningSession === session ? decoder.commandEnd - decoder.commandStart : 0;
+  const runningBytes = isRunning ? decoder.commandEnd - decoder.commandStart : 0;
   const { pubsub } = server;
   const isSubscribed = pubsub.isSubscribed(session);
   const tracked = server.tracking.of(session);
@@ -69,6 +71,9 @@ export function clientInfo(session: SessionView, server: Host): ClientInfo {
     channels: pubsub.local.of(session, 'channel').size,
     patterns: pubsub.local.of(session, 'pattern').size,
     shardChannels: pubsub.local.of(session, 'shard').size,
+    ioThread: socket.ioThread ?? 0,
+    traffic: session.traffic,
+    commandsDone: session.traffic.commands - unanswered - transaction.count - Number(isRunning),
     redirect: tracked?.redirect ?? -1,
   };
 }

@@ -57,6 +57,7 @@ export class ClientMemory {
     // Most connections have nothing unsent.
     if (bytes === 0 && session.overSoftLimitSinceMs === 0) return false;
     if (!this.#server.isOverOutputLimit(session, bytes)) return false;
+    if (!session.closing) this.#server.stats.events.outputLimitCloses++;
     this.#server.log.warn(
       { client: socket.remoteAddr, id, bytes },
       'closing a client that exceeded client-output-buffer-limit',

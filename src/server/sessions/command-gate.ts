@@ -1,4 +1,5 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
+import { REDIS_8_FORMS } from '../../base/replicated-settings.ts';
 import { denialOf } from '../../commands/acl/denials.ts';
 import { otherDatabaseError, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -33,7 +34,7 @@ export class CommandGate {
       const turnedAway = this.#admission.check(session, spec);
       if (turnedAway !== undefined) return turnedAway;
     }
-    if (spec === undefined) return this.#admission.closesForHttp(session, args) ? '' : table.unknownError(args);
+    if (spec === undefined) return this.#admission.closesForHttp(session, args) ? '' : this.#unknownError(args);
     return (
       table.argumentsError(spec, args) ??
       (session.authenticated && session.account.isFree ? undefined : this.#rightsRefusal(session, spec, args)) ??
@@ -43,6 +44,11 @@ export class CommandGate {
       this.#server.engine.machine.role.refusalOf(spec) ??
       (spec.class === 'read' ? undefined : this.#changeRefusal(session, spec, args))
     );
+  }
+
+  #unknownError(args: Args): string {
+    const { engine, table } = this.#server;
+    return table.unknownError(args, engine.machine.settings['reply-forms'] === REDIS_8_FORMS);
   }
 
   #checkRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
@@ -66,7 +72,7 @@ export class CommandGate {
     const { transaction } = session;
     const invalid = wrapper.idError(args.bytes, idStart, idEnd);
     if (invalid !== undefined) return invalid;
-    if (spec === undefined) return table.unknownError(args);
+    if (spec === undefined) return this.#unknownError(args);
     let error = table.argumentsError(spec, args);
     if (spec.name !== 'exec')
       error ??= transaction.active ? wrapper.inMultiError : wrapper.innerError(spec, table.fullName(spec), args, false);
@@ -117,7 +123,7 @@ export class CommandGate {
 
   #nodeRefusal(spec: CommandSpec, args: Args): string | undefined {
     const { engine, group, table, topology } = this.#server;
-    const elsewhere = topology.clusterEnabled ? otherDatabaseError(spec, args) : undefined;
+    const elsewhere = topology.clusterEnabled ? otherDatabaseError(spec, args, engine.machine.settings) : undefined;
     if (elsewhere !== undefined) return elsewhere;
     if ((engine.loading || group.poison.isStopped) && !this.#runsWhileLoading(spec)) return this.#loadingError;
     if ((spec.machineVersion ?? 0) > engine.machine.version)

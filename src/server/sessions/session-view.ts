@@ -1,7 +1,7 @@
 // A client's connection, as the server's parts see it. session.ts implements it; the parts do not import that.
 import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { User } from '../../commands/acl/user.ts';
-import type { SessionApi } from '../../commands/api.ts';
+import type { ClientTraffic, SessionApi } from '../../commands/api.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { CommandSource } from '../../resp/decoder.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -19,6 +19,7 @@ export interface SessionView extends SessionApi, HasModes {
   readonly decoder: CommandSource;
   readonly order: ReplyOrder;
   readonly transaction: Transaction;
+  readonly traffic: Readonly<ClientTraffic>;
   readonly createdMs: number;
   lastActiveMs: number;
   /** The default user before the login. */

@@ -13,7 +13,14 @@ import type { ClientSocket } from '../../base/interfaces/client-listener.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { User } from '../../commands/acl/user.ts';
 import { LINK_USER } from '../../commands/acl/users.ts';
-import type { ClientInfo, MaintenanceWish, ReadConsistency, ReplyMode, SessionApi } from '../../commands/api.ts';
+import type {
+  ClientInfo,
+  ClientTraffic,
+  MaintenanceWish,
+  ReadConsistency,
+  ReplyMode,
+  SessionApi,
+} from '../../commands/api.ts';
 import type { CommandSpec, Wrapper } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { type RecordBuilder, RecordKind } from '../../engine/machine/record-codec.ts';
@@ -25,6 +32,7 @@ import { type ReplySocket, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
 import { mayCrossSlots } from '../info/cross-slot.ts';
+import type { ThreadTraffic } from '../info/stats.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
@@ -57,6 +65,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   readonly #output: ReplySocket;
   readonly #server: ServerHost;
   #args = new Args();
+  readonly traffic: ClientTraffic = { inputBytes: 0, outputBytes: 0, reads: 0, commands: 0, pipelines: 0 };
+  readonly #threadTraffic: ThreadTraffic;
   readonly createdMs: number;
   lastActiveMs: number;
   authenticated: boolean;
@@ -114,6 +124,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.#runner = new TransactionRunner(this, server, this.order, this.#reads);
     this.id = id;
     this.socket = socket;
+    this.#threadTraffic = server.stats.ofThread(socket.ioThread ?? 0);
     this.writer = this.newWriter();
     const translator = server.protocolOf(socket)?.connect(this);
     this.decoder = translator ?? server.newDecoder();
@@ -139,6 +150,9 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
   data(chunk: Uint8Array): void {
     if (this.closing) return;
     this.lastActiveMs = this.#server.monotonicMs();
+    this.traffic.inputBytes += chunk.length;
+    this.traffic.reads++;
+    this.#threadTraffic.reads++;
     // A step of a move wraps values of the largest size in one argument.
     const { settings } = this.#server.engine.machine;
     this.decoder.bulkBytesMax = this.isLink ? RECORD_BYTES_MAX : settings['proto-max-bulk-len'];
@@ -166,6 +180,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.#processing = true;
     this.#reads.requireAdmission();
     const outputRoom = this.outputAllowance - this.socket.bufferedBytes;
+    const acceptedBefore = this.traffic.commands;
     let commands = 0;
     try {
       while (!this.closing && !this.#deferred && !this.#closeWhenAnswered) {
@@ -191,6 +206,10 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
       }
     } finally {
       this.#processing = false;
+    }
+    if (this.traffic.commands > acceptedBefore) {
+      this.traffic.pipelines++;
+      this.#server.stats.events.pipelines++;
     }
     if (this.closing) return;
     this.decoder.detach();
@@ -233,6 +252,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (this.#inputFailed) return;
     this.#inputFailed = true;
     if (decoder.errorKind === 'queryBufferLimit') {
+      this.#server.stats.events.inputLimitCloses++;
       this.#server.log.warn(
         { client: this.socket.remoteAddr, id: this.id },
         'closing a client that exceeded client-query-buffer-limit',
@@ -368,6 +388,7 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     this.lastSpec = spec;
     if (this.maintenance !== undefined) this.#server.moves.beforeReply(this, spec);
     stats.commands++;
+    this.traffic.commands++;
     if (this.transaction.active || mayCrossSlots(spec)) stats.crossSlot.accepted(spec, args, this.transaction);
   }
 
@@ -612,6 +633,8 @@ export class Session implements SessionApi, ReplyOrderHost, WaitingReadsHost {
     if (this.writer.pendingBytes > 0) {
       const bytes = this.writer.pendingBytes;
       this.#server.stats.countWrite(bytes);
+      this.traffic.outputBytes += bytes;
+      this.#threadTraffic.writes++;
       this.writer.sendTo(this.#output);
       if (this.socket.bufferedBytes > 0) this.#server.clientMemory.grew(bytes);
       if (this.#server.clientMemory.closesForOutput(this)) return;

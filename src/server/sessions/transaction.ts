@@ -94,6 +94,10 @@ export class Transaction {
     return this.#specs[0]?.name === 'imported';
   }
 
+  get watchedNames(): ReadonlySet<string> {
+    return this.#watchedNames;
+  }
+
   get watchedCount(): number {
     return this.#watched.length;
   }

@@ -38,6 +38,7 @@ export class IoThreads implements Sockets {
 
   private constructor(threads: readonly Thread[], keepAliveSeconds: number) {
     this.#threads = threads;
+    for (const [i, thread] of threads.entries()) thread.number = i + 1;
     this.keepAliveSeconds = keepAliveSeconds;
   }
 
@@ -86,6 +87,8 @@ interface Shared {
 
 /** I/O thread, as the engine thread sees it. */
 class Thread {
+  /** Number in CLIENT LIST and INFO, which IoThreads gives. */
+  number = 0;
   readonly #ways: ClientSocketsOptions;
   readonly #client: ClientEvents;
   readonly #events: FrameReader;
@@ -320,6 +323,7 @@ class ThreadSocket implements ClientSocket {
   readonly isUnix: boolean;
   readonly isLoopback: boolean;
   readonly isTls = false;
+  readonly ioThread: number;
   closing = false;
   readonly #thread: Thread;
   #isClosed = false;
@@ -342,6 +346,7 @@ class ThreadSocket implements ClientSocket {
     { remoteAddr, localAddr, fd, isUnix, isLoopback }: SocketFacts,
   ) {
     this.#thread = thread;
+    this.ioThread = thread.number;
     this.number = number;
     this.id = id;
     this.slot = slot;

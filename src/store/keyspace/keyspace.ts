@@ -313,6 +313,10 @@ export class Keyspace {
     records.setClock(h, access.touched(records.clock(h)));
   }
 
+  accessClock(h: Handle): number {
+    return this.#internals.records.clock(h);
+  }
+
   idleMs(h: Handle): number {
     return this.#internals.access.idleMs(this.#internals.records.clock(h));
   }

@@ -1,8 +1,9 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import {
   ReplicatedSettings,
   REPLICATED_SETTING_NAMES,
+  REPLY_FORMS,
   isReplicatedSettingValue,
   replicatedSettingOf,
 } from '../../../src/base/replicated-settings.ts';
@@ -17,7 +18,8 @@ import {
   peerPortOf,
 } from '../../../src/server/config/directives.ts';
 import { relationMistakes } from '../../../src/server/config/relations.ts';
-import { Oracle, oracleMissing } from '../../commands/oracle.ts';
+import { besideBoth } from '../../commands/beside-redis.ts';
+import { AS_REDIS_8 } from '../../commands/dialects.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { MemoryFiles } from '../memory-files.ts';
 
@@ -348,6 +350,7 @@ describe('CONFIG REWRITE', () => {
         ...config.values,
         ...settings,
         maxmemory: config.maxmemory,
+        'reply-forms': REPLY_FORMS[settings['reply-forms']],
         'maxmemory-policy': config.maxmemoryPolicy,
         'maxmemory-samples': config.maxmemorySamples,
       });
@@ -399,13 +402,7 @@ describe('the example', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)('answers match those of redis-server', () => {
-  let redis: Oracle;
-  beforeAll(async () => {
-    redis = await Oracle.start();
-  });
-  afterAll(() => redis.stop());
-
+besideBoth('CONFIG', [], (redis, dialect) => {
   /** Redis has these, and Holdfast has another default on purpose. */
   const OTHER_DEFAULTS = [
     'aof-use-rdb-preamble',
@@ -427,7 +424,7 @@ describe.skipIf(oracleMissing !== undefined)('answers match those of redis-serve
     for (const [name, text] of Object.entries(get('*'))) {
       if (OTHER_DEFAULTS.includes(name)) continue;
       const theirs = /^\*2\r\n\$\d+\r\n[^\r]+\r\n\$\d+\r\n([^\r]*)\r\n$/.exec(
-        await redis.one('config', 'get', name),
+        await redis().one('config', 'get', name),
       )?.[1];
       if (theirs !== undefined) expect([name, text]).toEqual([name, theirs]);
     }
@@ -460,8 +457,17 @@ describe.skipIf(oracleMissing !== undefined)('answers match those of redis-serve
     ['loglevel', 'x'],
   ];
   test.each(same.map((words) => [words.join(' '), words] as const))('CONFIG SET %s', async (_name, words) => {
-    const ours = node().set(...words);
-    const theirs = await redis.one('config', 'set', ...words);
+    // The level `nothing` came after Redis 7.0.
+    const ours =
+      dialect === AS_REDIS_8
+        ? node().set(...words)
+        : node()
+            .set(...words)
+            ?.replace(', nothing', '');
+    // Holdfast has no LRM policies, and still takes more than 64 samples.
+    const theirs = (await redis().one('config', 'set', ...words))
+      .replace(/ (?:volatile|allkeys)-lrm,/g, '')
+      .replace('1 and 64 ', '1 and 2147483647 ');
     // Our whole numbers end at 2^53 − 1, Redis's at 2^63 − 1.
     expect(`-${ours}\r\n`.replace('9007199254740991', 'MAX')).toBe(theirs.replace('9223372036854775807', 'MAX'));
   });

@@ -1,11 +1,13 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/engine/machine/machine.ts';
 import { shardsFields } from '../../../src/features/shards/server/info.ts';
 import { ALONE } from '../../../src/features/standby/machine/state.ts';
 import { standbyFields } from '../../../src/features/standby/server/info.ts';
 import type { InfoSource } from '../../../src/server/info/info-source.ts';
 import { buildInfo, humanBytes } from '../../../src/server/info/info.ts';
-import { Oracle, oracleMissing } from '../../commands/oracle.ts';
+import { EventCounts } from '../../../src/server/info/stats.ts';
+import { besideBoth } from '../../commands/beside-redis.ts';
+import { AS_REDIS_8 } from '../../commands/dialects.ts';
 
 const SNAPSHOTS = {
   lastSaveMs: 1_600_000_000_999,
@@ -28,6 +30,8 @@ const source: InfoSource = {
     isMaster: true,
     clusterEnabled: false,
     ioThreads: 1,
+    listeners: { bind: ['*', '-::*'], port: 6379, tlsPort: 6380, unixPath: '' },
+    hasRedis8Forms: false,
     holdfastVersion: '0.1.0',
     os: 'Linux 6.1 x86_64',
     archBits: 64,
@@ -42,10 +46,27 @@ const source: InfoSource = {
     configFile: '/etc/holdfast.conf',
     nodeVersion: '20.20.0',
   },
-  clients: { connected: 2, maxClients: 10_000, maxInputBuffer: 1, maxOutputBuffer: 2, blocked: 0 },
+  clients: {
+    connected: 2,
+    maxClients: 10_000,
+    maxInputBuffer: 1,
+    maxOutputBuffer: 2,
+    blocked: 0,
+    subscribed: 0,
+    watching: 0,
+    active: 1,
+    watchedKeys: 0,
+    blockingKeys: 0,
+    groupBlockingKeys: 0,
+  },
+  threads: [
+    { clients: 1, reads: 2, writes: 3 },
+    { clients: 1, reads: 10, writes: 11 },
+  ],
   memory: {
     usedBytes: 1_500_000,
     peakBytes: 1_000_000,
+    peakAtMs: 1_700_000_000_000,
     residentBytes: 3_000_000,
     reservedBytes: 2_000_000,
     startupBytes: 500_000,
@@ -75,7 +96,11 @@ const source: InfoSource = {
     outputKbps: 2,
     rejectedConnections: 0,
     expiredKeys: 7,
+    expiredKeysFound: 3,
     evictedKeys: 8,
+    evictedScripts: 0,
+    events: new EventCounts(),
+    tracksHotKeys: false,
     evictedClients: 0,
     channels: 15,
     patterns: 16,
@@ -143,8 +168,20 @@ const source: InfoSource = {
     ['ERR', 5],
   ]),
   commands: [
-    { name: 'get', calls: 4, usec: 10, rejected: 0, failed: 1 },
-    { name: 'set', calls: 0, usec: 0, rejected: 0, failed: 0 },
+    {
+      name: 'get',
+      calls: 4,
+      usec: 10,
+      rejected: 0,
+      failed: 1,
+      slow: undefined,
+      steps: [
+        [1, 1],
+        [2, 3],
+        [8, 4],
+      ],
+    },
+    { name: 'set', calls: 0, usec: 0, rejected: 0, failed: 0, slow: undefined, steps: [] },
   ],
   databases: [
     { number: 0, keys: 3, expires: 1, averageTtlMs: 1000.4 },
@@ -160,15 +197,27 @@ const DEFAULT = [
   'Clients',
   'Memory',
   'Persistence',
+  'Threads',
   'Stats',
   'Replication',
   'Raft',
   'Following',
   'CPU',
+  'Hotkeys',
   'Modules',
   'Errorstats',
   'Cluster',
   'Keyspace',
+];
+const ALL = [
+  ...DEFAULT.slice(0, 12),
+  'Commandstats',
+  'Errorstats',
+  'Latencystats',
+  'Cluster',
+  'Shards',
+  'Keyspace',
+  'Writelatency',
 ];
 
 describe('sections', () => {
@@ -182,16 +231,10 @@ describe('sections', () => {
     [['commandstats'], ['Commandstats']],
     [
       ['default', 'COMMANDSTATS'],
-      [...DEFAULT.slice(0, 10), 'Commandstats', ...DEFAULT.slice(10)],
+      [...DEFAULT.slice(0, 12), 'Commandstats', ...DEFAULT.slice(12)],
     ],
-    [
-      ['all'],
-      [...DEFAULT.slice(0, 10), 'Commandstats', ...DEFAULT.slice(10, 12), 'Shards', 'Keyspace', 'Writelatency'],
-    ],
-    [
-      ['everything'],
-      [...DEFAULT.slice(0, 10), 'Commandstats', ...DEFAULT.slice(10, 12), 'Shards', 'Keyspace', 'Writelatency'],
-    ],
+    [['all'], ALL],
+    [['everything'], ALL],
     [['nonsense'], []],
     [['nonsense', 'raft'], ['Raft']],
   ])('%j', (sections, expected) => {
@@ -331,6 +374,9 @@ describe('fields', () => {
     expect(field(text, 'cmdstat_get')).toBe('calls=4,usec=10,usec_per_call=2.50,rejected_calls=0,failed_calls=1');
     expect(field(text, 'cmdstat_set')).toBeUndefined();
     expect(text.indexOf('errorstat_ERR')).toBeLessThan(text.indexOf('errorstat_WRONGTYPE'));
+    expect(field(text, 'latency_percentiles_usec_get')).toBe('p50=2.000,p99=8.000,p99.9=8.000');
+    expect(field(text, 'listener2')).toBe('name=tls,bind=*,bind=-::*,port=6380');
+    expect(field(text, 'io_threaded_reads_processed')).toBe('10');
     expect(field(text, 'db1')).toBeUndefined();
     expect(field(text, 'write_fsync')).toBe('entries=3,mean=100.3,p50=90.0,p99=400.0,share=0.500');
   });
@@ -346,25 +392,22 @@ describe('fields', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)('answers match those of redis-server', () => {
-  let redis: Oracle;
-  beforeAll(async () => {
-    redis = await Oracle.start();
-  });
-  afterAll(() => redis.stop());
-
+besideBoth('INFO', [], (redis, dialect) => {
   /** Not measured here. docs/compatibility.md names them. */
   const MISSING =
     /^(atomicvar_api|gcc_version|active_defrag_\w+|(total|current)_active_defrag_time|rdb_saves|rdb_last_load_\w+|\w+_repl_(in|out)put_bytes|instantaneous_\w+_repl_kbps|expired_stale_perc|expired_time_cap_reached_count|expire_cycle_cpu_milliseconds|(total|current)_eviction_exceeded_time|used_cpu_\w+_main_thread)$/;
+  const MISSING_NEWER =
+    /eventloop_|^(?:expired_subkeys|mem_cluster_slot_migration_|rdb_saves_|total_client_processing_events$|module$)/;
+  const isMissing = (name: string): boolean => MISSING.test(name) || MISSING_NEWER.test(name);
 
   test('the same sections and fields in the same order, ours behind and between', async () => {
-    const theirs = await redis.one('info', 'everything');
+    const theirs = await redis().one('info', 'everything');
     const ours = buildInfo({ ...source, errors: new Map(), commands: [], databases: [] }, ['everything']);
     const common = (list: string[], other: string[]): string[] => list.filter((one) => other.includes(one));
-    expect(common(titles(ours), titles(theirs))).toEqual(common(titles(theirs), titles(ours)));
+    expect(common(titles(ours), titles(theirs))).toEqual(titles(theirs).filter((title) => title !== 'Keysizes'));
     const names = (text: string): string[] =>
       [...text.matchAll(/^([a-z0-9_]+):/gm)].map((match) => match[1]!).filter((name) => !name.startsWith('cmdstat_'));
-    expect(common(names(ours), names(theirs))).toEqual(names(theirs).filter((name) => !MISSING.test(name)));
-    expect(names(theirs).filter((name) => MISSING.test(name))).toHaveLength(23);
+    expect(common(names(ours), names(theirs))).toEqual(names(theirs).filter((name) => !isMissing(name)));
+    expect(names(theirs).filter(isMissing)).toHaveLength(dialect === AS_REDIS_8 ? 37 : 23);
   });
 });

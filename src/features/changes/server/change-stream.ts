@@ -14,6 +14,7 @@ import { crc32Hex } from '../../../base/crc32.ts';
 import { errorText } from '../../../base/errors.ts';
 import type { Timer } from '../../../base/interfaces/clock.ts';
 import { isBefore, isSamePlace, type LogPlace } from '../../../base/log-place.ts';
+import { denialText, scopeOf } from '../../../commands/acl/denials.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { Errors } from '../../../commands/errors.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -199,12 +200,13 @@ export class ChangeStream implements ChangesApi {
   }
 
   /** Returns false if the call must wait. */
-  #answer({ machineVersion, reply, user }: CommandContext, call: Call): boolean {
+  #answer(context: CommandContext, call: Call): boolean {
+    const { machineVersion, reply, user } = context;
     const { place } = this.#server.engine.machine;
     // Rights are judged anew after a wait.
     const selectors = user?.rights(this.#server.table, machineVersion).selectorsAllowing('holdfast|changes');
-    if (selectors?.length === 0) {
-      reply.error("NOPERM this user has no permissions to run the 'holdfast|changes' command");
+    if (user !== undefined && selectors?.length === 0) {
+      reply.error(denialText(user.name, 'holdfast|changes', 'command', 'toplevel', scopeOf(context)));
       return true;
     }
     const picked = new PickedChanges(call.query, selectors);

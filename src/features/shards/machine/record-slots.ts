@@ -50,7 +50,7 @@ export function recordSlotError(
     if (at < 0) break;
     const spec = table.lookup(args);
     if (spec === undefined) continue;
-    error ??= otherDatabaseError(spec, args) ?? flushError(ownership, context.machineVersion, spec);
+    error ??= otherDatabaseError(spec, args, context.settings) ?? flushError(ownership, context.machineVersion, spec);
     slot = slotOfKeys(spec, args, slot);
   }
   args.reset(NO_BYTES);

@@ -1,0 +1,55 @@
+// Commands and categories of Redis 8.8 and its bundled modules that this build lacks. ACL rules may name them, so that
+// rules written for Redis load. Such a rule is stored as text and has no effect until a release has the command.
+//
+// Only checks before the log and the display of rules read these lists. Apply takes any name, so they need no machine
+// version. Remove a name when its command is added.
+
+const prefixed = (prefix: string, names: string): string[] => names.split(' ').map((name) => prefix + name);
+
+/** Full names, such as "failover" and "cluster|migration". */
+export const ABSENT_COMMANDS: ReadonlySet<string> = new Set([
+  ...prefixed('', 'failover restore-asking trimslots cluster|migration cluster|syncslots'),
+  ...prefixed('ar', 'count del delrange get getrange grep info insert lastitems len mget mset next op ring scan'),
+  ...prefixed('ar', 'seek set'),
+  ...prefixed('v', 'add card dim emb getattr info ismember links randmember range rem setattr sim'),
+  ...prefixed('cf.', 'add addnx compact count debug del exists info insert insertnx loadchunk mexists reserve'),
+  ...prefixed('cf.', 'scandump'),
+  ...prefixed('cms.', 'incrby info initbydim initbyprob merge query'),
+  ...prefixed('topk.', 'add count incrby info list query reserve'),
+  ...prefixed('tdigest.', 'add byrank byrevrank cdf create info max merge min quantile rank reset revrank'),
+  ...prefixed('tdigest.', 'trimmed_mean'),
+  ...prefixed('json.', 'arrappend arrindex arrinsert arrlen arrpop arrtrim clear debug del forget get merge mget'),
+  ...prefixed('json.', 'mset numincrby nummultby numpowby objkeys objlen resp set strappend strlen toggle type'),
+  ...prefixed('ts.', 'add alter create createrule decrby del deleterule get incrby info madd mget mrange mrevrange'),
+  ...prefixed('ts.', 'queryindex range revrange'),
+  ...prefixed('timeseries.', 'clusterset refreshcluster'),
+  ...prefixed('ft.', 'add aggregate aliasadd aliasdel aliasupdate alter create del dictadd dictdel dictdump drop'),
+  ...prefixed('ft.', 'dropindex explain explaincli get hybrid info mget profile safeadd search spellcheck sugadd'),
+  ...prefixed('ft.', 'sugdel sugget suglen synadd syndump synupdate tagvals'),
+  ...prefixed('ft.', 'config config|get config|help config|set cursor cursor|del cursor|gc cursor|profile cursor|read'),
+  ...prefixed('ft._', 'aliasaddifnx aliasdelifx alterifnx createifnx dropifx dropindexifx list'),
+  ...prefixed('_ft.', 'config config|get config|help config|set debug'),
+  ...prefixed('search.', 'clusterinfo clusterrefresh clusterset'),
+]);
+
+export const ABSENT_CONTAINERS: ReadonlySet<string> = new Set(
+  [...ABSENT_COMMANDS].filter((name) => name.includes('|')).map((name) => name.slice(0, name.indexOf('|'))),
+);
+
+export const ABSENT_CATEGORIES: readonly string[] = [
+  'array',
+  'cuckoo',
+  'cms',
+  'topk',
+  'tdigest',
+  'search',
+  'timeseries',
+  'json',
+];
+
+/** Returns whether a rule such as "+@json" or "+failover|abort" is about something absent. */
+export function namesAbsent(rule: string): boolean {
+  const name = rule.slice(1);
+  if (name.startsWith('@')) return ABSENT_CATEGORIES.includes(name.slice(1));
+  return ABSENT_COMMANDS.has(name) || ABSENT_COMMANDS.has(name.split('|')[0]!);
+}
