@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
+import { ManualNode } from '../server/manual-node.ts';
 import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
 import { AS_REDIS_7, AS_REDIS_8, BY_DEFAULT } from './dialects.ts';
 import { Harness } from './harness.ts';
@@ -70,4 +71,14 @@ describe.each([
     for (const key of ['restored', 'found'])
       expect(node.run('ZMSCORE', key, 'minus', 1000, 'plus'), key).toEqual([score, score, '0']);
   });
+});
+
+test('a pop that has waited gets the shortest digits', () => {
+  const node = ManualNode.leader('--reply-forms', 'redis-8');
+  const waiter = node.connect();
+  waiter.send('BZPOPMIN z 0');
+  node.commitAll();
+  node.connect().send('ZADD z 0.1 m');
+  node.commitAll();
+  expect(waiter.take()).toBe('*3\r\n$1\r\nz\r\n$1\r\nm\r\n$3\r\n0.1\r\n');
 });

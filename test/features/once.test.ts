@@ -72,14 +72,11 @@ describe('a repeated id', () => {
     expect(b.ask('GET n')).toBe(':3\r\n:3\r\n$1\r\n3\r\n');
   });
 
-  test('keeps the digits of a blocked pop when the forms change', () => {
+  test('keeps its digits when the forms change', () => {
     const { a, b, id } = start('--reply-forms', 'redis-8');
-    const popped = '*3\r\n$1\r\nz\r\n$1\r\nm\r\n$3\r\n0.1\r\n';
-    expect(a.once(id('x'), 'BZPOPMIN z 0')).toBe('');
-    b.ask('ZADD z 0.1 m');
-    expect(a.socket.take()).toBe(popped);
+    expect(a.once(id('x'), 'ZINCRBY z 0.1 n')).toBe('$3\r\n0.1\r\n');
     b.ask('CONFIG SET reply-forms redis-7');
-    expect(b.once(id('x'), 'BZPOPMIN z 0')).toBe(popped);
+    expect(b.once(id('x'), 'ZINCRBY z 0.1 n')).toBe('$3\r\n0.1\r\n');
     expect(b.once(id('y'), 'ZINCRBY z 0.1 m')).toBe('$19\r\n0.10000000000000001\r\n');
   });
 
