@@ -60,6 +60,15 @@ test('300 connections that are reset in the middle of requests leave nothing beh
   expect(await client.ask('CLIENT', 'LIST')).toMatch(/^id=\d+ [^\n]*\n$/);
 });
 
+test('INFO counts clients and their traffic at the thread that has them', async () => {
+  const client = await cluster.node(0).connect();
+  onTestFinished(() => client.close());
+  await client.ask('PING');
+  const threads = await client.ask('INFO', 'threads');
+  expect(threads).toContain('io_thread_0:clients=0,reads=0,writes=0');
+  expect(threads).toMatch(/^io_thread_[1-9]:clients=[1-9]\d*,reads=[1-9]\d*,writes=[1-9]/m);
+});
+
 test('a client that asks for 200 MB and reads nothing costs its buffers, until it is cut off', async () => {
   const node = cluster.node(0);
   const client = await node.connect();
