@@ -29,9 +29,16 @@ export function timeoutError(args: Args, i: number): string | undefined {
   return typeof timeout === 'string' ? timeout : undefined;
 }
 
-/** Returns the key for a write, or 0. A command that has waited finds only the key that has come. */
+/**
+ * Returns the key for a write, or 0. A command that has waited finds only the key that has come. If that has expired,
+ * Redis 8 does not run the command, so the key's deletion is left to others.
+ */
 export function lookupAwaited(context: CommandContext, i: number): Handle {
-  return context.comeKey !== 0 && context.comeKey !== i ? 0 : context.lookupWrite(i);
+  const { args, comeKey, db } = context;
+  if (comeKey === 0) return context.lookupWrite(i);
+  if (comeKey !== i) return 0;
+  const key = context.hasRedis8Results ? db.find(args.bytes, args.start(i), args.end(i)) : 0;
+  return key !== 0 && db.isExpired(key, context.overMs) ? 0 : context.lookupWrite(i);
 }
 
 /**

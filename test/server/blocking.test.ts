@@ -50,6 +50,18 @@ describe('served', () => {
     expect(client!.take()).toBe(array('a', '3'));
   });
 
+  test('not by an expired key, which stays until a command meets it', () => {
+    const node = ManualNode.leader('--enable-debug-command', 'yes');
+    const [client] = waiting(node, 'BLPOP a 0');
+    const writer = node.connect();
+    send(node, writer, 'DEBUG SET-ACTIVE-EXPIRE 0', 'SELECT 1', 'RPUSH a old', 'PEXPIRE a 1');
+    node.clock.pass(5);
+    send(node, writer, 'SWAPDB 0 1', 'SELECT 0');
+    expect(node.machine.keyspace.database(0).size).toBe(1);
+    send(node, writer, 'RPUSH a new');
+    expect(client!.take()).toBe(array('a', 'new'));
+  });
+
   test('by what another who waited has moved on', () => {
     const node = ManualNode.leader();
     const [last, mover] = waiting(node, 'BLPOP c 0', 'BLMOVE b c LEFT RIGHT 0', 'BRPOPLPUSH a b 0');
