@@ -127,3 +127,8 @@ export const ONCE_ID_BYTES_MAX = 255;
 export const ONCE_REPLY_BYTES_MAX = 0xffff;
 /** Upper bound of once-bytes-max: half of what a snapshot's state file may have. */
 export const ONCE_BYTES_MAX = 512 * MiB;
+
+/** Most bytes of field names in one keyspace event, and of the expired fields that one write notes for its events. */
+export const EVENT_FIELDS_BYTES_MAX = 32 * MiB;
+/** Bytes that each such field counts besides its name. */
+export const EVENT_FIELD_OVERHEAD_BYTES = 64;

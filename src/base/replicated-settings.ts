@@ -8,7 +8,7 @@
 // - The class has fields only: its keys are the settings.
 import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
 import { REDIS_8_MACHINE_VERSION } from './machine-version.ts';
-import { NOTIFICATION_CLASSES_MAX } from './notification-classes.ts';
+import { NOTIFICATION_CLASSES_MAX, olderClassesOf } from './notification-classes.ts';
 
 /** Default of both stream-idmp settings. Streams store it as 0, so it must never change. */
 export const IDMP_DEFAULT = 100;
@@ -177,6 +177,16 @@ const SETTING_MACHINE_VERSIONS: Readonly<Partial<Record<ReplicatedSettingName, n
 
 export const settingMachineVersion = (name: ReplicatedSettingName): number => SETTING_MACHINE_VERSIONS[name] ?? 1;
 
+/** Returns the value without the parts that a log of this version cannot hold. */
+export const settingValueAt = (machineVersion: number, name: string, value: number): number =>
+  name === 'notify-keyspace-events' && machineVersion < REDIS_8_MACHINE_VERSION ? olderClassesOf(value) : value;
+
+/** Returns the first machine version whose log can hold this value. */
+export function valueMachineVersion(name: ReplicatedSettingName, value: number): number {
+  const since = settingMachineVersion(name);
+  return settingValueAt(since, name, value) === value ? since : REDIS_8_MACHINE_VERSION;
+}
+
 export function settingNamesAt(machineVersion: number): readonly ReplicatedSettingName[] {
   return REPLICATED_SETTING_NAMES.filter((name) => settingMachineVersion(name) <= machineVersion);
 }
@@ -197,7 +207,9 @@ export function replicatedSettingOf(name: string): ReplicatedSettingName | undef
 }
 
 /** Checks a value in a record that changes a setting, during apply. */
-export function isReplicatedSettingValue(name: ReplicatedSettingName, value: number): boolean {
+export function isReplicatedSettingValue(machineVersion: number, name: ReplicatedSettingName, value: number): boolean {
   const { min, max } = REPLICATED_SETTING_RANGES[name];
-  return Number.isSafeInteger(value) && value >= min && value <= max;
+  return (
+    Number.isSafeInteger(value) && value >= min && value <= max && valueMachineVersion(name, value) <= machineVersion
+  );
 }

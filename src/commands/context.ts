@@ -302,6 +302,7 @@ export class CommandContext {
     const key = db.find(args.bytes, args.starts[i]!, args.ends[i]!);
     if (key === 0) return 0;
     if (db.isExpired(key, this.overMs)) {
+      this.effects?.noteExpiry(this, db.number, key, this.overMs);
       db.remove(key);
       this.keyspace.expiredKeys++;
       return 0;

@@ -12,7 +12,7 @@ import { least } from '../base/extremes.ts';
 import type { LogClock } from '../base/log-clock.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { EngineLink, MemberVersion, RaftRole } from '../base/interfaces/link.ts';
-import { isReplicatedSetting, settingMachineVersion } from '../base/replicated-settings.ts';
+import { isReplicatedSetting, settingMachineVersion, settingValueAt } from '../base/replicated-settings.ts';
 import { makeBootstrapEntry, type Bootstrap } from './machine/bootstrap.ts';
 import { MACHINE_VERSION, type Machine } from './machine/machine.ts';
 import { putSettings, RecordBuilder, RecordKind } from './machine/record-codec.ts';
@@ -96,12 +96,7 @@ export class LogVersion {
       return makeBootstrapEntry(bootstrap(), timeMs, version);
     }
     if (version <= machine.version) return undefined;
-    const isNew = (name: string): boolean => isReplicatedSetting(name) && settingMachineVersion(name) > machine.version;
-    return raisingEntry(
-      version,
-      bootstrap().settings.filter(([name]) => isNew(name)),
-      timeMs,
-    );
+    return raisingEntry(version, settingsGained(bootstrap().settings, machine.version, version), timeMs);
   }
 
   /** Newest version that every member is known to run. */
@@ -133,6 +128,15 @@ export class LogVersion {
     );
     return `ERR '${what}' needs machine version ${needed} and the cluster is at ${version} until every member runs it: ${reasons.join(', ') || 'it is about to be raised, try again'}`;
   }
+}
+
+/** Returns the settings that the older version lacks, and then the values that it could hold only in part. */
+function settingsGained(settings: Bootstrap['settings'], from: number, to: number): Bootstrap['settings'] {
+  const added = settings.filter(([name]) => isReplicatedSetting(name) && settingMachineVersion(name) > from);
+  return [
+    ...added.map(([name, value]) => [name, settingValueAt(from, name, value)] as const),
+    ...settings.filter(([name, value]) => settingValueAt(from, name, value) !== settingValueAt(to, name, value)),
+  ];
 }
 
 /** Returns the entry that raises the version. Its header holds the version, its record the new settings. */

@@ -2,7 +2,8 @@
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
-import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
+import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
 
@@ -98,11 +99,11 @@ class Stream {
   ];
 }
 
-besideRedis('bitmaps', [], (redis) => {
-  eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+besideBoth('bitmaps', [], (redis, dialect) => {
+  eachSeed(dialect === AS_REDIS_8 ? REGRESSIONS : [], FRESH_SEEDS, async (seed) => {
     const oracle = redis();
     const stream = new Stream(seed);
-    const ours = new Harness();
+    const ours = new Harness({ dialect });
     await oracle.one('FLUSHALL');
     ours.nowMs = Date.now();
     const changesBefore = await oracle.changes();

@@ -1,12 +1,14 @@
 // More than a thousand odd invocations against this node and a live redis-server: wrong arity of everything, odd
 // options, errors of subcommands, HELLO, CLIENT, CONFIG, COMMAND, OBJECT, the edges of MULTI and WATCH. The replies
 // must be the same bytes, but for the differences named here, which are in docs/compatibility.md.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { CommandSpec } from '../../src/commands/spec.ts';
 import { DEFINITION } from '../../src/features/all.ts';
+import { besideBoth } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { NOT_IN_REDIS } from './newer-than-redis.ts';
 import { OneNode } from './one-node.ts';
-import { Oracle, oracleMissing } from './oracle.ts';
+import type { Oracle } from './oracle.ts';
 import { parseReply } from './recorded-reply.ts';
 
 /** They end the connection or the server, whatever follows. */
@@ -1870,9 +1872,12 @@ const MEANT: Readonly<Record<string, string>> = {
   'config set proto-max-bulk-len 1': 'record-size',
 };
 
-/** Hides what is each server's own: the number of the connection, and the version in HELLO and LOLWUT. */
+/** Hides what is each server's own: the number of the connection, its modules, and the version in HELLO and LOLWUT. */
 const normal = (reply: string): string =>
-  reply.replace(/(\$2\r\nid\r\n):\d+/, '$1:1').replace(/[$=]\d+\r\n((txt:)?Redis ver\. )?(7\.0\.\d+|8\.8\.0)/, '$1');
+  reply
+    .replace(/(?<=modules\r\n)\*1\r\n[^]{0,99}?args\r\n/, '')
+    .replace(/(\$2\r\nid\r\n):\d+/, '$1:1')
+    .replace(/[$=]\d+\r\n((txt:)?Redis ver\. )?(7\.0\.\d+|8\.8\.0)/, '$1');
 
 const command = (line: string): string[] =>
   Array.from(line.matchAll(/'([^']*)'|(\S+)/g), ([, quoted, plain]) => quoted ?? plain ?? '');
@@ -1896,6 +1901,14 @@ function wrongArities(): string[] {
   return scripts;
 }
 
+/** Redis 8 does not answer a wrong password while it has unsent replies, so logins are not pipelined. */
+async function repliesOf(oracle: Oracle, commands: readonly string[][]): Promise<string[]> {
+  if (!commands.some((words) => words.includes('auth'))) return oracle.wire(commands);
+  const replies: string[] = [];
+  for (const words of commands) replies.push((await oracle.wire([words]))[0]!);
+  return replies;
+}
+
 /** Runs the scripts on both and returns those whose replies differ, or do not where they are meant to. */
 async function compare(
   oracle: Oracle,
@@ -1906,7 +1919,7 @@ async function compare(
   const differences: string[] = [];
   for (const script of scripts) {
     const commands = parse(script);
-    const theirs = (await oracle.wire([['reset'], ...before, ...commands])).slice(1 + before.length);
+    const theirs = (await repliesOf(oracle, [['reset'], ...before, ...commands])).slice(1 + before.length);
     const ours = (await node.connect().wire([...before, ...commands])).slice(before.length);
     const same = ours.every((reply, i) => normal(reply) === normal(theirs[i]!));
     if (same === (MEANT[script] === undefined)) continue;
@@ -1917,21 +1930,16 @@ async function compare(
   return differences;
 }
 
-const title = `odd invocations, beside redis-server${oracleMissing === undefined ? '' : ` (skipped: ${oracleMissing})`}`;
-
-describe.skipIf(oracleMissing !== undefined)(title, () => {
+besideBoth('odd invocations', [], (redis, dialect) => {
   let oracle: Oracle;
   let node: OneNode;
 
   beforeAll(async () => {
-    oracle = await Oracle.start();
-    node = await OneNode.start('--enable-debug-command', 'yes');
+    oracle = redis();
+    node = await OneNode.startAs(dialect, '--enable-debug-command', 'yes');
   });
 
-  afterAll(async () => {
-    node.stop();
-    await oracle.stop();
-  });
+  afterAll(() => node.stop());
 
   test('wrong arity of every command', async () => {
     expect(await compare(oracle, node, [['flushall']], wrongArities())).toEqual([]);
@@ -1943,7 +1951,7 @@ describe.skipIf(oracleMissing !== undefined)(title, () => {
     const theirs = new Set(await names(oracle));
     const own = (await names(node.connect())).filter((name) => !theirs.has(name));
     expect(own.filter((name) => !/^(commandlog|holdfast|hotkeys|memcached|sentinel)\|/.test(name)).sort()).toEqual(
-      [...NOT_IN_REDIS.keys()].sort(),
+      [...NOT_IN_REDIS.keys()].filter((name) => dialect !== AS_REDIS_8 || !theirs.has(name)).sort(),
     );
   });
 
@@ -1952,15 +1960,18 @@ describe.skipIf(oracleMissing !== undefined)(title, () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)(`${title}, with a password`, () => {
+besideBoth('odd invocations with a password', ['--requirepass', PASSWORD], (redis, dialect) => {
   test('before and after AUTH', async () => {
-    const oracle = await Oracle.start('--requirepass', PASSWORD);
-    const node = await OneNode.start('--requirepass', PASSWORD);
+    const oracle = redis();
+    const node = await OneNode.startAs(dialect, '--requirepass', PASSWORD);
     try {
-      expect(await compare(oracle, node, [], PASSWORD_SCRIPTS)).toEqual([]);
+      // Redis 8 leaves that error out of EXEC's reply, which then never ends.
+      const scripts = PASSWORD_SCRIPTS.filter(
+        (script) => dialect !== AS_REDIS_8 || !script.includes('multi; auth wrong!'),
+      );
+      expect(await compare(oracle, node, [], scripts)).toEqual([]);
     } finally {
       node.stop();
-      await oracle.stop();
     }
   });
 });

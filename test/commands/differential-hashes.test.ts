@@ -2,7 +2,8 @@
 // bytes. While a hash is packed, so must be the order of its fields; a large one's is our own, and is compared sorted.
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
+import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
 
@@ -192,14 +193,14 @@ function normalise(command: Command, wire: string, isPacked: boolean): string {
   return wire;
 }
 
-besideRedis(
+besideBoth(
   'hashes',
   ['--hash-max-listpack-entries', String(ENTRIES_MAX), '--hash-max-listpack-value', String(VALUE_BYTES_MAX)],
-  (redis) => {
-    eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+  (redis, dialect) => {
+    eachSeed(REGRESSIONS, dialect === AS_REDIS_8 ? FRESH_SEEDS : 1, async (seed) => {
       const oracle = redis();
       const stream = new Stream(seed);
-      const ours = new Harness({ protocol: seed % 2 === 0 ? 2 : 3 });
+      const ours = new Harness({ dialect, protocol: seed % 2 === 0 ? 2 : 3 });
       ours.settings['hash-max-listpack-entries'] = ENTRIES_MAX;
       ours.settings['hash-max-listpack-value'] = VALUE_BYTES_MAX;
       await oracle.wire([['HELLO', seed % 2 === 0 ? 2 : 3], ['FLUSHALL']]);

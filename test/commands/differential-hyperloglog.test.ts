@@ -4,7 +4,8 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
-import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
+import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
 
@@ -85,11 +86,11 @@ class Stream {
   ];
 }
 
-besideRedis('HyperLogLog', [], (redis) => {
-  eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+besideBoth('HyperLogLog', [], (redis, dialect) => {
+  eachSeed(dialect === AS_REDIS_8 ? REGRESSIONS : [], FRESH_SEEDS, async (seed) => {
     const oracle = redis();
     const stream = new Stream(seed);
-    const ours = new Harness();
+    const ours = new Harness({ dialect });
     await oracle.wire([['FLUSHALL'], ['CONFIG', 'SET', 'hll-sparse-max-bytes', 3000]]);
     ours.nowMs = Date.now();
     const commands = Array.from({ length: COMMANDS_PER_SEED }, () => stream.next()).flat();
@@ -111,7 +112,7 @@ besideRedis('HyperLogLog', [], (redis) => {
     'a string that somebody has written, %i',
     async (_i, value) => {
       const oracle = redis();
-      const ours = new Harness();
+      const ours = new Harness({ dialect });
       await oracle.wire([['FLUSHALL'], ['CONFIG', 'SET', 'hll-sparse-max-bytes', 3000]]);
       for (const command of [
         ['PFCOUNT', 'k'],
@@ -142,7 +143,7 @@ besideRedis('HyperLogLog', [], (redis) => {
 
   test('a string with more runs than there are registers', async () => {
     const oracle = redis();
-    const ours = new Harness();
+    const ours = new Harness({ dialect });
     await oracle.wire([['FLUSHALL']]);
     const value = `${header(1, '\0\0\0\0\0\0\0\x80')}${'\x80'.repeat(40_000)}`;
     for (const words of [

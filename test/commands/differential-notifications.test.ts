@@ -1,10 +1,15 @@
 // Keyspace notifications, beside redis-server: every command that writes, with all that it can do to a key.
 import { expect, onTestFinished, test } from 'vitest';
+import { REDIS_8 } from '../../scripts/newer-servers.mjs';
 import { formatNotificationClasses, parseNotificationClasses } from '../../src/base/notification-classes.ts';
-import { besideRedis } from './beside-redis.ts';
+import { besideBoth, besideNewer } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { OneNode } from './one-node.ts';
 import type { Oracle } from './oracle.ts';
 import { parseReply } from './recorded-reply.ts';
+
+/** DUMP of the string 1. */
+const PAYLOAD = '\\x00\\xc0\\x01\\x0a\\x00\\x26\\x78\\xe7\\xb6\\xd1\\x01\\x11\\xfc';
 
 const SCRIPTS: readonly string[] = [
   // strings
@@ -39,7 +44,9 @@ const SCRIPTS: readonly string[] = [
   // keys
   'set a 1; del a no a; set a 1; set b 2; unlink a b; set a 1; expire a 100; expire a 50 GT; pexpire a 100000; expireat a 99999999999; pexpireat a 99999999999999; persist a; persist a; expire a -1; expire a 5; set a 1; pexpireat a 1',
   'set a 1; rename a b; set a 2; rename a b; renamenx b c; set a 1; renamenx a c; rename a a; copy a d; copy a d; copy a d REPLACE; copy a a DB 1; move a 2; move no 2; move d 0; select 2; set a 2; select 0; set a 3; move a 2; select 2; del a',
-  'restore r 0 "\\x00\\xc0\\x01\\x0a\\x00\\x0b\\xd6\\x18\\xb5\\x5e\\x9d\\x4a\\x4d"',
+  `restore r 0 ${PAYLOAD}; restore r 0 ${PAYLOAD} REPLACE; sadd s a; restore s 0 ${PAYLOAD} REPLACE; restore s 1 ${PAYLOAD} REPLACE ABSTTL`,
+  'set a 1; sadd b 1; copy a b REPLACE; sadd c 1; rename c a; mset a 1 a 2; sadd d 1; bitop NOT d a; zadd z 1 a; zunionstore a 1 z; zrangestore b z 0 -1; zunionstore z 1 z; setex z 100 1',
+  'set a 1 PXAT 5; del a; set a 1; set a 2 EXAT 1 GET; del a',
   'rpush l 3 1 2; sort l; sort l STORE m; sort no STORE m; sort no STORE m; set s x; sort l STORE s',
   'set a 1; flushdb; set a 1; swapdb 0 1; flushall; touch a; set a 1; touch a; object freq a',
   'get no; exists no no2; mget a b; strlen x; hget h f; llen l; ttl no; type no; object encoding no; smembers s; zscore z a; xlen s; sinter a b; getrange s 0 1; scan 0; xread STREAMS s 0; sort no; zunion 2 a b; dump no; touch no; lrange l 0 1; pfcount h',
@@ -49,6 +56,13 @@ const SCRIPTS: readonly string[] = [
   'multi; set a 1; publish c x; incr a; get no; exec',
   "eval \"redis.call('set',KEYS[1],1) redis.call('incr',KEYS[1]) redis.call('get','no') return redis.call('del',KEYS[1])\" 1 k",
   "set a 1; eval \"return redis.call('rename','a','b')\" 0",
+];
+
+const NEWER_SCRIPTS: readonly string[] = [
+  'hset h a 1 a 2 "" 3 ,|:\\xff 4; hset new\\x0aline a 1; hset h new\\x0aline 1; hdel h no a a ""',
+  'hset h a 1; hsetex h PX 50 FIELDS 2 b 1 c 1; debug sleep 0.06; hincrby h b 1; hsetnx h c 1',
+  'hset h a 1; hsetex h PX 50 FIELDS 2 b 1 c 1; debug sleep 0.06; hgetex h EX 100 FIELDS 2 a b; hgetdel h FIELDS 2 a c',
+  'hset h a 1; expire h 100; hpexpire h 50 FIELDS 1 a; debug sleep 0.06; hgetdel h FIELDS 1 a',
 ];
 
 const command = (line: string): string[] =>
@@ -72,12 +86,12 @@ class Pair {
     this.#listener = listener;
   }
 
-  async begin(): Promise<void> {
+  async begin(classes: string): Promise<void> {
     await this.#writer.wire([
-      ['config', 'set', 'notify-keyspace-events', 'KEAnm'],
+      ['config', 'set', 'notify-keyspace-events', classes],
       ['debug', 'set-active-expire', '0'],
     ]);
-    await this.#listener.wire([['psubscribe', '__key*']]);
+    await this.#listener.wire([['psubscribe', '__*']]);
   }
 
   /** The channels and messages that these commands bring about. */
@@ -95,15 +109,15 @@ class Pair {
   }
 }
 
-besideRedis('notifications', ['--databases', '4'], (oracle) => {
+besideBoth('notifications', ['--databases', '4'], (oracle, dialect) => {
   test('every command notifies as in redis-server', async () => {
-    const node = await OneNode.start('--databases', '4', '--enable-debug-command', 'yes');
+    const node = await OneNode.startAs(dialect, '--databases', '4', '--enable-debug-command', 'yes');
     onTestFinished(() => node.stop());
     const redis = new Pair(oracle(), await oracle().connect());
     const holdfast = new Pair(node.connect(), node.connect());
-    for (const pair of [redis, holdfast]) await pair.begin();
+    for (const pair of [redis, holdfast]) await pair.begin(dialect === AS_REDIS_8 ? 'KEAnmocSTIV' : 'KEAnm');
     const differences: string[] = [];
-    for (const script of SCRIPTS) {
+    for (const script of dialect === AS_REDIS_8 ? [...SCRIPTS, ...NEWER_SCRIPTS] : SCRIPTS) {
       const lines = script.split(/; (?=[a-z])/);
       const steps = lines[0] === 'multi' ? [lines] : lines.map((line) => [line]);
       for (const step of [['flushall', 'select 0'], ...steps]) {
@@ -115,6 +129,19 @@ besideRedis('notifications', ['--databases', '4'], (oracle) => {
       }
     }
     expect(differences).toEqual([]);
+  });
+});
+
+besideNewer(REDIS_8, 'classes of notifications', [], (oracle) => {
+  test('CONFIG takes and shows the same classes', async () => {
+    const node = await OneNode.startAs(AS_REDIS_8);
+    onTestFinished(() => node.stop());
+    const letters = Array.from({ length: 90 }, (_, i) => String.fromCharCode(33 + i));
+    const calls = [...letters, 'VITSacondmtEKexzhsl$', 'VITSaconmEKA'].flatMap((classes) => [
+      ['config', 'set', 'notify-keyspace-events', classes],
+      ['config', 'get', 'notify-keyspace-events'],
+    ]);
+    expect(await node.connect().wire(calls)).toEqual(await oracle().wire(calls));
   });
 });
 

@@ -2,7 +2,8 @@
 // same bytes. What the oracle cannot say the same is normalised in `normalise`; deadlines are far away or long past.
 import { beforeAll, expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { besideRedis, eachSeed, expectSame } from './beside-redis.ts';
+import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
+import { AS_REDIS_8 } from './dialects.ts';
 import { Harness } from './harness.ts';
 import { parseReply } from './recorded-reply.ts';
 
@@ -75,7 +76,10 @@ class Stream {
       case 4:
         return String(random.below(20_000));
       default:
-        return Array.from({ length: random.below(30) }, () => random.pick(['a', 'b', 'c', 'ab'])).join('');
+        // Just above this length, Redis 8's encoding depends on the names that the key has had.
+        return Array.from({ length: random.below(30) }, () => random.pick(['a', 'b', 'c', 'ab']))
+          .join('')
+          .slice(0, 38);
     }
   }
 
@@ -306,15 +310,15 @@ function normalise(command: Command, wire: string): string {
   return wire;
 }
 
-besideRedis('strings and keys', [], (redis) => {
+besideBoth('strings and keys', [], (redis, dialect) => {
   beforeAll(async () => {
     await redis().one('DEBUG', 'SET-ACTIVE-EXPIRE', '0');
   });
 
-  eachSeed(REGRESSIONS, FRESH_SEEDS, async (seed) => {
+  eachSeed(REGRESSIONS, dialect === AS_REDIS_8 ? FRESH_SEEDS : 1, async (seed) => {
     const oracle = redis();
     const stream = new Stream(seed);
-    const ours = new Harness();
+    const ours = new Harness({ dialect });
     await oracle.wire([['SELECT', 0], ['FLUSHALL']]);
     const dirtyBefore = await oracle.changes();
     ours.nowMs = Date.now();

@@ -1,8 +1,9 @@
 // DUMP and RESTORE beside a live redis-server: payloads travel both ways and become the same values in the same forms.
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { Crc64 } from '../../src/base/crc64.ts';
+import { besideBoth } from './beside-redis.ts';
 import { OneNode } from './one-node.ts';
-import { Oracle, oracleMissing } from './oracle.ts';
+import type { Oracle } from './oracle.ts';
 
 type Word = string | number | Uint8Array;
 interface Server {
@@ -43,96 +44,90 @@ function resealed(payload: Buffer, i: number): Buffer {
   return changed;
 }
 
-describe.skipIf(oracleMissing !== undefined)(
-  `DUMP and RESTORE, beside redis-server${oracleMissing === undefined ? '' : ` (skipped: ${oracleMissing})`}`,
-  () => {
-    let redis: Oracle;
-    let node: OneNode;
-    let holdfast: Server;
+besideBoth('DUMP and RESTORE', [], (oracle, dialect) => {
+  let redis: Oracle;
+  let node: OneNode;
+  let holdfast: Server;
 
-    beforeAll(async () => {
-      redis = await Oracle.start();
-      node = await OneNode.start('--enable-debug-command', 'yes');
-      holdfast = node.connect();
-    });
-    afterAll(async () => {
-      node.stop();
-      await redis.stop();
-    });
+  beforeAll(async () => {
+    redis = oracle();
+    node = await OneNode.startAs(dialect, '--enable-debug-command', 'yes');
+    holdfast = node.connect();
+  });
+  afterAll(() => node.stop());
 
-    async function travels(from: Server, to: Server, make: readonly Word[]): Promise<void> {
-      await from.wire([['FLUSHALL'], make]);
-      const [dumped, ...wanted] = await from.wire([
-        ['DUMP', 'k'],
-        ['DEBUG', 'DIGEST-VALUE', 'k'],
-        ['OBJECT', 'ENCODING', 'k'],
-      ]);
-      const [, restored, ...found] = await to.wire([
-        ['FLUSHALL'],
-        ['RESTORE', 'k', 0, payload(dumped!)],
-        ['DEBUG', 'DIGEST-VALUE', 'k'],
-        ['OBJECT', 'ENCODING', 'k'],
-      ]);
-      expect(restored).toBe('+OK\r\n');
-      expect(found).toEqual(wanted);
-    }
+  async function travels(from: Server, to: Server, make: readonly Word[]): Promise<void> {
+    await from.wire([['FLUSHALL'], make]);
+    const [dumped, ...wanted] = await from.wire([
+      ['DUMP', 'k'],
+      ['DEBUG', 'DIGEST-VALUE', 'k'],
+      ['OBJECT', 'ENCODING', 'k'],
+    ]);
+    const [, restored, ...found] = await to.wire([
+      ['FLUSHALL'],
+      ['RESTORE', 'k', 0, payload(dumped!)],
+      ['DEBUG', 'DIGEST-VALUE', 'k'],
+      ['OBJECT', 'ENCODING', 'k'],
+    ]);
+    expect(restored).toBe('+OK\r\n');
+    expect(found).toEqual(wanted);
+  }
 
-    test.each(Object.keys(VALUES))('%s travels both ways', async (name) => {
-      await travels(holdfast, redis, VALUES[name]!);
-      await travels(redis, holdfast, VALUES[name]!);
-      await travels(holdfast, holdfast, VALUES[name]!);
-    });
+  test.each(Object.keys(VALUES))('%s travels both ways', async (name) => {
+    await travels(holdfast, redis, VALUES[name]!);
+    await travels(redis, holdfast, VALUES[name]!);
+    await travels(holdfast, holdfast, VALUES[name]!);
+  });
 
-    test('options, deadlines and errors', async () => {
-      await redis.wire([['SET', 'k', 'value']]);
+  test('options, deadlines and errors', async () => {
+    await redis.wire([['SET', 'k', 'value']]);
+    const good = payload(await redis.one('DUMP', 'k'));
+    const flipped = Buffer.from(good);
+    flipped[2]! ^= 1;
+    const calls: Word[][] = [
+      ['DUMP', 'nosuch'],
+      ['RESTORE', 'k', 0, good],
+      ['RESTORE', 'k', 0, good, 'REPLACE'],
+      ['RESTORE', 'k', 0, flipped, 'REPLACE'],
+      ['RESTORE', 'k', 0, 'x', 'REPLACE'],
+      ['RESTORE', 'k', 0, '', 'REPLACE'],
+      ['GET', 'k'],
+      ['RESTORE', 'a', -1, good],
+      ['RESTORE', 'a', 'x', good],
+      ['RESTORE', 'a', 0, good, 'nosuch'],
+      ['RESTORE', 'a', 0, good, 'IDLETIME'],
+      ['RESTORE', 'a', 0, good, 'IDLETIME', -1],
+      ['RESTORE', 'a', 0, good, 'FREQ', 256],
+      ['RESTORE', 'a', 0, good, 'IDLETIME', 1, 'FREQ', 1],
+      ['RESTORE', 'a', 100_000_000, good],
+      ['EXISTS', 'a'],
+      ['PERSIST', 'a'],
+      ['RESTORE', 'a', 1, good, 'ABSTTL', 'REPLACE'],
+      ['EXISTS', 'a'],
+      ['RESTORE', 'b', 2e12, good, 'ABSTTL'],
+      ['PEXPIRETIME', 'b'],
+      ['RESTORE', 'c', 0, good, 'IDLETIME', 1000],
+      ['OBJECT', 'IDLETIME', 'c'],
+    ];
+    expect(await holdfast.wire([['FLUSHALL'], ['SET', 'k', 'value'], ...calls])).toEqual(
+      await redis.wire([['FLUSHALL'], ['SET', 'k', 'value'], ...calls]),
+    );
+  });
+
+  test('whatever bytes come, a payload is a value or an error, and nothing is left of it', async () => {
+    for (const make of Object.values(VALUES)) {
+      await redis.wire([['FLUSHALL'], make]);
       const good = payload(await redis.one('DUMP', 'k'));
-      const flipped = Buffer.from(good);
-      flipped[2]! ^= 1;
-      const calls: Word[][] = [
-        ['DUMP', 'nosuch'],
-        ['RESTORE', 'k', 0, good],
-        ['RESTORE', 'k', 0, good, 'REPLACE'],
-        ['RESTORE', 'k', 0, flipped, 'REPLACE'],
-        ['RESTORE', 'k', 0, 'x', 'REPLACE'],
-        ['RESTORE', 'k', 0, '', 'REPLACE'],
-        ['GET', 'k'],
-        ['RESTORE', 'a', -1, good],
-        ['RESTORE', 'a', 'x', good],
-        ['RESTORE', 'a', 0, good, 'nosuch'],
-        ['RESTORE', 'a', 0, good, 'IDLETIME'],
-        ['RESTORE', 'a', 0, good, 'IDLETIME', -1],
-        ['RESTORE', 'a', 0, good, 'FREQ', 256],
-        ['RESTORE', 'a', 0, good, 'IDLETIME', 1, 'FREQ', 1],
-        ['RESTORE', 'a', 100_000_000, good],
-        ['EXISTS', 'a'],
-        ['PERSIST', 'a'],
-        ['RESTORE', 'a', 1, good, 'ABSTTL', 'REPLACE'],
-        ['EXISTS', 'a'],
-        ['RESTORE', 'b', 2e12, good, 'ABSTTL'],
-        ['PEXPIRETIME', 'b'],
-        ['RESTORE', 'c', 0, good, 'IDLETIME', 1000],
-        ['OBJECT', 'IDLETIME', 'c'],
-      ];
-      expect(await holdfast.wire([['FLUSHALL'], ['SET', 'k', 'value'], ...calls])).toEqual(
-        await redis.wire([['FLUSHALL'], ['SET', 'k', 'value'], ...calls]),
-      );
-    });
-
-    test('whatever bytes come, a payload is a value or an error, and nothing is left of it', async () => {
-      for (const make of Object.values(VALUES)) {
-        await redis.wire([['FLUSHALL'], make]);
-        const good = payload(await redis.one('DUMP', 'k'));
-        if (good.length > 300) continue;
-        const replies = await holdfast.wire([
-          ['FLUSHALL'],
-          ...Array.from({ length: good.length - 10 }, (_, i) => ['RESTORE', 'k', 0, resealed(good, i), 'REPLACE']),
-        ]);
-        for (const reply of replies) expect(reply).toMatch(/^(\+OK|-ERR (Bad data format|DUMP payload))/);
-        expect((await holdfast.wire([['DEL', 'k'], ['DBSIZE']]))[1]).toBe(':0\r\n');
-      }
-    });
-  },
-);
+      if (good.length > 300) continue;
+      const replies = await holdfast.wire([
+        ['FLUSHALL'],
+        ...Array.from({ length: good.length - 10 }, (_, i) => ['RESTORE', 'k', 0, resealed(good, i), 'REPLACE']),
+      ]);
+      for (const reply of replies) expect(reply).toMatch(/^(\+OK|-ERR (Bad data format|DUMP payload))/);
+      expect((await holdfast.wire([['DEL', 'k'], ['DBSIZE']]))[1]).toBe(':0\r\n');
+    }
+  });
+});
 
 test('payloads of Redis 8.8: a consumer that gave an entry of a stream back has it no more, and it can be claimed; arrays are named', async () => {
   const node = await OneNode.start();

@@ -1,8 +1,8 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { globMatch, globMatchText } from '../../src/commands/common/glob.ts';
 import { freshSeed } from '../lib/seeds.ts';
-import { Oracle, oracleMissing } from './oracle.ts';
+import { besideBoth } from './beside-redis.ts';
 import { parseReply } from './recorded-reply.ts';
 
 describe('glob', () => {
@@ -59,29 +59,21 @@ describe('glob', () => {
   });
 });
 
-describe.skipIf(oracleMissing !== undefined)(
-  `glob against redis-server${oracleMissing === undefined ? '' : ` (skipped: ${oracleMissing})`}`,
-  () => {
-    let oracle: Oracle;
-    beforeAll(async () => {
-      oracle = await Oracle.start();
+besideBoth('glob', [], (redis) => {
+  test('KEYS with random patterns over random names', async () => {
+    const oracle = redis();
+    const seed = freshSeed();
+    const random = new Prng(seed);
+    const word = (letters: string, longest: number): string =>
+      Array.from({ length: random.between(1, longest) }, () => random.pick([...letters])).join('');
+    const names = [...new Set(Array.from({ length: 150 }, () => word('aab-c]^\\*[\xe9\x00', 6)))];
+    const patterns = Array.from({ length: 3000 }, () => word('aabc**?[[]]^-\\\xe9\xff', 9));
+    await oracle.wire(names.map((name) => ['SET', name, '1']));
+    const replies = await oracle.wire(patterns.map((pattern) => ['KEYS', pattern]));
+    patterns.forEach((pattern, i) => {
+      const theirs = (parseReply(replies[i]!) as string[]).sort();
+      const ours = names.filter((name) => globMatchText(pattern, name)).sort();
+      expect(ours, `seed ${seed}, pattern ${JSON.stringify(pattern)}`).toEqual(theirs);
     });
-    afterAll(() => oracle.stop());
-
-    test('KEYS with random patterns over random names', async () => {
-      const seed = freshSeed();
-      const random = new Prng(seed);
-      const word = (letters: string, longest: number): string =>
-        Array.from({ length: random.between(1, longest) }, () => random.pick([...letters])).join('');
-      const names = [...new Set(Array.from({ length: 150 }, () => word('aab-c]^\\*[\xe9\x00', 6)))];
-      const patterns = Array.from({ length: 3000 }, () => word('aabc**?[[]]^-\\\xe9\xff', 9));
-      await oracle.wire(names.map((name) => ['SET', name, '1']));
-      const replies = await oracle.wire(patterns.map((pattern) => ['KEYS', pattern]));
-      patterns.forEach((pattern, i) => {
-        const theirs = (parseReply(replies[i]!) as string[]).sort();
-        const ours = names.filter((name) => globMatchText(pattern, name)).sort();
-        expect(ours, `seed ${seed}, pattern ${JSON.stringify(pattern)}`).toEqual(theirs);
-      });
-    });
-  },
-);
+  });
+});

@@ -93,7 +93,7 @@ export class Harness {
     this.reply.clear();
     const spec = this.table.lookup(this.#args);
     if (spec === undefined) {
-      this.reply.error(this.table.unknownError(this.#args));
+      this.reply.error(this.table.unknownError(this.#args, this.context.hasRedis8Forms));
       return this.reply.take();
     }
     const fault = this.table.argumentsError(spec, this.#args);

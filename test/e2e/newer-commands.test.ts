@@ -12,11 +12,13 @@ const DEBUG = ['--enable-debug-command', 'yes'];
 const shared = sharedCluster({ directives: DEBUG });
 
 for (const family of FAMILIES) {
-  const { options = [] } = family;
+  const { options = [], ownOptions = [] } = family;
+  const directives = [...options, ...ownOptions];
   besideNewer(family.server, family.name, options, (oracle) => {
     test('through a follower', async () => {
       const seed = Number(process.env['SEED'] ?? freshSeed());
-      const cluster = options.length === 0 ? shared() : await startCluster({ directives: [...DEBUG, ...options] });
+      const cluster =
+        directives.length === 0 ? shared() : await startCluster({ directives: [...DEBUG, ...directives] });
       const [follower] = await cluster.followers();
       const ours = await oracle().connect(follower!.port);
       onTestFinished(() => ours.close());

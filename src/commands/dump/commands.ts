@@ -93,7 +93,7 @@ function handleRestore(context: CommandContext): void {
     const h = deadlineMs === 0 ? restored : db.setExpiry(restored, deadlineMs);
     if (keyspace.policy === 'lfu' && options.frequency >= 0) keyspace.setLfuFrequency(h, options.frequency);
     if (keyspace.policy !== 'lfu' && options.idleSeconds >= 0) keyspace.setIdleSeconds(h, options.idleSeconds);
-  }
+  } else keyspace.expiredKeys++;
   if (restored !== 0 || old !== 0) context.dirty++;
   reply.ok();
 }

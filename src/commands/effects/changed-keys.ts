@@ -4,7 +4,7 @@ import { FrameBuffer } from '../../resp/frame-buffer.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
-import type { Handle } from '../../store/keyspace/types.ts';
+import type { Handle, ValueType } from '../../store/keyspace/types.ts';
 
 /** Part of the machine by which a removed key is judged to have expired. */
 export interface ExpiryJudge {
@@ -28,6 +28,14 @@ export class ChangedKey {
   isGone = false;
   /** The key was removed and added again. A copy under way then takes it for a new key, which it need not visit. */
   isReplaced = false;
+  /** Type that the key had when it was removed. */
+  removedType: ValueType | undefined;
+  /** The key was replaced by one of another type. */
+  isRetyped = false;
+  /** Fields that the handler has noted for its event, as latin1. */
+  fields: Iterable<string> | undefined;
+  /** Expired fields that the command has deleted, as latin1. Empty while events name no fields. */
+  expiredFields: string[] | undefined;
   /** The key had a deadline at its first change. */
   hasDeadline = false;
   /** The key was past its deadline when it was removed. */
@@ -54,8 +62,8 @@ export class ChangedKey {
     this.end = this.names.length;
     this.handle = this.wholeFor = 0;
     this.isVisible = this.isNew = this.isGone = this.hasDeadline = this.isExpired = this.isStated = false;
-    this.isReplaced = false;
-    this.#name = undefined;
+    this.isReplaced = this.isRetyped = false;
+    this.#name = this.removedType = this.fields = this.expiredFields = undefined;
     return this;
   }
 
@@ -156,9 +164,14 @@ export class ChangedKeys implements KeyChanges {
     this.of(db, h);
   }
 
+  retyped(db: number, h: Handle): void {
+    this.of(db, h).isRetyped = true;
+  }
+
   removed(db: number, h: Handle): void {
     const key = this.#note(db, h, false);
     key.isGone = true;
+    key.removedType ??= this.#keyspace.type(h);
     key.handle = 0;
     key.isExpired = this.#keyspace.database(db).isExpired(h, this.#judge.timeMs);
     if (!key.isExpired || this.#judge.isImported) return;

@@ -9,11 +9,14 @@
 // - A command with a key names no other, so that a receiver can leave out the keys that it does not have.
 //
 // Hot: the object and its buffers are used again for every command.
-import type { NotificationClass } from '../../base/notification-classes.ts';
+import { EVENT_FIELD_OVERHEAD_BYTES, EVENT_FIELDS_BYTES_MAX } from '../../base/limits.ts';
+import { hasFieldChannels, type NotificationClass } from '../../base/notification-classes.ts';
+import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Args } from '../../resp/args.ts';
 import { FrameBuffer } from '../../resp/frame-buffer.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
-import type { Handle } from '../../store/keyspace/types.ts';
+import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
 import { type ChangedKey, ChangedKeys, type ExpiryJudge } from './changed-keys.ts';
 
 /**
@@ -37,13 +40,23 @@ export interface Running {
   readonly args: Args;
   readonly db: { readonly number: number };
   readonly machineVersion: number;
+  readonly hasRedis8Results: boolean;
+  readonly settings: ReplicatedSettings;
+}
+
+export const eventsNameFields = ({ settings }: Running): boolean =>
+  hasFieldChannels(settings['notify-keyspace-events']);
+
+function* fieldNames(keyspace: Keyspace, hash: Handle): Iterable<ByteSpan> {
+  let i = 0;
+  for (const element of keyspace.values(keyspace.type(hash)).elements(hash)) if (i++ % 2 === 0) yield element;
 }
 
 /** States the effects of a write that has changed keys, after its handler has run. */
 export type Propagation = (effects: Effects, running: Running) => void;
 
-/** Publishes a keyspace event; the letter is its class. */
-export type Notify = (letter: NotificationClass, event: string, key: ChangedKey) => void;
+/** Publishes a keyspace event; the letter is its class. A hash's `fields` are read only if events name them. */
+export type Notify = (letter: NotificationClass, event: string, key: ChangedKey, fields?: Iterable<string>) => void;
 /** Publishes the events of a write that has changed these keys. */
 export type EventRule = (notify: Notify, args: Args, keys: readonly ChangedKey[]) => void;
 
@@ -61,6 +74,7 @@ export interface ExtraEvent {
   readonly letter: NotificationClass;
   readonly event: string;
   readonly key: ChangedKey;
+  readonly fields: Iterable<string> | undefined;
 }
 
 /** Receiver of the effects for one audience. */
@@ -97,6 +111,7 @@ export class Effects {
   unstated = 0;
   /** Database of the write. */
   #db = 0;
+  #expiredFieldBytes = 0;
   readonly #failed: (thrown: unknown) => void;
 
   /** `failed` is called if an effect could not be noted. */
@@ -115,7 +130,7 @@ export class Effects {
     this.frames.clear();
     if (this.count > COMMANDS_KEPT) this.commands.length = 0;
     if (this.events.length > 0) this.events = [];
-    this.count = 0;
+    this.count = this.#expiredFieldBytes = 0;
     this.isCut = false;
   }
 
@@ -167,9 +182,41 @@ export class Effects {
   }
 
   /** Reports an event that the write's declaration does not give; the letter is its class. */
-  notify({ db }: Running, h: Handle, letter: NotificationClass, event: string): void {
+  notify({ db }: Running, h: Handle, letter: NotificationClass, event: string, fields?: Iterable<string>): void {
     try {
-      this.events.push({ letter, event, key: this.keys.of(db.number, h) });
+      this.events.push({ letter, event, key: this.keys.of(db.number, h), fields });
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
+  /** Notes the fields for the event that the write declares. */
+  noteFields({ db }: Running, h: Handle, fields: Iterable<string>): void {
+    try {
+      this.keys.of(db.number, h).fields = fields;
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
+  /** Notes an expired key before its removal. Unless its own deadline has passed, all its fields have expired. */
+  noteExpiry(running: Running, db: number, h: Handle, nowMs: number): void {
+    const deadlineMs = this.keyspace.expiryMs(h);
+    if (deadlineMs === NO_EXPIRY || deadlineMs >= nowMs)
+      this.noteExpiredFields(running, db, h, fieldNames(this.keyspace, h));
+  }
+
+  /** Notes expired fields before their removal, for the event "hexpired". */
+  noteExpiredFields(running: Running, db: number, h: Handle, names: Iterable<ByteSpan>): void {
+    if (!running.hasRedis8Results) return;
+    try {
+      const noted = (this.keys.of(db, h).expiredFields ??= []);
+      if (!eventsNameFields(running)) return;
+      for (const { bytes, start, end } of names) {
+        this.#expiredFieldBytes += end - start + EVENT_FIELD_OVERHEAD_BYTES;
+        if (this.#expiredFieldBytes > EVENT_FIELDS_BYTES_MAX) return;
+        noted.push(Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1'));
+      }
     } catch (thrown) {
       this.#failed(thrown);
     }
@@ -224,6 +271,7 @@ export class Effects {
     for (const key of keys.all) {
       if (key.handle === 0 && !key.isGone)
         key.handle = this.keyspace.database(key.db).find(key.names.bytes, key.start, key.end);
+      if (key.isReplaced && key.handle !== 0) key.isRetyped = this.keyspace.type(key.handle) !== key.removedType;
       if (key.isStated && !this.isCut) continue;
       if (!key.isStated && !key.isGone) this.unstated++;
       key.wholeFor = key.isVisible ? EVERYONE : Audience.holdfast;

@@ -1,4 +1,4 @@
-// EventRules for the keyspace events of a write, for the field `events` of its declaration. They follow Redis 7.0, where most
+// EventRules for the keyspace events of a write, for the field `events` of its declaration. They follow Redis, where most
 // commands have one event for each key that they change.
 // test/commands/differential-notifications.test.ts compares all write commands with redis-server.
 import type { NotificationClass } from '../../base/notification-classes.ts';
@@ -14,7 +14,7 @@ export const eventThenDel =
     const name = typeof event === 'string' ? event : event(args);
     for (const key of keys) {
       if (key.isNew) notify('n', 'new', key);
-      notify(letter, name, key);
+      notify(letter, name, key, key.fields);
       if (key.isGone) notify('g', 'del', key);
     }
   };
@@ -30,6 +30,32 @@ export const eventOrDel =
     }
   };
 
+function notifyOverwritten(notify: Notify, key: ChangedKey): void {
+  if (key.isNew) return;
+  notify('o', 'overwritten', key);
+  if (key.isRetyped) notify('c', 'type_changed', key);
+}
+
+function notifyStored(notify: Notify, key: ChangedKey): void {
+  if (key.isNew) notify('n', 'new', key);
+  else notifyOverwritten(notify, key);
+}
+
+/** Publishes the events of a write that replaces a whole value, or only "del" if the key is gone. */
+export const storeEvents =
+  (letter: NotificationClass, event: string): EventRule =>
+  (notify, _args, keys) => {
+    for (const key of keys) {
+      if (key.isGone) notify('g', 'del', key);
+      else {
+        notifyStored(notify, key);
+        notify(letter, event, key);
+      }
+    }
+  };
+
+export const plainSetEvents = storeEvents('$', 'set');
+
 export const hasWord = (args: Args, from: number, ...words: string[]): boolean => {
   for (let i = from; i < args.count; i++) if (words.some((word) => args.is(i, word))) return true;
   return false;
@@ -38,19 +64,32 @@ export const hasWord = (args: Args, from: number, ...words: string[]): boolean =
 const setEventsWhen =
   (expires: (args: Args) => boolean): EventRule =>
   (notify, args, keys) => {
-    for (const key of keys) {
-      if (key.isNew) notify('n', 'new', key);
-      notify('$', 'set', key);
-      if (expires(args)) notify('g', 'expire', key);
-    }
+    plainSetEvents(notify, args, keys);
+    for (const key of keys) if (!key.isGone && expires(args)) notify('g', 'expire', key);
   };
 
-export const setFieldsEvents: EventRule = (notify, _args, keys) => {
-  for (const key of keys) {
-    if (key.isNew) notify('n', 'new', key);
-    notify('h', 'hset', key);
-  }
-};
+/** Yields the arguments at these positions. */
+export function* fieldsAt(args: Args, places: readonly number[]): Iterable<string> {
+  for (const i of places) yield args.latin1(i);
+}
+
+/** Returns the arguments [first, end) that are pairs of field and value. */
+export type PairsOf = (args: Args) => { readonly first: number; readonly end: number };
+
+function* fieldsOfPairs(args: Args, pairsOf: PairsOf): Iterable<string> {
+  const { first, end } = pairsOf(args);
+  for (let i = first; i < end; i += 2) yield args.latin1(i);
+}
+
+/** Publishes the event of a write that sets fields. By default all arguments after the key are pairs. */
+export const setFieldsEvents =
+  (event: string, pairsOf: PairsOf = ({ count }) => ({ first: 2, end: count })): EventRule =>
+  (notify, args, keys) => {
+    for (const key of keys) {
+      if (key.isNew) notify('n', 'new', key);
+      notify('h', event, key, fieldsOfPairs(args, pairsOf));
+    }
+  };
 
 /** Publishes an event for each value, even of the same key. MSETEX counts its pairs, and may set a deadline. */
 export const setManyEvents: EventRule = (notify, args, keys) => {
@@ -61,7 +100,8 @@ export const setManyEvents: EventRule = (notify, args, keys) => {
   for (let i = from; i < to; i += 2) {
     const key = byName.get(args.latin1(i));
     if (key === undefined) continue;
-    if (key.isNew && !known.has(key)) notify('n', 'new', key);
+    if (known.has(key)) notify('o', 'overwritten', key);
+    else notifyStored(notify, key);
     known.add(key);
     if (expires) notify('g', 'expire', key);
     notify('$', 'set', key);
@@ -88,6 +128,7 @@ const arrive = (notify: Notify, letter: NotificationClass, event: string, key: C
   if (key === undefined) return;
   notify('n', 'new', key);
   notify(letter, event, key);
+  notifyOverwritten(notify, key);
 };
 
 export const renameEvents: EventRule = (notify, args, keys) => {
@@ -97,6 +138,7 @@ export const renameEvents: EventRule = (notify, args, keys) => {
   notify('n', 'new', target);
   notify('g', 'rename_from', source);
   notify('g', 'rename_to', target);
+  notifyOverwritten(notify, target);
 };
 
 export const moveEvents: EventRule = (notify, _args, keys) => {
@@ -114,8 +156,8 @@ export const setMoveEvents: EventRule = (notify, args, keys) => {
 
 /** Publishes the events of an expired key, or of a hash with expired fields. The key is gone with the last field. */
 export const notifyExpired = (notify: Notify, key: ChangedKey): void => {
-  if (key.isGone && key.hasDeadline) return notify('x', 'expired', key);
-  notify('h', 'hexpired', key);
+  if (key.isGone && key.hasDeadline && key.expiredFields === undefined) return notify('x', 'expired', key);
+  notify('h', 'hexpired', key, key.expiredFields);
   if (key.isGone) notify('g', 'del', key);
 };
 
@@ -145,7 +187,7 @@ export const delEvent = eventOrDel('g', 'del');
 export const storeItemEvents =
   (event: string): EventRule =>
   (notify, args, keys) => {
-    eventOrDel('$', event)(notify, args, keys);
+    (event === 'set' ? plainSetEvents : eventOrDel('$', event))(notify, args, keys);
     for (const key of keys) if (event === 'set' && key.hasDeadline && !key.isGone) notify('g', 'expire', key);
   };
 
@@ -163,7 +205,6 @@ export const vivifyItemEvents: EventRule = (notify, args, keys) =>
 
 export const setEvents = setEventsWhen((args) => parseStringOptions(args, 3, 'set') && stringOptions.expireAt !== 0);
 export const setAndExpireEvents = setEventsWhen(() => true);
-export const plainSetEvents = setEventsWhen(() => false);
 export const lmoveEvents = listMoveEvents(side(3), side(4));
 export const rpoplpushEvents = listMoveEvents(right, left);
 export const copyEvents: EventRule = (notify, _args, keys) => arrive(notify, 'g', 'copy_to', keys[0]);

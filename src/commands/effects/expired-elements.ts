@@ -13,7 +13,10 @@ export function dropExpiredElements(context: CommandContext, h: Handle, nowMs: n
   const name = copyBytes(bytes, start, end);
   const fields: Word[] = [];
   const dropped = keyspace.dropRunOut(db, h, nowMs, max, {
-    field: (field) => fields.push(Buffer.from(field.bytes.subarray(field.start, field.end))),
+    field: (field) => {
+      fields.push(Buffer.from(field.bytes.subarray(field.start, field.end)));
+      effects.noteExpiredFields(context, db.number, h, [field]);
+    },
     receipts: (count) => effects.addBookkeeping(context, h, 'FORGET', [nowMs, count]),
   });
   if (fields.length > 0) effects.add(context, ['HDEL', name, ...fields]);

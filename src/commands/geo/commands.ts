@@ -4,7 +4,7 @@ import type { Args } from '../../resp/args.ts';
 import { newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import type { LaterOptions } from '../declaration.ts';
-import { eventOrDel, eventThenDel } from '../effects/events.ts';
+import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
@@ -190,7 +190,7 @@ export const geoCommands: readonly CommandSpec[] = [
     summary: 'Returns members within a distance from a place, or stores them',
     readsWhen: (args) => storeKeyAt(args) === 0,
     propagates: wholeKeys,
-    events: eventOrDel('z', 'georadiusstore'),
+    events: storeEvents('z', 'georadiusstore'),
     handler: (context) => handleSearch(context, { source: 1, center: 'place', options: 6, stores: 'by option' }),
   }),
   command('georadius_ro', {
@@ -218,7 +218,7 @@ export const geoCommands: readonly CommandSpec[] = [
     summary: 'Returns members within a distance from one of them, or stores them',
     readsWhen: (args) => storeKeyAt(args) === 0,
     propagates: wholeKeys,
-    events: eventOrDel('z', 'georadiusstore'),
+    events: storeEvents('z', 'georadiusstore'),
     handler: (context) => handleSearch(context, { source: 1, center: 'member', options: 5, stores: 'by option' }),
   }),
   command('georadiusbymember_ro', {
@@ -253,7 +253,7 @@ export const geoCommands: readonly CommandSpec[] = [
     summary: 'Stores members within a circle, a box or a polygon under another key',
     laterOptions: polygonFrom(3),
     propagates: wholeKeys,
-    events: eventOrDel('z', 'geosearchstore'),
+    events: storeEvents('z', 'geosearchstore'),
     handler: (context) => handleSearch(context, { source: 2, center: 'option', options: 3, stores: 'always' }),
   }),
 ];

@@ -7,7 +7,8 @@ import { PACKED_BYTES_MAX } from '../../store/keyspace/value-kinds.ts';
 import { isInteger64 } from '../arguments.ts';
 import { addLongDoubles, formatLongDouble, longDoubleZero, parseLongDouble } from '../common/float.ts';
 import type { CommandContext } from '../context.ts';
-import { eventThenDel } from '../effects/events.ts';
+import { eventsNameFields } from '../effects/effects.ts';
+import { eventThenDel, fieldsAt, setFieldsEvents } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors, longPair, wrongArity } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
@@ -15,17 +16,17 @@ import { asField } from './propagation.ts';
 import { dropRunOut, findField, hashesOf, isHash } from './values.ts';
 
 /**
- * Begins a change of the key at argument 1, created if `key` is 0 with room for the arguments from `from` on. The
+ * Begins a change of the key at argument 1, created if `key` is 0 with room for the arguments in [from, to). The
  * caller ends it with `hashes.end`.
  */
-function begin(context: CommandContext, key: Handle, from: number): Handle {
+function begin(context: CommandContext, key: Handle, from: number, to: number): Handle {
   const { args, db, keyspace } = context;
   const hashes = hashesOf(keyspace);
   if (key !== 0) return hashes.begin(db, key);
-  const { bytes, starts, ends, count } = args;
+  const { bytes, starts, ends } = args;
   let room = 0;
-  for (let i = from; i < count; i++) room += hashes.entryBytes(bytes, starts[i]!, ends[i]!);
-  if (room > PACKED_BYTES_MAX / 2 || (count - from) / 2 > context.settings['hash-max-listpack-entries']) room = 0;
+  for (let i = from; i < to; i++) room += hashes.entryBytes(bytes, starts[i]!, ends[i]!);
+  if (room > PACKED_BYTES_MAX / 2 || (to - from) / 2 > context.settings['hash-max-listpack-entries']) room = 0;
   return hashes.create(db, bytes, starts[1]!, ends[1]!, room);
 }
 
@@ -39,21 +40,23 @@ function unpackFor(context: CommandContext, h: Handle, longest: number, total: n
 }
 
 /** Returns the number of new fields. */
-export function setPairs(context: CommandContext, key: Handle, from: number): number {
+export function setPairs(context: CommandContext, key: Handle, from: number, to = context.args.count): number {
   const { args, db, keyspace } = context;
   const hashes = hashesOf(keyspace);
-  const { bytes, starts, ends, count } = args;
+  const { bytes, starts, ends } = args;
   const entriesMax = context.settings['hash-max-listpack-entries'];
   let longest = 0;
   let total = 0;
-  for (let i = from; i < count; i++) {
+  for (let i = from; i < to; i++) {
     const length = ends[i]! - starts[i]!;
     if (length > longest) longest = length;
     total += length + 10;
   }
-  let h = unpackFor(context, begin(context, key, from), longest, total);
+  let h = unpackFor(context, begin(context, key, from, to), longest, total);
+  // Redis 8 counts the pairs, although some may name the same field.
+  if (to - from > 2 * entriesMax && context.hasRedis8Forms) h = hashes.unpack(db, h);
   let added = 0;
-  for (let i = from; i < count; i += 2) {
+  for (let i = from; i < to; i += 2) {
     h = hashes.set(db, h, bytes, starts[i]!, ends[i]!, bytes, starts[i + 1]!, ends[i + 1]!, entriesMax);
     if (hashes.changed) added++;
   }
@@ -69,7 +72,7 @@ function setField(context: CommandContext, key: Handle, text: Uint8Array, start:
     context.reply.error(pairTooLong(total, context.machineVersion));
     return false;
   }
-  const h = unpackFor(context, begin(context, key, args.count), Math.max(args.length(2), end - start), total + 20);
+  const h = unpackFor(context, begin(context, key, 0, 0), Math.max(args.length(2), end - start), total + 20);
   const entriesMax = context.settings['hash-max-listpack-entries'];
   const hashes = hashesOf(keyspace);
   hashes.find(h, args.bytes, args.start(2), args.end(2));
@@ -89,8 +92,8 @@ const pairTooLong = (bytes: number, machineVersion: number): string =>
  * Checks that each field fits in a memory block with its value. `machineVersion`: Infinity before the command is in the
  * log.
  */
-export function pairsError(args: Args, machineVersion: number, from = 2): string | undefined {
-  for (let i = from; i + 1 < args.count; i += 2) {
+export function pairsError(args: Args, machineVersion: number, from = 2, to = args.count): string | undefined {
+  for (let i = from; i + 1 < to; i += 2) {
     const bytes = args.length(i) + args.length(i + 1);
     if (bytes > FIELD_AND_VALUE_BYTES_MAX) return pairTooLong(bytes, machineVersion);
   }
@@ -137,16 +140,20 @@ function handleHdel(context: CommandContext): void {
   if (key === 0) return reply.integer(0);
   if (!isHash(context, key)) return;
   const hasRunOut = keyspace.hasRunOut(key, context.overMs);
+  const places: number[] | undefined = eventsNameFields(context) ? [] : undefined;
   let deleted = 0;
   for (let i = 2; i < count; i++) {
     // Begin a change only if there is a field to delete.
     if ((deleted === 0 || hasRunOut) && findField(context, key, i) === undefined) continue;
     if (deleted === 0) hashes.begin(db, key);
     hashes.remove(key, bytes, starts[i]!, ends[i]!);
-    if (hashes.changed) deleted++;
+    if (!hashes.changed) continue;
+    deleted++;
+    places?.push(i);
     // As sent, the command would also delete expired fields, which stay here.
     if (hasRunOut) context.effects?.add(context, ['HDEL', args.view(1), args.view(i)]);
   }
+  if (deleted > 0 && places !== undefined) context.effects?.noteFields(context, key, fieldsAt(args, places));
   if (deleted > 0) hashes.end(db, key);
   context.dirty += deleted;
   reply.integer(deleted);
@@ -228,7 +235,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     summary: 'Adds a whole number to the number in a field of a hash',
     validate: (args) => (isInteger64(args, 3) ? undefined : Errors.notInteger),
     propagates: asField,
-    events: eventThenDel('h', 'hincrby'),
+    events: setFieldsEvents('hincrby'),
     handler: handleHincrby,
   }),
   command('hincrbyfloat', {
@@ -239,7 +246,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     since: '2.6.0',
     summary: 'Adds a decimal number to the number in a field of a hash',
     propagates: asField,
-    events: eventThenDel('h', 'hincrbyfloat'),
+    events: setFieldsEvents('hincrbyfloat'),
     handler: handleHincrbyfloat,
   }),
   command('hmset', {
@@ -251,7 +258,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of fields set',
     validate: (args) => validatePairs(args, 'hmset'),
     propagates: asSent,
-    events: eventThenDel('h', 'hset'),
+    events: setFieldsEvents('hset'),
     handler: (context) => handleHset(context, 'hmset'),
   }),
   command('hset', {
@@ -263,7 +270,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of fields set',
     validate: (args) => validatePairs(args, 'hset'),
     propagates: asSent,
-    events: eventThenDel('h', 'hset'),
+    events: setFieldsEvents('hset'),
     handler: (context) => handleHset(context, 'hset'),
   }),
   command('hsetnx', {
@@ -274,7 +281,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     summary: 'Sets a field of a hash, only if it does not exist',
     validate: (args) => pairsError(args, Infinity),
     propagates: asField,
-    events: eventThenDel('h', 'hset'),
+    events: setFieldsEvents('hset'),
     handler: handleHsetnx,
   }),
 ];

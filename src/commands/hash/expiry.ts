@@ -1,25 +1,30 @@
 // Deadlines of fields: HEXPIRE, HTTL, HPERSIST and variants. Commands ignore a field past its deadline; the log deletes
 // it (docs/guarantees.md). Setting a deadline converts a packed hash to a table.
-import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import { noEvents } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { fieldDeadline, fieldsError, TIME_FORMS, type TimeForm } from './field-arguments.ts';
+import { fieldsError } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
-import { findField, hashesOf, isHash } from './values.ts';
+import {
+  type DeadlineCondition,
+  expireSyntax,
+  type FieldSyntax,
+  optionsAnywhere,
+  parseFieldOptions,
+} from './field-options.ts';
+import { findField, hashesOf, isHash, refuseArguments } from './values.ts';
 
 const NO_FIELD = -2;
 const NO_DEADLINE = -1;
-const notPositive = 'ERR Parameter `numFields` should be greater than 0';
 
-type Condition = 'NX' | 'XX' | 'GT' | 'LT';
-const CONDITIONS: readonly Condition[] = ['NX', 'XX', 'GT', 'LT'];
-
-const conditionOf = (args: Args): Condition | undefined => CONDITIONS.find((condition) => args.is(3, condition));
+const HEXPIRE = expireSyntax('hexpire');
+const HEXPIREAT = expireSyntax('hexpireat');
+const HPEXPIRE = expireSyntax('hpexpire');
+const HPEXPIREAT = expireSyntax('hpexpireat');
 
 /** Checks the condition. A field without a deadline (0) meets LT but not GT. */
-function isMet(condition: Condition | undefined, deadlineMs: number, nextMs: number): boolean {
+function isMet(condition: DeadlineCondition | undefined, deadlineMs: number, nextMs: number): boolean {
   switch (condition) {
     case 'NX':
       return deadlineMs === 0;
@@ -34,26 +39,18 @@ function isMet(condition: Condition | undefined, deadlineMs: number, nextMs: num
   }
 }
 
-function expireError(args: Args, command: string, form: TimeForm, nowMs: number): string | undefined {
-  const deadlineMs = fieldDeadline(args, 2, form, nowMs, command);
-  return typeof deadlineMs === 'string'
-    ? deadlineMs
-    : fieldsError(args, conditionOf(args) === undefined ? 3 : 4, notPositive);
-}
-
 /** Replies 1: deadline set; 2: deleted, as it has passed; 0: condition not met; −2: no such field. */
-function handleExpire(context: CommandContext, command: string, form: TimeForm): void {
-  const { args, reply, nowMs } = context;
-  const error = expireError(args, command, form, nowMs);
-  if (error !== undefined) return reply.error(error);
-  const deadlineMs = fieldDeadline(args, 2, form, nowMs, command) as number;
-  const condition = conditionOf(args);
-  const first = condition === undefined ? 5 : 6;
+function handleExpire(context: CommandContext, syntax: FieldSyntax): void {
+  const { reply } = context;
+  const options = parseFieldOptions(context, syntax);
+  if (typeof options === 'string') return refuseArguments(context, options);
+  const { first, end, deadlineCondition: condition } = options;
+  const deadlineMs = options.deadlineMs!;
   const key = context.lookupWrite(1);
   if (key !== 0 && !isHash(context, key)) return;
-  reply.array(args.count - first);
+  reply.array(end - first);
   const change = new FieldChange(context, key);
-  for (let i = first; i < args.count; i++) {
+  for (let i = first; i < end; i++) {
     const ownMs = change.deadline(i);
     if (ownMs === undefined) reply.integer(NO_FIELD);
     else if (!isMet(condition, ownMs, deadlineMs)) reply.integer(0);
@@ -66,7 +63,7 @@ function handleExpire(context: CommandContext, command: string, form: TimeForm):
 function handleTtl(context: CommandContext, unitMs: number, isMoment: boolean): void {
   const { args, reply, keyspace, nowMs } = context;
   const error = fieldsError(args, 2);
-  if (error !== undefined) return reply.error(error);
+  if (error !== undefined) return refuseArguments(context, error);
   const key = context.lookupRead(1);
   if (key !== 0 && !isHash(context, key)) return;
   reply.array(args.count - 4);
@@ -81,7 +78,7 @@ function handleTtl(context: CommandContext, unitMs: number, isMoment: boolean): 
 function handlePersist(context: CommandContext): void {
   const { args, reply } = context;
   const error = fieldsError(args, 2);
-  if (error !== undefined) return reply.error(error);
+  if (error !== undefined) return refuseArguments(context, error);
   const key = context.lookupWrite(1);
   if (key !== 0 && !isHash(context, key)) return;
   reply.array(args.count - 4);
@@ -114,10 +111,10 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Has fields of a hash run out in so many seconds',
-    validate: (args) => expireError(args, 'hexpire', TIME_FORMS.hexpire!, 0),
+    laterOptions: optionsAnywhere(HEXPIRE),
     propagates: byHandler,
     events: noEvents,
-    handler: (context) => handleExpire(context, 'hexpire', TIME_FORMS.hexpire!),
+    handler: (context) => handleExpire(context, HEXPIRE),
   }),
   command('hexpireat', {
     usage: 'key unix-time-seconds [NX|XX|GT|LT] FIELDS numfields field...',
@@ -126,10 +123,10 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Has fields of a hash run out at a time in seconds',
-    validate: (args) => expireError(args, 'hexpireat', TIME_FORMS.hexpireat!, 0),
+    laterOptions: optionsAnywhere(HEXPIREAT),
     propagates: byHandler,
     events: noEvents,
-    handler: (context) => handleExpire(context, 'hexpireat', TIME_FORMS.hexpireat!),
+    handler: (context) => handleExpire(context, HEXPIREAT),
   }),
   command('hexpiretime', {
     usage: 'key FIELDS numfields field...',
@@ -146,7 +143,6 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Removes the deadlines of fields of a hash',
-    validate: (args) => fieldsError(args, 2),
     propagates: byHandler,
     events: noEvents,
     handler: handlePersist,
@@ -158,10 +154,10 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Has fields of a hash run out in so many milliseconds',
-    validate: (args) => expireError(args, 'hpexpire', TIME_FORMS.hpexpire!, 0),
+    laterOptions: optionsAnywhere(HPEXPIRE),
     propagates: byHandler,
     events: noEvents,
-    handler: (context) => handleExpire(context, 'hpexpire', TIME_FORMS.hpexpire!),
+    handler: (context) => handleExpire(context, HPEXPIRE),
   }),
   command('hpexpireat', {
     usage: 'key unix-time-milliseconds [NX|XX|GT|LT] FIELDS numfields field...',
@@ -170,10 +166,10 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     machineVersion: 3,
     summary: 'Has fields of a hash run out at a time in milliseconds',
-    validate: (args) => expireError(args, 'hpexpireat', TIME_FORMS.hpexpireat!, 0),
+    laterOptions: optionsAnywhere(HPEXPIREAT),
     propagates: byHandler,
     events: noEvents,
-    handler: (context) => handleExpire(context, 'hpexpireat', TIME_FORMS.hpexpireat!),
+    handler: (context) => handleExpire(context, HPEXPIREAT),
   }),
   command('hpexpiretime', {
     usage: 'key FIELDS numfields field...',

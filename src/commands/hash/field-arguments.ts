@@ -23,7 +23,7 @@ export function fieldsError(
   return count === BigInt(args.count - i - 2) ? undefined : wrongCount;
 }
 
-export interface TimeForm {
+interface TimeForm {
   readonly unitMs: number;
   /** True for a point in time, false for a duration. */
   readonly isMoment: boolean;

@@ -3,6 +3,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
 import { Audience, type Effects, EVERYONE, type Word } from '../effects/effects.ts';
+import { fieldsAt } from '../effects/events.ts';
 import type { Hashes } from './hashes.ts';
 import { fieldWords } from './propagation.ts';
 import { findField, hashesOf } from './values.ts';
@@ -67,7 +68,7 @@ export class FieldChange {
       else if (this.#event === 'hpersist') this.#statePersisted(effects, key, fields);
       else effects.add(this.#context, ['HDEL', key, ...fields.slice(2)]);
     }
-    this.endUnstated(true);
+    this.endUnstated(this.#places);
   }
 
   /** Redis gets HSET: as a replica that is behind, it ignores HPERSIST of a field whose old deadline has passed. */
@@ -82,11 +83,11 @@ export class FieldChange {
     effects.add(context, ['HSET', key, ...pairs], Audience.redis);
   }
 
-  /** Ends the change of a command whose declaration states its effect. `isNotified`: subscribers get the event. */
-  endUnstated(isNotified: boolean): void {
+  /** Ends the change of a command whose declaration states its effect. The event names these fields, if any. */
+  endUnstated(named: readonly number[]): void {
     if (!this.#isBegun) return;
-    const { db, effects } = this.#context;
-    if (isNotified) effects?.notify(this.#context, this.key, 'h', this.#event);
+    const { args, db, effects } = this.#context;
+    if (named.length > 0) effects?.notify(this.#context, this.key, 'h', this.#event, fieldsAt(args, named));
     if (this.#hashes.count(this.key) === 0) effects?.notify(this.#context, this.key, 'g', 'del');
     this.#hashes.end(db, this.key);
   }

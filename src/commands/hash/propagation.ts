@@ -4,6 +4,7 @@ import type { Args } from '../../resp/args.ts';
 import type { FrameBuffer } from '../../resp/frame-buffer.ts';
 import type { ChangedKey } from '../effects/changed-keys.ts';
 import { Audience, type Effects, EVERYONE, type Propagation, type Word } from '../effects/effects.ts';
+import type { PairsOf } from '../effects/events.ts';
 import { beginFor, outcome } from '../effects/propagation.ts';
 import { FIELD_DEADLINE_MS_MAX } from './field-arguments.ts';
 import { hashesOf } from './values.ts';
@@ -79,20 +80,21 @@ const storedValue: ValueWriter = ({ frames, keyspace }, key, args, i) => {
   frames.span(bytes, start, end);
 };
 
-/** Propagates a write that has set the pairs of field and value from `firstField` on. A field may be gone at once. */
-export const asFields = (firstField: (args: Args) => number): Propagation =>
+/** Propagates a write that has set pairs of field and value. A field may be gone at once. */
+export const asFields = (pairsOf: PairsOf): Propagation =>
   outcome((effects, key, { args }) => {
     // Neighbours with the same deadline share a command.
-    let from = firstField(args);
+    const { first, end } = pairsOf(args);
+    let from = first;
     let runMs = deadlineOf(effects, key, args, from);
-    for (let i = from + 2; i < args.count; i += 2) {
+    for (let i = from + 2; i < end; i += 2) {
       const deadlineMs = deadlineOf(effects, key, args, i);
       if (deadlineMs === runMs) continue;
       stateFields(effects, key, args, from, i, runMs, nextArgument);
       from = i;
       runMs = deadlineMs;
     }
-    stateFields(effects, key, args, from, args.count, runMs, nextArgument);
+    stateFields(effects, key, args, from, end, runMs, nextArgument);
   });
 
 /** Propagates a write of the one field at argument 2. */

@@ -2,6 +2,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
+import { spanAt } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import type { Hashes } from './hashes.ts';
@@ -25,6 +26,15 @@ export function lookupHash(context: CommandContext, absent: (context: CommandCon
     return 0;
   }
   return isHash(context, key) ? key : 0;
+}
+
+/** Replies the error of a command's arguments. Redis 8.8 checks the type of the key first. */
+export function refuseArguments(context: CommandContext, error: string): void {
+  if (context.hasRedis8Results) {
+    const key = context.command?.class === 'write' ? context.lookupWrite(1) : context.lookupRead(1);
+    if (key !== 0 && !isHash(context, key)) return;
+  }
+  context.reply.error(error);
 }
 
 /** Finds a field that has not expired. `key` may be 0. */
@@ -54,12 +64,14 @@ export function nextField(context: CommandContext, hashes: Hashes, key: Handle):
 
 /** Deletes expired fields among every `step`-th argument in [from, to). `key` may be 0. */
 export function dropRunOut(
-  { args, db, keyspace, overMs }: CommandContext,
+  context: CommandContext,
   key: Handle,
   from: number,
   step: number,
-  to = args.count,
+  to = context.args.count,
+  onDropped?: (i: number) => void,
 ): void {
+  const { args, db, keyspace, overMs } = context;
   if (key === 0 || !keyspace.hasRunOut(key, overMs)) return;
   const hashes = hashesOf(keyspace);
   let isChanged = false;
@@ -69,7 +81,9 @@ export function dropRunOut(
     if (deadlineMs === 0 || deadlineMs >= overMs) continue;
     if (!isChanged) hashes.begin(db, key);
     isChanged = true;
+    context.effects?.noteExpiredFields(context, db.number, key, [spanAt(args, i)]);
     hashes.remove(key, args.bytes, args.start(i), args.end(i));
+    onDropped?.(i);
   }
   // The key remains: `lookupWrite` has already deleted a key with only expired fields.
   if (isChanged) hashes.end(db, key);

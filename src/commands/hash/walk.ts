@@ -18,7 +18,7 @@ const countOutOfRange = `ERR value is out of range, value must between -${INT64_
 function handleHscan(context: CommandContext): void {
   const { args, reply, keyspace } = context;
   const hashes = hashesOf(keyspace);
-  const cursor = parseCursor(args, 2);
+  const cursor = parseCursor(context, 2);
   if (Number.isNaN(cursor)) return reply.error(invalidCursor);
   const key = context.lookupRead(1);
   if (key === 0) {

@@ -24,11 +24,14 @@ const TABLE_CURSORS = 2 ** 32;
 const RANDOM_TRIES_MAX = 100;
 
 /** Parses a cursor as strtoul does, limited to 2^53 − 1, which is beyond every position. NaN if it is invalid. */
-export function parseCursor(args: Args, i: number): number {
+export function parseCursor({ args, hasRedis8Forms }: CommandContext, i: number): number {
   const value = args.integer(i);
   if (value >= 0) return value;
   if (args.length(i) > 32) return NaN;
-  const text = /^([+-]?)(\d*)$/.exec(args.latin1(i));
+  // Redis 8 refuses these. Some libraries begin a scan with an empty cursor, so the old forms still take them.
+  if (hasRedis8Forms && (args.length(i) === 0 || integerClamped(args, i) < 0)) return NaN;
+  const word = hasRedis8Forms ? args.latin1(i).replace(/^[ \t-\r]+(?=[\d+-])/, '') : args.latin1(i);
+  const text = /^([+-]?)(\d*)$/.exec(word);
   if (text === null || (text[1] !== '' && text[2] === '')) return NaN;
   const magnitude = BigInt(text[2] ?? '');
   if (magnitude >= 1n << 64n) return NaN;
@@ -178,7 +181,7 @@ export function namesOnlyWord(args: Args, command: ScanCommand): string | undefi
 function handleScan(context: CommandContext): void {
   const { args, reply, db, keyspace } = context;
   const nowMs = context.machineVersion >= IMPORT_SLOTS_SINCE ? context.overMs : context.nowMs;
-  const cursor = parseCursor(args, 1);
+  const cursor = parseCursor(context, 1);
   if (Number.isNaN(cursor)) return reply.error(invalidCursor);
   const options = parseScanOptions(args, 'SCAN', context.machineVersion);
   if (typeof options === 'string') return reply.error(options);

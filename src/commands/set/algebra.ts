@@ -3,7 +3,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { eventOrDel } from '../effects/events.ts';
+import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { ALL_KEYS, family, NO_KEYS, type CommandSpec } from '../spec.ts';
@@ -176,7 +176,7 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the members of any of several sets at a key',
     complexity: ofAll,
     propagates: wholeKeys,
-    events: eventOrDel('s', 'sunionstore'),
+    events: storeEvents('s', 'sunionstore'),
     handler: (context) => handleStore(context, 'union'),
   }),
   command('sinterstore', {
@@ -189,7 +189,7 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the members that several sets have in common at a key',
     complexity: ofSmallest,
     propagates: wholeKeys,
-    events: eventOrDel('s', 'sinterstore'),
+    events: storeEvents('s', 'sinterstore'),
     handler: (context) => handleStore(context, 'inter'),
   }),
   command('sdiffstore', {
@@ -201,7 +201,7 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the members of the first set that no other has at a key',
     complexity: ofAll,
     propagates: wholeKeys,
-    events: eventOrDel('s', 'sdiffstore'),
+    events: storeEvents('s', 'sdiffstore'),
     handler: (context) => handleStore(context, 'diff'),
   }),
   command('sintercard', {

@@ -120,7 +120,7 @@ function handleSrandmember(context: CommandContext): void {
 
 function handleSscan(context: CommandContext): void {
   const { args, keyspace, reply } = context;
-  const cursor = parseCursor(args, 2);
+  const cursor = parseCursor(context, 2);
   if (Number.isNaN(cursor)) return reply.error(invalidCursor);
   const key = context.lookupRead(1);
   if (key === 0) {

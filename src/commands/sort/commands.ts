@@ -6,7 +6,7 @@ import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
 import { mayReadAll } from '../acl/denials.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { eventOrDel } from '../effects/events.ts';
+import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { ELEMENT_BYTES_MAX } from '../list/reader.ts';
@@ -278,7 +278,7 @@ export const sortCommands: readonly CommandSpec[] = [
       return typeof query === 'string' ? query : undefined;
     },
     propagates: wholeKeys,
-    events: eventOrDel('l', 'sortstore'),
+    events: storeEvents('l', 'sortstore'),
     handler: (context) => handle(context, true),
   }),
   command('sort_ro', {

@@ -2,9 +2,9 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { countOnes, findOther } from '../../store/memory/bits.ts';
-import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
+import { integerClamped, isInteger64, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { eventOrDel, eventThenDel } from '../effects/events.ts';
+import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
@@ -85,7 +85,7 @@ function bitRange(context: CommandContext, i: number, length: number): { from: n
   if (isBitpos && unit === 0) return Errors.syntax;
   let last = args.count > i + 1 ? integerClamped(args, i + 1) : -1;
   if (Number.isNaN(last)) return Errors.notInteger;
-  // BITCOUNT ends here before checking the unit, as in Redis.
+  // BITCOUNT ends here before checking the unit, as in Redis 7.0.
   if (!isBitpos && areReversed(context, i, start, last)) return { from: 0, to: 0 };
   if (unit === 0) return Errors.syntax;
   const total = (length * 8) / unit;
@@ -95,8 +95,21 @@ function bitRange(context: CommandContext, i: number, length: number): { from: n
   return start > last ? { from: 0, to: 0 } : { from: start * unit, to: (last + 1) * unit };
 }
 
+/** Checks the range at argument `i` without its key, as Redis 8.8 does first. */
+function rangeError(args: Args, i: number): string | undefined {
+  const isBitpos = i === 3;
+  if (args.count === i) return undefined;
+  if (args.count > i + 3 || (!isBitpos && args.count === i + 1)) return Errors.syntax;
+  if (!isInteger64(args, i)) return Errors.notInteger;
+  const unitError = unitAt(args, i) === 0 ? Errors.syntax : undefined;
+  const endError = args.count > i + 1 && !isInteger64(args, i + 1) ? Errors.notInteger : undefined;
+  return isBitpos ? (unitError ?? endError) : (endError ?? unitError);
+}
+
 function handleBitcount(context: CommandContext): void {
   const { args, keyspace, reply } = context;
+  const error = context.hasRedis8Results ? rangeError(args, 2) : undefined;
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupRead(1);
   if (key === 0) return reply.integer(0);
   if (!isString(context, key)) return;
@@ -132,6 +145,8 @@ function handleBitpos(context: CommandContext): void {
   const bit = integerClamped(args, 2);
   if (Number.isNaN(bit)) return reply.error(Errors.notInteger);
   if (bit !== 0 && bit !== 1) return reply.error(bitArgumentError);
+  const error = context.hasRedis8Results ? rangeError(args, 3) : undefined;
+  if (error !== undefined) return reply.error(error);
   const key = context.lookupRead(1);
   if (key === 0) return reply.integer(bit === 1 ? -1 : 0);
   if (!isString(context, key)) return;
@@ -300,7 +315,7 @@ export const bitCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the length of the longest',
     laterOptions: newerOptions(newerOperation),
     propagates: wholeKeys,
-    events: eventOrDel('$', 'set'),
+    events: storeEvents('$', 'set'),
     handler: handleBitop,
   }),
 ];

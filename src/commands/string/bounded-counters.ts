@@ -25,7 +25,7 @@ import { eventOrDel, hasWord } from '../effects/events.ts';
 import { Errors } from '../errors.ts';
 import { type CommandSpec, family, ONE_KEY } from '../spec.ts';
 import { asString } from './propagation.ts';
-import { isString, stringsOf } from './values.ts';
+import { expireAtOnce, isString, stringsOf } from './values.ts';
 
 /** Arithmetic and error texts of one kind of number. */
 interface Numbers<T> {
@@ -175,16 +175,12 @@ function store(context: CommandContext, key: Handle, text: string, options: Opti
   const { args, db, keyspace } = context;
   const oldMs = key === 0 ? NO_EXPIRY : keyspace.expiryMs(key);
   const setsDeadline = askedMs !== NO_EXPIRY && !(options.keepsDeadline && oldMs !== NO_EXPIRY);
-  if (setsDeadline && askedMs <= context.overMs) {
-    if (key === 0) return;
-    db.remove(key);
-  } else {
-    const deadlineMs = setsDeadline || options.persists ? askedMs : oldMs;
-    const value = Buffer.from(text, 'latin1');
-    const stored = db.setString(args.bytes, args.start(1), args.end(1), value, 0, value.length, deadlineMs);
-    if (setsDeadline) context.effects?.notify(context, stored, 'g', 'expire');
-    else if (deadlineMs !== oldMs) context.effects?.notify(context, stored, 'g', 'persist');
-  }
+  if (setsDeadline && askedMs <= context.overMs) return expireAtOnce(context, key);
+  const deadlineMs = setsDeadline || options.persists ? askedMs : oldMs;
+  const value = Buffer.from(text, 'latin1');
+  const stored = db.setString(args.bytes, args.start(1), args.end(1), value, 0, value.length, deadlineMs);
+  if (setsDeadline) context.effects?.notify(context, stored, 'g', 'expire');
+  else if (deadlineMs !== oldMs) context.effects?.notify(context, stored, 'g', 'persist');
   context.dirty++;
 }
 

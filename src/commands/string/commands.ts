@@ -29,7 +29,7 @@ import { Errors, wrongArity } from '../errors.ts';
 import { ALL_KEYS, NO_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { compare } from './comparisons.ts';
 import { asSet, asString } from './propagation.ts';
-import { isString, lookupWriteCounted, replyString, setTo } from './values.ts';
+import { expireAtOnce, isString, lookupWriteCounted, replyString, setTo } from './values.ts';
 
 const validateDeadline = (
   args: Args,
@@ -65,7 +65,8 @@ function handleSet(context: CommandContext): void {
   else if (options.get || !isMet) reply.null();
   if (!isMet) return;
   if (options.keepTtl && key !== 0) expiryMs = context.keyspace.expiryMs(key);
-  setTo(context, 2, expiryMs);
+  if (options.absolute && expiryMs <= context.overMs && context.hasRedis8Results) expireAtOnce(context, key);
+  else setTo(context, 2, expiryMs);
   if (!options.get) reply.ok();
 }
 

@@ -48,3 +48,11 @@ export function areReversed({ args, machineVersion }: CommandContext, i: number,
   const areClamped = last === Number.MIN_SAFE_INTEGER && machineVersion >= WIDE_OFFSETS_SINCE;
   return areClamped ? args.integer64(i)! > args.integer64(i + 1)! : start > last;
 }
+
+/** Stands in for storing a value whose deadline has passed: deletes the old key, which may be 0. */
+export function expireAtOnce(context: CommandContext, key: Handle): void {
+  context.keyspace.expiredKeys++;
+  if (key === 0) return;
+  context.db.remove(key);
+  context.dirty++;
+}

@@ -5,7 +5,7 @@ import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped, NEWER_COMMANDS_SINCE, newerOptions } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import type { LaterOptions } from '../declaration.ts';
-import { eventOrDel } from '../effects/events.ts';
+import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
@@ -282,7 +282,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     validate: (args) => validate(args, ZUNIONSTORE),
     laterOptions: countOption(ZUNIONSTORE),
     propagates: wholeKeys,
-    events: eventOrDel('z', 'zunionstore'),
+    events: storeEvents('z', 'zunionstore'),
     handler: (context) => handle(context, ZUNIONSTORE),
   }),
   command('zinter', {
@@ -310,7 +310,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     validate: (args) => validate(args, ZINTERSTORE),
     laterOptions: countOption(ZINTERSTORE),
     propagates: wholeKeys,
-    events: eventOrDel('z', 'zinterstore'),
+    events: storeEvents('z', 'zinterstore'),
     handler: (context) => handle(context, ZINTERSTORE),
   }),
   command('zintercard', {
@@ -347,7 +347,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     complexity: DIFF_COST,
     validate: (args) => validate(args, ZDIFFSTORE),
     propagates: wholeKeys,
-    events: eventOrDel('z', 'zdiffstore'),
+    events: storeEvents('z', 'zdiffstore'),
     handler: (context) => handle(context, ZDIFFSTORE),
   }),
 ];

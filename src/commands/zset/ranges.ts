@@ -3,7 +3,7 @@
 import type { Args } from '../../resp/args.ts';
 import { integerClamped } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
-import { eventOrDel, eventThenDel } from '../effects/events.ts';
+import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, byHandler, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec, type Handler } from '../spec.ts';
@@ -340,7 +340,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
       return typeof query === 'string' ? query : undefined;
     },
     propagates: wholeKeys,
-    events: eventOrDel('z', 'zrangestore'),
+    events: storeEvents('z', 'zrangestore'),
     handler: (context) => handleRange(context, STORE),
   }),
 ];

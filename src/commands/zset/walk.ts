@@ -34,7 +34,7 @@ function replyScoreText(context: CommandContext, view: ZsetView, score: number):
 
 function handleZscan(context: CommandContext): void {
   const { args, reply } = context;
-  const cursor = parseCursor(args, 2);
+  const cursor = parseCursor(context, 2);
   if (Number.isNaN(cursor)) return reply.error(invalidCursor);
   const view = readZset(context, 1);
   if (view === undefined) return;

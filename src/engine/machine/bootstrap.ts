@@ -3,6 +3,7 @@
 import { assert } from '../../base/assert.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, makeEntry } from '../../base/entry.ts';
 import { DATABASES_MAX } from '../../base/limits.ts';
+import { settingValueAt } from '../../base/replicated-settings.ts';
 
 export interface Bootstrap {
   /** Number of databases (`databases`). */
@@ -19,7 +20,7 @@ export function makeBootstrapEntry(bootstrap: Bootstrap, timeMs: number, machine
     JSON.stringify({
       databases: bootstrap.databases,
       hashKey: Buffer.from(bootstrap.hashKey).toString('hex'),
-      settings: bootstrap.settings,
+      settings: bootstrap.settings.map(([name, value]) => [name, settingValueAt(machineVersion, name, value)]),
     }),
   );
   return makeEntry(EntryKind.bootstrap, machineVersion, 1, timeMs, payload);

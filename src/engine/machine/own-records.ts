@@ -1,6 +1,11 @@
 // Records that nodes write by themselves: expired and evicted keys, from the leader, and replicated settings, from
 // CONFIG SET.
-import { isReplicatedSettingValue, isSettingAt } from '../../base/replicated-settings.ts';
+import {
+  isReplicatedSettingValue,
+  isSettingAt,
+  settingMachineVersion,
+  settingValueAt,
+} from '../../base/replicated-settings.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/keys/importing.ts';
@@ -32,6 +37,7 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
     if (key === 0 || stays(context, key)) continue;
     const own = context.keyspace.expiryMs(key);
     if ((own === deadline || own === NO_EXPIRY) && db.isExpired(key, now)) {
+      context.effects?.noteExpiry(context, db.number, key, now);
       db.remove(key);
       context.keyspace.expiredKeys++;
       context.dirty++;
@@ -72,7 +78,11 @@ export function applySettings(context: CommandContext, record: RecordView): void
     const negative = reader.uint32() === 1;
     const value = reader.uint53();
     const signed = negative ? -value : value;
-    if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(name, signed)) continue;
+    if (!isSettingAt(context.machineVersion, name) || !isReplicatedSettingValue(context.machineVersion, name, signed))
+      continue;
+    // Raising the version completes a value that the older log held in part, unless the cluster has another by now.
+    const part = settingValueAt(settingMachineVersion(name), name, signed);
+    if (record.node === 0 && part !== signed && part !== context.settings[name]) continue;
     context.settings[name] = signed;
     // A record without a node raises the machine version. Its values come from a file, and must not replace other clusters'.
     if (record.node !== 0) context.stamps.changed(context, 'setting', name);

@@ -285,10 +285,12 @@ export function words(defaultValue: readonly string[], options: Options): Direct
 /** Classes of keyspace notifications, as letters. */
 export function notificationClasses(options: Options): Directive<number> {
   return declare(0, options, {
-    expected: 'letters of Ag$lshzxeKEtmdn, or none',
+    expected: 'letters of Ag$lshzxeKEtmdnocaSTIV, or none',
     parse: single((word) => {
       const classes = parseNotificationClasses(word);
-      return classes === undefined ? fail("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.") : done(classes);
+      return classes === undefined
+        ? fail("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")
+        : done(classes);
     }),
     format: formatNotificationClasses,
   });

@@ -440,8 +440,8 @@ const operation = {
     runtime: true,
     replicated: true,
     docs:
-      'Keyspace notifications to publish: K for __keyspace@…, E for __keyevent@…, and the event classes; A is ' +
-      'all but m and n. Empty: none.',
+      'Keyspace notifications to publish: K for __keyspace@…, E for __keyevent@…, S, T, I and V for the channels ' +
+      'that name fields, and the event classes; A is all but m, n, o and c. Empty: none.',
   }),
   'reply-forms': oneOf('redis-7', REPLY_FORMS, {
     group: 'operation',

@@ -1,5 +1,5 @@
 // Serves CONFIG on a running node: replicated settings go through the log, local ones take effect at once.
-import { settingMachineVersion } from '../../base/replicated-settings.ts';
+import { valueMachineVersion } from '../../base/replicated-settings.ts';
 import type { ConfigApi } from '../../commands/api.ts';
 import { putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
@@ -55,8 +55,8 @@ export class RunningConfig implements ConfigApi {
       else apply(error);
     };
     if (change.replicated.length === 0) return applyLocal(undefined);
-    for (const [name] of change.replicated) {
-      const refusal = engine.logVersion.refusal(settingMachineVersion(name), name);
+    for (const [name, value] of change.replicated) {
+      const refusal = engine.logVersion.refusal(valueMachineVersion(name, value), name);
       if (refusal === undefined) continue;
       done(refusal);
       return;

@@ -1,7 +1,8 @@
 // Keyspace notifications: each node makes them from the effects of the writes that it applies, for its own clients.
 //
 // What must hold: nothing here influences the state. While no client of this node listens, no effects are gathered for it.
-import { hasClass } from '../../base/notification-classes.ts';
+import { EVENT_FIELD_OVERHEAD_BYTES, EVENT_FIELDS_BYTES_MAX } from '../../base/limits.ts';
+import { hasClass, hasFieldChannels } from '../../base/notification-classes.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { Effects, Notify } from '../../commands/effects/effects.ts';
 import { notifyExpired } from '../../commands/effects/events.ts';
@@ -27,6 +28,20 @@ export interface KeyEventsHost {
 
 /** Commands that look at a key without reading it. */
 const PEEKS: ReadonlySet<string> = new Set(['encoding', 'freq', 'idletime', 'refcount']);
+
+/** Returns the first fields, as many as one event may name. Each counts the key too, which its own channel repeats. */
+function boundedFields(key: string, fields: Iterable<string>): string[] {
+  const taken: string[] = [];
+  let bytes = 0;
+  for (const field of fields) {
+    bytes += key.length + field.length + EVENT_FIELD_OVERHEAD_BYTES;
+    if (bytes > EVENT_FIELDS_BYTES_MAX) break;
+    taken.push(field);
+  }
+  return taken;
+}
+
+const withLength = (name: string): string => `${name.length}:${name}`;
 
 export class KeyEvents implements EffectListener {
   readonly audience = 0;
@@ -67,8 +82,11 @@ export class KeyEvents implements EffectListener {
     for (const key of keys.expired) notifyExpired(notify, key);
     if (cause === 'expired') for (const key of changed) notifyExpired(notify, key);
     else if (cause === 'evicted') for (const key of changed) notify('e', 'evicted', key);
-    else if (changed.length > 0) command?.events?.(notify, args, changed);
-    for (const { letter, event, key } of events) notify(letter, event, key);
+    else if (changed.length > 0) {
+      for (const key of changed) if (key.expiredFields !== undefined) notify('h', 'hexpired', key, key.expiredFields);
+      command?.events?.(notify, args, changed);
+    }
+    for (const { letter, event, key, fields } of events) notify(letter, event, key, fields);
   }
 
   /** Reports a missing key. Only this node knows of a read, unless a script runs it, which all nodes do. */
@@ -78,15 +96,33 @@ export class KeyEvents implements EffectListener {
     this.#publish('keymiss', db.number, key, mode === 'read' || !(isInScript || command?.class === 'write'));
   }
 
-  readonly #notify: Notify = (letter, event, { db, name }) => {
-    if (hasClass(this.#host.classes(), letter) && !this.#host.isForeign(name)) this.#publish(event, db, name, false);
+  readonly #notify: Notify = (letter, event, { db, name }, fields) => {
+    const classes = this.#host.classes();
+    if (!hasClass(classes, letter) || this.#host.isForeign(name)) return;
+    this.#publish(event, db, name, false);
+    if (fields !== undefined && hasFieldChannels(classes))
+      this.#publishFields(event, db, name, boundedFields(name, fields));
   };
 
   #publish(event: string, db: number, key: string, everywhere: boolean): void {
     const classes = this.#host.classes();
-    if (hasClass(classes, 'K'))
-      this.#host.publish(Buffer.from(`__keyspace@${db}__:${key}`, 'latin1'), Buffer.from(event, 'latin1'), everywhere);
-    if (hasClass(classes, 'E'))
-      this.#host.publish(Buffer.from(`__keyevent@${db}__:${event}`, 'latin1'), Buffer.from(key, 'latin1'), everywhere);
+    if (hasClass(classes, 'K')) this.#send(`__keyspace@${db}__:${key}`, event, everywhere);
+    if (hasClass(classes, 'E')) this.#send(`__keyevent@${db}__:${event}`, key, everywhere);
+  }
+
+  #publishFields(event: string, db: number, key: string, fields: readonly string[]): void {
+    if (fields.length === 0) return;
+    const classes = this.#host.classes();
+    const list = fields.map(withLength).join(',');
+    if (hasClass(classes, 'S')) this.#send(`__subkeyspace@${db}__:${key}`, `${event}|${list}`);
+    if (hasClass(classes, 'T')) this.#send(`__subkeyevent@${db}__:${event}`, `${withLength(key)}|${list}`);
+    // A newline in the key would make the channel ambiguous.
+    if (hasClass(classes, 'I') && !key.includes('\n'))
+      for (const field of fields) this.#send(`__subkeyspaceitem@${db}__:${key}\n${field}`, event);
+    if (hasClass(classes, 'V')) this.#send(`__subkeyspaceevent@${db}__:${event}|${key}`, list);
+  }
+
+  #send(channel: string, message: string, everywhere = false): void {
+    this.#host.publish(Buffer.from(channel, 'latin1'), Buffer.from(message, 'latin1'), everywhere);
   }
 }

@@ -231,6 +231,9 @@ export class Database extends KeyTable {
       this.remove(old);
       old = 0;
     }
+    const { changes } = this.internals;
+    if (changes !== undefined && old !== 0 && records.type(old) !== ValueType.string)
+      changes.retyped?.(this.number, old);
     if (old !== 0 && !isVolatile && this.#overwrite(old, kEnd - kStart, encoding, length, value, vStart, vEnd))
       return old;
     let h = old;

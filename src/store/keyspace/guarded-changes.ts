@@ -36,6 +36,14 @@ export class GuardedChanges implements KeyChanges {
     }
   }
 
+  retyped(db: number, key: Handle): void {
+    try {
+      this.#changes.retyped?.(db, key);
+    } catch (thrown) {
+      this.#failed(thrown);
+    }
+  }
+
   removed(db: number, key: Handle): void {
     try {
       this.#changes.removed(db, key);

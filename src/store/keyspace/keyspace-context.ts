@@ -31,6 +31,8 @@ export interface KeyChanges {
   changed(db: number, key: Handle): void;
   /** Reports a change of bookkeeping only, such as the time at which a stream's consumer was last seen. */
   changedQuietly?(db: number, key: Handle): void;
+  /** Reports a key of another type that is about to become a string in place. `changed` follows. */
+  retyped?(db: number, key: Handle): void;
   /** Reports a key that is about to go; its record can still be read. */
   removed(db: number, key: Handle): void;
   cleared(db: number): void;
@@ -55,6 +57,10 @@ export class AllChanges implements KeyChanges {
 
   changedQuietly(db: number, key: Handle): void {
     for (const listener of this.#listeners) listener.changedQuietly?.(db, key);
+  }
+
+  retyped(db: number, key: Handle): void {
+    for (const listener of this.#listeners) listener.retyped?.(db, key);
   }
 
   removed(db: number, key: Handle): void {

@@ -16,6 +16,8 @@ export interface Family {
   readonly server: NewerServer;
   /** Options of both servers, as on a command line. */
   readonly options?: readonly string[];
+  /** Options of Holdfast alone. */
+  readonly ownOptions?: readonly string[];
   /** Returns a source of commands for an empty database. None may block. */
   readonly commands: (random: Prng) => () => Command;
   /** Rewrites a reply of either server (wire text, unwrapped from EXEC's) without what may differ, such as times. */
@@ -84,7 +86,7 @@ export function compareFamily(family: Family): void {
         family.regressions ?? [],
         1,
         async (seed) => {
-          const node = await OneNode.start(...options);
+          const node = await OneNode.start(...options, ...(family.ownOptions ?? []));
           try {
             await expectSameReplies(node.connect(), oracle(), { family, way, seed, count: COMMANDS });
           } finally {

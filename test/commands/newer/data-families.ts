@@ -168,6 +168,42 @@ function bits(random: Prng): Maker {
   ]);
 }
 
+/** Makes commands on deadlines of fields, with their options in any order. Some fields look like options. */
+function datedFields(random: Prng): Maker {
+  const key = (): string => `k${random.below(3)}`;
+  const field = (): string => random.pick(['a', 'b', 'c', 'NX', 'FIELDS']);
+  const list = (step: number): Command => {
+    const words = some(random, 1, 3, () => [field(), random.pick(VALUES)].slice(0, step));
+    return ['FIELDS', random.chance(0.05) ? random.pick([0, -1, 2, 9, 'x', 2 ** 31]) : words.length / step, ...words];
+  };
+  const mixed = (step: number, ...options: Command[]): Command => {
+    const lists = Array.from({ length: random.chance(0.05) ? random.below(3) : 1 }, () => list(step));
+    const odd = maybe(random, 0.1, random.pick(['NX', 'GT', 'FXX', 'PERSIST', 'KEEPTTL', 'FIELDS']));
+    return random.shuffle([...lists, odd, ...options.filter(() => random.chance(0.6))]).flat();
+  };
+  const time = (unitMs: number): string | number =>
+    random.chance(0.3) ? random.pick([0, 5, 5, -1, 'x', 2 ** 46]) : FAR_MS / unitMs + random.below(3);
+  const timeOr = (flag: string): Command => random.pick<Command>([[flag], ['PXAT', time(1)], ['exat', time(1000)]]);
+  const condition = (): Command => [random.pick(['NX', 'xx', 'GT', 'LT'])];
+  return picking(random, [
+    () =>
+      random.chance(0.1) ? ['SET', key(), 1] : random.chance(0.4) ? ['DEL', key()] : ['HDEL', key(), field(), field()],
+    () => ['HSET', key(), field(), 1, field(), 2],
+    () => ['HPEXPIREAT', key(), time(1), ...mixed(1, condition())],
+    () => ['HEXPIREAT', key(), time(1000), ...mixed(1, condition())],
+    () => ['HGETEX', key(), ...mixed(1, timeOr('PERSIST'))],
+    () => ['HSETEX', key(), ...mixed(2, timeOr('KEEPTTL'), maybe(random, 0.5, random.pick(['FXX', 'FNX'])))],
+    () => [random.pick(['HPEXPIRETIME', 'HEXPIRETIME', 'HPERSIST', 'HGETDEL']), key(), ...mixed(1)],
+  ]);
+}
+
+export const FIELD_FAMILY: Family = {
+  name: 'deadlines of fields',
+  server: REDIS_8,
+  ownOptions: ['--reply-forms', 'redis-8'],
+  commands: datedFields,
+};
+
 /** Returns makers of scans. Values stay packed, so both servers reply all elements, in the same order. */
 function scans(random: Prng, key: () => string, namesOnly: string): Maker[] {
   const option = (): Command =>
@@ -268,6 +304,7 @@ export const STRING_FAMILIES: readonly Family[] = [
 
 export const DATA_FAMILIES: readonly Family[] = [
   ...STRING_FAMILIES,
+  FIELD_FAMILY,
   { name: 'DIGEST', server: REDIS_8, commands: digests },
   { name: 'WITHSCORE, NOVALUES, AGGREGATE COUNT', server: REDIS_8, commands: sortedSets },
   { name: 'BYPOLYGON', server: VALKEY_9, commands: polygons, comparable: roughly },

@@ -8,11 +8,9 @@ import { besideNewer, eachSeed, expectSame } from '../beside-redis.ts';
 import { Harness } from '../harness.ts';
 import { OneNode } from '../one-node.ts';
 import { type Command, compareFamily, type Wire } from './compare.ts';
-import { DATA_FAMILIES, STRING_FAMILIES } from './data-families.ts';
+import { DATA_FAMILIES, FIELD_FAMILY, STRING_FAMILIES } from './data-families.ts';
 
 for (const family of DATA_FAMILIES) compareFamily(family);
-
-const EVENTS = ['--notify-keyspace-events', 'KAn'];
 
 /** Returns the events of each command, as one text. A publication marks where each command's events end. */
 async function eventsOf(
@@ -22,7 +20,7 @@ async function eventsOf(
 ): Promise<string[]> {
   const last = '$4\r\nlast\r\n';
   await writer.wire([['FLUSHALL']]);
-  await listener.wire([['PSUBSCRIBE', '__keyspace*']]);
+  await listener.wire([['PSUBSCRIBE', '__*']]);
   const mark = (word: string): Command => ['PUBLISH', '__keyspace', word];
   await writer.wire([...commands.flatMap((command) => [command, mark('next')]), mark('last')]);
   let received = '';
@@ -30,14 +28,18 @@ async function eventsOf(
   return received.split('$4\r\nnext\r\n');
 }
 
-for (const family of STRING_FAMILIES) {
-  besideNewer(family.server, `events of ${family.name}`, EVENTS, (oracle) => {
+/** MSETEX stores keys whose deadline has passed, and each server deletes them at a moment of its own. */
+const expiresLater = (command: Command): boolean =>
+  command[0] === 'MSETEX' && command.some((word, i) => word === 'PXAT' && command[i + 1] === 5);
+
+for (const family of [...STRING_FAMILIES, FIELD_FAMILY]) {
+  const options = ['--notify-keyspace-events', family.server === REDIS_8 ? 'KAnocS' : 'KAn'];
+  besideNewer(family.server, `events of ${family.name}`, options, (oracle) => {
     eachSeed([], 1, async (seed) => {
-      // Holdfast keeps Redis 7.0's events for a SET whose deadline has passed: set, expire, and later expired.
       const commands = Array.from({ length: 600 }, family.commands(new Prng(seed))).filter(
-        (command) => command[0] === 'INCREX' || !command.some((word, i) => word === 'PXAT' && command[i + 1] === 5),
+        (command) => !expiresLater(command),
       );
-      const node = await OneNode.start(...EVENTS);
+      const node = await OneNode.start(...options);
       onTestFinished(() => node.stop());
       const ours = await eventsOf(node.connect(), node.connect(), commands);
       const theirs = await eventsOf(oracle(), await oracle().connect(), commands);

@@ -50,7 +50,7 @@ function node(text = '', args: readonly string[] = [], more: Readonly<Record<str
       if (typeof change === 'string') return change;
       config.apply(change);
       for (const [name, value] of change.replicated) {
-        expect(isReplicatedSettingValue(name, value)).toBe(true);
+        expect(isReplicatedSettingValue(Infinity, name, value)).toBe(true);
         settings[name] = value;
       }
       return undefined;

@@ -40,6 +40,28 @@ test('a session store with expiring fields keeps its standby', async () => {
   expect(difference(a, b)).toBeUndefined();
 });
 
+test('options after FIELDS propagate in the order that older servers take, behind the fields found expired', async () => {
+  const { regions, a, b } = await pair();
+  a.node.server.expiry.active = false;
+  a.ask('HSET h stays 1');
+  a.ask('HSETEX h PX 1 FIELDS 1 old 1');
+  await regions.caughtUp(b, a);
+  a.node.clock.pass(5);
+  const changes = changeStreamOf((command) => a.ask(command));
+  const laterMs = a.node.machine.timeMs + 1e6;
+  a.ask(`HSETEX h FIELDS 1 a 5 PXAT ${laterMs} FNX`);
+  a.ask(`HPEXPIREAT h ${laterMs + 1} FIELDS 1 a GT`);
+  a.ask('HGETEX h FIELDS 2 a old PERSIST');
+  expect(changes()).toEqual([
+    `hsetex h: HSETEX h PXAT ${laterMs} FIELDS 1 a 5`,
+    `hpexpireat h: HPEXPIREAT h ${laterMs + 1} FIELDS 1 a`,
+    'hgetex h: HDEL h old',
+    'hgetex h: HPERSIST h FIELDS 1 a',
+  ]);
+  await regions.caughtUp(b, a);
+  expect(difference(a, b)).toBeUndefined();
+});
+
 test('the change stream has the fields that a command has changed, and calls their expiry hexpired', async () => {
   const { regions, a, b } = await pair();
   a.node.server.expiry.active = true;

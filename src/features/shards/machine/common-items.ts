@@ -91,7 +91,7 @@ function put(
       return putLibrary(context, state, name, text);
     case 'setting': {
       const value = Number(text);
-      if (!isSettingAt(state.version, name) || !isReplicatedSettingValue(name, value))
+      if (!isSettingAt(state.version, name) || !isReplicatedSettingValue(state.version, name, value))
         return 'ERR this shard has no such setting, or no such value for it';
       state.settings[name] = value;
       return undefined;

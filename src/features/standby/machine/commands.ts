@@ -154,7 +154,7 @@ function step(context: CommandContext): string | undefined {
     // A primary below machine version 9 does not send this setting, and has the old forms.
     settings['reply-forms'] = REPLY_FORMS.indexOf('redis-7');
     for (const [name, value] of pairsFrom(args, 3))
-      if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(name, Number(value)))
+      if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(machineVersion, name, Number(value)))
         settings[name] = Number(value);
     // A longer retention lets the primary accept ids from further ahead.
     if (ids?.lacksSome === true) ids.mayLackBefore(horizonMs());
