@@ -58,12 +58,13 @@ function anyCommand(at: Situation): (string | number)[] {
 const sorted = (reply: ReplyValue): ReplyValue =>
   Array.isArray(reply) ? reply.map((one) => JSON.stringify(one)).sort() : reply;
 
-function normalise([name, sub]: readonly (string | number)[], wire: string): string {
+function normalise([name, sub]: readonly (string | number)[], wire: string, isRedis8: boolean): string {
   if (UNORDERED.has(String(name))) return JSON.stringify(sorted(parseReply(wire)));
   // In redis-server INCRBYFLOAT leaves a number as text, SETBIT makes a string raw where it changes nothing, and SORT
   // turns the sorted set that it reads into a skiplist.
+  // In Redis 8 a list's encoding depends on what it once held; encodings.test.ts compares it.
   if (sub === 'ENCODING')
-    return wire
+    return (isRedis8 ? wire.replace('$9\r\nquicklist', '$8\r\nlistpack') : wire)
       .replace(/\$\d\r\n(int|embstr|raw)/, 'a string')
       .replace(/\$8\r\n(listpack|skiplist)/, 'listpack or skiplist');
   // From Redis 7.2 on a read that gets nothing creates its consumer too; differential-streams.test.ts compares this.
@@ -88,7 +89,13 @@ besideBoth('commands of all types', [], (oracle, dialect) => {
         );
         const theirs = await oracle().wire(commands);
         commands.forEach((command, i) =>
-          expectSame(normalise(command, ours.wire(...command)), normalise(command, theirs[i]!), seed, commands, i),
+          expectSame(
+            normalise(command, ours.wire(...command), isRedis8),
+            normalise(command, theirs[i]!, isRedis8),
+            seed,
+            commands,
+            i,
+          ),
         );
       }
       expect(new DatasetDigest(ours.keyspace, ours.context).all(), `seed ${seed}: the same data`).toBe(
