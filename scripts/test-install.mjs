@@ -181,14 +181,10 @@ async function main() {
   const nodes = new Map(NODES.map((version) => [version, tool('node', version, 'bin/node')]));
   const clone = path.join(scratch, 'clone');
   must('git clone', run('git', ['clone', '--quiet', root, clone], scratch));
-  const [packed] = JSON.parse(
-    must('npm pack', run('npm', ['pack', '--json', '--silent', '--pack-destination', scratch], clone)).replace(
-      /^[^[{]*/,
-      '',
-    ),
-  );
+  must('npm pack', run('npm', ['pack', '--silent', '--pack-destination', scratch], clone));
+  const packed = fs.readdirSync(scratch).find((name) => name.endsWith('.tgz'));
   const ways = [
-    ['npm pack', 'npm', [], path.join(scratch, packed.filename)],
+    ['npm pack', 'npm', [], path.join(scratch, packed)],
     ...['10', '11'].map((version) => [
       `git URL with npm ${version}`,
       process.execPath,
