@@ -109,7 +109,8 @@ test('init happens once; a directory belongs to one node, and to one process', a
 });
 
 test('doctor knows the node that runs, and its members', async () => {
-  const cluster = await startCluster({ nodes: 2, directives: ['--cluster-secret', 'of-these-two-nodes-alone'] });
+  const directives = ['--cluster-secret', 'of-these-two-nodes-alone', '--reply-forms', 'redis-8'];
+  const cluster = await startCluster({ nodes: 2, directives });
   const node = cluster.node(0);
   const { exit, output } = await runHoldfast(['doctor', ...node.directives]);
   expect(output).toMatch(new RegExp(`^ok +ports +this node is running as process ${node.running.pid} `, 'm'));

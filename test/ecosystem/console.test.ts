@@ -264,6 +264,8 @@ test.skipIf(browserMissing !== undefined)(
     await leader.ask('DEL', 'user');
 
     await browseKeys(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`);
+    // The console must understand both forms of replies.
+    await leader.ask('CONFIG', 'SET', 'reply-forms', 'redis-8');
     await bringBack(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`, picture);
     await administer(browser, leader, picture, logIn);
     await leader.ask('MGET', 'a', 'b');
