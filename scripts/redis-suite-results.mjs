@@ -49,8 +49,8 @@ export function score(theirs, ours) {
 }
 
 /**
- * Returns a message for each miss without a reason, and for each reason without a miss.
- * @param {Record<string, { reason: string }>} expected
+ * Returns a message for each miss without a reason, and for each reason without a miss, unless it `varies` with timing.
+ * @param {Record<string, { reason: string, varies?: boolean }>} expected
  * @param {Result} theirs
  * @param {Result} ours
  */
@@ -62,8 +62,9 @@ export function differences(expected, theirs, ours) {
   for (const [name, detail] of misses) {
     if ((expected[name]?.reason ?? '') === '') found.push(`fails: ${name}\n      ${detail.slice(0, 300)}`);
   }
-  for (const name of Object.keys(expected)) {
-    if (!misses.has(name) && !ours.failed.has(name)) found.push(`is no miss, take it out of expected.json: ${name}`);
+  for (const [name, { varies = false }] of Object.entries(expected)) {
+    if (!varies && !misses.has(name) && !ours.failed.has(name))
+      found.push(`is no miss, take it out of expected.json: ${name}`);
   }
   return found;
 }

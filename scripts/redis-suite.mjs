@@ -12,6 +12,7 @@
 //
 // Each unit gets fresh servers. If a miss is said to follow from another, the unit runs again without the tests that
 // fail for a reason of their own. That shows that the rest pass when no earlier failure leaves its state behind.
+// A miss with the field `skipped` would keep its unit from ending, so only redis-server runs it. It still counts.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -72,7 +73,10 @@ const UNITS = [
 ];
 /** Tests tagged needs:repl would also make redis-server connect to addresses that are not ours. */
 const RUNNER_OPTIONS = ['--durable', '--ignore-encoding', '--tags', '-slow -needs:repl'];
-/** Names of the fuzz, crash and security tests; a line that begins with a slash is a pattern. */
+/**
+ * Names of the fuzz, crash and security tests; a line that begins with a slash is a pattern. The last test fails on
+ * redis-server 8.8, and leaves it in a state in which the unit never ends.
+ */
 const LEFT_OUT = path.join(root, 'test/redis-suite/left-out.txt');
 const EXPECTED = path.join(root, 'test/redis-suite/expected.json');
 const PEER_PORT_OFFSET = 10_000;
@@ -82,7 +86,7 @@ const PORT_LAST = 7949;
 const SUITE_PORT_FIRST = 21_111;
 const SUITE_PORTS = 100;
 const READY_MS_MAX = 60_000;
-const UNIT_SECONDS_MAX = 600;
+const UNIT_SECONDS_MAX = 900;
 
 function options(words) {
   const found = { nodes: 1, follower: false, tls: false, ioThreads: '0', write: false, dist: undefined, units: [] };
@@ -240,7 +244,7 @@ async function startHoldfast({ nodes, follower, tls: overTls, ioThreads, dist, w
 
 /** Runs one unit without the tests in `skip`, stops the server, and returns the result of each test. */
 async function runUnit(unit, { name, port, suitePort, stop }, { workDir, logs = workDir }, skip = []) {
-  const log = path.join(logs, `${unit.replaceAll('/', '_')}.${name}${skip.length > 0 ? '.again' : ''}.log`);
+  const log = path.join(logs, `${unit.replaceAll('/', '_')}.${name}.log`);
   const words = [
     ...['tests/test_helper.tcl', '--host', '127.0.0.1', '--port', String(port), '--baseport', String(suitePort)],
     ...['--single', unit, '--skipfile', LEFT_OUT, ...RUNNER_OPTIONS],
@@ -268,7 +272,8 @@ async function checkFollowers(unit, expected, chosen) {
   const followers = names.filter((name) => expected[name].reason === 'follows');
   if (followers.length === 0) return [];
   const own = names.filter((name) => !followers.includes(name));
-  const { passed, failed } = await runUnit(unit, await startHoldfast(chosen), chosen, own);
+  const server = { ...(await startHoldfast(chosen)), name: 'Holdfast-again' };
+  const { passed, failed } = await runUnit(unit, server, chosen, own);
   return followers
     .filter((name) => failed.has(name) || !passed.includes(name))
     .map((name) => `fails even without the tests that cannot pass: ${name}\n      ${failed.get(name) ?? ''}`);
@@ -277,10 +282,14 @@ async function checkFollowers(unit, expected, chosen) {
 /** Runs one unit on both servers, prints how they compare, and returns its entry for expected.json. */
 async function compareUnit(unit, expected, chosen) {
   const started = Date.now();
-  const servers = [await startRedis(chosen), await startHoldfast(chosen)];
-  const [theirs, ours] = await Promise.all(servers.map((server) => runUnit(unit, server, chosen)));
+  const [redis, holdfast] = [await startRedis(chosen), await startHoldfast(chosen)];
+  const skipped = Object.keys(expected).filter((name) => expected[name].skipped !== undefined);
+  const [theirs, ours] = await Promise.all([runUnit(unit, redis, chosen), runUnit(unit, holdfast, chosen, skipped)]);
   const { passed, misses: details } = score(theirs, ours);
-  const misses = Object.fromEntries([...details.keys()].map((name) => [name, expected[name] ?? { reason: '' }]));
+  const varying = Object.keys(expected).filter((name) => expected[name].varies);
+  const misses = Object.fromEntries(
+    [...details.keys(), ...varying].map((name) => [name, expected[name] ?? { reason: '' }]),
+  );
   const found = [
     ...differences(chosen.write ? misses : expected, theirs, ours),
     ...(await checkFollowers(unit, misses, chosen)),

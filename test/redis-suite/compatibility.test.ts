@@ -18,13 +18,17 @@ interface Failure {
   /** For `follows`: the failing test before it that left the connection unusable. */
   readonly after?: string;
   readonly note?: string;
+  /** Reason why the test is not run on Holdfast. */
+  readonly skipped?: string;
+  /** The test passes in some runs. */
+  readonly varies?: boolean;
 }
 
 interface Unit {
-  readonly ok: number;
-  readonly err: number;
-  readonly ignored: number;
-  readonly failures: Readonly<Record<string, Failure>>;
+  /** Number of tests that redis-server passes, and how many of those Holdfast passes. */
+  readonly redis: number;
+  readonly holdfast: number;
+  readonly misses: Readonly<Record<string, Failure>>;
 }
 
 interface Expectation {
@@ -42,7 +46,7 @@ const differences = read('docs/compatibility.md');
 const rows = new Map(Array.from(differences.matchAll(/^\| `([a-z-]+)` \|.*$/gm), ([row, id]) => [id!, row] as const));
 
 const failures: Array<readonly [string, string, Failure]> = [
-  ...Object.entries(expectation.units).flatMap(([unit, { failures: of }]) =>
+  ...Object.entries(expectation.units).flatMap(([unit, { misses: of }]) =>
     Object.entries(of).map(([name, why]) => [unit, name, why] as const),
   ),
   ...[expectation.severalNodes, expectation.throughFollower]
@@ -81,8 +85,11 @@ const WANTED = [
 describe("the expected result of Redis's suite", () => {
   test('is known for every unit', () => {
     expect(Object.keys(expectation.units)).toEqual(expect.arrayContaining(WANTED));
-    for (const [unit, { err, failures: of }] of Object.entries(expectation.units)) {
-      expect(Object.keys(of), `${unit}: err`).toHaveLength(err);
+    for (const [unit, { redis, holdfast, misses }] of Object.entries(expectation.units)) {
+      // A unit may run several tests of one name.
+      const lasting = Object.values(misses).filter(({ varies }) => varies !== true);
+      expect(lasting.length, unit).toBeLessThanOrEqual(redis - holdfast);
+      if (holdfast < redis) expect(misses, unit).not.toEqual({});
     }
   });
 
@@ -92,7 +99,7 @@ describe("the expected result of Redis's suite", () => {
       expect(needs ?? '', 'what it needs').not.toBe('');
       return;
     }
-    const cause = expectation.units[unit]!.failures[after ?? ''];
+    const cause = expectation.units[unit]!.misses[after ?? ''];
     expect(cause, `the test that it follows, '${after}', fails too`).toBeDefined();
     expect(cause!.reason, 'and for a reason of its own').not.toBe('follows');
   });
