@@ -5,6 +5,7 @@
 import { expect } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { NEWER_COMMANDS_SINCE } from '../../src/commands/arguments.ts';
+import { payloadOf } from '../../src/commands/dump/payload.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
 import { AS_REDIS_8 } from './dialects.ts';
@@ -337,17 +338,21 @@ besideBoth('streams', [], (redis, dialect) => {
       ).toBe(all(await oracle.one('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0)));
       expect(ours.keyspace.digest(), `seed ${seed}: digest with ${key} restored`).toEqual(ours.keyspace.digestSlow());
       const ourKey = ours.wire('DUMP', key);
-      // Redis 8.8.0 refuses a stream with an empty block, also from its own payload.
+      // Redis 8.8.0 refuses a stream with an empty block, also from its own payload. It takes a replica's form.
       const isRefused =
         isNew &&
         /^\$\d/.test(theirKey) &&
         (await oracle.one('RESTORE', 'restored', 0, payload(theirKey))) !== '+OK\r\n';
       await oracle.one('DEL', 'restored');
-      if (ourKey.startsWith('$')) await oracle.one('RESTORE', 'restored', 0, payload(ourKey), 'REPLACE');
-      expect(
-        all(await oracle.one('XINFO', 'STREAM', 'restored', 'FULL', 'COUNT', 0)),
-        `seed ${seed}: ${key} restored there`,
-      ).toBe(all(ours.wire('XINFO', 'STREAM', isRefused ? 'missing' : key, 'FULL', 'COUNT', 0)));
+      if (isRefused) {
+        const h = ours.keyspace.database(0).find(Buffer.from(key), 0, key.length);
+        await oracle.one('RESTORE', 'restored', 0, payloadOf(ours.keyspace, h, true));
+      } else if (ourKey.startsWith('$')) await oracle.one('RESTORE', 'restored', 0, payload(ourKey));
+      const read = (name: string): Command =>
+        isRefused ? ['XRANGE', name, '-', '+'] : ['XINFO', 'STREAM', name, 'FULL', 'COUNT', 0];
+      expect(all(await oracle.one(...read('restored'))), `seed ${seed}: ${key} restored there`).toBe(
+        all(ours.wire(...read(key))),
+      );
       ours.run('DEL', 'restored');
       await oracle.one('DEL', 'restored');
     }

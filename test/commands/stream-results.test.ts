@@ -35,9 +35,11 @@ test('XSETID takes an id below a deleted one only from an import', () => {
   expect(lastReplies(lines, true)).toEqual(['OK', 'OK']);
 });
 
-test('a trim by id reaches the entries that were added after XSETID moved back', () => {
-  const lines = ['XDEL s 3 4 5', 'XSETID s 2', 'XADD s 3 f v', 'XADD s 4 f v', 'XTRIM s MINID 4'];
-  expect(lastReplies(lines, true)).toEqual([2, 3]);
+test('a trim by id reaches entries added after XSETID moved back, but an import trims as its source', () => {
+  const back = ['XDEL s 3 4 5', 'XSETID s 5 MAXDELETEDID 1', 'XSETID s 2'];
+  const lines = [...back, 'XADD s 3 f v', 'XADD s 4 f v', 'XTRIM s MINID 4'];
+  expect(lastReplies(lines)).toEqual([2, 3]);
+  expect(lastReplies(lines, true)).toEqual([2, 2]);
 });
 
 test('a standby has the count of read entries that its primary has', async () => {

@@ -6,6 +6,8 @@
 //   DUPLICATE key                                    an idempotent add that was refused
 //   FORGET key time-ms count [producer]              drops the oldest receipts that have expired at that time
 //   ITEM key flags cas marks                         makes a string an item of memcached
+//   PURGE key id                                     removes a stream's deleted entries above this id
+import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { ITEM_MARKS_MAX } from '../../store/keyspace/item.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import { spanAt } from '../arguments.ts';
@@ -79,18 +81,25 @@ const item: Apply = ({ args, db, keyspace }, key) => {
   return undefined;
 };
 
+const purge: Apply = (context, key) => {
+  const id = idAt(context.args, 4);
+  return id === undefined ? badId : quietly(context, key, () => streamsOf(context.keyspace).purgeAbove(id));
+};
+
 const KINDS = [
   { name: 'CONSUMER', counts: [8], type: 'stream', apply: consumer },
   { name: 'RECEIPT', counts: [7], type: 'stream', apply: receipt },
   { name: 'DUPLICATE', counts: [4], type: 'stream', apply: duplicate },
   { name: 'FORGET', counts: [6, 7], type: 'stream', apply: forget },
   { name: 'ITEM', counts: [7], type: 'string', apply: item },
+  { name: 'PURGE', counts: [5], type: 'stream', apply: purge, since: REDIS_8_MACHINE_VERSION },
 ];
 
 function applyEffect(context: CommandContext): string | undefined {
   const { args, keyspace } = context;
-  const kind = KINDS.find(({ name }) => args.is(2, name));
-  if (kind === undefined) return `ERR the kind of an effect is one of ${KINDS.map(({ name }) => name).join(', ')}`;
+  const kinds = KINDS.filter(({ since = EFFECTS_SINCE }) => since <= context.machineVersion);
+  const kind = kinds.find(({ name }) => args.is(2, name));
+  if (kind === undefined) return `ERR the kind of an effect is one of ${kinds.map(({ name }) => name).join(', ')}`;
   if (!kind.counts.includes(args.count)) return Errors.syntax;
   const key = context.lookupWrite(KEY);
   if (key === 0) return Errors.noSuchKey;

@@ -231,9 +231,9 @@ function handleSetId(context: CommandContext): void {
   const { added, deletedId, id } = parsed;
   const words = streams.words(key);
   const root = streams.root(key);
-  // An older source may have taken the id, and its next entries depend on it.
-  const isCopy = context.isImported || context.isFromCluster;
-  if (context.hasRedis8Results && !isCopy && compareIds(id, 0, words, root + DELETED_ID) < 0)
+  // A copy does as its source has done, which may be older or a redis-server: the next entries and trims depend on it.
+  const keepsOrder = context.hasRedis8Results && !context.isImported && !context.isFromCluster;
+  if (keepsOrder && compareIds(id, 0, words, root + DELETED_ID) < 0)
     return reply.error('ERR The ID specified in XSETID is smaller than current max_deleted_entry_id');
   const length = streams.count(key);
   if (length > 0) {
@@ -243,9 +243,13 @@ function handleSetId(context: CommandContext): void {
       return reply.error('ERR The entries_added specified in XSETID is smaller than the target stream length');
   }
   streams.begin(db, key);
-  if (compareIds(id, 0, words, root + LAST_ID) < 0) prepareReplicas(context, key, id);
+  const movesBack = compareIds(id, 0, words, root + LAST_ID) < 0;
+  if (movesBack) prepareReplicas(context, key, id);
   context.effects?.add(context, ['XSETID', args.view(1), ...wordsOf(args, 2)]);
-  if (context.hasRedis8Results) streams.purgeAbove(id);
+  if (movesBack && keepsOrder) {
+    streams.purgeAbove(id);
+    context.effects?.addBookkeeping(context, key, 'PURGE', [idText(id, 0)]);
+  }
   copyId(id, 0, words, root + LAST_ID);
   if (added !== undefined) setBigint(words, root + ADDED, added);
   if (!isZeroId(deletedId, 0)) copyId(deletedId, 0, words, root + DELETED_ID);

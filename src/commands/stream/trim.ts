@@ -6,7 +6,8 @@
 // - Another cluster with the same blocks keeps and drops the same ones, even those without a live entry, which XINFO
 //   STREAM counts.
 // - In a stream from Redis or from an older log, a live entry may follow a deleted one with a higher id
-//   (Streams.purgeAbove). Where no threshold then tells what was trimmed, another cluster gets the whole key.
+//   (Streams.purgeAbove). Where no threshold then tells what was trimmed, another cluster gets the whole key. Only
+//   for such a stream must it have the same blocks, which the replicated settings see to.
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience, type Word } from '../effects/effects.ts';

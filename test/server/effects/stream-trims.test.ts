@@ -2,12 +2,15 @@
 // trims by `~` depend on it. So a standby must keep and drop the same blocks as its primary. Where its blocks differ
 // anyway, it must still keep the same entries. XSETID can move the last id back below deleted entries.
 import { expect, test } from 'vitest';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { payloadOf } from '../../../src/commands/dump/payload.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
 import { besideBoth } from '../../commands/beside-redis.ts';
+import { AS_REDIS_7 } from '../../commands/dialects.ts';
 import { parseReply } from '../../commands/recorded-reply.ts';
 import { Regions } from '../../features/standby/regions.ts';
+import { ManualNode } from '../manual-node.ts';
 
 const STREAMS = 600;
 const ROUNDS = 4;
@@ -47,6 +50,7 @@ const ENTRIES = ['XRANGE', 'KEY', '-', '+'];
 test.each([
   { same: 'blocks', sizes: [3, 3], movesBack: false, read: BLOCKS },
   { same: 'blocks', sizes: [3, 3], movesBack: true, read: BLOCKS },
+  { same: 'older blocks', sizes: [3, 3], movesBack: true, read: BLOCKS, version: AS_REDIS_7.machineVersion },
   { same: 'entries', sizes: [3, 100], movesBack: false, read: ENTRIES },
   { same: 'entries', sizes: [100, 2], movesBack: false, read: ENTRIES },
   { same: 'entries', sizes: [100, 1], movesBack: true, read: ENTRIES },
@@ -54,9 +58,12 @@ test.each([
   { same: 'entries', sizes: [3, 4], movesBack: true, read: ENTRIES },
 ])(
   'a standby has the $same of its primary after every trim: blocks of $sizes, XSETID $movesBack',
-  async ({ sizes, movesBack, read }) => {
+  async ({ sizes, movesBack, read, version = MACHINE_VERSION }) => {
     const regions = new Regions();
-    const [primary, standby] = ['a', 'b'].map((name) => regions.add(name, '--stream-node-max-entries', `${sizes[0]}`));
+    const [primary, standby] = [version, MACHINE_VERSION].map((each, i) => {
+      ManualNode.othersVersion = each;
+      return regions.add('ab'[i]!, '--stream-node-max-entries', `${sizes[0]}`);
+    });
     await regions.becomeStandby(standby!, primary!);
     standby!.node.machine.settings['stream-node-max-entries'] = sizes[1]!;
     const random = new Prng(1);
