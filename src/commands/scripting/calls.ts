@@ -4,7 +4,6 @@
 // What must hold: changes of the context, such as SELECT, end with the script; counters are added to the script's own
 // command. A handler runs to its end whatever the budget says; the script stops afterwards.
 import { formatDouble, formatDouble17 } from '../../base/double.ts';
-import { shortestText } from '../../base/shortest-double.ts';
 import { Args } from '../../resp/args.ts';
 import { denialIn, scopeOf } from '../acl/denials.ts';
 import { NEWER_COMMANDS_SINCE } from '../arguments.ts';
@@ -43,13 +42,21 @@ const Refusal = {
   readOnly: 'ERR Write commands are not allowed from read-only scripts.',
 } as const;
 
-/** Writes whole numbers so that INCRBY takes them, in either form of replies. Redis 7.0 writes 1e+17 and -0. */
-function argumentText(context: CommandContext, value: number): string {
+const INCREMENTS = /^(?:incrby|decrby|hincrby)$/i;
+
+/**
+ * Returns the text of the number at position `i`. Redis 7.0 writes 1e+17 and -0. The old forms keep that, since keys may
+ * have been named so, but not for an increment, which would fail.
+ */
+function argumentText(context: CommandContext, words: readonly LuaValue[], i: number): string {
+  const value = words[i] as number;
   if (Number.isNaN(value)) return NAN_TEXT;
-  if (!context.hasRedis8Results) return formatDouble17(value);
-  if (Number.isSafeInteger(value)) return String(value);
-  const isInteger = Number.isInteger(value) && Math.abs(value) <= INTEGER_MAX;
-  return isInteger ? shortestText(value) : formatDouble(value, context);
+  if (Number.isSafeInteger(value) && !Object.is(value, -0)) return String(value);
+  if (!Number.isInteger(value) || Math.abs(value) > INTEGER_MAX) return formatDouble(value, context);
+  const [name] = words;
+  const isIncrement = i === words.length - 1 && typeof name === 'string' && INCREMENTS.test(name);
+  const asInteger = context.hasRedis8Forms || (context.hasRedis8Results && isIncrement);
+  return asInteger ? String(BigInt(value)) : formatDouble17(value);
 }
 
 export class ScriptCalls {
@@ -185,7 +192,7 @@ export class ScriptCalls {
     for (const word of words) {
       let text: string;
       if (typeof word === 'string') text = word;
-      else if (typeof word === 'number') text = argumentText(this.#context!, word);
+      else if (typeof word === 'number') text = argumentText(this.#context!, words, args.count);
       else return Refusal.type;
       const end = at + text.length;
       if (end > bytes.length) {

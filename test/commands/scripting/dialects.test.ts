@@ -8,6 +8,8 @@ const FORBIDDEN = 'not allowed from script';
 
 test.each<[script: string, olderLog: string, byDefault: string, newForms: string]>([
   ['redis.call("echo", 19.99)', '19.989999999999998', '19.989999999999998', '\n19.99\r'],
+  ['redis.call("echo", 1e17)', '1e+17', '1e+17', '\n100000000000000000\r'],
+  ['redis.call("echo", -tonumber("0"))', '\n-0\r', '\n-0\r', '\n0\r'],
   ['redis.call("incrby", "n", 1e17)', 'not an integer', ':100000000000000000\r', ':100000000000000000\r'],
   ['redis.call("incrby", "n", -tonumber("0"))', 'not an integer', ':0\r', ':0\r'],
   ['redis.call("blpop", "l", 0)', FORBIDDEN, '$-1', '$-1'],
