@@ -101,3 +101,13 @@ test('a snapshot keeps the form of sets that grew under other thresholds', () =>
     expect(storedForms(machine)).toEqual(['listpack', 'listpack', 'listpack', 'hashtable', 'hashtable']);
   expect(twin.keyspace.digestSlow()).toEqual(node.machine.keyspace.digest());
 });
+
+test('a script pays for the fields that naming an encoding visits', () => {
+  const harness = new Harness({ dialect: AS_REDIS_8 });
+  harness.settings['script-steps-max'] = 100_000;
+  const named = () => harness.wire('EVAL', 'for i = 1, 100 do redis.call("object", "encoding", "k") end return 1', 0);
+  harness.run(...WITH_TTL);
+  expect(named()).toBe(':1\r\n');
+  harness.run('HSET', 'k', ...times(1000, (i) => i));
+  expect(named()).toContain('script-steps-max');
+});

@@ -9,9 +9,14 @@ import { stringsOf } from '../string/values.ts';
 /** Most bytes of a key and its string that Redis embeds in one cache line. */
 const EMBEDDED_BYTES_MAX = 41;
 
-function hashFitsListpack({ keyspace, settings }: CommandContext, h: Handle): boolean {
+/** Steps that a script pays for each field that is measured. */
+const FIELD_STEPS = 10;
+
+function hashFitsListpack(context: CommandContext, h: Handle): boolean {
+  const { keyspace, settings } = context;
   const hashes = hashesOf(keyspace);
   if (hashes.count(h) > settings['hash-max-listpack-entries']) return false;
+  context.steps += hashes.count(h) * FIELD_STEPS;
   for (const { start, end } of hashes.elements(h)) if (end - start > settings['hash-max-listpack-value']) return false;
   return true;
 }
