@@ -90,13 +90,13 @@ test('the ceiling leaves a snapshotter room to check the largest value, while th
     node.clock.pass(200);
     return ceilings(node)[0];
   };
-  expect(after(`SETRANGE long ${50 * MiB} x`)).toBe(520);
-  expect(after('RENAME long moved', 'EXPIRE moved 1000', 'SWAPDB 0 1', 'SELECT 1', 'APPEND moved y')).toBe(520);
+  expect(after(`SETRANGE long ${50 * MiB} x`)).toBe(461);
+  expect(after('RENAME long moved', 'EXPIRE moved 1000', 'SWAPDB 0 1', 'SELECT 1', 'APPEND moved y')).toBe(461);
   expect(after('SELECT 1', 'DEL moved')).toBe(621);
   expect(after(...Array.from({ length: 40 }, () => `RPUSH list ${'v'.repeat(MiB)}`))).toBe(578);
   expect(after('FLUSHALL')).toBe(621);
   expect(after(`SET short ${'v'.repeat(3 * MiB)}`)).toBe(621);
-  expect(after(`SET short ${'v'.repeat(8 * MiB)}`)).toBe(592);
+  expect(after(`SET short ${'v'.repeat(8 * MiB)}`)).toBe(534);
 });
 
 test('a memory-limit without its unit is refused', () => {

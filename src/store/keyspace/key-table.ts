@@ -16,7 +16,7 @@ import { SEGMENT_SHIFT } from '../memory/segments.ts';
 import { digestChunks, Lanes } from './digest.ts';
 import { FrozenTable, type KeepKey } from './frozen-table.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
-import { LARGE_VALUE_BYTES, LargeValues } from './large-values.ts';
+import { LARGE_VALUE_BYTES, LargeValues, longStringBytes } from './large-values.ts';
 import { LongDigests } from './long-digests.ts';
 import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
 import { assertEncoding, type Encoding, type Handle, type ValueType } from './types.ts';
@@ -564,8 +564,8 @@ export class KeyTable {
     const { records } = this.internals;
     const bytes = records.memoryUsage(h);
     this.#keyBytes[0]! += sign * bytes;
-    // A value in one piece is loaded through a buffer of its size.
-    if (bytes >= LARGE_VALUE_BYTES) this.largeValues.count(records.kind(h) === undefined ? 2 * bytes : bytes, sign);
+    if (bytes >= LARGE_VALUE_BYTES)
+      this.largeValues.count(records.kind(h) === undefined ? longStringBytes(bytes) : bytes, sign);
   }
 
   /** Adds the result of the last digest. */
