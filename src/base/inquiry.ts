@@ -84,6 +84,8 @@ export interface MemberStanding extends MemberView {
 
 /** Refusal that an empty node gives to members. It is normal while a cluster begins, and so is logged as no fault. */
 export const NO_DIRECTORY = 'it has no data directory yet';
+/** Reason for which a witness refuses a snapshotter, which asks every member in turn. */
+export const NO_DATA = 'this member has the log only';
 
 export type Standing = EmptyStanding | MemberStanding;
 

@@ -122,11 +122,13 @@ async function verify(words: string[]): Promise<void> {
       if (one.fault !== undefined) (hasManifest(one) ? verification.fault : print)(`${one.folder}: ${one.fault}`);
     }
     const { faults } = verification;
+    const advice = catalog.snapshots.some(({ lacksKey }) => lacksKey === true)
+      ? 'give a --key-file that has their keys'
+      : `check ${store.location}, and create a new snapshot (holdfast snapshot create)`;
     if (faults > 0)
       throw new OperationalError(
         'SNAPSHOT',
-        `${faults} of the above ${faults === 1 ? 'does' : 'do'} not verify: check ${store.location}, and ` +
-          'create a new snapshot (holdfast snapshot create)',
+        `${faults} of the above ${faults === 1 ? 'does' : 'do'} not verify: ${advice}`,
       );
   } finally {
     line.clear();

@@ -61,6 +61,8 @@ export interface StoredSnapshot {
   readonly manifest: SnapshotManifest | undefined;
   /** Reason why there is no valid manifest. */
   readonly fault: string | undefined;
+  /** The manifest is encrypted with a key that was not given. */
+  readonly lacksKey?: boolean;
 }
 
 export interface StoredSegment extends ListedObject {
@@ -129,7 +131,7 @@ async function readSnapshot(
     const { code } = thrown as { code?: string };
     // Other errors mean that the store failed, and say nothing about the snapshot.
     if (code !== 'OBJECT_DAMAGED' && code !== 'OBJECT_NOT_FOUND' && code !== 'ENCRYPTION_KEY') throw thrown;
-    return { ...base, manifest: undefined, fault: errorText(thrown) };
+    return { ...base, manifest: undefined, fault: errorText(thrown), lacksKey: code === 'ENCRYPTION_KEY' };
   }
 }
 

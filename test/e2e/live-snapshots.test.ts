@@ -73,6 +73,7 @@ test.runIf(process.platform === 'linux')(
     await until('a second snapshot', async () => (await (await cluster.leader()).ask('SAVE')) === 'OK');
     await verified(store, '--key-file', keyFile);
     expect((await runHoldfast(['snapshot', 'verify', '--from', store])).output).toContain('use --key-file');
+    expect((await runHoldfast(['snapshot', 'verify', '--all', '--from', store])).output).toContain('give a --key-file');
   },
 );
 

@@ -6,6 +6,7 @@
 // - Answers are read one at a time, and the reads for all observers together take a fixed share of this thread
 //   (FEED_SHARE). Raft never waits for an observer.
 // - An observer that does not read costs no more than one answer; the transport ends its connection.
+import { NO_DATA } from '../../base/inquiry.ts';
 import { errorText } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/interfaces/clock.ts';
 import type { ConsensusLink } from '../../base/interfaces/link.ts';
@@ -73,7 +74,7 @@ export class LogFeedServer {
   start(): void {
     this.#options.observers.observe({
       admit: () => {
-        if (this.#options.hasData === false) return 'this member has the log only';
+        if (this.#options.hasData === false) return NO_DATA;
         return this.#options.isHalted() ? 'this node is stopping' : undefined;
       },
       fetch: (observer, from) => {

@@ -1,7 +1,7 @@
 // Connection accepted on this node's peer port, from the first byte to its end. Peers send their messages on it;
 // observers ask and get answers. The host decides whether it may stay (tcp-peers.ts).
 import type { Socket } from 'node:net';
-import { NO_DIRECTORY } from '../../base/inquiry.ts';
+import { NO_DATA, NO_DIRECTORY } from '../../base/inquiry.ts';
 import { KiB, PEER_CHUNK_BYTES_MAX } from '../../base/limits.ts';
 import type { PeerIdentity } from '../../base/interfaces/transport.ts';
 import type { ObserverConnection } from './observer-book.ts';
@@ -133,7 +133,7 @@ export class InboundConnection implements ObserverConnection {
     const message = error === 'refused-by-peer' ? 'refused by peer' : 'connection refused on the peer port';
     const fields = { address: this.#remote, [proved ? 'nodeId' : 'claimedNodeId']: nodeId, reason: text };
     this.#host.report(
-      text === NO_DIRECTORY ? 'debug' : 'warn',
+      text === NO_DIRECTORY || text === NO_DATA ? 'debug' : 'warn',
       `${error} ${this.#remote} ${proved ? nodeId : ''}`,
       fields,
       message,

@@ -178,7 +178,7 @@ export class EncryptedStore implements ObjectStore {
   }
 
   #what(key: string): string {
-    return `object ${key} in ${this.location}`;
+    return `object ${key} in ${this.#inner.location}`;
   }
 
   #isEncrypted(key: string, header: Uint8Array): boolean {
