@@ -109,5 +109,5 @@ test('a script pays for the fields that naming an encoding visits', () => {
   harness.run(...WITH_TTL);
   expect(named()).toBe(':1\r\n');
   harness.run('HSET', 'k', ...times(1000, (i) => i));
-  expect(named()).toContain('script-steps-max');
+  expect(named()).toContain('used up its budget of steps');
 });

@@ -85,7 +85,9 @@ describe('the cluster in simulation', () => {
   // election timeout: once leadership moves, those that lack an entry and the one that has lost it may be a majority.
   test('a node whose log is an old copy notices, and is whole again', () => {
     let forgotten = 0;
-    for (let seed = 1; seed <= OLD_COPY_SEEDS; seed++) {
+    // Not every old copy lacks entries, and any change of the log's bytes changes what a seed does.
+    const needsMore = (seed: number) => forgotten <= OLD_COPY_SEEDS && seed <= 2 * OLD_COPY_SEEDS;
+    for (let seed = 1; seed <= OLD_COPY_SEEDS || needsMore(seed); seed++) {
       const result = mustHold({
         seed,
         nodes: 3,
