@@ -1872,6 +1872,19 @@ const MEANT: Readonly<Record<string, string>> = {
   'config set proto-max-bulk-len 1': 'record-size',
 };
 
+const MEANT_BESIDE_8: typeof MEANT = {
+  ...MEANT,
+  'info modules': 'modules',
+  'module list': 'modules',
+  'hello 3; module list': 'modules',
+  lolwut: 'help',
+  'lolwut version': 'help',
+  'config set maxmemory-policy nosuch': 'config-missing',
+  'config set maxmemory-samples 0': 'numbers',
+};
+/** The error lists the level `nothing`, as in Redis 8.8. */
+const MEANT_BESIDE_7: typeof MEANT = { ...MEANT, 'config set loglevel nosuch': 'config-own' };
+
 /** Hides what is each server's own: the number of the connection, its modules, and the version in HELLO and LOLWUT. */
 const normal = (reply: string): string =>
   reply
@@ -1915,6 +1928,7 @@ async function compare(
   node: OneNode,
   before: readonly string[][],
   scripts: readonly string[],
+  meant = MEANT,
 ): Promise<string[]> {
   const differences: string[] = [];
   for (const script of scripts) {
@@ -1922,7 +1936,7 @@ async function compare(
     const theirs = (await repliesOf(oracle, [['reset'], ...before, ...commands])).slice(1 + before.length);
     const ours = (await node.connect().wire([...before, ...commands])).slice(before.length);
     const same = ours.every((reply, i) => normal(reply) === normal(theirs[i]!));
-    if (same === (MEANT[script] === undefined)) continue;
+    if (same === (meant[script] === undefined)) continue;
     differences.push(
       `${script}\n  redis:    ${JSON.stringify(theirs.join(''))}\n  holdfast: ${JSON.stringify(ours.join(''))}`,
     );
@@ -1956,7 +1970,8 @@ besideBoth('odd invocations', [], (redis, dialect) => {
   });
 
   test.each(Object.entries(SCRIPTS))('%s', async (_area, scripts) => {
-    expect(await compare(oracle, node, [['flushall']], scripts)).toEqual([]);
+    const meant = dialect === AS_REDIS_8 ? MEANT_BESIDE_8 : MEANT_BESIDE_7;
+    expect(await compare(oracle, node, [['flushall']], scripts, meant)).toEqual([]);
   });
 });
 
