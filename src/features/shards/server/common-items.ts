@@ -10,9 +10,10 @@
 // - A shard becomes an origin only if it serves slots and has found no other. So a newcomer's seeds reach no running
 //   shard, whatever its clock says. Times decide only between origins that did not know of each other.
 // - Shards below machine version 8 take any item that they lack, so lists hide a newcomer's own seeds from them.
-// - Shards below version 9 cannot take `reply-forms`. So a list without it means the seed redis-7, in every version.
+// - An older shard cannot take a setting of version 9 or later. So a list without one means the default as its seed.
 import { errorText, OperationalError } from '../../../base/errors.ts';
-import { REPLY_FORMS } from '../../../base/replicated-settings.ts';
+import { REDIS_8_MACHINE_VERSION } from '../../../base/machine-version.ts';
+import { isReplicatedSetting, ReplicatedSettings, settingMachineVersion } from '../../../base/replicated-settings.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { DEFAULT_USER, type UserState } from '../../../commands/acl/user.ts';
 import {
@@ -60,14 +61,23 @@ const OLDER_SHARDS: Origin = { name: '', timeMs: 1 };
 /** Marks the list of such a shard until it has an origin: a newer shard must not get ahead of it. */
 const WAS_OLDER = 'older';
 const RETRY_MS = 1000;
-const OLD_FORMS = String(REPLY_FORMS.indexOf('redis-7'));
+const DEFAULTS = new ReplicatedSettings();
 
 const keyOf = ([kind, name]: Line): string => `${kind} ${name}`;
 const digestOf = (lines: readonly Line[]): string => sha1Hex(JSON.stringify(lines));
 const isSeed = ([, , timeMs]: Line): boolean => timeMs <= SEED_MS;
 const isVersion = (line: Line): line is Version => ITEM_KINDS.some((kind) => kind === line[0]);
-const isForms = ([kind, name]: Line): boolean => kind.replace(HIDDEN, '') === 'setting' && name === 'reply-forms';
-const isImplied = (line: Line): boolean => isForms(line) && isSeed(line) && line[3] === sha1Hex(OLD_FORMS);
+
+/** Returns the text that the absence of this item from a list stands for, or null if it is then missing. */
+function impliedText([kind, name]: Line): string | null {
+  if (kind.replace(HIDDEN, '') !== 'setting' || !isReplicatedSetting(name)) return null;
+  return settingMachineVersion(name) >= REDIS_8_MACHINE_VERSION ? String(DEFAULTS[name]) : null;
+}
+
+function isImplied(line: Line): boolean {
+  const text = impliedText(line);
+  return text !== null && isSeed(line) && line[3] === sha1Hex(text);
+}
 
 const withHidden = (lines: readonly Line[]): Version[] =>
   lines.map(([kind, ...rest]): Line => [kind.replace(HIDDEN, ''), ...rest]).filter(isVersion);
@@ -260,9 +270,9 @@ export class CommonItems {
     const own = new Map(withHidden(this.#current.lines).map((version) => [keyOf(version), version]));
     const theirs = adopts ? withHidden(lines) : lines.filter(isVersion);
     const listed = new Set(theirs.map(keyOf));
-    // An older shard may lack a setting, which then stays, except for the forms.
+    // An older shard may lack a setting, which then stays unless its default is implied.
     const unset = [...own.values()].filter(
-      (one) => adopts && isSeed(one) && (one[0] !== 'setting' || isForms(one)) && !listed.has(keyOf(one)),
+      (one) => adopts && isSeed(one) && (one[0] !== 'setting' || impliedText(one) !== null) && !listed.has(keyOf(one)),
     );
     return [...unset, ...theirs.filter((one) => this.#replaces(one, own.get(keyOf(one)), adopts))];
   }
@@ -278,7 +288,7 @@ export class CommonItems {
   /** Returns an error text if the item was not taken although it should be. */
   async #takeItem(shard: string, kind: ItemKind, name: string, adopts: boolean): Promise<string | undefined> {
     const [version, sent] = (await this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
-    const text = sent ?? (isForms(version) ? OLD_FORMS : null);
+    const text = sent ?? impliedText(version);
     const { accounts, engine, log } = this.#server;
     const stamp = engine.machine.stamps.find(kind, name);
     const own = this.#versionOf(kind, name);
@@ -298,8 +308,8 @@ export class CommonItems {
 
   /** Returns whether a seed that was just replaced came from the files. The forms may come from the founding instead. */
   #isFromFiles(seed: Version): boolean {
-    if (!isForms(seed)) return seed[3] !== '';
-    return this.#server.options.config.overruled().some(({ directive }) => directive === 'reply-forms');
+    if (impliedText(seed) === null) return seed[3] !== '';
+    return this.#server.options.config.overruled().some(({ directive }) => directive === seed[1]);
   }
 
   /** Returns whether the item is the default user, and this node would need no password without it. */
