@@ -1,5 +1,6 @@
 // Rules by which a feature narrows what commands may do, and their defaults. They follow from machine state, so apply
 // may depend on them.
+import type { ReplicatedSettings } from '../base/replicated-settings.ts';
 import type { Args } from '../resp/args.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
@@ -14,6 +15,7 @@ export type Redirect = (slot: number, session: number) => string;
 
 /** Fields of CommandContext that tie a script to one slot. */
 export interface SlotUse {
+  readonly settings: ReplicatedSettings;
   readonly machineVersion: number;
   readonly mayWait: boolean;
   readonly sessionId: number;

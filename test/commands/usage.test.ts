@@ -83,8 +83,7 @@ describe('the usages in the table', () => {
     const unfit = commands.flatMap(({ spec: { arity }, calls }) =>
       calls.filter(({ length }) => (arity > 0 ? length !== arity : length < -arity)),
     );
-    // Redis 7.0 demands a word after the command's name, since every command with keys has one.
-    expect(unfit.map((words) => words.join(' '))).toEqual(['command getkeys 1', 'command getkeysandflags 1']);
+    expect(unfit).toEqual([]);
   });
 
   test('have only options that reads and writes take', () => {

@@ -71,7 +71,7 @@ describe('files made for Redis', () => {
   });
 
   test.each([
-    ['Valkey 9', VALKEY, 8],
+    ['Valkey 9', VALKEY, 6],
     ['Redis 8.8 and Valkey 9.1', LATER, 15],
   ])('and what %s add', (_, text, passedOver) => {
     expect(load(text).passedOver.length).toBe(passedOver);

@@ -93,7 +93,9 @@ describe('a command needs the right to what it does', () => {
     expect(redis.ask('MEMCACHED FLUSH 1')).toMatch(/^-NOPERM .*'flushdb'/);
     const args = argsOf(['MEMCACHED', 'FLUSH', '1']);
     const user = one.node.machine.users.find('app')!;
-    expect(user.denial(table, table.lookup(args)!, args, { machineVersion: 6, db: 0, databases: 16 })).toBeUndefined();
+    expect(
+      user.denial(table, table.lookup(args)!, args, { machineVersion: 6, db: 0, databases: 16, hasRedis8Forms: false }),
+    ).toBeUndefined();
   });
 
   test('MEMCACHED FLUSH stays in memcached-database, also without the port', () => {

@@ -50,7 +50,13 @@ const ENTRIES = ['XRANGE', 'KEY', '-', '+'];
 test.each([
   { same: 'blocks', sizes: [3, 3], movesBack: false, read: BLOCKS },
   { same: 'blocks', sizes: [3, 3], movesBack: true, read: BLOCKS },
-  { same: 'older blocks', sizes: [3, 3], movesBack: true, read: BLOCKS.slice(0, 3), version: AS_REDIS_7.machineVersion },
+  {
+    same: 'older blocks',
+    sizes: [3, 3],
+    movesBack: true,
+    read: BLOCKS.slice(0, 3),
+    version: AS_REDIS_7.machineVersion,
+  },
   { same: 'entries', sizes: [3, 100], movesBack: false, read: ENTRIES },
   { same: 'entries', sizes: [100, 2], movesBack: false, read: ENTRIES },
   { same: 'entries', sizes: [100, 1], movesBack: true, read: ENTRIES },

@@ -288,8 +288,14 @@ test('a command that changes the cluster is for operators: neither @connection n
   expect(
     [3, 4].map(
       (version) =>
-        users.find('alice')!.denial(table, table.lookup(args)!, args, { machineVersion: version, db: 0, databases: 16 })
-          ?.reason,
+        users
+          .find('alice')!
+          .denial(table, table.lookup(args)!, args, {
+            machineVersion: version,
+            db: 0,
+            databases: 16,
+            hasRedis8Forms: false,
+          })?.reason,
     ),
   ).toEqual([undefined, 'command']);
 });
@@ -327,8 +333,14 @@ test('a user who may not import may not write the key that stops expiry', () => 
   expect(
     [3, 4].map(
       (version) =>
-        users.find('alice')!.denial(table, table.lookup(args)!, args, { machineVersion: version, db: 0, databases: 16 })
-          ?.reason,
+        users
+          .find('alice')!
+          .denial(table, table.lookup(args)!, args, {
+            machineVersion: version,
+            db: 0,
+            databases: 16,
+            hasRedis8Forms: false,
+          })?.reason,
     ),
   ).toEqual([undefined, 'key']);
 });
