@@ -150,7 +150,11 @@ function load(context: CommandContext): void {
   const isFirst = args.count > 2 && args.is(2, 'IF-NONE');
   if (isFirst && users.isSet) return reply.ok();
   const before = users.setNames;
-  const error = users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine), { machineVersion });
+  const error = users.replace(
+    argumentsFrom(args, isFirst ? 3 : 2).map(userLine),
+    { machineVersion },
+    context.hasRedis8Forms,
+  );
   if (error === undefined && !isFirst) {
     const after = new Set(users.setNames);
     for (const name of new Set([...before, ...after])) context.stamps.changed(context, 'user', name, !after.has(name));

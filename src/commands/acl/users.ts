@@ -7,7 +7,6 @@
 // - Records name their user by a number. A number is reused only after all others, so that a record on its way never
 //   counts for a later user.
 import { MiB, USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
-import { REDIS_8_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 import type { Denied, Where } from './api.ts';
 import type { RuleCheck } from './selector.ts';
@@ -178,8 +177,11 @@ export class Users implements MachinePart {
     user.state = new UserState();
   }
 
-  /** Replaces all users. If the default user is not among the new ones, it may do everything again. */
-  replace(lines: readonly UserLine[], check?: RuleCheck): string | undefined {
+  /**
+   * Replaces all users. If the default user is not among the new ones, it may do everything again. `keepsUsers`: a user
+   * who stays keeps its number, and so its connections.
+   */
+  replace(lines: readonly UserLine[], check?: RuleCheck, keepsUsers = false): string | undefined {
     const states = new Map<string, UserState>();
     for (const { name, rules } of lines) {
       const state = new UserState();
@@ -188,8 +190,6 @@ export class Users implements MachinePart {
       states.set(name, state);
     }
     if (states.size > USERS_MAX) return tooManyUsers;
-    // A user who stays keeps its number, and so its connections.
-    const keepsUsers = (check?.machineVersion ?? REDIS_8_MACHINE_VERSION) >= REDIS_8_MACHINE_VERSION;
     for (const user of this.all)
       if (user !== this.default && !(keepsUsers && states.has(user.name))) this.#remove(user);
     this.isSet = true;
