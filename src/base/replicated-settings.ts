@@ -191,6 +191,14 @@ export function settingNamesAt(machineVersion: number): readonly ReplicatedSetti
   return REPLICATED_SETTING_NAMES.filter((name) => settingMachineVersion(name) <= machineVersion);
 }
 
+/** Defaults of the settings from version 9 on. Another cluster that names no value for one behaves as with this. */
+export const IMPLIED_SETTINGS: ReadonlyMap<string, number> = new Map(
+  REPLICATED_SETTING_NAMES.filter((name) => settingMachineVersion(name) >= REDIS_8_MACHINE_VERSION).map((name) => [
+    name,
+    new ReplicatedSettings()[name],
+  ]),
+);
+
 export function isSettingAt(machineVersion: number, name: string): name is ReplicatedSettingName {
   return isReplicatedSetting(name) && settingMachineVersion(name) <= machineVersion;
 }

@@ -246,7 +246,9 @@ export class Config {
         passedOver.set(name, text);
         continue;
       }
-      if (this.#isShared(name)) replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
+      // The forms have no effect on one node alone, so an older log refuses them.
+      if (name === 'reply-forms' || this.#isShared(name))
+        replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
       else (local as Record<string, unknown>)[name] = parsed.value;
     }
     if ((local.maxclients ?? 0) > this.#clientsMax) {

@@ -25,6 +25,13 @@ test.each([
   expect(formsOf(b)).toBe(primary.forms);
 });
 
+test('a standby of an older primary has the default of each setting that the primary lacks', async () => {
+  const regions = new Regions();
+  const [a, b] = [add(regions, 'a', AS_REDIS_7), regions.add('b', '--set-max-listpack-entries', '0')];
+  await regions.becomeStandby(b, a);
+  expect(b.node.machine.settings).toEqual(a.node.machine.settings);
+});
+
 test("the primary's upgrade decides the forms, and the standby's does not", async () => {
   const regions = new Regions();
   const waiting: Dialect = { ...AS_REDIS_7, forms: 'redis-8' };

@@ -95,13 +95,13 @@ test('a file with comments seeds a cluster, and its saved rules hold in a releas
 });
 
 test.each([
-  [8, true],
-  [MACHINE_VERSION, false],
-])('with machine version %i, ACL LOAD closes the connections of users that stay: %s', (version, closes) => {
-  ManualNode.othersVersion = version;
+  ['redis-7', true],
+  ['redis-8', false],
+])('with the forms %s, ACL LOAD closes the connections of users that stay: %s', (forms, closes) => {
   const names = ['stays', 'goes', 'listens'];
   const files = new MemoryFiles({ '/users': names.map((name) => `user ${name} on nopass ~* &* +@all\n`).join('') });
   const node = seeded(files);
+  expect(run(node, `CONFIG SET reply-forms ${forms}`)).toBe(OK);
   const clients = names.map(() => node.connect());
   for (const [i, name] of names.entries()) expect(run(node, `AUTH ${name} x`, clients[i])).toBe(OK);
   run(node, 'SUBSCRIBE news', clients[2]);
@@ -109,6 +109,11 @@ test.each([
   expect(run(node, 'ACL LOAD')).toBe(OK);
   expect(clients.map(({ closing }) => closing)).toEqual([closes, true, true]);
   expect(run(node, 'SET a 1', clients[0])).toMatch(closes ? /^$/ : /^-NOPERM/);
+});
+
+test('the forms cannot be set while a member runs an older release', () => {
+  ManualNode.othersVersion = 8;
+  expect(run(ManualNode.leader(), 'CONFIG SET reply-forms redis-8')).toMatch(/^-.*needs machine version 9 .* node n2/);
 });
 
 test('WAIT joins @blocking with an upgrade, and no user loses it', () => {

@@ -12,8 +12,7 @@
 // - Shards below machine version 8 take any item that they lack, so lists hide a newcomer's own seeds from them.
 // - An older shard cannot take a setting of version 9 or later. So a list without one means the default as its seed.
 import { errorText, OperationalError } from '../../../base/errors.ts';
-import { REDIS_8_MACHINE_VERSION } from '../../../base/machine-version.ts';
-import { isReplicatedSetting, ReplicatedSettings, settingMachineVersion } from '../../../base/replicated-settings.ts';
+import { IMPLIED_SETTINGS } from '../../../base/replicated-settings.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { DEFAULT_USER, type UserState } from '../../../commands/acl/user.ts';
 import {
@@ -61,7 +60,6 @@ const OLDER_SHARDS: Origin = { name: '', timeMs: 1 };
 /** Marks the list of such a shard until it has an origin: a newer shard must not get ahead of it. */
 const WAS_OLDER = 'older';
 const RETRY_MS = 1000;
-const DEFAULTS = new ReplicatedSettings();
 
 const keyOf = ([kind, name]: Line): string => `${kind} ${name}`;
 const digestOf = (lines: readonly Line[]): string => sha1Hex(JSON.stringify(lines));
@@ -70,8 +68,7 @@ const isVersion = (line: Line): line is Version => ITEM_KINDS.some((kind) => kin
 
 /** Returns the text that the absence of this item from a list stands for, or null if it is then missing. */
 function impliedText([kind, name]: Line): string | null {
-  if (kind.replace(HIDDEN, '') !== 'setting' || !isReplicatedSetting(name)) return null;
-  return settingMachineVersion(name) >= REDIS_8_MACHINE_VERSION ? String(DEFAULTS[name]) : null;
+  return kind.replace(HIDDEN, '') === 'setting' ? (IMPLIED_SETTINGS.get(name)?.toString() ?? null) : null;
 }
 
 function isImplied(line: Line): boolean {

@@ -1,7 +1,7 @@
 // Subcommands of HOLDFAST for a standby: FOLLOW, PROMOTE and FOLLOWING for operators, PULL and LINK for the other
 // cluster, STEP for this one's nodes.
 import { must } from '../../../base/assert.ts';
-import { isReplicatedSettingValue, isSettingAt, REPLY_FORMS } from '../../../base/replicated-settings.ts';
+import { IMPLIED_SETTINGS, isReplicatedSettingValue, isSettingAt } from '../../../base/replicated-settings.ts';
 import { replyOutcome, replyOutcomeLater } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { always } from '../../../commands/declaration.ts';
@@ -151,9 +151,7 @@ function step(context: CommandContext): string | undefined {
   else if (args.is(2, 'INSTALL')) installStaged(context);
   else if (args.is(2, 'USERS')) must(users, 'the machine has users').adopt(pairsFrom(args, 4), args.is(3, 'ALL'));
   else if (args.is(2, 'SETTINGS')) {
-    // A primary below machine version 9 does not send this setting, and has the old forms.
-    settings['reply-forms'] = REPLY_FORMS.indexOf('redis-7');
-    for (const [name, value] of pairsFrom(args, 3))
+    for (const [name, value] of [...IMPLIED_SETTINGS, ...pairsFrom(args, 3)])
       if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(machineVersion, name, Number(value)))
         settings[name] = Number(value);
     // A longer retention lets the primary accept ids from further ahead.
