@@ -25,6 +25,7 @@ import { Audience, EFFECTS_SINCE, type Propagation } from './effects.ts';
 import { noEvents } from './events.ts';
 
 const KEY = 3;
+export const UNKNOWN_EFFECT = 'ERR the kind of an effect is one of';
 
 /** Returns an error text, or undefined once the effect is applied. */
 type Apply = (context: CommandContext, key: Handle) => string | undefined;
@@ -99,7 +100,7 @@ function applyEffect(context: CommandContext): string | undefined {
   const { args, keyspace } = context;
   const kinds = KINDS.filter(({ since = EFFECTS_SINCE }) => since <= context.machineVersion);
   const kind = kinds.find(({ name }) => args.is(2, name));
-  if (kind === undefined) return `ERR the kind of an effect is one of ${kinds.map(({ name }) => name).join(', ')}`;
+  if (kind === undefined) return `${UNKNOWN_EFFECT} ${kinds.map(({ name }) => name).join(', ')}`;
   if (!kind.counts.includes(args.count)) return Errors.syntax;
   const key = context.lookupWrite(KEY);
   if (key === 0) return Errors.noSuchKey;

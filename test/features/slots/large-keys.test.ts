@@ -189,3 +189,18 @@ test('a move ends although every step finds a new small set with a score of -0',
   });
   expect([shards.ask('to', 'DBSIZE'), shards.ask('to', `ZSCORE {a}${written - 1} ${TEXT}`)]).toEqual([written, '-0']);
 });
+
+test('a receiver that does not know an effect gets the key whole', () => {
+  ManualNode.othersVersion = 8;
+  onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
+  const shards = moving();
+  shards.node('from').othersRun(MACHINE_VERSION);
+  const ownership = ownershipOf(shards.node('from').machine);
+  let lastId = 10_000;
+  shards.runUntil(() => {
+    if (shards.sent.length > 0 && ownership.giving?.isClosed === false)
+      expect(shards.ask('from', `XSETID {a}stream ${--lastId}`)).toBe('OK');
+    return ownership.move === undefined;
+  });
+  expect(shards.ask('to', 'XINFO STREAM {a}stream')).toContain(`${lastId}-0`);
+});

@@ -8,6 +8,7 @@
 import type { Job } from '../../../../base/job.ts';
 import { MiB } from '../../../../base/limits.ts';
 import type { SlotSet } from '../../../../base/slot-set.ts';
+import { UNKNOWN_EFFECT } from '../../../../commands/effects/bookkeeping.ts';
 import { Errors } from '../../../../commands/errors.ts';
 import { PARTS_SINCE } from '../../../../commands/parts/part.ts';
 import type { ServerHost } from '../../../../server/host.ts';
@@ -44,6 +45,9 @@ const INSTALL: CopyStep = { words: ['INSTALL'], isEmpty: false, isLast: true };
 const INTERRUPTED: Failure = { text: 'the leader changed during an attempt', isFinal: false };
 const NOT_CLOSED: Failure = { text: 'the attempt was ended before its slots were closed', isFinal: false };
 
+/** Recognizes the errors of a receiver with an older machine version. */
+const isNotUnderstood = ({ text }: Failure): boolean => text.endsWith(Errors.syntax) || text.includes(UNKNOWN_EFFECT);
+
 export type MoveSourceHost = JobHost & Pick<ServerHost, 'effects' | 'sessions'>;
 
 export class MoveSource {
@@ -52,7 +56,7 @@ export class MoveSource {
   readonly #network: ShardNetwork;
   /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
   #slotsMax = Infinity;
-  /** Set for one attempt after the receiver has not understood parts, since it is below machine version 7. */
+  /** Set for one attempt after the receiver has not understood parts, or a later effect on their key. */
   #sendsWhole = false;
   stepSize = STEP_SIZE;
 
@@ -80,7 +84,7 @@ export class MoveSource {
     let failure: Failure | undefined;
     try {
       failure = yield* this.#handOver(giving, copy);
-      this.#sendsWhole = copy.usesParts && failure?.text.endsWith(Errors.syntax) === true;
+      this.#sendsWhole = copy.usesParts && failure !== undefined && isNotUnderstood(failure);
       if (this.#sendsWhole) failure = { text: `shard ${giving.to} takes no values in parts`, isFinal: false };
     } finally {
       copy.end();
