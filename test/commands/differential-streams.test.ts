@@ -342,7 +342,7 @@ besideBoth('streams', [], (redis, dialect) => {
       const isRefused =
         isNew &&
         /^\$\d/.test(theirKey) &&
-        (await oracle.one('RESTORE', 'restored', 0, payload(theirKey))) !== '+OK\r\n';
+        (await oracle.one('RESTORE', 'restored', 0, payload(theirKey))).startsWith('-ERR Bad data format');
       await oracle.one('DEL', 'restored');
       if (isRefused) {
         const h = ours.keyspace.database(0).find(Buffer.from(key), 0, key.length);

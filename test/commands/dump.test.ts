@@ -107,11 +107,13 @@ besideBoth('DUMP and RESTORE', [], (oracle, dialect) => {
       ['RESTORE', 'b', 2e12, good, 'ABSTTL'],
       ['PEXPIRETIME', 'b'],
       ['RESTORE', 'c', 0, good, 'IDLETIME', 1000],
-      ['OBJECT', 'IDLETIME', 'c'],
     ];
     expect(await holdfast.wire([['FLUSHALL'], ['SET', 'k', 'value'], ...calls])).toEqual(
       await redis.wire([['FLUSHALL'], ['SET', 'k', 'value'], ...calls]),
     );
+    // Either server's second may have turned meanwhile.
+    for (const server of [holdfast, redis])
+      expect((await server.wire([['OBJECT', 'IDLETIME', 'c']]))[0]).toMatch(/^:100\d\r/);
   });
 
   test('whatever bytes come, a payload is a value or an error, and nothing is left of it', async () => {
