@@ -207,7 +207,7 @@ function parseSetId(args: Args): SetId | string {
 }
 
 /**
- * Lowers a replica's max-deleted-entry-id before the last id moves back to `id`, which Redis 7.2 and later would
+ * Lowers a replica's max-deleted-entry-id before the last id goes below it, to `id`, which Redis 7.2 and later would
  * otherwise refuse. It can be above ours, since a trim by ACKED propagates as XDEL.
  */
 function prepareReplicas(context: CommandContext, key: Handle, id: Id): void {
@@ -233,7 +233,8 @@ function handleSetId(context: CommandContext): void {
   const root = streams.root(key);
   // A copy does as its source has done, which may be older or a redis-server: the next entries and trims depend on it.
   const keepsOrder = context.hasRedis8Results && !context.isImported && !context.isFromCluster;
-  if (keepsOrder && compareIds(id, 0, words, root + DELETED_ID) < 0)
+  const isBelowDeleted = compareIds(id, 0, words, root + DELETED_ID) < 0;
+  if (keepsOrder && isBelowDeleted)
     return reply.error('ERR The ID specified in XSETID is smaller than current max_deleted_entry_id');
   const length = streams.count(key);
   if (length > 0) {
@@ -244,7 +245,7 @@ function handleSetId(context: CommandContext): void {
   }
   streams.begin(db, key);
   const movesBack = compareIds(id, 0, words, root + LAST_ID) < 0;
-  if (movesBack) prepareReplicas(context, key, id);
+  if (movesBack || isBelowDeleted) prepareReplicas(context, key, id);
   context.effects?.add(context, ['XSETID', args.view(1), ...wordsOf(args, 2)]);
   if (movesBack && keepsOrder) {
     streams.purgeAbove(id);

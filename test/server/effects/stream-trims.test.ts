@@ -9,7 +9,7 @@ import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
 import { besideBoth } from '../../commands/beside-redis.ts';
 import { AS_REDIS_7 } from '../../commands/dialects.ts';
 import { parseReply } from '../../commands/recorded-reply.ts';
-import { Regions } from '../../features/standby/regions.ts';
+import { type Region, Regions } from '../../features/standby/regions.ts';
 import { ManualNode } from '../manual-node.ts';
 
 const STREAMS = 600;
@@ -95,10 +95,23 @@ test.each([
   },
 );
 
+/** Returns the commands that a replica gets: a copy of the keys, and then the writes. */
+function replicate({ node }: Region, keys: string[], write: () => unknown): (string | Uint8Array)[][] {
+  const { keyspace } = node.machine;
+  const copy = keys.map((key) => {
+    const h = keyspace.database(0).find(Buffer.from(key), 0, key.length);
+    return ['RESTORE', key, '0', payloadOf(keyspace, h, true)];
+  });
+  const frames: Buffer[] = [];
+  const onFrame = (frame: Uint8Array) => frames.push(Buffer.from(frame));
+  node.server.replicas.stream.add({ dump: undefined, takes: () => true, onFrame }, keyspace);
+  write();
+  return [...copy, ...parseReplies(Buffer.concat(frames)).map((command) => plain(command) as string[])];
+}
+
 besideBoth('a replica that joins late', ['--stream-node-max-entries', '2'], (redis) => {
   test('takes every trim and XSETID, and has the entries of its primary', async () => {
     const primary = new Regions().add('a', '--stream-node-max-entries', '3');
-    const { keyspace } = primary.node.machine;
     const random = new Prng(2);
     const streams = Array.from({ length: STREAMS / 2 }, (_, i) => ({ key: `x${i}`, last: 0 }));
     const round = (): void => {
@@ -112,18 +125,22 @@ besideBoth('a replica that joins late', ['--stream-node-max-entries', '2'], (red
     };
     for (const { key } of streams) primary.ask(['XGROUP', 'CREATE', key, 'g', '0', 'MKSTREAM']);
     round();
-    const db = keyspace.database(0);
-    const sent: (string | Uint8Array)[][] = streams.map(({ key }) => {
-      const h = db.find(Buffer.from(key), 0, key.length);
-      return ['RESTORE', key, '0', payloadOf(keyspace, h, true)];
+    const keys = streams.map(({ key }) => key);
+    const sent = replicate(primary, keys, () => {
+      for (let left = ROUNDS; left > 0; left--) round();
     });
-    const frames: Buffer[] = [];
-    const onFrame = (frame: Uint8Array) => frames.push(Buffer.from(frame));
-    primary.node.server.replicas.stream.add({ dump: undefined, takes: () => true, onFrame }, keyspace);
-    for (let left = ROUNDS; left > 0; left--) round();
-    for (const command of parseReplies(Buffer.concat(frames))) sent.push(plain(command) as string[]);
     expect((await redis().wire(sent)).filter((reply) => /^-[A-Z]/m.test(reply))).toEqual([]);
     const reads = streams.map(({ key }) => ['XRANGE', key, '-', '+']);
     expect((await redis().wire(reads)).map(parseReply)).toEqual(reads.map((read) => primary.ask(read)));
+  });
+
+  test('takes an XSETID below a deleted id from an older log', async () => {
+    ManualNode.othersVersion = AS_REDIS_7.machineVersion;
+    const primary = new Regions().add('a');
+    ManualNode.othersVersion = MACHINE_VERSION;
+    for (const line of ['XADD old 1 f v', 'XADD old 9 f v', 'XDEL old 9', 'XSETID old 1']) primary.ask(line);
+    const sent = replicate(primary, ['old'], () => primary.ask('XSETID old 3'));
+    await redis().wire(sent);
+    expect(await redis().one('XINFO', 'STREAM', 'old')).toContain('last-generated-id\r\n$3\r\n3-0');
   });
 });

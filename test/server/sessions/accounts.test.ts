@@ -288,14 +288,12 @@ test('a command that changes the cluster is for operators: neither @connection n
   expect(
     [3, 4].map(
       (version) =>
-        users
-          .find('alice')!
-          .denial(table, table.lookup(args)!, args, {
-            machineVersion: version,
-            db: 0,
-            databases: 16,
-            hasRedis8Forms: false,
-          })?.reason,
+        users.find('alice')!.denial(table, table.lookup(args)!, args, {
+          machineVersion: version,
+          db: 0,
+          databases: 16,
+          hasRedis8Forms: false,
+        })?.reason,
     ),
   ).toEqual([undefined, 'command']);
 });
@@ -333,14 +331,12 @@ test('a user who may not import may not write the key that stops expiry', () => 
   expect(
     [3, 4].map(
       (version) =>
-        users
-          .find('alice')!
-          .denial(table, table.lookup(args)!, args, {
-            machineVersion: version,
-            db: 0,
-            databases: 16,
-            hasRedis8Forms: false,
-          })?.reason,
+        users.find('alice')!.denial(table, table.lookup(args)!, args, {
+          machineVersion: version,
+          db: 0,
+          databases: 16,
+          hasRedis8Forms: false,
+        })?.reason,
     ),
   ).toEqual([undefined, 'key']);
 });
