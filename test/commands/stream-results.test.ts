@@ -1,6 +1,7 @@
 // Results of streams that Redis 7.0 has wrong. They are corrected whatever the forms, and older logs keep them.
 import { expect, test } from 'vitest';
-import { pair } from '../features/standby/regions.ts';
+import { pair, Regions } from '../features/standby/regions.ts';
+import { ManualNode } from '../server/manual-node.ts';
 import { AS_REDIS_7, BY_DEFAULT } from './dialects.ts';
 import { Harness } from './harness.ts';
 
@@ -49,4 +50,18 @@ test('a standby has the count of read entries that its primary has', async () =>
   await regions.caughtUp(b, a);
   expect((a.ask('XINFO GROUPS s') as unknown[][]).map((group) => group.at(-3))).toEqual([8, 5]);
   expect(b.ask('XINFO GROUPS s')).toEqual(a.ask('XINFO GROUPS s'));
+});
+
+test('new entries stay in order after an older log has moved the last id below a whole block', async () => {
+  const regions = new Regions();
+  ManualNode.othersVersion = AS_REDIS_7.machineVersion;
+  const a = regions.add('a', '--stream-node-max-entries', '4');
+  ManualNode.othersVersion = BY_DEFAULT.machineVersion;
+  const b = regions.add('b');
+  for (const line of ['XADD s 50 f v', 'XADD s 51 f v', 'XDEL s 51', 'XTRIM s MINID 51', 'XSETID s 0']) a.ask(line);
+  a.node.othersRun(BY_DEFAULT.machineVersion);
+  await regions.becomeStandby(b, a);
+  const ids = FIVE.map((line) => a.ask(line));
+  await regions.caughtUp(b, a);
+  for (const region of [a, b]) expect((region.ask('XRANGE s - +') as string[][]).map(([id]) => id)).toEqual(ids);
 });

@@ -79,6 +79,16 @@ function settleId(id: Id, form: IdForm, last: Id, nowMs: number): boolean {
   return compareIds(id, 0, last, 0) > 0;
 }
 
+/** A copy does as its source has done, which may be older or a redis-server: the next entries and trims depend on it. */
+const keepsOrder = (context: CommandContext): boolean =>
+  context.hasRedis8Results && !context.isImported && !context.isFromCluster;
+
+function purgeAbove(context: CommandContext, key: Handle, lastId: Id): void {
+  if (!keepsOrder(context)) return;
+  streamsOf(context.keyspace).purgeAbove(lastId);
+  context.effects?.addBookkeeping(context, key, 'PURGE', [idText(lastId, 0)]);
+}
+
 const last = newId();
 
 function handleAdd(context: CommandContext): void {
@@ -100,6 +110,7 @@ function handleAdd(context: CommandContext): void {
   let h = key;
   if (key === 0) h = streams.createAs(db, args, 1, settings);
   else streams.begin(db, key);
+  if (streams.hasBlockAbove(last)) purgeAbove(context, h, last);
   const entries = settings['stream-node-max-entries'];
   streams.append(id, args, options.at + 1, { bytes: settings['stream-node-max-bytes'], entries });
   const trim = options.strategy === 'none' ? undefined : trimOf(options, entries);
@@ -231,10 +242,8 @@ function handleSetId(context: CommandContext): void {
   const { added, deletedId, id } = parsed;
   const words = streams.words(key);
   const root = streams.root(key);
-  // A copy does as its source has done, which may be older or a redis-server: the next entries and trims depend on it.
-  const keepsOrder = context.hasRedis8Results && !context.isImported && !context.isFromCluster;
   const isBelowDeleted = compareIds(id, 0, words, root + DELETED_ID) < 0;
-  if (keepsOrder && isBelowDeleted)
+  if (keepsOrder(context) && isBelowDeleted)
     return reply.error('ERR The ID specified in XSETID is smaller than current max_deleted_entry_id');
   const length = streams.count(key);
   if (length > 0) {
@@ -247,10 +256,7 @@ function handleSetId(context: CommandContext): void {
   const movesBack = compareIds(id, 0, words, root + LAST_ID) < 0;
   if (movesBack || isBelowDeleted) prepareReplicas(context, key, id);
   context.effects?.add(context, ['XSETID', args.view(1), ...wordsOf(args, 2)]);
-  if (movesBack && keepsOrder) {
-    streams.purgeAbove(id);
-    context.effects?.addBookkeeping(context, key, 'PURGE', [idText(id, 0)]);
-  }
+  if (movesBack) purgeAbove(context, key, id);
   copyId(id, 0, words, root + LAST_ID);
   if (added !== undefined) setBigint(words, root + ADDED, added);
   if (!isZeroId(deletedId, 0)) copyId(deletedId, 0, words, root + DELETED_ID);

@@ -230,6 +230,13 @@ export class Streams implements TypeValues {
     this.form.remove(words, root, block);
   }
 
+  /** Returns whether a block begins above this id. New blocks would then come before it, and entries out of order. */
+  hasBlockAbove(id: Id): boolean {
+    const block = this.#words[this.#root + LAST_BLOCK]!;
+    const { words } = this.#internals.memory;
+    return block !== 0 && compareIds(words[block >>> SEGMENT_SHIFT]!, (block & UNIT_MASK) << 1, id, 0) > 0;
+  }
+
   /**
    * Removes the deleted entries at the end whose ids are above this one. New entries would otherwise follow higher ids,
    * and a trim by id would stop before them.
