@@ -81,6 +81,10 @@ export class SimThread {
     this.#scheduler.at(untilMs, () => this.#drain());
   }
 
+  get isStalled(): boolean {
+    return this.#backlog.length > 0 || this.#scheduler.nowMs < this.#stalledUntilMs;
+  }
+
   kill(): void {
     this.alive = false;
     this.#backlog = [];
@@ -88,7 +92,7 @@ export class SimThread {
 
   #arrive(event: { cancelled: boolean }, task: () => void): void {
     if (!this.alive) return;
-    if (this.#backlog.length > 0 || this.#scheduler.nowMs < this.#stalledUntilMs) {
+    if (this.isStalled) {
       this.#backlog.push(() => {
         if (!event.cancelled) this.#run(task);
       });

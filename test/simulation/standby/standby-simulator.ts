@@ -143,7 +143,19 @@ export class StandbySimulator extends Clusters implements StandbyWorld {
     this.heal();
     this.#link.heal();
     this.await('the operator has an answer', () => !operator.isBusy);
+    // An order whose reply the operator gave up on may still take effect, and undo the last switchover.
+    this.await('no order is under way', () => !this.#hasWritesUnderWay);
     this.#settle(operator, clients);
+  }
+
+  get #hasWritesUnderWay(): boolean {
+    return [...this.clusters.values()].some(({ nodes }) =>
+      nodes.some(
+        ({ life }) =>
+          life?.serves === true &&
+          (life.engineThread.isStalled || life.consensusThread.isStalled || life.engine.unappliedBytes() > 0),
+      ),
+    );
   }
 
   #settle(operator: Operator, clients: readonly StandbyClient[]): void {
