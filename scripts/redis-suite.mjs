@@ -50,6 +50,7 @@ const UNITS = [
   'unit/protocol',
   'unit/quit',
   'unit/info-command',
+  'unit/info-keysizes',
   'unit/auth',
   'unit/type/list-2',
   'unit/type/list-3',

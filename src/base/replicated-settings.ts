@@ -73,7 +73,10 @@ export type MaxmemoryPolicy = (typeof MAXMEMORY_POLICIES)[number];
 
 /** Releases of Redis whose wording a right reply can have. Records and snapshots store an index. */
 export const REPLY_FORMS = ['redis-7', 'redis-8'] as const;
-export const REDIS_8_FORMS = REPLY_FORMS.indexOf('redis-8');
+const REDIS_8_FORMS = REPLY_FORMS.indexOf('redis-8');
+
+export const hasRedis8Forms = (settings: Pick<ReplicatedSettings, 'reply-forms'>): boolean =>
+  settings['reply-forms'] === REDIS_8_FORMS;
 
 export type ReplicatedSettingName = keyof ReplicatedSettings;
 

@@ -8,7 +8,7 @@ import { must } from '../base/assert.ts';
 import { REDIS_8_MACHINE_VERSION } from '../base/machine-version.ts';
 import type { Prng } from '../base/prng.ts';
 import { Registry } from '../base/registry.ts';
-import { REDIS_8_FORMS, type ReplicatedSettings } from '../base/replicated-settings.ts';
+import { hasRedis8Forms, type ReplicatedSettings } from '../base/replicated-settings.ts';
 import type { Args } from '../resp/args.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Database, Handle } from '../store/keyspace/database.ts';
@@ -217,7 +217,7 @@ export class CommandContext {
 
   /** Replies that were right in Redis 7.0 too are worded as in 8.8 (`reply-forms`). Implies `hasRedis8Results`. */
   get hasRedis8Forms(): boolean {
-    return this.settings['reply-forms'] === REDIS_8_FORMS;
+    return hasRedis8Forms(this.settings);
   }
 
   /** apply: a node wrote the record, with the data of a primary or of another shard. */
@@ -303,8 +303,7 @@ export class CommandContext {
     if (key === 0) return 0;
     if (db.isExpired(key, this.overMs)) {
       this.effects?.noteExpiry(this, db.number, key, this.overMs);
-      db.remove(key);
-      this.keyspace.expiredKeys++;
+      this.keyspace.removeExpired(db, key, this.overMs);
       return 0;
     }
     this.keyspace.touch(key);

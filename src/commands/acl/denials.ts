@@ -1,5 +1,5 @@
 // Redis's error texts for commands that a user may not run, and their entries for ACL LOG.
-import { REDIS_8_FORMS, type ReplicatedSettings } from '../../base/replicated-settings.ts';
+import { hasRedis8Forms, type ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandContext } from '../context.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
@@ -60,7 +60,7 @@ interface MachineView {
 /** Returns the scope for a check outside a running command. */
 export const scopeIn = (machine: MachineView, db: number): Scope => ({
   machineVersion: machine.version,
-  hasRedis8Forms: machine.settings['reply-forms'] === REDIS_8_FORMS,
+  hasRedis8Forms: hasRedis8Forms(machine.settings),
   db,
   databases: machine.bootstrapped ? machine.keyspace.databases : 0,
 });

@@ -1,6 +1,6 @@
 // Slots as in Redis Cluster: CRC-16 (XMODEM) of the key or of its hash tag, the non-empty part between the first { and
 // the next }. Hot in passes over all keys: indexes typed arrays directly.
-import { REDIS_8_FORMS, type ReplicatedSettings } from '../../base/replicated-settings.ts';
+import { hasRedis8Forms, type ReplicatedSettings } from '../../base/replicated-settings.ts';
 import { SLOTS } from '../../base/slot-ranges.ts';
 import type { Args } from '../../resp/args.ts';
 import type { CommandDeclaration } from '../declaration.ts';
@@ -94,7 +94,7 @@ export function otherDatabaseError(
     case 'copy':
       for (let i = 3; i + 1 < args.count; i++)
         if (args.is(i, 'DB') && args.integer(i + 1) > 0)
-          return settings['reply-forms'] === REDIS_8_FORMS
+          return hasRedis8Forms(settings)
             ? Errors.invalidDbIndex
             : 'ERR Copying to another database is not allowed in cluster mode';
       return undefined;

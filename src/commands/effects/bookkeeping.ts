@@ -98,9 +98,12 @@ const KINDS = [
 
 function applyEffect(context: CommandContext): string | undefined {
   const { args, keyspace } = context;
-  const kinds = KINDS.filter(({ since = EFFECTS_SINCE }) => since <= context.machineVersion);
-  const kind = kinds.find(({ name }) => args.is(2, name));
-  if (kind === undefined) return `${UNKNOWN_EFFECT} ${kinds.map(({ name }) => name).join(', ')}`;
+  const isKnown = ({ since = EFFECTS_SINCE }: (typeof KINDS)[number]): boolean => since <= context.machineVersion;
+  const kind = KINDS.find(({ name }) => args.is(2, name));
+  if (kind === undefined || !isKnown(kind))
+    return `${UNKNOWN_EFFECT} ${KINDS.filter(isKnown)
+      .map(({ name }) => name)
+      .join(', ')}`;
   if (!kind.counts.includes(args.count)) return Errors.syntax;
   const key = context.lookupWrite(KEY);
   if (key === 0) return Errors.noSuchKey;

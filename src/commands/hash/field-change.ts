@@ -35,6 +35,7 @@ export class FieldChange {
   setDeadline(i: number, deadlineMs: number): boolean {
     if (deadlineMs <= this.#context.overMs) {
       this.remove(i);
+      this.#context.keyspace.expiredFields++;
       return false;
     }
     this.#begin(i);

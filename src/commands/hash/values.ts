@@ -83,6 +83,7 @@ export function dropRunOut(
     isChanged = true;
     context.effects?.noteExpiredFields(context, db.number, key, [spanAt(args, i)]);
     hashes.remove(key, args.bytes, args.start(i), args.end(i));
+    keyspace.expiredFields++;
     onDropped?.(i);
   }
   // The key remains: `lookupWrite` has already deleted a key with only expired fields.

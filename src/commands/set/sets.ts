@@ -7,7 +7,7 @@
 // - hashtable: the table form of a hash (store/keyspace/field-table.ts) without values.
 //
 // The order of members is replicated. Redis 7.0 has no listpack for sets, so `encodingName` and RDB call it a table.
-import { REDIS_8_FORMS, type ReplicatedSettings } from '../../base/replicated-settings.ts';
+import { hasRedis8Forms, type ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Database } from '../../store/keyspace/database.ts';
 import type { FieldTable } from '../../store/keyspace/field-table.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
@@ -303,7 +303,7 @@ export class Sets implements TypeValues {
         if (ints.count < settings['set-max-intset-entries'] && bytes <= PACKED_BYTES_MAX)
           return this.#insertInt(db, h, -1 - found, bytes);
         // Redis 8 makes a table of a full intset, however small.
-        if (settings['reply-forms'] === REDIS_8_FORMS) next = this.unpack(db, h);
+        if (hasRedis8Forms(settings)) next = this.unpack(db, h);
       }
       if (next === h) next = this.#leaveIntset(db, h, end - start, settings);
     }

@@ -1,7 +1,7 @@
 // Reads strings by their key's handle. The database writes them (store/keyspace/database.ts), since their bytes are in
 // the key's record.
 import type { Database } from '../../store/keyspace/database.ts';
-import { ITEM_TRAILER_BYTES } from '../../store/keyspace/item.ts';
+import { trailerBytes } from '../../store/keyspace/item.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { EMBSTR_BYTES_MAX } from '../../store/keyspace/string-encoding.ts';
@@ -16,8 +16,6 @@ const INT_TEXT_BYTES = 24;
 const SHARED_INTEGERS = 10_000;
 const INT_32 = 0x8000_0000;
 const NOTHING = new Uint8Array(0);
-
-const trailerBytes = (encoding: Encoding): number => (encoding === Encoding.item ? ITEM_TRAILER_BYTES : 0);
 
 export class Strings implements TypeValues {
   readonly partsOfElement = 1;

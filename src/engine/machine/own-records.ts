@@ -11,6 +11,7 @@ import { dropExpiredElements } from '../../commands/effects/expired-elements.ts'
 import { isImporting } from '../../commands/keys/importing.ts';
 import { CLOSED_KEYS_STAY_SINCE } from '../../commands/rules.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
 import { PayloadReader, type RecordView } from './record-codec.ts';
 
 /** Number of expired elements that one record deletes from keys that have not expired themselves. */
@@ -28,6 +29,7 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
   if (context.machineVersion >= 3 && isImporting(context.keyspace, context.logTimeMs)) return context.reply.ok();
   if (context.role.writeRefusal !== undefined) return context.reply.ok();
   const db = (context.db = context.keyspace.database(record.db));
+  const { expiredFields } = context.keyspace;
   let elements = ELEMENTS_MAX;
   for (let left = reader.uint32(); left > 0; left--) {
     const deadline = reader.uint53();
@@ -38,15 +40,17 @@ export function applyExpire(context: CommandContext, record: RecordView): void {
     const own = context.keyspace.expiryMs(key);
     if ((own === deadline || own === NO_EXPIRY) && db.isExpired(key, now)) {
       context.effects?.noteExpiry(context, db.number, key, now);
-      db.remove(key);
-      context.keyspace.expiredKeys++;
+      context.keyspace.removeExpired(db, key, now);
       context.dirty++;
     } else if (elements > 0) {
+      const isHash = context.keyspace.type(key) === ValueType.hash;
       const dropped = dropExpiredElements(context, key, now, elements);
+      if (isHash) context.keyspace.expiredFields += dropped;
       elements -= dropped;
       context.dirty += dropped;
     }
   }
+  context.keyspace.expiredFieldsByLeader += context.keyspace.expiredFields - expiredFields;
   context.listener?.ran(context, 'expired');
   context.reply.ok();
 }

@@ -79,6 +79,8 @@ export class RunningConfig implements ConfigApi {
     this.#server.expiry.foundKeys = 0;
     if (!engine.machine.bootstrapped) return;
     engine.machine.keyspace.expiredKeys = 0;
+    engine.machine.keyspace.expiredFields = 0;
+    engine.machine.keyspace.expiredFieldsByLeader = 0;
     engine.machine.keyspace.evictedKeys = 0;
     engine.machine.keyspace.resetLazyFreed();
     this.#server.local.resetHits();

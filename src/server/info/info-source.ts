@@ -1,12 +1,13 @@
 // Gathers the values of INFO. info.ts puts them into Redis's words.
 import type { PoisonState } from '../../base/interfaces/link.ts';
-import { REDIS_8_FORMS } from '../../base/replicated-settings.ts';
+import { hasRedis8Forms } from '../../base/replicated-settings.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
 import type { ServerMode } from '../../commands/cluster/topology.ts';
 import { masterOf } from '../../commands/server/admin.ts';
 import type { MemoryFigures } from '../../commands/server/memory-figures.ts';
 import type { StockReplica } from '../../commands/server/replica-api.ts';
+import type { KeySizes } from '../../store/keyspace/key-sizes.ts';
 import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import type { InfoPart } from '../service.ts';
@@ -95,6 +96,8 @@ export interface InfoStats {
   readonly inputKbps: number;
   readonly outputKbps: number;
   readonly rejectedConnections: number;
+  readonly expiredFields: number;
+  readonly expiredFieldsByLeader: number;
   readonly expiredKeys: number;
   /** Expired keys that this node's search has found. */
   readonly expiredKeysFound: number;
@@ -197,6 +200,7 @@ export interface InfoDatabase {
   readonly keys: number;
   readonly expires: number;
   readonly averageTtlMs: number;
+  readonly sizes: Pick<KeySizes, 'binsOf' | 'datedHashes'>;
 }
 
 export interface InfoSource {
@@ -241,7 +245,7 @@ export function infoSource(server: ServerHost, session?: SessionApi): InfoSource
       clusterEnabled: server.topology.clusterEnabled,
       ioThreads: values['io-threads'],
       listeners: { bind: values.bind, port: values.port, tlsPort: values['tls-port'], unixPath: values.unixsocket },
-      hasRedis8Forms: engine.machine.settings['reply-forms'] === REDIS_8_FORMS,
+      hasRedis8Forms: hasRedis8Forms(engine.machine.settings),
       holdfastVersion: options.version,
       os: facts.os,
       archBits: 64,
@@ -343,6 +347,8 @@ function statsOf(server: ServerHost): InfoStats {
     inputKbps: stats.inputRate.perSecond / 1024,
     outputKbps: stats.outputRate.perSecond / 1024,
     rejectedConnections: stats.rejectedConnections,
+    expiredFields: keyspace?.expiredFields ?? 0,
+    expiredFieldsByLeader: keyspace?.expiredFieldsByLeader ?? 0,
     expiredKeys: keyspace?.expiredKeys ?? 0,
     evictedKeys: keyspace?.evictedKeys ?? 0,
     expiredKeysFound: server.expiry.foundKeys,
@@ -434,6 +440,7 @@ function databasesOf({ engine }: ServerHost): InfoDatabase[] {
       keys: db.size,
       expires: db.volatileSize,
       averageTtlMs: sample === 0 ? 0 : Math.round(ttlSum / sample),
+      sizes: db.sizes,
     });
   }
   return list;

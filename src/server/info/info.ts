@@ -5,6 +5,7 @@ import { assert } from '../../base/assert.ts';
 import { offsetOf } from '../../commands/server/admin.ts';
 import { REDIS_VERSION } from '../../commands/server/redis-version.ts';
 import { MACHINE_VERSION } from '../../engine/machine/machine.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
 import type { InfoField } from '../service.ts';
 import type { InfoSource } from './info-source.ts';
 
@@ -238,6 +239,8 @@ function statsSection({ stats, threads }: InfoSource): InfoField[] {
     ['sync_full', 0],
     ['sync_partial_ok', 0],
     ['sync_partial_err', 0],
+    ['expired_subkeys', stats.expiredFields],
+    ['expired_subkeys_active', stats.expiredFieldsByLeader],
     ['expired_keys', stats.expiredKeys],
     ['expired_keys_active', stats.expiredKeysFound],
     ['evicted_keys', stats.evictedKeys],
@@ -406,13 +409,36 @@ function latencyStatsSection({ commands }: InfoSource): InfoField[] {
     });
 }
 
-function keyspaceSection({ databases }: InfoSource): InfoField[] {
+function keyspaceSection({ databases, server }: InfoSource): InfoField[] {
   return databases
     .filter(({ keys }) => keys > 0)
-    .map(({ number, keys, expires, averageTtlMs }) => [
+    .map(({ number, keys, expires, averageTtlMs, sizes }) => [
       `db${number}`,
-      `keys=${keys},expires=${expires},avg_ttl=${Math.round(averageTtlMs)}`,
+      `keys=${keys},expires=${expires},avg_ttl=${Math.round(averageTtlMs)}` +
+        (server.hasRedis8Forms ? `,subexpiry=${sizes.datedHashes}` : ''),
     ]);
+}
+
+const DISTRIBUTIONS = [
+  [ValueType.string, 'strings_sizes'],
+  [ValueType.list, 'lists_items'],
+  [ValueType.set, 'sets_items'],
+  [ValueType.zset, 'zsets_items'],
+  [ValueType.hash, 'hashes_items'],
+] as const;
+
+/** Names a bin by its least size, such as 512, 1K or 16M. */
+const binName = (from: number): string => humanBytes(from).replace(/B|\.00/, '');
+
+function keySizesSection({ databases }: InfoSource): InfoField[] {
+  return databases
+    .filter(({ keys }) => keys > 0)
+    .flatMap(({ number, sizes }) =>
+      DISTRIBUTIONS.flatMap(([type, name]): InfoField[] => {
+        const bins = sizes.binsOf(type).map(([from, keys]) => `${binName(from)}=${keys}`);
+        return bins.length === 0 ? [] : [[`db${number}_distrib_${name}`, bins.join()]];
+      }),
+    );
 }
 
 /**
@@ -431,6 +457,8 @@ interface Section {
   readonly title: string;
   /** Part of INFO without arguments. */
   readonly byDefault: boolean;
+  /** Shown only by name while the reply forms are those of Redis 7.0. */
+  readonly isOfRedis8?: true;
   readonly fields: (source: InfoSource) => readonly InfoField[];
 }
 
@@ -461,6 +489,8 @@ const SECTIONS: readonly Section[] = [
     fields: ({ server }) => [['cluster_enabled', flag(server.clusterEnabled)]],
   },
   { name: 'keyspace', title: 'Keyspace', byDefault: true, fields: keyspaceSection },
+  // A program written for Redis 7.0 may take every line that begins with "db" for one of Keyspace.
+  { name: 'keysizes', title: 'Keysizes', byDefault: true, isOfRedis8: true, fields: keySizesSection },
   { name: 'writelatency', title: 'Writelatency', byDefault: false, fields: writeLatencySection },
 ];
 
@@ -493,8 +523,10 @@ export function buildInfo(source: InfoSource, sections: readonly string[]): stri
   const wanted = new Set(sections.map((section) => section.toLowerCase()));
   const all = wanted.has('all') || wanted.has('everything');
   const defaults = sections.length === 0 || wanted.has('default');
+  const isImplied = ({ byDefault, isOfRedis8 }: Section): boolean =>
+    (all || (defaults && byDefault)) && (isOfRedis8 !== true || source.server.hasRedis8Forms);
   return sectionsOf(source)
-    .filter(({ name, byDefault }) => all || (defaults && byDefault) || wanted.has(name))
+    .filter((section) => wanted.has(section.name) || isImplied(section))
     .map(
       ({ title, fields }) =>
         `# ${title}\r\n${fields(source)

@@ -1,5 +1,5 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
-import { REDIS_8_FORMS } from '../../base/replicated-settings.ts';
+import { hasRedis8Forms } from '../../base/replicated-settings.ts';
 import { denialOf } from '../../commands/acl/denials.ts';
 import { otherDatabaseError, slotOf } from '../../commands/cluster/slots.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -48,7 +48,7 @@ export class CommandGate {
 
   #unknownError(args: Args): string {
     const { engine, table } = this.#server;
-    return table.unknownError(args, engine.machine.settings['reply-forms'] === REDIS_8_FORMS);
+    return table.unknownError(args, hasRedis8Forms(engine.machine.settings));
   }
 
   #checkRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {

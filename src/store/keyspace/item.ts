@@ -8,12 +8,15 @@
 import { assert } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
+import { Encoding } from './types.ts';
 
 export const ITEM_TRAILER_BYTES = 12;
 /** Longest string of an item. */
 export const ITEM_BYTES_MAX = MiB - 1;
 
 assert(ITEM_BYTES_MAX + ITEM_TRAILER_BYTES <= BIG_BYTES, 'an item never has a buffer of its own');
+
+export const trailerBytes = (encoding: Encoding): number => (encoding === Encoding.item ? ITEM_TRAILER_BYTES : 0);
 
 export const ItemMark = {
   /** The item was invalidated, and is served until a client replaces it. */

@@ -15,6 +15,7 @@ import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
 import { SEGMENT_SHIFT } from '../memory/segments.ts';
 import { digestChunks, Lanes } from './digest.ts';
 import { FrozenTable, type KeepKey } from './frozen-table.ts';
+import { KeySizes } from './key-sizes.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
 import { LARGE_VALUE_BYTES, LargeValues, longStringBytes } from './large-values.ts';
 import { LongDigests } from './long-digests.ts';
@@ -38,6 +39,7 @@ export class KeyTable {
   readonly longDigests: LongDigests;
   /** Counts them by the memory that loading one takes. */
   readonly largeValues = new LargeValues();
+  readonly sizes: KeySizes;
   /** Number of keys that are only in the digest. */
   forgottenKeys = 0;
   /** Sum of `memoryUsage` over all keys. An array, since changing a double in a field allocates. */
@@ -49,6 +51,7 @@ export class KeyTable {
     this.#number = number;
     this.internals = internals;
     this.longDigests = new LongDigests(internals.records);
+    this.sizes = new KeySizes(internals.records);
   }
 
   /** Number of this database; SWAPDB changes it. */
@@ -392,6 +395,7 @@ export class KeyTable {
     this.#digestHigh = 0;
     this.longDigests.clear();
     this.largeValues.clear();
+    this.sizes.clear();
     const bytes = this.#keyBytes[0]!;
     this.#keyBytes[0] = 0;
     if (this.frozen === undefined) this.internals.discard(keys, bytes);
@@ -555,7 +559,7 @@ export class KeyTable {
     this.#countBytes(h, -1);
   }
 
-  /** Adds the key's memory to the accounting, once a change has left the key complete. */
+  /** Adds the key's memory and size to the accounting, once a change has left the key complete. */
   protected addBytes(h: Handle): void {
     this.#countBytes(h, 1);
   }
@@ -564,6 +568,7 @@ export class KeyTable {
     const { records } = this.internals;
     const bytes = records.memoryUsage(h);
     this.#keyBytes[0]! += sign * bytes;
+    this.sizes.count(h, sign);
     if (bytes >= LARGE_VALUE_BYTES)
       this.largeValues.count(records.kind(h) === undefined ? longStringBytes(bytes) : bytes, sign);
   }

@@ -11,6 +11,7 @@ import { Database } from './database.ts';
 import { Lanes } from './digest.ts';
 import { HiddenDatabases } from './hidden.ts';
 import { AllChanges, KeyspaceContext, type KeyChanges } from './keyspace-context.ts';
+import { NO_EXPIRY } from './record.ts';
 import type { ByteSpan, Digest, Encoding, Handle, ValueType } from './types.ts';
 import { EVACUATE_FROM_START } from './value-kinds.ts';
 import type { ExpiryListener, TypeValues, ValueTypeDefinition } from './value-type.ts';
@@ -38,6 +39,9 @@ export class Keyspace {
   readonly hidden: HiddenDatabases;
   /** Counters for INFO, increased by callers. */
   expiredKeys = 0;
+  expiredFields = 0;
+  /** Part of `expiredFields` that the leader's records deleted, and no client's write. */
+  expiredFieldsByLeader = 0;
   evictedKeys = 0;
   readonly types: readonly ValueTypeDefinition[];
   readonly hashKey: Uint8Array;
@@ -263,6 +267,14 @@ export class Keyspace {
   /** Returns the key's deadline, or −1. */
   expiryMs(h: Handle): number {
     return this.#internals.records.expiryMs(h);
+  }
+
+  /** Removes a key that `isExpired`, and counts it: as a key if its own deadline has passed, otherwise by its fields. */
+  removeExpired(db: Database, h: Handle, nowMs: number): void {
+    const deadlineMs = this.expiryMs(h);
+    if (deadlineMs !== NO_EXPIRY && deadlineMs < nowMs) this.expiredKeys++;
+    else this.expiredFields += this.#internals.records.rootCount(h);
+    db.remove(h);
   }
 
   /** True if the value has elements whose deadline has passed. */

@@ -36,6 +36,8 @@ export function writeEmptyIntset(bytes: Uint8Array, at: number): void {
   writeUint32(bytes, at + 4, 0);
 }
 
+export const intsetCount = (bytes: Uint8Array, start: number): number => uint32(bytes, start + 4);
+
 export class Intset {
   bytes: Uint8Array = new Uint8Array(0);
   /** Start of the intset in `bytes`. */
@@ -47,7 +49,7 @@ export class Intset {
     this.bytes = bytes;
     this.start = start;
     this.#width = bytes[start]!;
-    this.count = uint32(bytes, start + 4);
+    this.count = intsetCount(bytes, start);
   }
 
   get totalBytes(): number {

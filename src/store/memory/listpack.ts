@@ -71,6 +71,20 @@ export function writeEmptyListpack(bytes: Uint8Array, at: number): void {
   bytes[at + HEADER_BYTES] = END;
 }
 
+const headerCount = (bytes: Uint8Array, start: number): number => bytes[start + 4]! | (bytes[start + 5]! << 8);
+
+/** Returns the number of entries; counts them one by one if the header does not say. */
+export function listpackCount(bytes: Uint8Array, start: number): number {
+  const known = headerCount(bytes, start);
+  if (known !== COUNT_UNKNOWN) return known;
+  let count = 0;
+  for (let p = start + HEADER_BYTES; bytes[p] !== END; count++) {
+    const length = contentBytes(bytes, p);
+    p += length + backlenBytes(length);
+  }
+  return count;
+}
+
 export class Listpack {
   bytes: Uint8Array = new Uint8Array(0);
   /** Start of the listpack in `bytes`. */
@@ -97,13 +111,8 @@ export class Listpack {
     return uint32(this.bytes, this.start);
   }
 
-  /** Number of entries; counts them one by one if the header does not say. */
   get count(): number {
-    const known = this.#headerCount();
-    if (known !== COUNT_UNKNOWN) return known;
-    let count = 0;
-    for (let p = this.first(); p !== 0; p = this.next(p)) count++;
-    return count;
+    return listpackCount(this.bytes, this.start);
   }
 
   /** Position of the end marker, where appended entries go. */
@@ -138,7 +147,7 @@ export class Listpack {
 
   /** Returns the entry with this index, or 0. Negative indexes count from the end. */
   seek(index: number): number {
-    const known = this.#headerCount();
+    const known = headerCount(this.bytes, this.start);
     let forward = index >= 0;
     let steps = forward ? index : -index - 1;
     if (known !== COUNT_UNKNOWN) {
@@ -306,12 +315,8 @@ export class Listpack {
     this.#addCount(-removed);
   }
 
-  #headerCount(): number {
-    return this.bytes[this.start + 4]! | (this.bytes[this.start + 5]! << 8);
-  }
-
   #addCount(by: number): void {
-    const known = this.#headerCount();
+    const known = headerCount(this.bytes, this.start);
     if (known === COUNT_UNKNOWN) return;
     const count = Math.min(known + by, COUNT_UNKNOWN);
     this.bytes[this.start + 4] = count;

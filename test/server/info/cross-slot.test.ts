@@ -12,7 +12,7 @@ function infoAfter(...commands: readonly (string | readonly string[])[]): Map<st
     node.commitAll();
   }
   expect(client.take()).not.toMatch(/^-/m);
-  client.send('INFO shards keyspace');
+  client.send('INFO shards keyspace keysizes');
   return new Map(Array.from(client.take().matchAll(/^(\w+):(.*)\r$/gm), ([, name = '', value = '']) => [name, value]));
 }
 

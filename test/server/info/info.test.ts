@@ -24,6 +24,8 @@ const SNAPSHOTS = {
 
 const LOG = { bytes: 900, bytesMax: 1000, isFull: true, waitsFor: 'follower n3', entriesBehind: 70, bytesBehind: 800 };
 
+const NO_SIZES = { binsOf: () => [], datedHashes: 0 };
+
 const source: InfoSource = {
   server: {
     mode: 'standalone',
@@ -95,6 +97,8 @@ const source: InfoSource = {
     inputKbps: 0.125,
     outputKbps: 2,
     rejectedConnections: 0,
+    expiredFields: 5,
+    expiredFieldsByLeader: 4,
     expiredKeys: 7,
     expiredKeysFound: 3,
     evictedKeys: 8,
@@ -184,8 +188,8 @@ const source: InfoSource = {
     { name: 'set', calls: 0, usec: 0, rejected: 0, failed: 0, slow: undefined, steps: [] },
   ],
   databases: [
-    { number: 0, keys: 3, expires: 1, averageTtlMs: 1000.4 },
-    { number: 1, keys: 0, expires: 0, averageTtlMs: 0 },
+    { number: 0, keys: 3, expires: 1, averageTtlMs: 1000.4, sizes: NO_SIZES },
+    { number: 1, keys: 0, expires: 0, averageTtlMs: 0, sizes: NO_SIZES },
   ],
   writes: [{ step: 'fsync', entries: 3, meanUs: 100.25, p50Us: 90, p99Us: 400, share: 0.5 }],
 };
@@ -397,17 +401,18 @@ besideBoth('INFO', [], (redis, dialect) => {
   const MISSING =
     /^(atomicvar_api|gcc_version|active_defrag_\w+|(total|current)_active_defrag_time|rdb_saves|rdb_last_load_\w+|\w+_repl_(in|out)put_bytes|instantaneous_\w+_repl_kbps|expired_stale_perc|expired_time_cap_reached_count|expire_cycle_cpu_milliseconds|(total|current)_eviction_exceeded_time|used_cpu_\w+_main_thread)$/;
   const MISSING_NEWER =
-    /eventloop_|^(?:expired_subkeys|mem_cluster_slot_migration_|rdb_saves_|total_client_processing_events$|module$)/;
+    /eventloop_|^(?:mem_cluster_slot_migration_|rdb_saves_|total_client_processing_events$|module$)/;
   const isMissing = (name: string): boolean => MISSING.test(name) || MISSING_NEWER.test(name);
 
   test('the same sections and fields in the same order, ours behind and between', async () => {
     const theirs = await redis().one('info', 'everything');
-    const ours = buildInfo({ ...source, errors: new Map(), commands: [], databases: [] }, ['everything']);
+    const server = { ...source.server, hasRedis8Forms: dialect === AS_REDIS_8 };
+    const ours = buildInfo({ ...source, server, errors: new Map(), commands: [], databases: [] }, ['everything']);
     const common = (list: string[], other: string[]): string[] => list.filter((one) => other.includes(one));
-    expect(common(titles(ours), titles(theirs))).toEqual(titles(theirs).filter((title) => title !== 'Keysizes'));
+    expect(common(titles(ours), titles(theirs))).toEqual(titles(theirs));
     const names = (text: string): string[] =>
       [...text.matchAll(/^([a-z0-9_]+):/gm)].map((match) => match[1]!).filter((name) => !name.startsWith('cmdstat_'));
     expect(common(names(ours), names(theirs))).toEqual(names(theirs).filter((name) => !isMissing(name)));
-    expect(names(theirs).filter(isMissing)).toHaveLength(dialect === AS_REDIS_8 ? 37 : 23);
+    expect(names(theirs).filter(isMissing)).toHaveLength(dialect === AS_REDIS_8 ? 35 : 23);
   });
 });

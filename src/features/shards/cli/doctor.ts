@@ -1,4 +1,5 @@
 // Checks for `holdfast doctor` whether the application could be sharded or, in a shard, whether the others answer.
+import { keysIn } from '../../../cli/live-server.ts';
 
 const NAMES_SHOWN = 8;
 
@@ -34,7 +35,7 @@ export function shardFactsOf(info: ReadonlyMap<string, string>): ShardFacts {
     withoutLogin: info.get('shards_without_login') ?? '',
     waiting: info.get('shard_waiting_reason') ?? '',
     crossSlot: named(/^crossslot_/).map(([name, value]) => [name, Number(value.replace('calls=', ''))]),
-    databases: named(/^db(?=[1-9])/).map(([number]) => Number(number)),
+    databases: [...keysIn(info).keys()].filter((number) => number > 0),
   };
 }
 
