@@ -84,7 +84,8 @@ export class Expiry {
     const { keyspace } = engine.machine;
     if (this.#isLeftToSource(keyspace, nowMs)) return;
     const hasMany = this.#slice(keyspace, nowMs, startedMs + SLICE_MS, handles, keys);
-    const found = keys.length;
+    // A hash that goes with its fields counts as those.
+    const found = keys.filter(({ deadlineMs }) => deadlineMs < nowMs).length;
     const isRich = this.#findExpiredParts(keyspace, nowMs, startedMs + 2 * SLICE_MS, handles, keys) || hasMany;
     this.expire(keys, nowMs, (error) => {
       if (error === undefined) this.foundKeys += found;

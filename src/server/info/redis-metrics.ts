@@ -107,6 +107,7 @@ const COUNTERS: Readonly<Record<string, string>> = {
   total_net_input_bytes: 'net_input_bytes_total',
   total_net_output_bytes: 'net_output_bytes_total',
   expired_keys: 'expired_keys_total',
+  expired_subkeys: 'expired_subkeys_total',
   evicted_keys: 'evicted_keys_total',
   evicted_clients: 'evicted_clients_total',
   keyspace_hits: 'keyspace_hits_total',

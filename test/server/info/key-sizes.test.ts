@@ -110,9 +110,12 @@ besideNewer(REDIS_8, 'INFO', [], (redis) => {
     await onBoth([
       ['hpexpire', 'h', 20, 'fields', 1, 'c'],
       ['hsetex', 'whole', 'px', 20, 'fields', 2, 'a', 1, 'b', 2],
+      ['hset', 'volatile', 'a', 1],
+      ['expire', 'volatile', 1000],
+      ['hpexpire', 'volatile', 20, 'fields', 1, 'a'],
     ]);
-    await expect.poll(() => redis().one('info', 'stats')).toContain('expired_subkeys_active:3');
-    await expect.poll(() => ours(expired)).toContain('expired_subkeys_active:3');
+    await expect.poll(() => redis().one('info', 'stats')).toContain('expired_subkeys_active:4');
+    await expect.poll(() => ours(expired)).toContain('expired_subkeys_active:4');
     expect(await expectSameLines(expired)).toContain('expired_keys:0');
     await onBoth([['config', 'resetstat']]);
     expect(await expectSameLines(expired)).toContain('expired_subkeys:0');

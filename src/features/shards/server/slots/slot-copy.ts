@@ -175,7 +175,7 @@ export class SlotCopy implements KeyChanges {
     if (bytes <= BULK_BYTES_DEFAULT) return file.add(key);
     const name = JSON.stringify(this.#keyspace.keyText(key).slice(0, 128));
     this.#fail(
-      `the key ${name} takes more than ${BULK_BYTES_DEFAULT / MiB} MiB, and moves only between shards of machine version 7`,
+      `the key ${name} takes more than ${BULK_BYTES_DEFAULT / MiB} MiB, and cannot move in parts while a shard runs an older release: upgrade both`,
       true,
     );
   }
