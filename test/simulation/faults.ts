@@ -320,7 +320,7 @@ export class Faults {
         });
         return;
       case 'bit-flip':
-        if (nodes.some((each) => each.rejoining)) return;
+        if (!this.#mayLoseDisk(node)) return;
         node.crash();
         node.disk.flipBit(prng);
         if (node.disk.isDamaged) {
@@ -343,11 +343,17 @@ export class Faults {
         this.#oldCopy(node, lastsMs);
         return;
       case 'replace':
-        if (nodes.some((each) => each.rejoining) || this.#sim.fatal.isNeeded(node.id)) return;
+        if (!this.#mayLoseDisk(node)) return;
         node.replace();
         this.#restartLater(node);
         return;
     }
+  }
+
+  /** Returns true if the cluster can recover from the loss of this node's disk without a restore. */
+  #mayLoseDisk(node: SimNode): boolean {
+    const { nodes, fatal } = this.#sim;
+    return !nodes.some((each) => each.rejoining) && !fatal.isNeeded(node.id);
   }
 
   #oldCopies = 0;
