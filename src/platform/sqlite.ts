@@ -30,7 +30,8 @@ type Open = (file: string, isReadOnly: boolean) => SqlDatabase;
 
 const noSqlite = (why: string): string =>
   `SQLite files need Node.js 22.13 or later, or better-sqlite3 12, which ${why}: ` +
-  'run npm install better-sqlite3@12 where Holdfast is installed, with the same --global and --prefix if any';
+  'run npm install better-sqlite3@12 where Holdfast is installed, with the same --global and --prefix if any ' +
+  '(in a checkout, with --no-save --save-prod)';
 
 function builtInSqlite(): Open | undefined {
   // The module warns that it may change, which is useless to users.
