@@ -274,6 +274,17 @@ describe('reply-forms', () => {
     expect([formsOf(b), warnings]).toEqual(['redis-8', []]);
   });
 
+  test('a newcomer whose files name the old forms takes the new ones with a warning', async () => {
+    const sharing = new Sharing();
+    sharing.start('a', NEW_FORMS, { slots: '0-8191', hasSeeds: false });
+    await sharing.settle();
+    const b = sharing.start('b', [...RUNNING, '--reply-forms', 'redis-7']);
+    const warnings = warningsOf(b);
+    await sharing.settle();
+    expect(formsOf(b)).toBe('redis-8');
+    expect(warnings).toContainEqual({ shard: 'a', kind: 'setting', name: 'reply-forms' });
+  });
+
   test.each(OLDER)('a shard of version %i is not offered the old forms, which it cannot take', async (version) => {
     const [sharing] = await Sharing.running();
     const warnings = warningsOf(sharing.start('b', RUNNING, { version }));
