@@ -139,6 +139,8 @@ async function measureRedis(peers, data) {
   try {
     // A rewrite of the append-only file would fork too, and refuse the BGSAVE.
     await peer.control.call('CONFIG', 'SET', 'auto-aof-rewrite-percentage', '0');
+    // So would a new copy for a replica that has fallen behind the load.
+    await peer.control.call('CONFIG', 'SET', 'client-output-buffer-limit', 'replica 0 0 0');
     return await measure(peer, [peer.pid, ...peer.replicas.map(({ pid }) => pid)], true, data);
   } finally {
     await peers.stop(peer);
