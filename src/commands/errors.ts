@@ -33,6 +33,7 @@ export const Errors = {
   waitRefused: 'REFUSED this command waited, and ended the nodes that were to answer it: nothing was taken',
   waitLost:
     'UNBLOCKED this wait has ended, since its node stops or was out of reach of the leader: nothing was taken, ask again',
+  waitForbidden: 'NOPERM this user has lost the right to the command while it was blocked: nothing was taken',
   waitDemoted: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
   logFull:
     "MISCONF the leader's log has reached log-disk-bytes-max: writes are refused until the log is compacted or the limit is raised; INFO persistence on the leader shows what compaction waits for",

@@ -67,6 +67,11 @@ export const UnblockReason = {
    * From machine version 5 on: an entry may have become idle. The command runs again, and waits on if it finds none.
    */
   due: 3,
+  /**
+   * The user has lost the right to the command. Needs no machine version: every build ends the wait for a reason that
+   * it does not know, and only the node that wrote the record answers.
+   */
+  forbidden: 4,
 } as const;
 export type UnblockReason = (typeof UnblockReason)[keyof typeof UnblockReason];
 

@@ -57,6 +57,11 @@ const isWaitedFor = (type: ValueType): boolean =>
 /** Returns true for readers of a group, which are also notified when their stream is deleted or replaced. */
 const isNotifiedOfEnd = ({ group }: Waiter): boolean => group !== undefined;
 
+const UNBLOCK_ERRORS: ReadonlyMap<UnblockReason, string> = new Map([
+  [UnblockReason.asked, Errors.unblocked],
+  [UnblockReason.forbidden, Errors.waitForbidden],
+]);
+
 const nameOf = (db: number, key: string): string => `${db}:${key}`;
 
 export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
@@ -204,7 +209,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
       const reply = sink.beginWaiting(waiter);
       if (reply === undefined) continue;
       if (reason === UnblockReason.timeout) reply.nullArray();
-      else reply.error(reason === UnblockReason.asked ? Errors.unblocked : Errors.waitLost);
+      else reply.error(UNBLOCK_ERRORS.get(reason) ?? Errors.waitLost);
       sink.endWaiting(waiter);
     }
   }

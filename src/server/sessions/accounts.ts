@@ -6,12 +6,13 @@
 //   them as for a linearizable read. The same holds for a command before it is refused.
 // - Files give users only to a cluster without any, so a starting node never brings back a deleted user. Until then, a
 //   node with users in its files serves nobody.
+import { assert, must } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
 import type { AccountApi, Denied, RefusedEntry, UserFileApi, Where } from '../../commands/acl/api.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
 import { DATABASE_RULES_SINCE, hasDatabaseRule } from '../../commands/acl/databases.ts';
-import { scopeIn } from '../../commands/acl/denials.ts';
+import { denialOf, scopeIn } from '../../commands/acl/denials.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
 import { DEFAULT_USER, hashOf, type Scope, type User, type UserState } from '../../commands/acl/user.ts';
 import { LINK_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
@@ -19,11 +20,13 @@ import type { SessionApi } from '../../commands/api.ts';
 import { clientLine } from '../../commands/connection/client.ts';
 import { Errors } from '../../commands/errors.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
-import type { Args } from '../../resp/args.ts';
+import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
+import { parseRequestInto } from '../../resp/multibulk.ts';
 import { firstRulesOf, readUserFile } from '../config/user-lines.ts';
 import type { ServerHost } from '../host.ts';
 import { Auditor } from '../info/auditor.ts';
+import type { Blocked } from './blocked-reads.ts';
 import type { SessionView } from './session-view.ts';
 import { TokenLogins } from './token-logins.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
@@ -293,7 +296,10 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   // --- connections whose user has changed
 
   changed(user: User, before: UserState): void {
-    if (user.state.text() !== before.text()) this.#endEarly(user);
+    if (user.state.text() !== before.text()) {
+      this.#endEarly(user);
+      this.#server.blocked.endForbidden((blocked) => blocked.session.account === user && this.#refuses(blocked));
+    }
     const { selectors } = user.state;
     if (selectors.some(({ hasAllChannels }) => hasAllChannels)) return;
     const allowed = selectors.flatMap(({ channels }) => channels);
@@ -311,6 +317,17 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       );
       if (!mayKeep) this.#end(session);
     }
+  }
+
+  /** Judges a blocked command by its user's present rules, and notes a refusal. */
+  #refuses({ session, db, command }: Blocked): boolean {
+    const { engine, table } = this.#server;
+    const args = new Args();
+    assert(parseRequestInto(args, command, 0, command.length), 'a blocked command parses again');
+    const spec = must(table.lookup(args), 'a blocked command is in the table');
+    const denied = denialOf(session.account, table, spec, args, 'toplevel', scopeIn(engine.machine, db));
+    if (denied !== undefined) this.refused(session.id, session.account, denied, 'toplevel');
+    return denied !== undefined;
   }
 
   /**

@@ -8,7 +8,7 @@ import { Errors } from '../../commands/errors.ts';
 import { RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { ServerHost } from '../host.ts';
-import { BlockedReads } from './blocked-reads.ts';
+import { type Blocked, BlockedReads } from './blocked-reads.ts';
 import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
@@ -155,6 +155,26 @@ export class BlockedClients {
     return true;
   }
 
+  /** Ends the waits whose commands their users may no longer run. */
+  endForbidden(isForbidden: (blocked: Blocked) => boolean): void {
+    this.reads.endForbidden(isForbidden);
+    const { engine, sessions } = this.#server;
+    for (const waiter of engine.machine.waiters) {
+      const slot = this.#slotOf(waiter);
+      const session = sessions.get(waiter.session);
+      if (slot === undefined || slot.isEnding || session === undefined) continue;
+      const { db, command } = waiter;
+      if (isForbidden({ session, db, command })) this.#end(session.id, slot, UnblockReason.forbidden);
+    }
+  }
+
+  /** Returns the slot of a waiter, if that is a present client of this node. */
+  #slotOf({ node, boot, session, sequence }: WaitingSession): Slot | undefined {
+    const { origin } = this.#server.engine;
+    const slot = node === origin.node && boot === origin.boot ? this.#slots.get(session) : undefined;
+    return slot?.sequence === sequence ? slot : undefined;
+  }
+
   #end(session: number, slot: Slot, reason: UnblockReason): void {
     if (slot.isEnding) return;
     slot.isEnding = true;
@@ -194,14 +214,14 @@ export class BlockedClients {
     const { engine } = this.#server;
     const { waiters } = engine.machine;
     if (waiters.size === 0 && this.#slots.size === 0) return;
-    const { node: ownNode, boot: ownBoot } = engine.origin;
+    const ownNode = engine.origin.node;
     const lost: WaitingSession[] = [];
     const known = new Set<number>();
     const due: WaitingSession[] = [];
     const logNowMs = engine.logClock.nowMs();
     for (const waiter of waiters) {
       const isOurs = waiter.node === ownNode;
-      const isHere = isOurs && waiter.boot === ownBoot && this.#slots.get(waiter.session)?.sequence === waiter.sequence;
+      const isHere = this.#slotOf(waiter) !== undefined;
       if (isHere) known.add(waiter.session);
       else if (isOurs || this.#isOfLostMember(waiter.node)) lost.push(waiter);
       if (isHere && waiters.isDue(waiter, logNowMs)) due.push(waiter);

@@ -24,9 +24,15 @@ type Host = Pick<
 /** Longest delay that a timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-interface BlockedRead {
+/** A client's blocked command. */
+export interface Blocked {
   readonly session: SessionView;
   readonly db: number;
+  /** The request, in RESP. */
+  readonly command: Uint8Array;
+}
+
+interface BlockedRead extends Blocked {
   readonly wait: LocalWait;
   /** Positions of changed keys. */
   readonly changed: Set<number>;
@@ -67,10 +73,10 @@ export class BlockedReads implements KeyChanges {
   }
 
   /** Blocks the session, whose read has found nothing. Its reply must be next. */
-  begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void {
+  begin({ session, db, command }: Blocked, wait: LocalWait, writer: () => Reply): void {
     if (session.closing) return;
     if (session.inputHasEnded) return session.close();
-    const read: BlockedRead = { session, db, wait, changed: new Set(), timer: undefined, end: undefined };
+    const read: BlockedRead = { session, db, command, wait, changed: new Set(), timer: undefined, end: undefined };
     this.#all.set(session.id, read);
     wait.keys.forEach((key, i) => {
       const name = nameOf(db, key);
@@ -144,6 +150,11 @@ export class BlockedReads implements KeyChanges {
     if (read === undefined || read.end !== undefined) return false;
     this.#end(read, withError ? Errors.unblocked : '');
     return true;
+  }
+
+  endForbidden(isForbidden: (blocked: Blocked) => boolean): void {
+    for (const read of this.#all.values())
+      if (read.end === undefined && isForbidden(read)) this.#end(read, Errors.waitForbidden);
   }
 
   closed(session: number): void {

@@ -9,6 +9,7 @@ import { CROSS_SLOT, keySlot, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../c
 import { CommandContext } from '../../commands/context.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
+import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
 import { ReplyTooLong } from '../../resp/reply-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
@@ -68,7 +69,9 @@ export class LocalCommands {
     if (context.waitsHere !== undefined) {
       const { protocol } = reply;
       const isSilent = reply !== session.writer;
-      this.#server.blocked.reads.begin(session, db, context.waitsHere, () => session.writerFor(isSilent, protocol));
+      const command = commandFrame(Array.from({ length: args.count }, (_, i) => args.view(i)));
+      const writer = (): Reply => session.writerFor(isSilent, protocol);
+      this.#server.blocked.reads.begin({ session, db, command }, context.waitsHere, writer);
     }
     return false;
   }
