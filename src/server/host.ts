@@ -40,7 +40,7 @@ import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
 import type { ActiveList, ApplyObserver, CommandCheck, OtherProtocol, Service } from './service.ts';
-import type { SessionView } from './sessions/session-view.ts';
+import type { Blocked, SessionView } from './sessions/session-view.ts';
 import type { StalledWriters } from './sessions/stalled-writers.ts';
 import type { QueuedCommands } from './sessions/transaction.ts';
 import type { Snapshots } from './snapshots.ts';
@@ -198,10 +198,11 @@ export interface ServerHost extends ServerApi {
     readonly size: number;
     has(session: number): boolean;
     closed(session: number): void;
+    endForbidden(isForbidden: (blocked: Blocked) => boolean): void;
     readonly reads: {
       /** Waiting reads by "database:key". */
       readonly byKey: ReadonlyMap<string, unknown>;
-      begin(session: SessionView, db: number, wait: LocalWait, writer: () => Reply): void;
+      begin(blocked: Blocked, wait: LocalWait, writer: () => Reply): void;
       wake(session: number): void;
       slotsChanged(): void;
     };

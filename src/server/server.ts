@@ -510,6 +510,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   flush(): void {
     this.memory.open();
     for (const service of this.services) service.beforeFlush?.();
+    this.accounts.judgeBlocked();
     this.blocked.reads.serve();
     this.blocked.settle();
     if (this.#resuming.length > 0) this.inputScheduler.open();

@@ -106,16 +106,16 @@ export class UserState {
   }
 
   /** Returns rules that make an equal user. */
-  text(commandsOf = ({ commands }: Selector): readonly string[] => commands): string {
+  text(commandsOf?: (selector: Selector) => readonly string[]): string {
+    return [...this.flags, ...this.passwords.map((hash) => `#${hash}`), this.rightsText(commandsOf)].join(' ');
+  }
+
+  /** Returns the rules about commands, keys, channels and databases. */
+  rightsText(commandsOf = ({ commands }: Selector): readonly string[] => commands): string {
     const [own, ...others] = this.selectors.map((selector) =>
       selectorText(selector, commandsText(commandsOf(selector))),
     );
-    return [
-      ...this.flags,
-      ...this.passwords.map((hash) => `#${hash}`),
-      own!,
-      ...others.map((each) => `(${each})`),
-    ].join(' ');
+    return [own!, ...others.map((each) => `(${each})`)].join(' ');
   }
 }
 

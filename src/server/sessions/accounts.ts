@@ -26,8 +26,7 @@ import { parseRequestInto } from '../../resp/multibulk.ts';
 import { firstRulesOf, readUserFile } from '../config/user-lines.ts';
 import type { ServerHost } from '../host.ts';
 import { Auditor } from '../info/auditor.ts';
-import type { Blocked } from './blocked-reads.ts';
-import type { SessionView } from './session-view.ts';
+import type { Blocked, SessionView } from './session-view.ts';
 import { TokenLogins } from './token-logins.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
 
@@ -75,6 +74,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   readonly #auditor: Auditor;
   /** Logins that wait for the current users (false) or have them (true). */
   readonly #loggingIn = new WeakMap<SessionView, boolean>();
+  /** Users whose rights have changed since their blocked commands were last judged. */
+  readonly #withNewRights = new Set<User>();
   #isSeeding = false;
   #hasCompared = false;
 
@@ -296,10 +297,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   // --- connections whose user has changed
 
   changed(user: User, before: UserState): void {
-    if (user.state.text() !== before.text()) {
-      this.#endEarly(user);
-      this.#server.blocked.endForbidden((blocked) => blocked.session.account === user && this.#refuses(blocked));
-    }
+    if (user.state.text() !== before.text()) this.#endEarly(user);
+    if (user.state.rightsText() !== before.rightsText()) this.#withNewRights.add(user);
     const { selectors } = user.state;
     if (selectors.some(({ hasAllChannels }) => hasAllChannels)) return;
     const allowed = selectors.flatMap(({ channels }) => channels);
@@ -317,6 +316,14 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       );
       if (!mayKeep) this.#end(session);
     }
+  }
+
+  /** Ends blocked commands that new rights forbid. Must not run inside apply, where rules may be half changed. */
+  judgeBlocked(): void {
+    if (this.#withNewRights.size === 0) return;
+    const users = new Set(this.#withNewRights);
+    this.#withNewRights.clear();
+    this.#server.blocked.endForbidden((blocked) => users.has(blocked.session.account) && this.#refuses(blocked));
   }
 
   /** Judges a blocked command by its user's present rules, and notes a refusal. */

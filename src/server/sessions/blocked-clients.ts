@@ -8,8 +8,8 @@ import { Errors } from '../../commands/errors.ts';
 import { RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { ServerHost } from '../host.ts';
-import { type Blocked, BlockedReads } from './blocked-reads.ts';
-import type { SessionView } from './session-view.ts';
+import { BlockedReads } from './blocked-reads.ts';
+import type { Blocked, SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,

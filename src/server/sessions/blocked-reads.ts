@@ -14,7 +14,7 @@ import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { ServerHost } from '../host.ts';
-import type { SessionView } from './session-view.ts';
+import type { Blocked } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
@@ -23,14 +23,6 @@ type Host = Pick<
 
 /** Longest delay that a timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-
-/** A client's blocked command. */
-export interface Blocked {
-  readonly session: SessionView;
-  readonly db: number;
-  /** The request, in RESP. */
-  readonly command: Uint8Array;
-}
 
 interface BlockedRead extends Blocked {
   readonly wait: LocalWait;

@@ -52,3 +52,11 @@ export interface SessionView extends SessionApi, HasModes {
   /** Drops unsent replies. */
   close(): void;
 }
+
+/** A client's blocked command. */
+export interface Blocked {
+  readonly session: SessionView;
+  readonly db: number;
+  /** The request, in RESP. */
+  readonly command: Uint8Array;
+}

@@ -61,6 +61,15 @@ describe.each([
     expect(ann.take()).toBe(FORBIDDEN);
   });
 
+  test('waits on if a transaction takes the right away and gives it back', () => {
+    const [node] = cluster();
+    const [ann, admin] = [blocked(node, 'ann', command), node.connect()];
+    for (const each of ['MULTI', 'ACL SETUSER ann resetkeys', 'ACL SETUSER ann ~*']) run(node, each, admin);
+    expect(run(node, 'EXEC', admin)).toBe(`*2\r\n${OK}${OK}`);
+    run(node, write);
+    expect(ann.take()).toContain('secret');
+  });
+
   test('waits on if the new rules allow it', () => {
     const [node] = cluster();
     const ann = blocked(node, 'ann', command);
@@ -85,4 +94,12 @@ test.each(['BLPOP k 0', 'XREAD BLOCK 0 STREAMS k $'])('%s is judged in the datab
   expect(run(node, command, second)).toBe('');
   expect(run(node, 'ACL SETUSER ann db=0')).toBe(OK);
   expect([first.take(), second.take()]).toEqual(['', FORBIDDEN]);
+});
+
+test('a blocked read gets no entry that is written together with the loss of its right', () => {
+  const [node] = cluster();
+  const [ann, admin] = [blocked(node, 'ann', 'XREAD BLOCK 0 STREAMS s $'), node.connect()];
+  for (const each of ['MULTI', 'ACL SETUSER ann resetkeys', 'XADD s 1-1 f secret']) run(node, each, admin);
+  expect(run(node, 'EXEC', admin)).toContain('1-1');
+  expect(ann.take()).toBe(FORBIDDEN);
 });
