@@ -22,6 +22,21 @@ const WARN_MS = 600_000;
  */
 const copySlackBytes = (ceilingBytes: number): number => Math.max(4 * MiB, ceilingBytes / 20);
 
+/** A limit that evicts nothing. Every write reads it, and V8 keeps an object literal with a getter as a slow dictionary. */
+class RefusingLimit implements MemoryLimit {
+  readonly maxmemoryPolicy = 'noeviction';
+  readonly maxmemorySamples = 0;
+  readonly #bytes: () => number;
+
+  constructor(bytes: () => number) {
+    this.#bytes = bytes;
+  }
+
+  get maxmemory(): number {
+    return this.#bytes();
+  }
+}
+
 export class MemoryCeiling {
   readonly #server: Host;
   /** 0: none. */
@@ -39,7 +54,7 @@ export class MemoryCeiling {
   }
 
   /** Limit for the keyspace, by which writes are judged. */
-  readonly limit: MemoryLimit = limitOf(() =>
+  readonly limit: MemoryLimit = new RefusingLimit(() =>
     this.#isInForce ? Math.max(1, this.lowest.bytes - this.#server.engine.machine.ids.bytes) : 0,
   );
 
@@ -151,11 +166,3 @@ export class MemoryCeiling {
     this.#wasAboveCeiling = isAbove;
   }
 }
-
-const limitOf = (bytes: () => number): MemoryLimit => ({
-  get maxmemory() {
-    return bytes();
-  },
-  maxmemoryPolicy: 'noeviction',
-  maxmemorySamples: 0,
-});

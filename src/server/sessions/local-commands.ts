@@ -6,7 +6,7 @@ import { denialIn } from '../../commands/acl/denials.ts';
 import { coreTypes } from '../../commands/all.ts';
 import type { ServerApi } from '../../commands/api.ts';
 import { CROSS_SLOT, keySlot, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';
-import { CommandContext } from '../../commands/context.ts';
+import { CommandContext, type LocalWait } from '../../commands/context.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
@@ -66,14 +66,16 @@ export class LocalCommands {
       return true;
     }
     context.listener?.ran(context);
-    if (context.waitsHere !== undefined) {
-      const { protocol } = reply;
-      const isSilent = reply !== session.writer;
-      const command = commandFrame(Array.from({ length: args.count }, (_, i) => args.view(i)));
-      const writer = (): Reply => session.writerFor(isSilent, protocol);
-      this.#server.blocked.reads.begin({ session, db, command }, context.waitsHere, writer);
-    }
+    if (context.waitsHere !== undefined) this.#block(session, db, args, reply, context.waitsHere);
     return false;
+  }
+
+  /** Stands apart from `runRead`, where its closures would cost every read an allocation. */
+  #block(session: SessionView, db: number, args: Args, reply: Reply, wait: LocalWait): void {
+    const { protocol } = reply;
+    const isSilent = reply !== session.writer;
+    const command = commandFrame(Array.from({ length: args.count }, (_, i) => args.view(i)));
+    this.#server.blocked.reads.begin({ session, db, command }, wait, () => session.writerFor(isSilent, protocol));
   }
 
   /** Shows a waiting read the present state. Returns the result of `tryRead`. */

@@ -288,9 +288,11 @@ export class Database extends KeyTable {
     if (length > INLINE_VALUE_BYTES_MAX || records.isExternal(h) || records.isVolatile(h)) return false;
     if (memory.usableBytes(h) !== memory.roundUp(recordBytes(keyLength, false, length))) return false;
     this.frozen?.beforeChange(h);
-    this.sizes.count(h, -1);
+    const isAlike = records.type(h) === ValueType.string && records.encoding(h) === encoding;
+    const keepsSize = isAlike && encoding !== Encoding.int && records.length(h) === length;
+    if (!keepsSize) this.sizes.count(h, -1);
     records.overwrite(h, encoding, access.touched(records.clock(h)), length, value, vStart, vEnd, this.#int);
-    this.sizes.count(h, 1);
+    if (!keepsSize) this.sizes.count(h, 1);
     this.addSum();
     this.stamp(h);
     return true;
