@@ -133,8 +133,8 @@ test('frames stay whole and in order when the kernel takes only a part of them',
     sent.push(`head|${part.toString('latin1')}`);
     return wire.write(new BulkEncoder(Buffer.from('head'), [part]).next(), done);
   };
-  // Nobody reads yet, so the kernel's buffers fill.
-  while (send());
+  // Nobody reads yet, so the kernel's buffers fill. It may make room again between a short write and that of the rest.
+  while (send() || socket.writableLength === 0);
   expect(sent.length).toBeGreaterThan(1);
   const written = new Promise<void>((resolve) => expect(send(resolve)).toBe(false));
   const to = receiver();
