@@ -508,6 +508,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   /** Resumes waiting sessions, then sends all replies. */
   flush(): void {
+    // No client may see half a record. The engine flushes when apply ends or pauses.
+    if (this.engine.machine.isApplying) return;
     this.memory.open();
     for (const service of this.services) service.beforeFlush?.();
     this.accounts.judgeBlocked();

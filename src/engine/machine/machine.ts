@@ -122,6 +122,8 @@ export class Machine implements MachineHost {
   #openTerm = 0;
   #openNumber = 0;
   #openAt = 0;
+  /** Whether the caller runs inside apply, where the data may be those of half a transaction. */
+  isApplying = false;
   appliedIndex = 0;
   appliedTerm = 0;
   /** Log time of the last entry that was begun. */
@@ -236,7 +238,12 @@ export class Machine implements MachineHost {
         this.#bootstrap(entry);
         break;
       case EntryKind.commands:
-        if (!this.#applyRecords(entry, index, sink, bytes)) return false;
+        this.isApplying = true;
+        try {
+          if (!this.#applyRecords(entry, index, sink, bytes)) return false;
+        } finally {
+          this.isApplying = false;
+        }
         break;
     }
     this.#open = undefined;

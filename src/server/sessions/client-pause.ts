@@ -5,7 +5,7 @@ import type { Args } from '../../resp/args.ts';
 import type { ServerHost } from '../host.ts';
 import type { SessionView } from './session-view.ts';
 
-type Host = Pick<ServerHost, 'blocked' | 'engine' | 'flush' | 'monotonicMs' | 'options' | 'resumeSoon' | 'sessions'>;
+type Host = Pick<ServerHost, 'after' | 'blocked' | 'engine' | 'monotonicMs' | 'resumeSoon' | 'sessions'>;
 
 /** Interval between checks for writes under way. */
 const POLL_MS = 5;
@@ -35,19 +35,14 @@ export class ClientPause {
 
   /** Calls `done` when this node's clients have the answers to their writes under way, at the latest at `untilMs`. */
   #whenAnswered(untilMs: number, done: () => void): void {
-    const {
-      blocked,
-      options: { clock },
-      sessions,
-    } = this.#server;
+    const { blocked, sessions } = this.#server;
     for (const session of sessions.values()) {
       if (session.order.pendingWrites === 0 || blocked.has(session.id)) continue;
       if (this.#server.monotonicMs() >= untilMs) break;
-      clock.after(POLL_MS, () => this.#whenAnswered(untilMs, done));
+      this.#server.after(POLL_MS, () => this.#whenAnswered(untilMs, done));
       return;
     }
     done();
-    this.#server.flush();
   }
 
   end(): void {

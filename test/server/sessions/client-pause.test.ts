@@ -114,3 +114,21 @@ test('a command that waits for the end of the pause is dropped with its client, 
   expect(control.take()).toMatch(/\$1\r\nx\r\n$/);
   expect(client.closing).toBe(true);
 });
+
+test('a pause that ends at once shows a blocked reader no half of its transaction', () => {
+  const node = ManualNode.leader();
+  const [reader, writer] = [node.connect(), node.connect()];
+  reader.send('XREAD BLOCK 0 STREAMS s 0');
+  node.commitAll();
+  writer.send('MULTI', 'XADD s 1-1 f v', 'CLIENT PAUSE 0', 'XADD s 2-1 f v', 'EXEC');
+  node.commitAll();
+  expect(reader.take().match(/\d-1/g)).toEqual(['1-1', '2-1']);
+});
+
+test('a pause that ends at once is answered, alone and in a transaction that only reads', () => {
+  const node = ManualNode.leader();
+  const client = node.connect();
+  client.send('CLIENT PAUSE 0', 'MULTI', 'ECHO a', 'CLIENT PAUSE 0', 'ECHO b', 'EXEC');
+  node.clock.endTurn();
+  expect(client.take()).toBe(`+OK\r\n+OK\r\n${'+QUEUED\r\n'.repeat(3)}*3\r\n$1\r\na\r\n+OK\r\n$1\r\nb\r\n`);
+});
