@@ -116,7 +116,15 @@ export async function pair(
   return [await new Node(1, book, first).start(), await new Node(2, book, second).start(), book];
 }
 
-export const bothUp = (a: Node, b: Node): Promise<void> => until(() => a.up.has(2) && b.up.has(1), 'both connect');
+/**
+ * Waits for both ends of both connections. The dialing end is up one message earlier, and if this process stalls
+ * before the accepting end has read that message, its handshake times out and what was sent meanwhile is lost.
+ */
+export const bothUp = (a: Node, b: Node): Promise<void> =>
+  until(
+    () => a.up.has(2) && b.up.has(1) && a.transport.pendingConnections + b.transport.pendingConnections === 0,
+    'both connect',
+  );
 
 /** Sends until one arrives: connections that are just changing may lose a few. */
 export async function getsThrough(from: Node, to: Node, toId: number, head: string): Promise<void> {

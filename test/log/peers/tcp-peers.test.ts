@@ -390,7 +390,8 @@ describe('the peer port', () => {
     expect(most).toBeLessThanOrEqual(PENDING_MAX);
     expect(a.transport.pendingConnections).toBe(PENDING_MAX);
     const b = await new Node(2, book).start();
-    await bothUp(a, b);
+    await getsThrough(a, b, 2, 'out');
+    await getsThrough(b, a, 1, 'in');
     for (const client of clients) client.socket.destroy();
     await until(() => a.transport.pendingConnections === 0, 'the dropped are forgotten');
     expect(a.log.length).toBeLessThan(50);
