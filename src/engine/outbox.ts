@@ -1,7 +1,7 @@
 // Messages to consensus that must arrive in order: proposals, and the request to stop. Apply still needs the entry that
 // the link takes away, so a copy is sent. Copying a large entry takes hundreds of milliseconds and is done in slices,
 // one in each turn of the event loop. Owns the waiting messages.
-import { arbitraryBytes, copyBytes } from '../base/bytes.ts';
+import { arbitraryBytes } from '../base/bytes.ts';
 import { MiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { EngineLink, EngineMessage } from '../base/interfaces/link.ts';
@@ -30,9 +30,10 @@ export class Outbox {
   send(message: Ordered): void {
     if (this.#held !== undefined) return void this.#held.push(message);
     const isSmall = message.type !== 'propose' || message.entry.length <= SLICE_BYTES;
-    if (this.#waiting.length === 0 && isSmall)
-      this.#link.send(message.type === 'propose' ? { ...message, entry: copyBytes(message.entry) } : message);
-    else if (this.#waiting.push(message) === 1) this.#sendNext();
+    if (this.#waiting.length > 0 || !isSmall) {
+      if (this.#waiting.push(message) === 1) this.#sendNext();
+    } else if (message.type === 'propose') this.#link.propose(message.id, message.term, message.entry);
+    else this.#link.send(message);
   }
 
   /** Keeps later messages back until `release`. */

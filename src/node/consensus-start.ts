@@ -1,11 +1,12 @@
 // Starts the consensus thread (consensus-thread.ts) and tells when it is ready or dead. Imports little, since a node's
 // start begins here.
 import path from 'node:path';
-import { MessageChannel, Worker, type MessagePort } from 'node:worker_threads';
+import { Worker } from 'node:worker_threads';
 import { OperationalError } from '../base/errors.ts';
 import type { DataDirInit } from '../log/disk/data-dir.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { createSharedCell } from '../platform/shared-cell.ts';
+import { createLink, type LinkEnd } from '../platform/thread-link.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { clientPortOf, peerPortOf, type ConfigValues } from '../server/config/directives.ts';
 import { leaveMsOf } from '../server/config/shutdown-directives.ts';
@@ -37,7 +38,7 @@ export function loggerOptionsOf(values: ConfigValues) {
 export class ConsensusThread {
   readonly cell = createSharedCell();
   /** Engine's side. */
-  readonly link: MessagePort;
+  readonly link: LinkEnd;
   /** Rejects if the thread can't start; an OperationalError says what the operator can do. */
   readonly ready: Promise<ConsensusReady>;
   readonly #worker: Worker;
@@ -51,19 +52,19 @@ export class ConsensusThread {
     tls: PeerTls | undefined,
     create?: DataDirInit,
   ) {
-    const { port1, port2 } = new MessageChannel();
-    this.link = port1;
+    const { engine, consensus } = createLink();
+    this.link = engine;
     const worker = new Worker(threadEntry('consensus-thread'), {
       workerData: {
         ...consensusSettingsOf(values, observers, create),
         stallResolutionMs: values['stall-resolution-ms'],
         recordSecondsMax: values['record-seconds-max'],
         cell: this.cell,
-        link: port2,
+        link: consensus,
         logger: loggerOptionsOf(values),
         tls: tls && { isOptional: tls.isOptional, identity: tls.identity() },
       } satisfies ConsensusThreadData,
-      transferList: [port2],
+      transferList: [consensus.port],
       ...(values.peers.length === 0 ? { resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB_ALONE } } : {}),
     });
     this.#worker = worker;

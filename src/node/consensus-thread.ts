@@ -1,7 +1,7 @@
 // Entry point of the consensus thread: runs Consensus (consensus-setup.ts) beside the engine's thread. A log that can't
 // be opened ends the process.
 import type { Histogram } from 'node:perf_hooks';
-import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
+import { parentPort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { LogBase } from '../base/log-base.ts';
@@ -11,7 +11,7 @@ import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { PinoLogger, type LoggerOptions } from '../platform/logger.ts';
 import { SharedCellWriter } from '../platform/shared-cell.ts';
 import { watchStalls } from '../platform/stall-watch.ts';
-import { PortConsensusLink } from '../platform/thread-link.ts';
+import { PortConsensusLink, type LinkEnd } from '../platform/thread-link.ts';
 import type { TlsIdentity } from '../platform/tls-acceptor.ts';
 import { watchApply } from './apply-watch.ts';
 import { openMember, setUpConsensus, type ConsensusFacts, type ConsensusSettings } from './consensus-setup.ts';
@@ -23,7 +23,7 @@ export interface ConsensusThreadData extends ConsensusSettings {
   /** Processor time for one record; 0: no limit. */
   readonly recordSecondsMax: number;
   readonly cell: SharedArrayBuffer;
-  readonly link: MessagePort;
+  readonly link: LinkEnd;
   readonly logger: Omit<LoggerOptions, 'thread'>;
 }
 

@@ -30,11 +30,14 @@ class Side {
   protected readonly words: Int32Array;
   protected readonly capacity: number;
   readonly bytes: Uint8Array;
+  /** Same memory as `bytes`. */
+  readonly doubles: Float64Array;
 
   constructor(memory: RingMemory) {
     this.control = new Int32Array(memory, 0, CONTROL_WORDS);
     this.words = new Int32Array(memory, CONTROL_WORDS * 4);
     this.bytes = new Uint8Array(memory, CONTROL_WORDS * 4);
+    this.doubles = new Float64Array(memory, CONTROL_WORDS * 4);
     this.capacity = this.bytes.length;
   }
 }
@@ -47,18 +50,23 @@ export class FrameWriter extends Side {
 
   /** Returns false if there is no room now. `kind`: 1 to 255. */
   write(kind: number, connection: number, source: Uint8Array, from: number, to: number): boolean {
-    const at = this.#begin(kind, connection, to - from);
+    const at = this.begin(kind, connection, to - from);
     if (at < 0) return false;
     const { bytes } = this;
     if (to - from <= SHORT_BYTES) for (let i = from, j = at; i < to; i++, j++) bytes[j] = source[i]!;
     else bytes.set(source.subarray(from, to), at);
-    this.#written = this.#next;
-    Atomics.store(this.control, WRITTEN, this.#written);
+    this.end();
     return true;
   }
 
-  /** Writes the frame's header. Returns the position for its bytes; −1: no room. */
-  #begin(kind: number, connection: number, length: number): number {
+  /** Shows the reader the frame that was begun. */
+  end(): void {
+    this.#written = this.#next;
+    Atomics.store(this.control, WRITTEN, this.#written);
+  }
+
+  /** Writes a frame's header. Returns the position for its bytes, a multiple of eight; −1: no room. */
+  begin(kind: number, connection: number, length: number): number {
     const need = frameBytes(length);
     let at = this.#written & (this.capacity - 1);
     const skipped = this.capacity - at < need ? this.capacity - at : 0;

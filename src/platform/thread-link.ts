@@ -1,12 +1,12 @@
-// Link between the two threads over a MessagePort (src/base/interfaces/link.ts). Owns only the port.
+// Link between the two threads (src/base/interfaces/link.ts), as a channel in each direction (ring-channel.ts).
 //
-// postMessage clones the whole buffer behind a view. So every Uint8Array is brought into a buffer of its own, which is
-// moved. Entries for the engine stay in consensus's cache: they are copied together, into one buffer per message.
+// The two messages that every entry needs travel as frames, if they fit. Their numbers are float64:
+//   propose     id, term, then the entry
+//   committed   a frame for each entry: COMMITTED_NUMBERS numbers, then its bytes
 //
-// The two messages that every entry needs travel as flat arrays, since cloning an object costs a lookup for each name:
-//   propose     [id, term, buffer]
-//   committed   [buffer or undefined, then COMMITTED_FIELDS numbers for each entry]
-import { receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
+// All others are posted. postMessage clones the whole buffer behind a view, so every Uint8Array is brought into a buffer
+// of its own, which is moved.
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { arbitraryBytes, copyBytes } from '../base/bytes.ts';
 import type {
   CommittedEntry,
@@ -15,64 +15,95 @@ import type {
   EngineLink,
   EngineMessage,
 } from '../base/interfaces/link.ts';
+import { KiB, MiB } from '../base/limits.ts';
+import { createRing, type FrameReader, type RingMemory } from './frame-ring.ts';
+import { ChannelReceiver, ChannelSender } from './ring-channel.ts';
 
-type FlatProposal = [id: number, term: number, entry: ArrayBuffer];
-type FlatCommitted = [entries: ArrayBuffer | undefined, ...fields: number[]];
-
-const COMMITTED_FIELDS = 8;
+const PROPOSALS_RING_BYTES = 256 * KiB;
+/** Also the most that an engine which applies late is behind: what does not fit is posted, and that wakes it. */
+const COMMITTED_RING_BYTES = 1 * MiB;
+const PROPOSAL_NUMBERS = 2;
+const COMMITTED_NUMBERS = 7;
 const NO_BYTES = new Uint8Array(0);
+
+/** One thread's end of the link. It can be posted there, with `port` in the transfer list. */
+export interface LinkEnd {
+  readonly port: MessagePort;
+  readonly outgoing: RingMemory;
+  readonly incoming: RingMemory;
+}
+
+export function createLink(): { readonly engine: LinkEnd; readonly consensus: LinkEnd } {
+  const { port1, port2 } = new MessageChannel();
+  const [proposals, committed] = [createRing(PROPOSALS_RING_BYTES), createRing(COMMITTED_RING_BYTES)];
+  return {
+    engine: { port: port1, outgoing: proposals, incoming: committed },
+    consensus: { port: port2, outgoing: committed, incoming: proposals },
+  };
+}
 
 export class PortEngineLink implements EngineLink {
   readonly #port: MessagePort;
-  #handler: ((message: ConsensusMessage) => void) | undefined;
+  readonly #sender: ChannelSender<EngineMessage>;
+  readonly #receiver: ChannelReceiver<ConsensusMessage, CommittedEntry>;
 
-  constructor(port: MessagePort) {
+  constructor({ port, outgoing, incoming }: LinkEnd) {
     this.#port = port;
+    this.#sender = new ChannelSender(port, outgoing);
+    this.#receiver = new ChannelReceiver(port, incoming, readCommitted);
+  }
+
+  propose(id: number, term: number, entry: Uint8Array): void {
+    const at = this.#sender.begin(8 * PROPOSAL_NUMBERS + entry.length);
+    if (at < 0) return this.send({ type: 'propose', id, term, entry: copyBytes(entry) });
+    const { bytes, doubles } = this.#sender.ring;
+    doubles[at / 8] = id;
+    doubles[at / 8 + 1] = term;
+    bytes.set(entry, at + 8 * PROPOSAL_NUMBERS);
+    this.#sender.ring.end();
+    this.#sender.wake();
   }
 
   send(message: EngineMessage): void {
     switch (message.type) {
       case 'propose': {
-        const { buffer } = whole(message.entry);
-        this.#port.postMessage([message.id, message.term, buffer] satisfies FlatProposal, [buffer]);
+        const entry = whole(message.entry);
+        this.#sender.post({ ...message, entry }, [entry.buffer]);
         return;
       }
       case 'forward': {
         const records = whole(message.records);
-        this.#port.postMessage({ ...message, records }, [records.buffer]);
+        this.#sender.post({ ...message, records }, [records.buffer]);
         return;
       }
       case 'to-engine': {
         const payload = copyBytes(message.payload);
-        this.#port.postMessage({ ...message, payload }, [payload.buffer]);
+        this.#sender.post({ ...message, payload }, [payload.buffer]);
         return;
       }
       case 'chunk': {
         const { answer } = message;
-        if ('absent' in answer) return this.#port.postMessage(message);
+        if ('absent' in answer) return this.#sender.post(message);
         const bytes = whole(answer.bytes);
-        this.#port.postMessage({ ...message, answer: { ...answer, bytes } }, [bytes.buffer]);
+        this.#sender.post({ ...message, answer: { ...answer, bytes } }, [bytes.buffer]);
         return;
       }
       default:
-        this.#port.postMessage(message);
+        this.#sender.post(message);
     }
   }
 
   onMessage(handler: (message: ConsensusMessage) => void): void {
-    this.#handler = handler;
-    this.#port.on('message', this.#receive);
+    this.#receiver.start({ message: handler, items: (entries) => handler({ type: 'committed', entries }) });
   }
 
-  readonly #receive = (message: ConsensusMessage | FlatCommitted): void =>
-    this.#handler?.(Array.isArray(message) ? { type: 'committed', entries: unflattened(message) } : message);
-
   poll(): void {
-    for (;;) {
-      const received = receiveMessageOnPort(this.#port) as { message: ConsensusMessage | FlatCommitted } | undefined;
-      if (received === undefined) return;
-      this.#receive(received.message);
-    }
+    this.#receiver.poll();
+  }
+
+  wakesForEntries(wakes: boolean): void {
+    this.#receiver.wakesForFrames = wakes;
+    if (wakes) this.#receiver.poll();
   }
 
   close(): void {
@@ -81,42 +112,73 @@ export class PortEngineLink implements EngineLink {
 }
 
 export class PortConsensusLink implements ConsensusLink {
-  readonly #port: MessagePort;
+  readonly #sender: ChannelSender<ConsensusMessage>;
+  readonly #receiver: ChannelReceiver<EngineMessage, EngineMessage>;
 
-  constructor(port: MessagePort) {
-    this.#port = port;
+  constructor({ port, outgoing, incoming }: LinkEnd) {
+    this.#sender = new ChannelSender(port, outgoing);
+    this.#receiver = new ChannelReceiver(port, incoming, readProposal);
   }
 
   send(message: ConsensusMessage): void {
     switch (message.type) {
       case 'committed': {
-        const flat = flattened(message.entries);
-        this.#port.postMessage(flat, flat[0] && [flat[0]]);
+        const { entries } = message;
+        let framed = 0;
+        while (framed < entries.length && this.#frame(entries[framed]!)) framed++;
+        if (framed === entries.length) this.#sender.wake();
+        else this.#post(entries.slice(framed));
         return;
       }
       case 'forwarded': {
         const records = copyBytes(message.records);
-        this.#port.postMessage({ ...message, records }, [records.buffer]);
+        this.#sender.post({ ...message, records }, [records.buffer]);
         return;
       }
       case 'from-engine': {
         const payload = copyBytes(message.payload);
-        this.#port.postMessage({ ...message, payload }, [payload.buffer]);
+        this.#sender.post({ ...message, payload }, [payload.buffer]);
         return;
       }
       default:
-        this.#port.postMessage(message);
+        this.#sender.post(message);
     }
   }
 
+  /** Returns false if the entry does not fit into the ring. */
+  #frame(entry: CommittedEntry): boolean {
+    const at = this.#sender.begin(8 * COMMITTED_NUMBERS + entry.bytes.length);
+    if (at < 0) return false;
+    const { bytes, doubles } = this.#sender.ring;
+    const first = at / 8;
+    doubles[first] = entry.index;
+    doubles[first + 1] = entry.term;
+    doubles[first + 2] = entry.timeMs;
+    doubles[first + 3] = entry.proposal;
+    doubles[first + 4] = entry.takenMs;
+    doubles[first + 5] = entry.persistedMs;
+    doubles[first + 6] = entry.committedMs;
+    if (entry.bytes.length > 0) bytes.set(entry.bytes, at + 8 * COMMITTED_NUMBERS);
+    this.#sender.ring.end();
+    return true;
+  }
+
+  /** Posts copies, in one buffer, since the entries stay in consensus's cache. */
+  #post(entries: readonly CommittedEntry[]): void {
+    const all = arbitraryBytes(entries.reduce((sum, { bytes }) => sum + bytes.length, 0));
+    let at = 0;
+    const copies = entries.map((entry) => {
+      all.set(entry.bytes, at);
+      return { ...entry, bytes: all.subarray(at, (at += entry.bytes.length)) };
+    });
+    this.#sender.post({ type: 'committed', entries: copies }, [all.buffer]);
+  }
+
   onMessage(handler: (message: EngineMessage) => void): void {
-    this.#port.on('message', (message: EngineMessage | FlatProposal) =>
-      handler(
-        Array.isArray(message)
-          ? { type: 'propose', id: message[0], term: message[1], entry: new Uint8Array(message[2]) }
-          : message,
-      ),
-    );
+    this.#receiver.start({
+      message: handler,
+      items: (proposals) => proposals.forEach((proposal) => handler(proposal)),
+    });
   }
 }
 
@@ -127,37 +189,25 @@ function whole(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
     : copyBytes(bytes);
 }
 
-function flattened(entries: readonly CommittedEntry[]): FlatCommitted {
-  let total = 0;
-  for (const entry of entries) total += entry.bytes.length;
-  const all = total === 0 ? undefined : arbitraryBytes(total);
-  const flat: FlatCommitted = [all?.buffer];
-  let at = 0;
-  for (const { index, term, timeMs, proposal, takenMs, persistedMs, committedMs, bytes } of entries) {
-    flat.push(index, term, timeMs, proposal, takenMs, persistedMs, committedMs, bytes.length);
-    all?.set(bytes, at);
-    at += bytes.length;
-  }
-  return flat;
+function readProposal({ bytes, doubles, start, end }: FrameReader): EngineMessage {
+  const entry = copyBytes(bytes, start + 8 * PROPOSAL_NUMBERS, end);
+  return { type: 'propose', id: integer(doubles[start / 8]!), term: integer(doubles[start / 8 + 1]!), entry };
 }
 
-function unflattened(flat: FlatCommitted): CommittedEntry[] {
-  const buffer = flat[0];
-  const fields = flat as number[];
-  const entries: CommittedEntry[] = [];
-  for (let i = 1, at = 0; i < flat.length; i += COMMITTED_FIELDS) {
-    const length = fields[i + 7]!;
-    entries.push({
-      index: fields[i]!,
-      term: fields[i + 1]!,
-      timeMs: fields[i + 2]!,
-      proposal: fields[i + 3]!,
-      takenMs: fields[i + 4]!,
-      persistedMs: fields[i + 5]!,
-      committedMs: fields[i + 6]!,
-      bytes: length === 0 ? NO_BYTES : new Uint8Array(buffer!, at, length),
-    });
-    at += length;
-  }
-  return entries;
+function readCommitted({ bytes, doubles, start, end }: FrameReader): CommittedEntry {
+  const first = start / 8;
+  const entryAt = start + 8 * COMMITTED_NUMBERS;
+  return {
+    index: integer(doubles[first]!),
+    term: integer(doubles[first + 1]!),
+    timeMs: doubles[first + 2]!,
+    proposal: integer(doubles[first + 3]!),
+    bytes: entryAt === end ? NO_BYTES : copyBytes(bytes, entryAt, end),
+    takenMs: doubles[first + 4]!,
+    persistedMs: doubles[first + 5]!,
+    committedMs: doubles[first + 6]!,
+  };
 }
+
+/** Returns the same number in V8's form for small integers if it has one, so that fields which hold it stay unboxed. */
+const integer = (value: number): number => (value < 2 ** 30 ? value | 0 : value);

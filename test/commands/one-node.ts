@@ -25,6 +25,12 @@ type Word = string | number | Uint8Array;
 class InstantConsensus implements EngineLink, LeaseCellReader {
   poll(): void {}
 
+  wakesForEntries(): void {}
+
+  propose(id: number, term: number, entry: Uint8Array): void {
+    this.send({ type: 'propose', id, term, entry: Uint8Array.from(entry) });
+  }
+
   readonly leaseUntilMs = Infinity;
   readonly term = 1;
   commit = 0;

@@ -230,6 +230,7 @@ export class ManualNode {
   readonly server: Server;
   readonly engine: Engine;
   /** What the engine has sent and nobody has dealt with. */
+  wakesForEntries = true;
   readonly outbox: EngineMessage[] = [];
   readonly threw: string[] = [];
   /** The other members commit while this node's own appends are not synced. */
@@ -308,6 +309,8 @@ export class ManualNode {
         )
           this.outbox.push(message);
       },
+      propose: (id, term, entry) => link.send({ type: 'propose', id, term, entry: Uint8Array.from(entry) }),
+      wakesForEntries: (wakes) => (this.wakesForEntries = wakes),
       onMessage: (handler) => (this.#deliver = handler),
       poll: () => {
         for (const message of this.#arrived.splice(0)) this.#deliver(message);

@@ -1,5 +1,6 @@
 // The link between a node's threads, and the cell that they share. Messages take a while and keep their order; a
 // publication is visible at once, as in shared memory.
+import { copyBytes } from '../../src/base/bytes.ts';
 import type { LeaseCellReader, LeaseCellWriter } from '../../src/base/interfaces/lease-cell.ts';
 import type { ConsensusLink, ConsensusMessage, EngineLink, EngineMessage } from '../../src/base/interfaces/link.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -48,7 +49,9 @@ export class SimLink {
     const toEngine = new OneWay<ConsensusMessage>(scheduler, prng, engine);
     this.engine = {
       send: (message) => toConsensus.send(message),
+      propose: (id, term, entry) => toConsensus.send({ type: 'propose', id, term, entry: copyBytes(entry) }),
       onMessage: (handler) => toEngine.listen(handler),
+      wakesForEntries: () => undefined,
       poll: () => undefined,
     };
     this.consensus = {

@@ -277,6 +277,13 @@ export type RaftRole = 'follower' | 'precandidate' | 'candidate' | 'leader';
 
 export interface EngineLink {
   send(message: EngineMessage): void;
+  /** Sends `propose` with a copy of the entry. */
+  propose(id: number, term: number, entry: Uint8Array): void;
+  /**
+   * With false, committed entries may wait for the next `poll`, or for a message of another type. With true, those that
+   * wait are delivered at once.
+   */
+  wakesForEntries(wakes: boolean): void;
   /** Delivers received messages at once, in order, without waiting for the event loop. */
   poll(): void;
   onMessage(handler: (message: ConsensusMessage) => void): void;
