@@ -210,6 +210,11 @@ export class Engine implements ApplyHost {
     if (cell.commit > this.machine.appliedIndex) link.poll();
   }
 
+  /** With false, committed entries may wait for up to CRON_MS. */
+  wakesForEntries(wakes: boolean): void {
+    this.#options.link.wakesForEntries(wakes);
+  }
+
   // --- writes
 
   /** Recycles the memory of a large buffer. Nothing may refer to it except these bytes. */

@@ -38,6 +38,7 @@ import { CommandWatch } from './info/command-watch.ts';
 import { infoSource, memoryOf } from './info/info-source.ts';
 import { buildInfo } from './info/info.ts';
 import { Stats } from './info/stats.ts';
+import { LateApply } from './late-apply.ts';
 import { Maintenance } from './maintenance.ts';
 import { MemberProfiles } from './member-profiles.ts';
 import { MemoryCeiling } from './memory-ceiling.ts';
@@ -82,6 +83,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly pubsub: PubSub<SessionView>;
   readonly questions: PeerQuestions;
   readonly tracking: Tracking<SessionView>;
+  readonly #lateApply: LateApply = new LateApply(this);
   readonly #bySocket = new Map<ClientSocket, Session>();
   #engine: Engine | undefined;
   #maintenance: Maintenance | undefined;
@@ -241,6 +243,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   data(socket: ClientSocket, chunk: Uint8Array): void {
+    this.#lateApply.used();
     this.engine.catchUp();
     this.stats.inputBytes += chunk.length;
     this.stats.reads++;
@@ -473,6 +476,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   stateChanged(): void {
+    this.#lateApply.used();
     this.blocked.compare(this.monotonicMs());
     this.blocked.reads.stateChanged();
     this.topology.stateChanged();
@@ -569,6 +573,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.pubsub.cron(now);
     this.tracking.trim();
     this.replicas.cron(now);
+    this.#lateApply.cron();
     for (const service of this.services) service.tick?.(now);
     this.watching.latency.took('aof-fsync-always', this.engine.timings.takeSlowestSyncMs());
     if (values.timeout > 0) {
