@@ -229,8 +229,9 @@ export class ManualNode {
   readonly machine: Machine;
   readonly server: Server;
   readonly engine: Engine;
-  /** What the engine has sent and nobody has dealt with. */
+  /** False while the engine applies late. */
   wakesForEntries = true;
+  /** What the engine has sent and nobody has dealt with. */
   readonly outbox: EngineMessage[] = [];
   readonly threw: string[] = [];
   /** The other members commit while this node's own appends are not synced. */
@@ -310,7 +311,10 @@ export class ManualNode {
           this.outbox.push(message);
       },
       propose: (id, term, entry) => link.send({ type: 'propose', id, term, entry: Uint8Array.from(entry) }),
-      wakesForEntries: (wakes) => (this.wakesForEntries = wakes),
+      wakesForEntries: (wakes) => {
+        this.wakesForEntries = wakes;
+        if (wakes) link.poll();
+      },
       onMessage: (handler) => (this.#deliver = handler),
       poll: () => {
         for (const message of this.#arrived.splice(0)) this.#deliver(message);
@@ -469,6 +473,13 @@ export class ManualNode {
   arriveCommitted(): void {
     this.#held = true;
     this.commitAll();
+    this.#held = false;
+  }
+
+  /** The leader commits a forwarded batch; the engine learns of it only if it polls. */
+  arriveForward(forward: Forward): void {
+    this.#held = true;
+    this.commitForward(forward);
     this.#held = false;
   }
 

@@ -15,6 +15,10 @@ class OneWay<M> {
   #handler: ((message: M) => void) | undefined;
   /** Messages held until there is a listener, as in a MessagePort. */
   #held: M[] = [];
+  /** Tells the messages that wake nobody for now. They wait for `poll`, or for another message. */
+  mayWait: ((message: M) => boolean) | undefined;
+  readonly #waiting: M[] = [];
+  #isDelivering = false;
 
   constructor(scheduler: Scheduler, prng: Prng, to: SimThread) {
     this.#scheduler = scheduler;
@@ -35,8 +39,19 @@ class OneWay<M> {
   }
 
   #arrive(message: M): void {
-    if (this.#handler === undefined) this.#held.push(message);
-    else this.#handler(message);
+    if (this.#handler === undefined) return void this.#held.push(message);
+    this.#waiting.push(message);
+    if (this.mayWait?.(message) !== true) this.poll();
+  }
+
+  poll(): void {
+    if (this.#isDelivering) return;
+    this.#isDelivering = true;
+    try {
+      while (this.#waiting.length > 0) this.#handler!(this.#waiting.shift()!);
+    } finally {
+      this.#isDelivering = false;
+    }
   }
 }
 
@@ -51,8 +66,11 @@ export class SimLink {
       send: (message) => toConsensus.send(message),
       propose: (id, term, entry) => toConsensus.send({ type: 'propose', id, term, entry: copyBytes(entry) }),
       onMessage: (handler) => toEngine.listen(handler),
-      wakesForEntries: () => undefined,
-      poll: () => undefined,
+      wakesForEntries: (wakes) => {
+        toEngine.mayWait = wakes ? undefined : ({ type }) => type === 'committed';
+        if (wakes) toEngine.poll();
+      },
+      poll: () => toEngine.poll(),
     };
     this.consensus = {
       send: (message) => toEngine.send(message),

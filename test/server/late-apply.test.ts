@@ -1,0 +1,65 @@
+// A follower applies late only while nobody reads, waits or listens there.
+import { expect, test } from 'vitest';
+import { ManualNode, sentBy } from './manual-node.ts';
+
+/** Several ticks of the server, and less than any timeout. */
+const IDLE_MS = 400;
+
+function idleFollower(): ManualNode {
+  const node = ManualNode.follower();
+  node.clock.pass(IDLE_MS);
+  expect(node.wakesForEntries).toBe(false);
+  return node;
+}
+
+test('a leader never applies late', () => {
+  const node = ManualNode.leader();
+  node.clock.pass(IDLE_MS);
+  expect(node.wakesForEntries).toBe(true);
+});
+
+test('a connection that was answered does not keep a follower from applying late', () => {
+  const node = idleFollower();
+  node.connect().send('PING');
+  expect(node.wakesForEntries).toBe(true);
+  node.clock.pass(IDLE_MS);
+  expect(node.wakesForEntries).toBe(false);
+});
+
+test('all that is committed is applied before the first command runs', () => {
+  const other = ManualNode.follower();
+  other.connect().send('SET k v');
+  const [forward] = other.forwards;
+  const node = idleFollower();
+  const reader = node.connect();
+  reader.send('PING');
+  node.clock.pass(IDLE_MS);
+  node.arriveForward({ ...forward!, records: sentBy(3, forward!.records) });
+  expect(node.machine.appliedIndex).toBeLessThan(node.cell.commit);
+  reader.send('PING');
+  expect(node.machine.appliedIndex).toBe(node.cell.commit);
+  expect(node.machine.keyspace.database(0).size).toBe(1);
+});
+
+test.each([
+  'SET k v',
+  'GET k',
+  'BLPOP k 0',
+  'SUBSCRIBE c',
+  'PSUBSCRIBE *',
+  'MONITOR',
+  'CLIENT TRACKING ON BCAST',
+  'MULTI',
+])('a client that waits or listens after %s keeps a follower from applying late', (command) => {
+  const node = idleFollower();
+  const client = node.connect();
+  client.send('HELLO 3', command);
+  node.clock.pass(IDLE_MS);
+  expect(node.wakesForEntries).toBe(true);
+});
+
+test('a change of leader ends late apply', () => {
+  const node = idleFollower();
+  node.state('follower', 0, 3);
+  expect(node.wakesForEntries).toBe(true);
+});
