@@ -4,9 +4,17 @@
 // node.
 import { crc32 as zlibCrc32 } from 'node:zlib';
 
+/** Most bytes for which a table is faster than a view and a call into zlib: the heads of frames. */
+const SHORT_BYTES = 160;
+const TABLE = Int32Array.from({ length: 256 }, (_, byte) => ~zlibCrc32(Uint8Array.of(byte), 0xffff_ffff));
+
 /** Returns the CRC-32 of bytes[start, end), unsigned. `seed` is the CRC of preceding bytes, to continue from. */
 export function crc32(bytes: Uint8Array, start = 0, end = bytes.length, seed = 0): number {
-  return zlibCrc32(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), seed);
+  if (end - start > SHORT_BYTES)
+    return zlibCrc32(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), seed);
+  let crc = ~seed;
+  for (let at = start; at < end; at++) crc = TABLE[(crc ^ bytes[at]!) & 0xff]! ^ (crc >>> 8);
+  return ~crc >>> 0;
 }
 
 /** Returns the CRC-32 of all bytes as eight hex digits. */

@@ -29,12 +29,29 @@ export class SharedCellWriter implements LeaseCellWriter {
   readonly #double = new Float64Array(1);
   readonly #doubleWords = new Int32Array(this.#double.buffer);
 
+  readonly #last = { leaseUntilMs: 0, term: 0, commit: 0, leaderId: 0, selfIsLeader: false };
+
   constructor(cell: SharedArrayBuffer) {
     assert(cell.byteLength === WORDS * 4, 'the shared cell has the wrong size');
     this.#words = new Int32Array(cell);
   }
 
   publish(leaseUntilMs: number, term: number, commit: number, leaderId: number, selfIsLeader: boolean): void {
+    const last = this.#last;
+    // Most calls change nothing, and each store takes the cache line from the reader.
+    if (
+      last.commit === commit &&
+      last.leaseUntilMs === leaseUntilMs &&
+      last.term === term &&
+      last.leaderId === leaderId &&
+      last.selfIsLeader === selfIsLeader
+    )
+      return;
+    last.leaseUntilMs = leaseUntilMs;
+    last.term = term;
+    last.commit = commit;
+    last.leaderId = leaderId;
+    last.selfIsLeader = selfIsLeader;
     const words = this.#words;
     const version = (Atomics.load(words, 0) + 1) | 0;
     const at = SLOTS_AT + (version & 1) * SLOT_WORDS;

@@ -52,6 +52,8 @@ const NO_BYTES = new Uint8Array(0);
 /** First machine version whose members exchange messages about records that ended a process. */
 const POISON_MACHINE_VERSION = 4;
 
+const isMembership = ({ kind }: Entry): boolean => kind === EntryKind.membership;
+
 export class Consensus {
   readonly #options: ConsensusOptions;
   readonly #raft: RaftNode;
@@ -505,16 +507,10 @@ export class Consensus {
     meta: ReadonlyMap<string, Uint8Array> | undefined,
     then: (() => void) | undefined,
   ): void {
-    const all = this.#meta;
-    this.#meta = new Map();
-    if (meta !== undefined) for (const [name, value] of meta) all.set(name, value);
-    for (const entry of entries) {
-      if (entry.kind !== EntryKind.membership) continue;
-      for (const [name, value] of this.#peers.appended(entry)) all.set(name, value);
-      for (const [name, value] of this.#departures.appended(entry)) all.set(name, value);
-    }
-    const refusals = [...this.#log.refusals.appended(entries, this.#log.base.index)];
-    for (const [name, value] of refusals) all.set(name, value);
+    if (meta !== undefined) for (const [name, value] of meta) this.#meta.set(name, value);
+    const hasRefusals = (!this.#log.refusals.isEmpty || entries.some(isMembership)) && this.#noteAppended(entries);
+    const all = this.#meta.size === 0 ? undefined : this.#meta;
+    if (all !== undefined) this.#meta = new Map();
     const held = this.#heldMessages;
     this.#heldMessages = [];
     this.#appendsInFlight++;
@@ -522,7 +518,7 @@ export class Consensus {
       {
         entries: entries.map((entry) => entry.bytes),
         hardState,
-        meta: all.size === 0 ? undefined : all,
+        meta: all,
       },
       entries,
       (error) => {
@@ -533,7 +529,19 @@ export class Consensus {
       },
     );
     // The entries may contain the refused records.
-    if (refusals.length > 0) this.#notifyRefused();
+    if (hasRefusals) this.#notifyRefused();
+  }
+
+  /** Adds to #meta what must be stored with these entries. Returns true if the refused records have changed. */
+  #noteAppended(entries: readonly Entry[]): boolean {
+    const all = this.#meta;
+    for (const entry of entries.filter(isMembership)) {
+      for (const [name, value] of this.#peers.appended(entry)) all.set(name, value);
+      for (const [name, value] of this.#departures.appended(entry)) all.set(name, value);
+    }
+    const refusals = [...this.#log.refusals.appended(entries, this.#log.base.index)];
+    for (const [name, value] of refusals) all.set(name, value);
+    return refusals.length > 0;
   }
 
   #written(error: Error | undefined, then: () => void): void {

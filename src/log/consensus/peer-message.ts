@@ -31,6 +31,7 @@ import { honestMsgpack } from '../../base/msgpack-claims.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import { NO_REFERENCE } from '../raft/message.ts';
 import { MessageType, type Entry, type Message, type NodeId } from '../raft/types.ts';
+import { packPlain, unpackPlain } from './plain-list.ts';
 import { isStanding, type PoisonMessage } from './poison-records.ts';
 import type { HeldSnapshot } from './snapshot-holders.ts';
 
@@ -72,19 +73,8 @@ const NO_BODY: readonly Uint8Array[] = [];
 const MESSAGE_TYPE_MAX = greatest(Object.values(MessageType));
 
 export function encodeRaftHead(m: Message): Uint8Array {
-  return packr.pack([
-    1,
-    m.type,
-    m.term,
-    m.index,
-    m.logTerm,
-    m.commit,
-    m.reject,
-    m.hint,
-    m.context,
-    m.transfer,
-    m.timeMs,
-  ]);
+  const list = [1, m.type, m.term, m.index, m.logTerm, m.commit, m.reject, m.hint, m.context, m.transfer, m.timeMs];
+  return packPlain(list) ?? packr.pack(list);
 }
 
 export function raftBody(m: Message): readonly Uint8Array[] {
@@ -150,7 +140,7 @@ export function decodePeerMessage(
 ): PeerMessage | string {
   let fields: unknown;
   try {
-    fields = packr.unpack(honestMsgpack(head));
+    fields = unpackPlain(head) ?? packr.unpack(honestMsgpack(head));
   } catch (thrown) {
     return `head is not msgpack: ${thrown instanceof Error ? thrown.message : String(thrown)}`;
   }

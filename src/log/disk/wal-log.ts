@@ -14,8 +14,8 @@
 // - The base of a cut is synced before a segment is removed for it; the oldest goes first.
 //
 // An append holds its thread for one write past the page cache (wal-direct.ts), or for a write and an fdatasync. The
-// consensus driver sends to its peers before it appends, so their syncs run at the same time. `done` comes as a
-// microtask: after append() and its caller have returned, before any other event, in order, and without the turn of the
+// consensus driver sends to its peers before it appends, so their syncs run at the same time. `done` comes in the
+// next tick: after append() and its caller have returned, before any other event, in order, and without the turn of the
 // event loop that setImmediate would cost. The thread pool writes a big append in slices, each synced, so that
 // heartbeats pass between them; later appends queue, and are read from memory meanwhile.
 import * as fs from 'node:fs';
@@ -311,7 +311,7 @@ class SegmentedLog implements WalLog {
     }
     const failure = this.#failure;
     if (failure !== undefined) this.#keepPending(job);
-    queueMicrotask(() => {
+    process.nextTick(() => {
       if (failedNow) this.#reportFatal();
       job.done(failure);
     });
@@ -426,9 +426,9 @@ class SegmentedLog implements WalLog {
     active.bytes = Math.max(active.bytes, active.end);
     if ((job.flags & FrameFlag.emptied) !== 0) this.#places.clear();
     let offset = end - bytesOf(stored);
-    for (const [i, { length }] of stored.entries()) {
+    for (let i = 0; i < stored.length; i++) {
       this.#places.add(entryIndex(job.entries[i]!), active, offset);
-      offset += length;
+      offset += stored[i]!.length;
     }
     this.#pool.used(active);
     this.#trim();
