@@ -26,7 +26,7 @@ const PROPOSAL_NUMBERS = 2;
 const COMMITTED_NUMBERS = 7;
 const NO_BYTES = new Uint8Array(0);
 
-/** One thread's end of the link. It can be posted there, with `port` in the transfer list. */
+/** End of the link for one thread. It can be posted there, with `port` in the transfer list. */
 export interface LinkEnd {
   readonly port: MessagePort;
   readonly outgoing: RingMemory;
