@@ -7,6 +7,8 @@ import { linear } from './scripts/lint/linear.mjs';
 const SCRIPTS = './tsconfig.scripts.json';
 const scripts = JSON.parse(fs.readFileSync(new URL(SCRIPTS, import.meta.url), 'utf8'));
 
+const NO_DEFAULT_EXPORT = { selector: 'ExportDefaultDeclaration', message: 'No default exports (style.md).' };
+
 export default tseslint.config(
   { ignores: ['dist*/**', '**/node_modules/**', 'data/**', '.scratch/**', ...scripts.exclude] },
   {
@@ -21,10 +23,7 @@ export default tseslint.config(
       '@typescript-eslint/no-unused-vars': ['error', { argsIgnorePattern: '^_', varsIgnorePattern: '^_' }],
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/switch-exhaustiveness-check': ['error', { considerDefaultExhaustiveForUnions: true }],
-      'no-restricted-syntax': [
-        'error',
-        { selector: 'ExportDefaultDeclaration', message: 'No default exports (style.md).' },
-      ],
+      'no-restricted-syntax': ['error', NO_DEFAULT_EXPORT],
       eqeqeq: 'error',
       'prefer-const': 'error',
     },
@@ -40,6 +39,20 @@ export default tseslint.config(
           object: 'Math',
           property: 'random',
           message: 'Use freshSeed (test/lib/seeds.ts), so that a run can be repeated.',
+        },
+      ],
+    },
+  },
+  {
+    files: ['src/**/*.ts'],
+    rules: {
+      'no-restricted-syntax': [
+        'error',
+        NO_DEFAULT_EXPORT,
+        {
+          selector: 'ObjectExpression > Property[kind!="init"]',
+          message:
+            'V8 keeps a literal with an accessor as a hash table, which slows every field: use a class or a function.',
         },
       ],
     },

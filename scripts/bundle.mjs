@@ -27,6 +27,8 @@ const joined = await rolldown({
   input: Object.fromEntries(
     Object.entries(ENTRIES).map(([name, source]) => [name, path.join(root, 'src', `${source}.ts`)]),
   ),
+  // The global Buffer is an accessor, which even optimized code calls at each use.
+  transform: { inject: { Buffer: ['node:buffer', 'Buffer'] } },
   // Keep packages external, and node-version.mjs, which must load on Node versions that cannot parse the rest.
   external: (id) => !/^[./]/.test(id) || id.endsWith('/node-version.mjs'),
 });

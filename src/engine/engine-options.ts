@@ -52,7 +52,7 @@ export interface EngineHost {
 /** Longest wait of a client for its write, however often the leader changes, in units of uncertainAfterMs. */
 const PATIENCE = 5;
 
-export const patienceMs = ({ uncertainAfterMs }: EngineOptions): number => PATIENCE * uncertainAfterMs;
+export const patienceMs = ({ uncertainAfterMs }: EngineOptions): number => PATIENCE * uncertainAfterMs();
 
 export interface EngineOptions {
   readonly machine: Machine;
@@ -67,8 +67,8 @@ export interface EngineOptions {
   /** Returns the content of the bootstrap entry, in case this node leads a cluster that was never bootstrapped. */
   readonly bootstrap: () => Bootstrap;
   readonly readConsistency: 'lease' | 'quorum';
-  /** Time after a loss of leadership at which clients of unsettled writes are told UNCERTAIN. */
-  readonly uncertainAfterMs: number;
+  /** Returns the time after a loss of leadership at which clients of unsettled writes are told UNCERTAIN. */
+  readonly uncertainAfterMs: () => number;
   /** Time for which writes and reads wait for a leader before they are refused. */
   readonly leaderWaitMs: number;
   /** Highest index known committed at the start: until it is applied, the node is loading. */

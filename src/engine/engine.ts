@@ -489,7 +489,7 @@ export class Engine implements ApplyHost {
     this.role = role;
     this.leader = leader;
     this.term = term;
-    const uncertainAt = this.#options.clock.monotonicMs() + this.#options.uncertainAfterMs;
+    const uncertainAt = this.#options.clock.monotonicMs() + this.#options.uncertainAfterMs();
     if (led && role !== 'leader') this.#proposals.limitDeadlines(uncertainAt);
     this.#forwards.limitDeadlines(uncertainAt, term, leader);
     this.logVersion.roleChanged(role, term);

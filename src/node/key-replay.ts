@@ -28,9 +28,7 @@ export function startKeyReplay(order: ReplayOrder): Replay {
   child.ask(order, { answer: finish, progress: (latest) => (progress = latest) });
   return {
     answer: child.ended.then((end) => answer ?? { kind: 'error', text: `The replay ${endText(end)}.` }),
-    get progress() {
-      return progress;
-    },
+    progress: () => progress,
     stop: () => finish({ kind: 'error', text: 'The replay was stopped.' }),
   };
 }

@@ -381,9 +381,7 @@ export class Node {
         settings: REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
       }),
       readConsistency: values['read-consistency'],
-      get uncertainAfterMs() {
-        return config.values['uncertain-after-ms'];
-      },
+      uncertainAfterMs: () => config.values['uncertain-after-ms'],
       leaderWaitMs: LEADER_WAIT_ELECTIONS * values['election-timeout-ms'],
       discard,
     });

@@ -133,9 +133,7 @@ export function applyListener(server: Host, faults: ListenerFaults): ApplyListen
       guarded(() => (receivers = pubsub.publishLocally(kind, channel, message)), faults.ofChanges);
       return receivers;
     },
-    get effects() {
-      return effects.effects;
-    },
+    effectStream: effects,
     ran: (context, cause) => {
       effects.ran(context, cause);
       const { all } = observers;

@@ -41,7 +41,7 @@ export interface OtherClusters {
   /** Name of this cluster among them. */
   readonly name: string;
   /** True while one of them is electing a leader. */
-  readonly isSeeking: boolean;
+  isSeeking(): boolean;
   /** Asks them anew, and waits a short time for their answers. */
   refresh(): Promise<void>;
   all(): ReadonlyArray<SlotShare & { readonly report: ClusterReport; readonly isLed: boolean }>;

@@ -150,7 +150,7 @@ export class Topology implements TopologyApi {
       ]);
     void others.refresh().then(() =>
       this.#when(
-        () => !others.isSeeking,
+        () => !others.isSeeking(),
         () => this.#describe(session, 'next', 'cluster', notify),
       ),
     );

@@ -243,7 +243,7 @@ export class OneNode {
         settings: REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
       }),
       readConsistency: 'lease',
-      uncertainAfterMs: 5000,
+      uncertainAfterMs: () => 5000,
       leaderWaitMs: 5000,
     });
     this.server.attach(this.#engine);

@@ -334,7 +334,7 @@ export class ManualNode {
         settings: REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
       }),
       readConsistency: 'lease',
-      uncertainAfterMs: 1000,
+      uncertainAfterMs: () => 1000,
       leaderWaitMs: 2000,
       startsBehind: { index: ManualNode.startsBehind, term: 1, timeMs: 0 },
       get replayTo() {

@@ -357,7 +357,7 @@ export class Life {
         settings: sim.settings.replicated,
       }),
       readConsistency: sim.options.readConsistency,
-      uncertainAfterMs: 3 * electionMs,
+      uncertainAfterMs: () => 3 * electionMs,
       leaderWaitMs: 4 * electionMs,
       startsBehind: engineBase(this.marks, store),
       pace: this.#pace(),

@@ -42,7 +42,7 @@ import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
 import { type ApplyRules, type MachineDefinition, type MachineHost, NO_RULES } from './definition.ts';
 import { applyEvict, applyExpire, applySettings } from './own-records.ts';
-import { adoptParts, loadParts, saveParts, stateDigest, versionPart } from './parts.ts';
+import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './parts.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
 import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView, NO_WATCH } from './record-codec.ts';
 import { Waiters } from './waiters.ts';
@@ -167,7 +167,7 @@ export class Machine implements MachineHost {
     const { publishing, waiters, stamps, scripting, users } = this;
     for (const [name, part] of Object.entries({
       publishing,
-      version: versionPart(this),
+      version: new VersionPart(this),
       waiters,
       stamps,
       scripting,

@@ -34,13 +34,25 @@ export function adoptParts(parts: readonly MachinePart[], others: readonly Machi
 }
 
 /** Puts the machine version at its place in the digest. The machine saves it by itself. */
-export const versionPart = (machine: { readonly version: number }): MachinePart => ({
-  get digestText() {
-    return machine.version > 1 ? `machine-version=${machine.version};` : '';
-  },
-  save: () => ({ fields: {} }),
-  load: () => undefined,
-});
+export class VersionPart implements MachinePart {
+  readonly #machine: { readonly version: number };
+
+  constructor(machine: { readonly version: number }) {
+    this.#machine = machine;
+  }
+
+  get digestText(): string {
+    return this.#machine.version > 1 ? `machine-version=${this.#machine.version};` : '';
+  }
+
+  save(): SavedParts {
+    return { fields: {} };
+  }
+
+  load(): void {
+    // The machine has restored its version already.
+  }
+}
 
 interface State {
   readonly keyspace: Keyspace;

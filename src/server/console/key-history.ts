@@ -59,7 +59,7 @@ export interface ReplayProgress {
 export interface Replay {
   /** Settles once the process has ended, and never rejects. */
   readonly answer: Promise<ReplayAnswer>;
-  readonly progress: ReplayProgress | undefined;
+  progress(): ReplayProgress | undefined;
   stop(): void;
 }
 
@@ -91,7 +91,7 @@ export class KeyHistory {
   }
 
   progress(login: Login): object {
-    return this.#own(login)?.progress ?? {};
+    return this.#own(login)?.progress() ?? {};
   }
 
   stop(login: Login): void {

@@ -479,7 +479,7 @@ function heldReplays(): Array<(answer: ReplayAnswer) => void> {
   node = ManualNode.leader();
   page = consoleOf(node, 'no file', () => ({
     answer: new Promise((resolve) => ends.push(resolve)),
-    progress: undefined,
+    progress: () => undefined,
     stop: () => ends.at(-1)!({ kind: 'error', text: 'stopped' }),
   }));
   return ends;

@@ -5,21 +5,30 @@ import type { ServerHost } from '../../../server/host.ts';
 import type { Service } from '../../../server/service.ts';
 import { MemcachedPort } from './port.ts';
 
-/** Returns the limit of memcached-database. Keys record either the time or the frequency of their use. */
-const cacheLimit = (config: Config): MemoryLimit => ({
-  get maxmemory() {
-    return config.values['memcached-maxmemory'];
-  },
-  get maxmemoryPolicy() {
-    return config.maxmemoryPolicy.endsWith('lfu') ? 'allkeys-lfu' : 'allkeys-lru';
-  },
-  get maxmemorySamples() {
-    return config.maxmemorySamples;
-  },
-  database: config.values['memcached-database'],
-});
+/** Limit of memcached-database. Keys record either the time or the frequency of their use. */
+class CacheLimit implements MemoryLimit {
+  readonly #config: Config;
+  readonly database: number;
+
+  constructor(config: Config) {
+    this.#config = config;
+    this.database = config.values['memcached-database'];
+  }
+
+  get maxmemory(): number {
+    return this.#config.values['memcached-maxmemory'];
+  }
+
+  get maxmemoryPolicy(): string {
+    return this.#config.maxmemoryPolicy.endsWith('lfu') ? 'allkeys-lfu' : 'allkeys-lru';
+  }
+
+  get maxmemorySamples(): number {
+    return this.#config.maxmemorySamples;
+  }
+}
 
 export function start(server: ServerHost): Service {
   const port = new MemcachedPort(server);
-  return { protocol: port, memoryLimit: cacheLimit(server.options.config), tick: () => port.cron() };
+  return { protocol: port, memoryLimit: new CacheLimit(server.options.config), tick: () => port.cron() };
 }

@@ -96,9 +96,7 @@ function ownShare({ engine }: ServerHost, others: OtherShards | undefined): Slot
 function clustersOf(others: OtherShards): OtherClusters {
   return {
     name: others.name,
-    get isSeeking() {
-      return others.isSeeking;
-    },
+    isSeeking: () => others.isSeeking,
     refresh: () => others.refreshBriefly(),
     all: () =>
       others.reports.map((report) => ({
