@@ -75,6 +75,8 @@ export class SharedCellReader implements LeaseCellReader {
   leaderId = 0;
   selfIsLeader = false;
 
+  /** Version of the fields above; undefined before the first load. */
+  #version: number | undefined;
   readonly #words: Int32Array;
   readonly #double = new Float64Array(1);
   readonly #doubleWords = new Int32Array(this.#double.buffer);
@@ -89,6 +91,7 @@ export class SharedCellReader implements LeaseCellReader {
     const words = this.#words;
     for (;;) {
       const version = Atomics.load(words, 0);
+      if (version === this.#version) return;
       const at = SLOTS_AT + (version & 1) * SLOT_WORDS;
       const leaseLow = Atomics.load(words, at);
       const leaseHigh = Atomics.load(words, at + 1);
@@ -99,6 +102,7 @@ export class SharedCellReader implements LeaseCellReader {
       const leaderId = Atomics.load(words, at + 6);
       const selfIsLeader = Atomics.load(words, at + 7);
       if (Atomics.load(words, 0) !== version) continue;
+      this.#version = version;
       this.#doubleWords[0] = leaseLow;
       this.#doubleWords[1] = leaseHigh;
       this.leaseUntilMs = this.#double[0]!;

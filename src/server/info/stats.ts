@@ -151,6 +151,9 @@ export class Stats {
   /** Error replies by their first word. Scripts choose their errors freely, so length and number are limited. */
   readonly errorCodes = new Map<string, number>();
   readonly #byCommand = new Map<CommandDeclaration, CommandStat>();
+  /** Last answer of `ofCommand`, which is asked several times for each command. */
+  #lastSpec: CommandDeclaration | undefined;
+  #lastStat: CommandStat | undefined;
   events = new EventCounts();
   readonly #byThread = new Map<number, ThreadTraffic>();
   readonly crossSlot = new CrossSlotCounts();
@@ -199,6 +202,7 @@ export class Stats {
   }
 
   ofCommand(spec: CommandDeclaration): CommandStat {
+    if (spec === this.#lastSpec) return this.#lastStat!;
     const counted = spec.written ?? spec.alone ?? spec;
     let stat = this.#byCommand.get(counted);
     if (stat === undefined) {
@@ -206,6 +210,8 @@ export class Stats {
       stat.isTimed = isTimed(counted, this.#timing);
       this.#byCommand.set(counted, stat);
     }
+    this.#lastSpec = spec;
+    this.#lastStat = stat;
     return stat;
   }
 

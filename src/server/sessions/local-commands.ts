@@ -59,7 +59,7 @@ export class LocalCommands {
     const mark = markOf(reply);
     const monitorMark = this.#server.watching.monitors.mark;
     context.mayWait = true;
-    this.#runCounted(context, spec, args);
+    this.#runCounted(context, spec, args, mark);
     if (context.expiredSeen) {
       truncate(reply, mark);
       this.#server.watching.monitors.takeBack(monitorMark);
@@ -188,18 +188,17 @@ export class LocalCommands {
       };
       context.onGone = (database, key) => this.#server.expiry.meet(keyspace, database.number, key);
       context.parts = machine.parts;
+      context.scripting = machine.scripting;
+      context.users = machine.users;
       context.slots = machine.slots;
       context.role = machine.role;
       context.redirect = (slot, id) => machine.slots.redirect(slot, id);
       this.#context = context;
     }
-    context.mode = 'read';
     context.reply = reply;
     context.db = keyspace.database(db);
     context.logTimeMs = machine.timeMs;
     context.machineVersion = machine.version;
-    context.scripting = machine.scripting;
-    context.users = machine.users;
     context.user = session.account.isFree ? undefined : session.account;
     context.nowMs = Math.max(timeMs, machine.timeMs);
     context.touch = !session.noTouch;
@@ -213,7 +212,8 @@ export class LocalCommands {
     return context;
   }
 
-  #runCounted(context: CommandContext, spec: CommandSpec, args: Args): void {
+  /** `mark`: start of the reply, for an error to replace it. */
+  #runCounted(context: CommandContext, spec: CommandSpec, args: Args, mark = markOf(context.reply)): void {
     const { reply } = context;
     const { stats, watching } = this.#server;
     const stat = stats.ofCommand(spec);
@@ -223,7 +223,7 @@ export class LocalCommands {
     const bytesBefore = reply.pendingBytes ?? 0;
     context.args = args;
     context.command = spec;
-    this.#guarded(spec, context);
+    this.#guarded(spec, context, mark);
     // The command will run again and is counted then.
     if (context.expiredSeen) return;
     const elapsedMs = startMs < 0 ? -1 : this.#server.monotonicMs() - startMs;
@@ -233,8 +233,7 @@ export class LocalCommands {
       watching.took(context, elapsedMs, replyBytes);
   }
 
-  #guarded(spec: CommandSpec, context: CommandContext): void {
-    const mark = markOf(context.reply);
+  #guarded(spec: CommandSpec, context: CommandContext, mark: number): void {
     try {
       // A single read is checked only here, against the users at this time.
       const isAsked = context.user !== undefined && (spec.class === 'read' || context.session.inExec);
